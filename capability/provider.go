@@ -14,6 +14,7 @@ type Caller struct {
 	// PrivateSubjects keeps its messages within the app.
 	PrivateSubjects bool
 	Process         bool
+	ReleaseStep     bool // known only on its own node
 	// Writer identifies the run of a process that writes alone. It is 0 for other guests.
 	Writer uint32
 	// Zone is the instance's variable TZ, which may be empty.
@@ -24,7 +25,7 @@ type Caller struct {
 func CallerOf(instanceID string, spec *pb.InstanceSpec) Caller {
 	return Caller{
 		InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects(),
-		Process: spec.GetProcess(), Zone: spec.GetEnv()["TZ"],
+		Process: spec.GetProcess(), Zone: spec.GetEnv()["TZ"], ReleaseStep: spec.GetReleaseStep(),
 	}
 }
 

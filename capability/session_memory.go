@@ -26,6 +26,7 @@ func (s *Session) admitRows(d Dialect, text string, r *Result) error {
 	if free, _ := s.memory.Free(ram.Work); size <= free || !sqltext.OnlySelects(text) {
 		return nil
 	}
-	r.Columns, r.Rows = nil, nil
+	r.DropRows()
+	r.Columns, r.Rest = nil, nil
 	return Errorf(Exhausted, "%v", s.memory.Open(ram.Use{App: s.caller.Database(), For: ram.Work}).Refuse(size))
 }

@@ -134,7 +134,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	if err != nil {
 		return nil, err
 	}
-	st.ReadOnly, st.Grant = st.ReadOnly || !right.has(SQLWrite), right.Grant
+	st.ReadOnly, st.Grant, st.Urgent = st.ReadOnly || !right.has(SQLWrite), right.Grant, s.caller.ReleaseStep
 	c, most := s.connections[id.Number], MaxConnections
 	if s.caller.Process {
 		most = MaxProcessConnections

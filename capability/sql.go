@@ -77,6 +77,13 @@ type Statement struct {
 	ReadOnly bool
 	// MayLag lets a follower answer a query from its copy without a lease. Guests can't set it.
 	MayLag bool
+	// InParts lifts [MaxRows] for SQLite. The caller must then read or clear [Result.Rest].
+	InParts bool
+	// Spool takes the later parts. The provider sets it, and calls [Result.Settle].
+	Spool Spool
+	// Urgent lets the statement roll back even the idle transaction of a process, which would
+	// otherwise hold up a deploy. The session sets it.
+	Urgent bool
 	// Grant is the one that allows the statement. The session sets it.
 	Grant *Grant
 	// State belongs to the connection, and the statement updates it. The caller keeps it for as long
@@ -113,6 +120,10 @@ type SQLState struct {
 	// Settings are statements that set the pragmas which differ from their defaults.
 	Settings string
 	WAL      bool // the guest has asked for this journal mode
+	// Patient is set for the SQLite drivers of a process. A transaction may then pause for as long as
+	// the process runs, and PRAGMA busy_timeout sets BusyTimeout, which is nil until then.
+	Patient     bool
+	BusyTimeout *time.Duration
 }
 
 // Message returns the state as a message.
@@ -120,7 +131,7 @@ func (s *SQLState) Message() *pb.SQLState {
 	return &pb.SQLState{
 		Zone: s.Zone, ByPosition: s.ByPosition,
 		LastInsertId: s.LastInsertID, Changes: s.Changes, TotalChanges: s.TotalChanges, Commits: s.Commits,
-		Settings: s.Settings, Wal: s.WAL,
+		Settings: s.Settings, Wal: s.WAL, Patient: s.Patient, BusyTimeoutNanoseconds: (*int64)(s.BusyTimeout),
 	}
 }
 
@@ -132,7 +143,7 @@ func SQLStateOf(m *pb.SQLState) *SQLState {
 	return &SQLState{
 		Zone: m.GetZone(), ByPosition: m.GetByPosition(),
 		LastInsertID: m.GetLastInsertId(), Changes: m.GetChanges(), TotalChanges: m.GetTotalChanges(), Commits: m.GetCommits(),
-		Settings: m.GetSettings(), WAL: m.GetWal(),
+		Settings: m.GetSettings(), WAL: m.GetWal(), Patient: m.GetPatient(), BusyTimeout: (*time.Duration)(m.BusyTimeoutNanoseconds),
 	}
 }
 
@@ -140,6 +151,8 @@ func SQLStateOf(m *pb.SQLState) *SQLState {
 type Result struct {
 	Columns []Column
 	Rows    Values // row after row, with one value per column
+	// Rest has the rows that follow those in Rows, or is nil. See [Statement.InParts].
+	Rest Spool
 	// Changes is the number of inserted, updated or deleted rows.
 	Changes int64
 	// LastInsertID is the id of the row that the connection has inserted last in SQLite, and that
@@ -210,13 +223,17 @@ func (s *Statement) Validate() error {
 	for _, name := range s.Names {
 		size += len(name) + 1
 	}
+	mostArguments := MaxArguments
+	if s.InParts {
+		mostArguments = MaxLargeArguments
+	}
 	switch {
 	case size > MaxStatement:
 		return Errorf(Exhausted, "the statement has %d bytes; the limit is %d: pass large values as arguments", size, MaxStatement)
 	case len(s.Then) > MaxSequence:
 		return Errorf(Exhausted, "%d statements follow in the same call; the limit is %d", len(s.Then), MaxSequence)
-	case len(s.Args) > MaxArguments:
-		return Errorf(Exhausted, "the arguments have %d bytes; the limit is %d", len(s.Args), MaxArguments)
+	case len(s.Args) > mostArguments:
+		return Errorf(Exhausted, "the arguments have %d bytes; the limit is %d", len(s.Args), mostArguments)
 	case strings.IndexByte(s.Text, 0) >= 0:
 		return Errorf(InvalidRequest, "the statement contains a zero byte; pass binary data as an argument")
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/capability/provider/guard"
 	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/spool"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
@@ -247,7 +248,8 @@ func (n *node) openProviders(context.Context) (err error) {
 	n.guard = guard.New(n.self)
 	n.providers = provider.New(provider.Config{
 		Allow: n.guard.Allow, Blobs: n.blobsForGuests, VolumeRoom: n.disks().volumeRoom,
-		Keys: keys{n.replicas}, Databases: n.databases, Memory: n.memory, Registerer: n.metrics,
+		Spools: &spool.Store{Dir: filepath.Join(cfg.DataDir, "scratch"), Room: n.budget.ForResults, Memory: n.memory},
+		Keys:   keys{n.replicas}, Databases: n.databases, Memory: n.memory, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)

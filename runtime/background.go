@@ -388,4 +388,7 @@ func (b *backgroundCalls) close() {
 	for _, r := range b.handles {
 		r.close()
 	}
+	for _, r := range b.connections {
+		r.close()
+	}
 }

@@ -226,6 +226,7 @@ func (h *host) close() {
 		x.close()
 	}
 	h.blobs.CloseAll()
+	h.sql.cursors.Close()
 	h.exchanges, h.answered, h.result, h.memory, h.args = nil, nil, nil, nil, nil
 	h.sql.code, h.sql.transactions = "", nil // they end with the session
 }

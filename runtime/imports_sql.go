@@ -39,6 +39,7 @@ type queries struct {
 	transactions []uint32 // the connections that are in one
 
 	functions capability.Functions // of a process
+	cursors   capability.Cursors
 
 	states []connectionState // the last one was used last; they outlast the session
 }
@@ -91,7 +92,11 @@ func (h *host) takeStatement() (st capability.Statement) {
 			h.sql.text = st.Text
 		}
 	}
-	st.Args = h.bytes("the list of arguments", capability.MaxArguments)
+	most := capability.MaxArguments
+	if h.driverFlags() != 0 {
+		most = capability.MaxLargeArguments
+	}
+	st.Args = h.bytes("the list of arguments", most)
 	names, ok := readList(h.bytes("the list of names", maxNames))
 	if !ok || slices.ContainsFunc(names, func(name string) bool { return !utf8.ValidString(name) }) {
 		h.refuse(invalidArgument("the names of the arguments are not a list of strings in UTF-8, each with its length before it"))
@@ -125,12 +130,15 @@ func sqlRun(ctx context.Context, h *host) (int64, error) {
 	st := h.takeStatement()
 	flags, limit := h.take(), h.takeTime()
 	switch {
-	case flags&^sqlReadOnly != 0:
+	case flags&^sqlReadOnly&^h.driverFlags() != 0:
 		h.refuse(invalidArgument("unknown flags %#x: want 0 or %#x", flags, sqlReadOnly))
 	case limit < 0:
 		h.refuse(invalidArgument("timeout %s: want 0 for none, or more", limit))
 	}
 	st.ReadOnly, h.sql.code = flags&sqlReadOnly != 0, ""
+	if flags&(sqlNextPart|sqlDropRows) != 0 {
+		return h.continueResult(flags, st.Args)
+	}
 	s, err := sessionFor(h, c.CapabilityID)
 	if st.Functions = h.sql.functions; err == nil && h.spec.Process != nil && capability.MayCommit(st.Text) {
 		err = awaitClosedFiles(ctx, h)
@@ -144,6 +152,7 @@ func sqlRun(ctx context.Context, h *host) (int64, error) {
 		defer cancel()
 	}
 	st.State = h.sql.stateOf(c)
+	st.InParts, st.State.Patient = flags&sqlAsDriver != 0, flags&sqlAsDriver != 0
 	r, err := s.Run(ctx, c, st)
 	h.computed = r.Computed
 	h.sql.note(c.Number, r.InTransaction)
@@ -151,6 +160,7 @@ func sqlRun(ctx context.Context, h *host) (int64, error) {
 		h.sql.code = capability.FromError(err).Code
 		return 0, err
 	}
+	h.number = h.sql.cursors.Add(r.Rest)
 	if h.result = appendResult(h.sql.buffer[:0], &r); cap(h.result) <= keptSQL {
 		h.sql.buffer = h.result
 	}

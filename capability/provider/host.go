@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/spool"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
@@ -45,6 +46,8 @@ type Config struct {
 	VolumeRoom func() (forRows, forBlobs int64)
 	// Memory is charged for large rows on their way to a guest; nil for no limit.
 	Memory *ram.Budget
+	// Spools keeps large results until their guests read them; nil for a store with the defaults.
+	Spools *spool.Store
 	// Allow returns an error if a call from another node is forged; nil to trust all nodes.
 	Allow func(context.Context, *pb.CapabilityCaller) error
 	Log   *slog.Logger
@@ -123,6 +126,7 @@ type entry struct {
 // New returns a host, which runs no providers before Start or Set.
 func New(cfg Config, peers *rpc.Peers) *Host {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	cfg.Spools = cmp.Or(cfg.Spools, &spool.Store{Memory: cfg.Memory})
 	h := &Host{cfg: cfg, peers: peers, entries: map[string]*entry{}, dropped: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "wasmatrix_capability_relay_dropped_total",
 		Help: "Messages dropped because the node of the guest received them too slowly.",

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -32,68 +33,99 @@ func mayDropRows(d capability.Dialect, c *pb.SQLCall) bool {
 	return d == capability.SQLite && len(c.GetText()) > 0 && (len(c.GetThen()) > 0 || sqltext.OnlySelects(string(c.GetText())))
 }
 
-func dropRows(resp *pb.RunSQLResponse, why error) {
-	resp.Outcome, resp.Failure = nil, &pb.SQLFailure{Status: int32(capability.Exhausted), Message: []byte(why.Error())}
+// dropRows turns a response into a failure.
+func dropRows(resp *pb.RunSQLResponse, why error, onlyRead bool) {
+	message := why.Error()
+	if !onlyRead {
+		message += "; the statement has run, but its rows are lost"
+	}
+	resp.Outcome, resp.Failure = nil, &pb.SQLFailure{Status: int32(capability.Exhausted), Message: []byte(message)}
 }
 
 // respond sends the response to a call, with large rows in parts before it.
 func (s *served) respond(c *pb.SQLCall, resp *pb.RunSQLResponse) error {
-	rows := resp.GetOutcome().GetRows()
+	defer s.result.DropRows()
+	rows, more := s.result.Rows, s.result.Rest != nil
 	size := int64(len(rows))
-	if size < capability.LargeRows || !c.GetTakesParts() {
+	if !more && (size < capability.LargeRows || !c.GetTakesParts()) {
 		return s.stream.Send(resp)
 	}
 	account := s.host.rowsAccount(s.app)
 	defer account.Close()
 	if !s.host.hasRoomForRows(size) && mayDropRows(s.dialect, c) {
-		dropRows(resp, account.Refuse(size))
+		dropRows(resp, account.Refuse(size), true)
 		return s.stream.Send(resp)
 	}
-	account.Add(size)
-	for part := range slices.Chunk(rows, rowsPart) {
-		if err := s.stream.Send(&pb.RunSQLResponse{RowsPart: part, RowsSize: size}); err != nil {
-			return err
+	resp.Outcome.Rows, s.result.Rows = nil, nil
+	err := s.sendRows(rows, account)
+	for more && err == nil {
+		if rows, more, err = s.result.Rest.Next(); err != nil {
+			dropRows(resp, err, mayDropRows(s.dialect, c))
+			return s.stream.Send(resp)
 		}
+		err = s.sendRows(rows, account)
 	}
-	resp.Outcome.Rows = nil
+	if err != nil {
+		return err
+	}
 	return s.stream.Send(resp)
 }
 
+func (s *served) sendRows(rows []byte, account *ram.Account) error {
+	account.Set(int64(len(rows)))
+	for part := range slices.Chunk(rows, rowsPart) {
+		if err := s.stream.Send(&pb.RunSQLResponse{RowsPart: part, RowsSize: int64(len(rows))}); err != nil {
+			return err
+		}
+		s.heard()
+	}
+	return nil
+}
+
 // receive returns the response to a call. Large rows stay on the other node until this one has
-// memory for them.
+// memory for them. The later parts of a result go to the spool.
 func (l *streamLink) receive(ctx context.Context, c *pb.SQLCall) (*pb.RunSQLResponse, error) {
+	r := capability.Result{Rest: l.spool}
+	r.DropRows() // of an earlier attempt
 	resp, err := l.stream.Recv()
-	size := min(resp.GetRowsSize(), capability.MaxRows)
-	if size <= 0 {
+	if resp.GetRowsSize() <= 0 {
 		return resp, err
 	}
-	h := l.conn.host
+	h, onlyReads := l.conn.host, mayDropRows(l.dialect, c)
 	account := h.rowsAccount(l.conn.call.Caller.Database())
 	defer account.Close()
 	var refusal error
-	if !h.hasRoomForRows(size) {
-		refusal = account.Take(ctx, size)
-	}
-	var rows []byte
-	keeps := refusal == nil || !mayDropRows(l.dialect, c)
-	if keeps {
-		account.Set(size)
-		rows = make([]byte, 0, size)
-	}
-	for left := size; resp.GetRowsSize() > 0; resp, err = l.stream.Recv() {
-		if left -= int64(len(resp.GetRowsPart())); left < 0 {
-			return nil, errors.New("the node has sent more rows than it announced")
+	for resp.GetRowsSize() > 0 {
+		size := min(resp.GetRowsSize(), capability.MaxPart)
+		if refusal == nil && (r.Rows == nil || size >= capability.LargeRows) && !h.hasRoomForRows(size) {
+			if err := account.Take(ctx, size); onlyReads {
+				refusal = err
+			}
 		}
-		if keeps {
-			rows = append(rows, resp.GetRowsPart()...)
+		var rows []byte
+		if refusal == nil {
+			account.Set(int64(len(r.Rows)) + size)
+			rows = make([]byte, 0, size)
 		}
+		for left := size; left > 0; {
+			if left -= int64(len(resp.GetRowsPart())); left < 0 || resp.GetRowsSize() != size {
+				return nil, errors.New("the node has sent other rows than it announced")
+			}
+			if refusal == nil {
+				rows = append(rows, resp.GetRowsPart()...)
+			}
+			if resp, err = l.stream.Recv(); err != nil {
+				return nil, err
+			}
+		}
+		refusal = cmp.Or(refusal, r.AddPart(rows))
 	}
 	switch {
 	case resp.GetOutcome() == nil:
-	case keeps:
-		resp.Outcome.Rows = rows
+	case refusal == nil:
+		resp.Outcome.Rows = r.Rows
 	default:
-		dropRows(resp, refusal)
+		dropRows(resp, refusal, onlyReads)
 	}
-	return resp, err
+	return resp, nil
 }

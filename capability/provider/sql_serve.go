@@ -27,15 +27,17 @@ type served struct {
 	app      string             // set with the link
 	dialect  capability.Dialect // set with the link
 	stream   grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]
-	late     chan error // gets the end of an answer that a statement has given up; else nil
+	result   capability.Result // of the last statement, until it is sent
+	late     chan error        // gets the end of an answer that a statement has given up; else nil
 }
 
 // RunSQL serves a connection of a guest on another node until the stream ends.
 func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error {
 	s := &served{host: h, stream: stream}
 	defer s.close()
+	defer s.result.DropRows()
 	for {
-		c, err := receiveCall(stream)
+		c, err := receiveCall(stream, s.heard)
 		if errors.Is(err, io.EOF) || status.Code(err) == codes.Canceled { // the guest has closed its connection
 			return nil
 		}
@@ -55,13 +57,14 @@ func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQ
 	}
 }
 
-func receiveCall(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) (*pb.SQLCall, error) {
+func receiveCall(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse], heard func()) (*pb.SQLCall, error) {
 	var raw []byte
 	for more := true; more; {
 		req, err := stream.Recv()
 		if err != nil {
 			return nil, err
 		}
+		heard()
 		if raw, more = append(raw, req.GetCall()...), req.GetMore(); len(raw) > maxCall {
 			return nil, toWire(capability.Errorf(capability.Exhausted, "the statement has more than %d bytes", maxCall))
 		}
@@ -85,16 +88,20 @@ func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 		Text: string(c.GetText()), Args: c.GetArguments(), ReadOnly: c.GetReadOnly(), State: capability.SQLStateOf(c.GetState()),
 		Functions: capability.Functions{Declared: c.GetFunctions(), Call: s.ask}, Then: c.GetThen(),
 	}
+	st.InParts, st.Urgent = c.GetInParts(), c.GetUrgent()
 	for _, name := range c.GetNames() {
 		st.Names = append(st.Names, string(name))
 	}
 	var a answer
 	e, err := s.admit(ctx, c, &st)
 	if err == nil {
+		s.heard()
+		st.Spool = s.host.cfg.Spools.For(&st, s.app, e.def.Settings.DatabaseQuota)
 		a = s.link.run(ctx, e, replica.Call{
 			ID: [callIDBytes]byte(c.GetCallId()), Attempt: c.GetAttempt(), OnlyAsk: c.GetOnlyAsk(),
 			Began: time.Now().Add(-c.GetAge().AsDuration()),
 		}, st)
+		a.Settle(st.Spool, a.err == nil)
 	} else {
 		a.err = capability.FromError(err)
 		a.again = a.err.Status == capability.Unavailable || a.err.Status == capability.UnknownGrant // its table may be late
@@ -105,6 +112,7 @@ func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 	if group := s.host.cfg.Databases; a.again && e != nil && e.databases && group != nil {
 		a.leader = group.NotLeader().NodeID
 	}
+	s.result = a.Result
 	resp := a.response()
 	if st.State != nil {
 		resp.State = st.State.Message()
@@ -122,7 +130,7 @@ func (s *served) ask(ctx context.Context, question capability.Values) (capabilit
 	go func() {
 		err := s.stream.Send(&pb.RunSQLResponse{Question: question})
 		if err == nil {
-			answer, err = receiveCall(s.stream)
+			answer, err = receiveCall(s.stream, func() {})
 		}
 		done <- err
 	}()

@@ -20,7 +20,7 @@ import (
 const (
 	// callPart is the largest part of a call in one message, and maxCall more than a valid call has.
 	callPart = 1 << 20
-	maxCall  = capability.MaxStatement + capability.MaxArguments + capability.MaxSequenceBytes + 2*callPart
+	maxCall  = capability.MaxStatement + capability.MaxLargeArguments + capability.MaxSequenceBytes + 2*callPart
 )
 
 // streamLink is a connection on another node.
@@ -33,6 +33,9 @@ type streamLink struct {
 	life   context.Context                                               //nolint:containedctx // of the stream
 	end    context.CancelCauseFunc
 	grant  *capability.Grant // the last one that was sent
+
+	spool    capability.Spool // of the statement in progress
+	endPings func()           // nil unless a transaction of a process pauses
 }
 
 var errMoved = errors.New("the node doesn't answer, and the cluster has replaced it")
@@ -48,6 +51,8 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 			l.end(errMoved)
 		}
 	})()
+	l.stopPinging()
+	l.spool = s.Spool
 	resp, err := l.repeatSettings(s)
 	sent := false
 	if err == nil && resp.GetFailure() == nil {
@@ -80,6 +85,9 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		s.State.TotalChanges += resp.GetOutcome().GetChanges()
 	}
 	a := answerOf(resp)
+	if a.Rest = s.Spool; a.InTransaction && e.databases && resp.GetState().GetPatient() {
+		l.ping(e.def.Settings.Timeout)
+	}
 	switch {
 	case !e.databases:
 	case a.again:
@@ -113,7 +121,7 @@ func (l *streamLink) replaced() bool {
 func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {
 	c := &pb.SQLCall{
 		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt,
-		OnlyAsk: call.OnlyAsk, Then: s.Then,
+		OnlyAsk: call.OnlyAsk, Then: s.Then, InParts: s.InParts, Urgent: s.Urgent,
 		State: s.State.Message(), Functions: s.Functions.Declared,
 	}
 	for _, name := range s.Names {
@@ -157,6 +165,7 @@ func (l *streamLink) exchange(c *pb.SQLCall) (resp *pb.RunSQLResponse, sent bool
 func (l *streamLink) close() {
 	if l.end != nil {
 		l.end(context.Canceled)
+		l.stopPinging()
 	}
 }
 

@@ -149,6 +149,16 @@ func (b *Budget) ForBlobs(bytes int64) error {
 	}
 }
 
+// ForResults returns an error unless the disk has room for the temporary file of a query's rows.
+// Those leave half a reserve to keys and rows, and take nothing from the histories.
+func (b *Budget) ForResults(bytes int64) error {
+	if s := b.look(); s.free-s.reserve*3/2 < bytes {
+		return fmt.Errorf("%s has %s free, and must keep %s; delete data, or enlarge the disk",
+			b.dir, sizeOf(s.free), sizeOf(s.reserve*3/2))
+	}
+	return nil
+}
+
 // ForRecovery returns an error unless something that may take half of the reserve has room: a
 // module, a snapshot of the keys, or a part of a restore.
 func (b *Budget) ForRecovery(bytes int64) error {

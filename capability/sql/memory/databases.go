@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/capability/sql/spool"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
@@ -25,6 +26,8 @@ type databases struct {
 	limit      int64
 	budget     *sqlite.Budget
 	size, open atomic.Int64
+	app        string
+	spools     *spool.Store
 
 	mu  sync.Mutex // guards all, and the users of each
 	all map[string]*database
@@ -38,7 +41,8 @@ func NewSession(caller capability.Caller, o capability.Observer, dir string, lim
 		Permissions: []string{capability.SQLRead, capability.SQLWrite, "sql:database:*"},
 	}
 	ds := &databases{dir: dir, limit: limit, budget: sqlite.NewBudget(sqlite.NewCores(1)), all: map[string]*database{}}
-	ds.budget.ChargeTo(node, caller.Database())
+	ds.app, ds.spools = caller.Database(), &spool.Store{Dir: dir, Memory: node}
+	ds.budget.ChargeTo(node, ds.app)
 	return capability.NewSession(caller, []*capability.Grant{grant}, ds, o)
 }
 
@@ -77,6 +81,7 @@ type conn struct {
 	db       *database
 	sql      *sqlite.Conn    // nil until it is needed
 	ctx      context.Context //nolint:containedctx // of the statement; SQLite's files get none
+	state    *capability.SQLState
 	readOnly bool
 	reads    bool
 	hasTurn  bool
@@ -85,12 +90,13 @@ type conn struct {
 var errLocked = capability.Errorf(capability.Conflict, "database is locked")
 
 func (c *conn) Run(ctx context.Context, s capability.Statement) (r capability.Result, err error) {
-	if c.ctx, c.readOnly = ctx, s.ReadOnly; c.sql == nil {
+	if c.ctx, c.state, c.readOnly = ctx, s.State, s.ReadOnly; c.sql == nil {
 		if err := c.connect(); err != nil {
 			return r, err
 		}
 	}
 	c.sql.Use(c, s.State)
+	r.Rest = c.spools.For(&s, c.app, c.limit)
 	if err = c.sql.SetFunctions(ctx, s.Functions); err != nil {
 		err = cmp.Or(c.settle(), err) // the connection may be broken
 	}
@@ -99,6 +105,7 @@ func (c *conn) Run(ctx context.Context, s capability.Statement) (r capability.Re
 		r.Computed += c.sql.Computed()
 		err = cmp.Or(c.settle(), err)
 	}
+	r.Settle(r.Rest, err == nil)
 	r.InTransaction = c.sql != nil && c.sql.InTransaction()
 	return r, err
 }
@@ -132,7 +139,9 @@ func (c *conn) runFirst(ctx context.Context, text string, args *sqlite.Arguments
 
 // settle stores what a statement has committed, and ends the turn after a transaction.
 func (c *conn) settle() (err error) {
-	if changes := c.sql.Committed(); changes != nil {
+	if c.sql.Broken() { // its statement has failed, and must store nothing
+		c.disconnect()
+	} else if changes := c.sql.Committed(); changes != nil {
 		if err = c.lock(c.db.locks, maxOpen); err == nil {
 			c.size.Add(changes.Size() - c.db.file.Size())
 			err = c.db.file.Add(changes)
@@ -140,7 +149,7 @@ func (c *conn) settle() (err error) {
 		}
 		err = cmp.Or(err, changes.Close())
 	}
-	if err != nil || c.sql.Broken() {
+	if err != nil {
 		c.disconnect()
 	}
 	c.endTurn()
@@ -148,7 +157,11 @@ func (c *conn) settle() (err error) {
 }
 
 func (c *conn) lock(s *semaphore.Weighted, n int64) error {
-	ctx, cancel := context.WithTimeout(c.ctx, c.Patience())
+	limit := c.Patience()
+	if c.state.BusyTimeout != nil {
+		limit = max(limit, *c.state.BusyTimeout)
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, limit)
 	defer cancel()
 	if s.Acquire(ctx, n) != nil {
 		return cmp.Or[error](c.ctx.Err(), errLocked)

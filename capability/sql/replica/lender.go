@@ -175,7 +175,10 @@ func (h *holderLine) lend(ctx context.Context, ask *pb.LoanMessage, end context.
 		return err
 	}
 	defer h.group.release(d)
-	if err := d.takeTurn(ctx, nil, ask.GetPatience().AsDuration()); err != nil {
+	c := claim{
+		patience: ask.GetPatience().AsDuration(), busyTimeout: (*time.Duration)(ask.BusyTimeoutNanoseconds), urgent: ask.GetUrgent(),
+	}
+	if err := d.takeTurn(ctx, c); err != nil {
 		return err
 	}
 	defer d.endTurn()

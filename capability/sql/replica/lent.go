@@ -159,7 +159,7 @@ func (l *lent) run(ctx context.Context) error {
 			recalls = nil
 		} else if recalls == nil {
 			recalls = time.Tick(l.silence / mostRecalls)
-			l.to.tell(d.loanMessage(pb.LoanMessage_KIND_RECALL, l.id))
+			l.recall()
 		}
 		select {
 		case t := <-l.whole:
@@ -178,7 +178,7 @@ func (l *lent) run(ctx context.Context) error {
 			if repeated++; repeated%mostRecalls == 0 {
 				d.seat.Raft.Barrier(time.Second)
 			}
-			l.to.tell(d.loanMessage(pb.LoanMessage_KIND_RECALL, l.id))
+			l.recall()
 		case <-done:
 		case <-d.wanted:
 		case <-d.ended:
@@ -187,6 +187,12 @@ func (l *lent) run(ctx context.Context) error {
 			return noLoan(context.Cause(ctx))
 		}
 	}
+}
+
+func (l *lent) recall() {
+	m := l.db.loanMessage(pb.LoanMessage_KIND_RECALL, l.id)
+	m.Urgent = l.db.isWantedUrgently()
+	l.to.tell(m)
 }
 
 // acknowledge tells the holder if more commits are applied than it was told, and returns how many.

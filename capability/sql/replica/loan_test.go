@@ -58,6 +58,7 @@ func TestLoans(t *testing.T) {
 		{"connections-outlive-loans", connectionsOutliveLoans},
 		{"recall-waits-for-a-transaction", recallWaitsForATransaction},
 		{"recall-evicts-an-idle-transaction", recallEvictsAnIdleTransaction},
+		{"only-urgent-recall-evicts-a-process", onlyUrgentRecallEvictsAProcess},
 		{"refusal-names-the-fence", refusalNamesTheFence},
 		{"replaced-writer-loses-the-turn", replacedWriterLosesTheTurn},
 		{"idle-transaction-lasts-without-a-recall", idleTransactionLastsWithoutARecall},

@@ -87,6 +87,7 @@ func (o *Object) Run(ctx context.Context, s capability.Statement, own bool) (r c
 	}
 	c, args := &o.conn, sqlite.ArgumentsOf(&s)
 	before := c.state.TotalChanges
+	r.Rest = c.txn.limits.Spools.For(&s, c.txn.limits.Owner, c.txn.limits.Quota)
 	for text := s.Text; text != "" && err == nil; {
 		text, err = o.runFirst(ctx, text, args, &r, own)
 	}
@@ -94,7 +95,9 @@ func (o *Object) Run(ctx context.Context, s capability.Statement, own bool) (r c
 	if c.sql.Broken() || o.open != nil && !c.sql.InTransaction() { // earlier writes of the task are lost
 		o.err = cmp.Or[error](err, errReplaced)
 	}
-	return r, cmp.Or(err, o.err)
+	err = cmp.Or(err, o.err)
+	r.Settle(r.Rest, err == nil)
+	return r, err
 }
 
 // takeTurn keeps others from writing until Commit.
@@ -110,7 +113,7 @@ func (o *Object) takeTurn(ctx context.Context) (err error) {
 		return err
 	}
 	until(ctx, adminPatience, func() bool { // the voters may be gathering
-		err = c.db.takeTurn(ctx, nil, t.limits.Patience)
+		err = c.db.takeTurn(ctx, claim{patience: t.limits.Patience})
 		return !isAgain(err) || !c.db.valid()
 	})
 	if t.hasTurn = err == nil; err == nil && c.sql.Conn == nil {

@@ -39,6 +39,7 @@ func (g *Group) Read(
 	if err == nil {
 		state := *s.State
 		conn.Use(q, &state)
+		r.Rest = s.Spool
 		err = q.run(ctx, conn.Conn, s, &r)
 		r.Computed = conn.Computed()
 		from.give(conn)

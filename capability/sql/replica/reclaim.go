@@ -62,7 +62,7 @@ func (g *Group) reclaim(ctx context.Context, k key) error {
 
 func (d *database) reclaim(ctx context.Context) error {
 	for {
-		if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
+		if err := d.takeTurn(ctx, claim{patience: adminPatience}); err != nil {
 			return err
 		}
 		content, err := d.withoutFreePages(ctx)

@@ -41,7 +41,7 @@ func (d *database) replace(ctx context.Context, r *Replacement, prepare func() (
 	if err != nil {
 		return Replaced{}, err
 	}
-	if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
+	if err := d.takeTurn(ctx, adminClaim); err != nil {
 		_ = content.Close() // nothing in it is needed
 		return Replaced{}, err
 	}

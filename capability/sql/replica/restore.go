@@ -62,7 +62,7 @@ func (d *database) towards(ctx context.Context, wanted pages.Reader, quota int64
 	if wanted.Size() > quota {
 		return nil, quotaError(d.key, quota)
 	}
-	if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
+	if err := d.takeTurn(ctx, adminClaim); err != nil {
 		return nil, err
 	}
 	blocks := 0

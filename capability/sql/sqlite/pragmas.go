@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -85,7 +86,7 @@ func (c *Conn) answer(p pragma) (query string, err error) {
 	case lenientSyntax:
 		return c.lenientQuery(), nil
 	case "busy_timeout":
-		return fmt.Sprintf("SELECT %d AS timeout", 2*c.source.Patience().Milliseconds()), nil
+		return fmt.Sprintf("SELECT %d AS timeout", c.busyTimeout(p).Milliseconds()), nil
 	case "wal_checkpoint":
 		if c.state.WAL {
 			return "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed", nil
@@ -98,6 +99,19 @@ func (c *Conn) answer(p pragma) (query string, err error) {
 		return "PRAGMA " + p.name, nil
 	}
 	return "", nil
+}
+
+// busyTimeout returns how long the guest waits for other writers. Only a process can set that.
+func (c *Conn) busyTimeout(p pragma) time.Duration {
+	if p.sets && c.state.Patient {
+		var ms int32
+		_, _ = fmt.Sscanf(p.value, "%d", &ms) // SQLite takes 0 for anything else, too
+		c.state.BusyTimeout = new(time.Duration(max(ms, 0)) * time.Millisecond)
+	}
+	if c.state.BusyTimeout != nil {
+		return *c.state.BusyTimeout
+	}
+	return 2 * c.source.Patience()
 }
 
 // isOn reports whether SQLite takes the value of a pragma for true.

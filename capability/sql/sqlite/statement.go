@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"regexp"
 
 	"github.com/ncruces/go-sqlite3"
@@ -170,10 +171,12 @@ func (s *Stmt) Close() {
 }
 
 // Run runs the statement. It replaces the columns and rows of the result, and adds to its changes.
+// If the result has a spool as its Rest, that gets the later parts.
 func (s *Stmt) Run(ctx context.Context, args *Arguments, r *capability.Result) error {
 	c := s.conn
 	defer s.Close()
-	r.Columns, r.Rows = nil, nil
+	r.Columns = nil
+	r.DropRows()
 	err := c.guard(ctx, func() error {
 		if err := args.bind(s); err != nil {
 			return err
@@ -234,16 +237,37 @@ func (s *Stmt) step(r *capability.Result) error {
 func (s *Stmt) readRows(r *capability.Result) error {
 	more := s.stmt.Step()
 	r.Columns = s.describe() // the first step prepares it again if the schema has changed
+	var part capability.Values
+	most, full, tooLarge := capability.MaxRows, math.MaxInt, capability.ErrTooManyRows
+	if r.Rest != nil {
+		most, full, tooLarge = capability.MaxPart, capability.FirstPart, errLargeRow
+	}
 	for ; more; more = s.stmt.Step() {
 		for n := range r.Columns {
-			if r.Rows = r.Rows.Append(s.value(n)); len(r.Rows) > capability.MaxRows {
-				return capability.ErrTooManyRows
+			if part = part.Append(s.value(n)); len(part) > most {
+				return tooLarge
 			}
 		}
-		s.conn.memory.result = int64(len(r.Rows))
+		if s.conn.memory.result = int64(len(r.Rows) + len(part)); len(part) >= full {
+			if err := r.AddPart(part); err != nil {
+				return err
+			}
+			if part = part[:0]; full == capability.FirstPart { // the result has kept its memory
+				part, full = nil, capability.LaterPart
+			}
+			s.conn.cpu.pass()
+		}
 	}
-	return s.stmt.Err()
+	if err := s.stmt.Err(); err != nil {
+		return err
+	}
+	err := r.AddPart(part)
+	s.conn.broken = s.conn.broken || err != nil && s.Writes() // it has ended, but must have no effect
+	return err
 }
+
+var errLargeRow = capability.Errorf(capability.Exhausted,
+	"a row of the result is larger than %d MiB; select fewer columns, or parts of values with substr", capability.MaxRows>>20)
 
 func (s *Stmt) describe() []capability.Column {
 	if prepared := s.stmt.Status(sqlite3.STMTSTATUS_REPREPARE, false); prepared != s.prepared {

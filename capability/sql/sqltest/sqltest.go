@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/spool"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -29,6 +30,9 @@ func Queues(t testing.TB, in capability.SQL) capability.Queues {
 	t.Cleanup(queues.Close)
 	return queues.Provider(queue.Quota{ProviderID: capability.TypeQueue, Bytes: capability.DefaultQueueQuota})
 }
+
+// Spools keeps the large results of all tests.
+var Spools spool.Store
 
 var limits = replica.Limits{Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout}
 
@@ -86,6 +90,8 @@ type conn struct{ *replica.Conn }
 func (c conn) Run(ctx context.Context, s capability.Statement) (capability.Result, error) {
 	var call replica.Call
 	rand.Read(call.ID[:])
+	s.Spool = Spools.For(&s, "", limits.Quota)
 	r, _, err := c.Conn.Run(ctx, call, s, limits)
+	r.Settle(s.Spool, err == nil)
 	return r, err
 }

@@ -90,7 +90,9 @@ func (oneNode) Voters() []string         { return nil }
 
 func (n oneNode) OpenObject(ctx context.Context, database string) (objects.Storage, error) {
 	o, err := n.group.OpenObject(ctx, database, func() (replica.Limits, error) {
-		return replica.Limits{Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout}, nil
+		return replica.Limits{
+			Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout, Spools: &sqltest.Spools,
+		}, nil
 	})
 	return &delayed{Object: o, replication: &n.of.Replication}, err
 }

@@ -15,7 +15,7 @@ var Functions = native.Functions{
 	"objectStreams": inGuest(countStreams), "objectOutOfMemory": inObject(outOfMemory),
 
 	"storageRun": inObject(run), "storageHold": inObject(hold), "storageSync": inObject(awaitGate),
-	"storageWriting": inObject(writing), "storageEmptied": inObject(emptied),
+	"storageWriting": inObject(writing), "storageEmptied": inObject(emptied), "storageNext": inObject(next),
 
 	"acceptedAdd": inGuest(accept), "acceptedList": inObject(listSockets), "acceptedAuto": inObject(autoResponse),
 	"acceptedSend": withSocket(sendFrame), "acceptedRelease": withSocket(release), "acceptedAbout": withSocket(describe),

@@ -51,7 +51,8 @@ declare module '../core/host' {
     objectBlock(below?: number): number;
 
     storageRun(text: string, args: Cell[], own: true): Cell[];
-    storageRun(text: string, args: Cell[], own: false): [cells: Cell[], names: string[], written: number];
+    storageRun(text: string, args: Cell[], own: false): [cells: Cell[], names: string[], written: number, rest: number];
+    storageNext(result: number): [cells: Cell[], rest: number];
     /** Says whether the next transaction outlasts its task. */
     storageHold(held: boolean): void;
     storageSync(): Promise<void>;

@@ -1,6 +1,7 @@
-// storage.sql. A statement runs to its end at once, and its cursor has all rows.
+// storage.sql. A statement runs to its end at once, and its cursor takes the rows in parts.
 
 import { bytesOf, isBufferSource } from '../core/idl';
+import { drop, dropWith } from '../sqlite/rest';
 import { type Cell, host } from './host';
 
 type Row = Record<string, unknown>;
@@ -18,15 +19,34 @@ function cellOf(value: unknown): Cell {
 }
 
 class Cursor {
-  readonly #cells: Cell[];
+  #cells: Cell[];
   readonly #names: string[];
   readonly #written: number;
   #at = 0;
+  /** The number of the result on the host, or 0 if no part follows. */
+  #rest: number;
+  #earlierCells = 0;
 
-  constructor(result: [Cell[], string[], number]) {
+  constructor(result: [Cell[], string[], number, number]) {
     this.#cells = result[0];
     this.#names = result[1];
     this.#written = result[2];
+    this.#rest = result[3];
+    dropWith(this, this.#rest);
+  }
+
+  #hasRow(): boolean {
+    if (this.#at < this.#cells.length) return true;
+    if (this.#rest === 0) return false;
+    try {
+      [this.#cells, this.#rest] = host.storageNext(this.#rest);
+    } catch (error) {
+      drop(this.#rest); // another attempt must not skip the lost part
+      throw error;
+    }
+    this.#earlierCells += this.#at;
+    this.#at = 0;
+    return true;
   }
 
   #cell(): unknown {
@@ -42,7 +62,7 @@ class Cursor {
   }
 
   next(): { done: boolean; value?: Row } {
-    return this.#at < this.#cells.length ? { done: false, value: this.#row() } : { done: true };
+    return this.#hasRow() ? { done: false, value: this.#row() } : { done: true };
   }
 
   [Symbol.iterator](): this {
@@ -50,12 +70,12 @@ class Cursor {
   }
 
   *raw(): Generator<unknown[]> {
-    while (this.#at < this.#cells.length) yield this.#names.map(() => this.#cell());
+    while (this.#hasRow()) yield this.#names.map(() => this.#cell());
   }
 
   toArray(): Row[] {
     const rows = [];
-    while (this.#at < this.#cells.length) rows.push(this.#row());
+    while (this.#hasRow()) rows.push(this.#row());
     return rows;
   }
 
@@ -72,7 +92,7 @@ class Cursor {
   /** Counts the rows of the result, one ahead of the cursor. Nobody counts those that SQLite skips. */
   get rowsRead(): number {
     const width = this.#names.length || 1;
-    return Math.min(this.#at + width, this.#cells.length) / width;
+    return (this.#earlierCells + this.#at) / width + Number(this.#at < this.#cells.length || this.#rest !== 0);
   }
 
   get rowsWritten(): number {

@@ -12,8 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
-// run takes statements, their arguments, and whether they are the library's. It returns all cells,
-// and for the app also the names of the columns and the number of written rows.
+// run takes statements, their arguments, and whether they are the library's. The library gets all
+// cells. The app gets the first ones, with the other results that host.ts declares.
 func run(c *native.Call, g *objects.Guest) (any, error) {
 	s, own := capability.Statement{Text: c.Text(0), Args: sqlite.ValuesOf(c.List(1))}, c.Bool(2)
 	if word, rest := capability.Keyword(s.Text); word == "" && rest == "" {
@@ -22,7 +22,9 @@ func run(c *native.Call, g *objects.Guest) (any, error) {
 	if c.Session != nil && c.Session.Caller().Zone != "" {
 		s.State = &capability.SQLState{Zone: c.Session.Caller().Zone}
 	}
+	s.InParts = !own
 	var r capability.Result
+	defer r.DropRows() // unless the run has taken them
 	began, err := time.Now(), s.Validate()
 	if err == nil {
 		c.RunSQL(func(ctx context.Context) {
@@ -44,7 +46,13 @@ func run(c *native.Call, g *objects.Guest) (any, error) {
 	for n, column := range r.Columns {
 		names[n] = column.Name
 	}
-	return []any{cells, names, r.Changes}, nil
+	return []any{cells, names, r.Changes, sqlite.KeepRest(c.Run, &r)}, nil
+}
+
+// next takes the number of a result. It returns the next cells, and the number again or else 0.
+func next(c *native.Call, _ *objects.Guest) (any, error) {
+	rows, rest, err := sqlite.NextPart(c)
+	return []any{cellsOf(c.Run, rows), rest}, err
 }
 
 // explain returns the message of a failed statement. Apps look for the codes in it.

@@ -70,9 +70,13 @@ class Statement {
     return this.database._run(this.#query.text, this.#bound ?? valuesOf(this.#query, args));
   }
 
-  #rows(args: unknown[], most?: number): unknown[] {
+  #read(args: unknown[]): Outcome {
     if (!this.reader) throw new TypeError('This statement does not return data. Use run() instead');
-    const rows = this.database._connection.rows(this.#run(args), this.#form !== 'objects', this.#bigints, most);
+    return this.#run(args);
+  }
+
+  #rows(args: unknown[], most?: number): unknown[] {
+    const rows = this.database._connection.rows(this.#read(args), this.#form !== 'objects', this.#bigints, most);
     return this.#form === 'pluck' ? rows.map((row) => (row as unknown[])[0]) : rows;
   }
 
@@ -90,7 +94,9 @@ class Statement {
   }
 
   *iterate(...args: unknown[]): Generator<unknown> {
-    yield* this.#rows(args);
+    const form = this.#form;
+    for (const row of this.database._connection.iterate(this.#read(args), form !== 'objects', this.#bigints))
+      yield form === 'pluck' ? (row as unknown[])[0] : row;
   }
 
   bind(...args: unknown[]): this {
@@ -133,12 +139,13 @@ class Database {
 
   constructor(
     readonly name = '',
-    options: { readonly?: boolean; fileMustExist?: boolean; verbose?: Callback } = {},
+    options: { readonly?: boolean; fileMustExist?: boolean; timeout?: number; verbose?: Callback } = {},
   ) {
     if (typeof name !== 'string') throw new TypeError('Expected first argument to be a string');
     this.readonly = Boolean(options.readonly);
     this.#connection = new Connection(flavor, name.trim(), this.readonly, this.readonly || Boolean(options.fileMustExist));
     [this.memory, this.#verbose] = [this.#connection.path === '', options.verbose];
+    this.#connection.setTimeout(options.timeout);
   }
 
   get _connection(): Connection {
@@ -213,7 +220,7 @@ class Database {
     return this;
   }
 
-  /** Statements return all rows at once, so none keeps another from running. */
+  /** Statements run to their end at once, so none keeps another from running. */
   unsafeMode(): this {
     return this;
   }

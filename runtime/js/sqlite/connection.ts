@@ -6,6 +6,7 @@ import { bytesOf } from '../core/idl';
 import { cleanups, inHandler } from '../core/run';
 import { resolve } from '../node/path';
 import { Query } from './query';
+import { drop, dropWith } from './rest';
 
 /** A value for the host. An integer has its upper and its lower 32 bits. */
 type Bound = null | number | string | Uint8Array | [number, number];
@@ -19,6 +20,8 @@ export interface Outcome {
   inTransaction: boolean;
   columns: [name: string, type: string][];
   cells: Cell[];
+  /** The number under which the host keeps further cells, or 0. */
+  rest: number;
   changes: number;
   lastId: string;
 }
@@ -28,6 +31,7 @@ declare module '../core/host' {
     sqliteOpen(path: string, create: boolean): number;
     sqliteRun(connection: number, text: string, values: Bound[], readOnly: boolean, functions: string): Outcome;
     sqliteAnswer(connection: number, result: Bound[]): Outcome;
+    sqliteNext(result: number): [cells: Cell[], rest: number];
     sqliteClose(connection: number): void;
   }
 }
@@ -103,11 +107,16 @@ export class Connection {
     return query;
   }
 
+  /** Sets how many milliseconds a process waits for other writers, if the program has said that. */
+  setTimeout(timeout: number | undefined): void {
+    if (timeout !== undefined) this.run(`PRAGMA busy_timeout = ${Math.trunc(timeout)}`);
+  }
+
   /** Runs statements. The values are those of the parameters, in the order of their numbers. */
   run(text: string, values: unknown[] = []): Outcome {
     if (!inHandler() && /^\s*PRAGMA\s[^;]+=[^;]+;?\s*$/i.test(text)) {
       this.#settings.push(text);
-      return { inTransaction: false, columns: [], cells: [], changes: 0, lastId: '0' };
+      return { inTransaction: false, columns: [], cells: [], rest: 0, changes: 0, lastId: '0' };
     }
     const handle = this.#connect();
     let outcome = host.sqliteRun(handle, text, values.map(this.#bind, this), this.readOnly, this.#declared);
@@ -115,6 +124,7 @@ export class Connection {
     while (outcome.question) outcome = host.sqliteAnswer(handle, this.#answer(outcome.question, thrown));
     this.inTransaction = outcome.inTransaction;
     if (outcome.failure) throw thrown.length > 0 ? thrown[0] : this.flavor.failure(...outcome.failure);
+    dropWith(outcome, outcome.rest);
     return outcome;
   }
 
@@ -150,8 +160,26 @@ export class Connection {
     return cell.real ?? this.flavor.blob(Uint8Array.fromBase64(cell.blob!));
   }
 
-  /** Returns up to some rows of an outcome, as objects or arrays. */
-  rows({ columns, cells }: Outcome, arrays: boolean, bigints: boolean, most = Infinity): unknown[] {
+  /** Returns the rows of an outcome, as objects or arrays. `most` may be 1 for only the first. */
+  rows(outcome: Outcome, arrays: boolean, bigints: boolean, most = Infinity): unknown[] {
+    if (outcome.rest !== 0 && most > 1) return [...this.iterate(outcome, arrays, bigints)];
+    drop(outcome.rest);
+    return this.#rowsOfPart(outcome, arrays, bigints, most);
+  }
+
+  *iterate(outcome: Outcome, arrays: boolean, bigints: boolean): Generator<unknown> {
+    try {
+      for (;;) {
+        yield* this.#rowsOfPart(outcome, arrays, bigints, Infinity);
+        if (outcome.rest === 0) return;
+        [outcome.cells, outcome.rest] = host.sqliteNext(outcome.rest);
+      }
+    } finally {
+      drop(outcome.rest);
+    }
+  }
+
+  #rowsOfPart({ columns, cells }: Outcome, arrays: boolean, bigints: boolean, most: number): unknown[] {
     const keys = columns.map(([name], n) => (arrays ? n : name));
     const rows = [];
     for (let at = 0; at < cells.length && rows.length < most; ) {

@@ -35,7 +35,7 @@ const invalidState = (message: string): Error => nodeError(Error, 'ERR_INVALID_S
 
 type Flag =
   'open' | 'readOnly' | 'enableForeignKeyConstraints' | 'enableDoubleQuotedStringLiterals' | 'readBigInts' | 'returnArrays';
-type Options = Partial<Record<Flag | 'allowBareNamedParameters' | 'allowUnknownNamedParameters', boolean>>;
+type Options = Partial<Record<Flag | 'allowBareNamedParameters' | 'allowUnknownNamedParameters', boolean>> & { timeout?: number };
 
 class StatementSync {
   readonly #connection: () => Connection;
@@ -83,7 +83,7 @@ class StatementSync {
   }
 
   *iterate(...args: unknown[]): Generator<unknown> {
-    yield* this.#rows(args);
+    yield* this.#connection().iterate(this.#run(args), Boolean(this.#options.returnArrays), Boolean(this.#options.readBigInts));
   }
 
   run(...args: unknown[]): object {
@@ -138,6 +138,7 @@ class DatabaseSync {
   open(): void {
     if (this.#opened) throw invalidState('database is already open');
     this.#opened = new Connection(flavor, this.#file, Boolean(this.#options.readOnly));
+    this.#opened.setTimeout(this.#options.timeout);
     if (this.#options.enableForeignKeyConstraints === false) this.exec('PRAGMA foreign_keys = OFF');
     if (this.#options.enableDoubleQuotedStringLiterals) this.exec('PRAGMA lenient_syntax = ON');
   }

@@ -10,8 +10,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// Functions are those that connection.ts declares.
-var Functions = native.Functions{"sqliteOpen": open, "sqliteRun": run, "sqliteAnswer": answer, "sqliteClose": closeConnection}
+// Functions are those that connection.ts and rest.ts declare.
+var Functions = native.Functions{
+	"sqliteOpen": open, "sqliteRun": run, "sqliteAnswer": answer, "sqliteClose": closeConnection,
+	"sqliteNext": next, "sqliteDrop": drop,
+}
 
 // connection is the connection to a database.
 type connection struct {
@@ -47,6 +50,7 @@ func (all *connections) Close() {
 func (c *connection) close() {
 	if c.session.Disconnect(c.Number); c.running != nil {
 		<-c.running.done
+		c.running.result.DropRows()
 	}
 }
 
@@ -95,6 +99,7 @@ func run(c *native.Call) (any, error) {
 		return nil, native.TypeError("This database connection is busy executing a query")
 	}
 	st := capability.Statement{Text: c.Text(1), Args: ValuesOf(c.List(2)), ReadOnly: c.Bool(3), State: &conn.state}
+	st.InParts, conn.state.Patient = true, c.Process != nil
 	s := &statement{}
 	do := func() {
 		if capability.MayCommit(st.Text) {
@@ -105,6 +110,7 @@ func run(c *native.Call) (any, error) {
 		}
 	}
 	if st.Functions.Declared = c.Text(4); st.Functions.Declared == "" {
+		defer s.result.DropRows() // the run may end before it has the outcome
 		c.Block(do)
 		return s.outcome(c.Run)
 	}
@@ -155,6 +161,28 @@ func answer(c *native.Call) (any, error) {
 	}
 	conn.running.answers <- ValuesOf(c.List(1))
 	return conn.await(c.Run)
+}
+
+// next takes the number of a result. It returns the next cells, and the number again or else 0.
+func next(c *native.Call) (any, error) {
+	rows, rest, err := NextPart(c)
+	if err != nil {
+		return nil, err
+	}
+	return native.AsJSON([]any{encode(c.Run, rows), rest})
+}
+
+// NextPart continues the result whose number is the first argument; see [capability.Cursors.Next].
+func NextPart(c *native.Call) (rows capability.Values, rest int64, err error) {
+	number, cursors := int64(c.Int(0)), native.State[capability.Cursors](c.Run)
+	c.Block(func() { rows, rest, err = cursors.Next(number) })
+	return rows, rest, err
+}
+
+func drop(c *native.Call) (any, error) {
+	number, cursors := int64(c.Int(0)), native.State[capability.Cursors](c.Run)
+	c.Block(func() { cursors.Drop(number) })
+	return nil, nil
 }
 
 // closeConnection ignores unknown numbers, as a script may close a connection of an earlier run.

@@ -61,6 +61,7 @@ func encode(r *native.Run, values capability.Values) json.RawMessage {
 var codes = map[capability.Status]int{capability.Conflict: 5, capability.PermissionDenied: 8, capability.Unavailable: 10}
 
 func (s *statement) outcome(r *native.Run) (any, error) {
+	defer s.result.DropRows()
 	r.Charge(s.result.Computed)
 	if s.err != nil {
 		e := capability.FromError(s.err)
@@ -76,8 +77,16 @@ func (s *statement) outcome(r *native.Run) (any, error) {
 	}
 	return native.AsJSON(map[string]any{
 		"inTransaction": s.result.InTransaction, "columns": columns, "cells": encode(r, s.result.Rows),
-		"changes": s.result.Changes, "lastId": strconv.FormatInt(s.result.LastInsertID, 10),
+		"changes": s.result.Changes, "lastId": strconv.FormatInt(s.result.LastInsertID, 10), "rest": KeepRest(r, &s.result),
 	})
+}
+
+// KeepRest moves the later parts of a result to the run. It returns their number, or 0 for none.
+func KeepRest(r *native.Run, result *capability.Result) (number int64) {
+	if result.Rest != nil {
+		number, result.Rest = native.State[capability.Cursors](r).Add(result.Rest), nil
+	}
+	return number
 }
 
 // The names of the result codes with which SQLite rejects statements.

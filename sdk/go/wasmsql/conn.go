@@ -34,6 +34,7 @@ type conn struct {
 	inTx  bool   // from BeginTx until Commit or Rollback
 	flags uint32 // of the statements in that transaction
 	args  []byte // the last encoded arguments, for their memory
+	rest  int64  // see takeRest
 
 	// Guests are slow at text, and often repeat a statement.
 	lastQuery   string
@@ -59,6 +60,7 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	if err != nil {
 		return nil, err
 	}
+	_ = c.drop(c.takeRest()) // the statement has succeeded, and its rows also end with the connection
 	return result{changes: b.integer(), lastID: b.integer(), hasID: c.dialect == sqlite || c.dialect == mysql}, nil
 }
 
@@ -78,7 +80,7 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 		}
 	}
 	b = b[len(c.lastColumns.encoded):]
-	return &rows{columns: c.lastColumns, all: b, unread: b}, nil
+	return &rows{columns: c.lastColumns, all: b, unread: b, conn: c, rest: c.takeRest()}, nil
 }
 
 // Ping implements [driver.Pinger].
@@ -179,8 +181,10 @@ func (c *conn) call(ctx context.Context, query string, args, names []byte, most 
 	}
 	argsAt, argsSize := abi.Data(args)
 	namesAt, namesSize := abi.Data(names)
-	size := abi.SQLRun(c.number, c.capability, c.database, query, argsAt, argsSize, namesAt, namesSize, c.flags, timeout)
-	size = abi.Finished(size, ctx.Done(), c.answer)
+	size := c.runAsDriver(func(more uint32) int32 {
+		size := abi.SQLRun(c.number, c.capability, c.database, query, argsAt, argsSize, namesAt, namesSize, c.flags|more, timeout)
+		return abi.Finished(size, ctx.Done(), c.answer)
+	})
 	if c.open = inTransaction(c.number); size >= 0 {
 		return abi.ResultUpTo(min(size, most)), nil
 	}

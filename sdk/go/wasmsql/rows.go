@@ -3,17 +3,20 @@ package wasmsql
 import (
 	"bytes"
 	"database/sql/driver"
-	"io"
 	"reflect"
 	"slices"
 	"strings"
 )
 
-// rows is the result of a query. All of it is in the guest's memory.
+// rows is the result of a query. Only the SQLite drivers of a process get it in parts.
 type rows struct {
 	*columns
 
-	all, unread values
+	conn *conn
+	rest int64 // the number of the result on the node; 0 if no part follows
+	err  error // of reading a part
+
+	all, unread values         // of the current part
 	row         []driver.Value // as it is stored; only with Go 1.27 and later
 }
 
@@ -62,8 +65,8 @@ func (r *rows) Columns() []string { return slices.Clone(r.names) }
 
 // Next implements [driver.Rows].
 func (r *rows) Next(to []driver.Value) error {
-	if len(r.unread) == 0 {
-		return io.EOF
+	if err := r.fill(); err != nil {
+		return err
 	}
 	for i := range to {
 		to[i] = r.convert(i, r.unread.next())
@@ -88,7 +91,7 @@ func (r *rows) convert(column int, v driver.Value) driver.Value {
 func (r *rows) ColumnTypeDatabaseTypeName(column int) string { return r.types[column] }
 
 // ColumnTypeScanType implements [driver.RowsColumnTypeScanType]. It returns the type that all
-// values of the column have, or any if they differ or one is NULL.
+// values of the column have, or any if they differ, one is NULL, or some haven't arrived.
 func (r *rows) ColumnTypeScanType(column int) reflect.Type {
 	var common reflect.Type
 	for rest, i := r.all, 0; len(rest) > 0; i++ {
@@ -100,7 +103,7 @@ func (r *rows) ColumnTypeScanType(column int) reflect.Type {
 			common = t
 		}
 	}
-	if common == nil {
+	if common == nil || r.rest != 0 {
 		return reflect.TypeFor[any]()
 	}
 	return common
@@ -108,6 +111,7 @@ func (r *rows) ColumnTypeScanType(column int) reflect.Type {
 
 // Close implements [driver.Rows].
 func (r *rows) Close() error {
-	r.all, r.unread, r.row = nil, nil, nil
-	return nil
+	rest := r.rest
+	r.all, r.unread, r.row, r.rest = nil, nil, nil, 0
+	return r.conn.drop(rest)
 }

@@ -5,15 +5,14 @@ package wasmsql
 import (
 	"database/sql"
 	"database/sql/driver"
-	"io"
 )
 
 var _ driver.RowsColumnScanner = (*rows)(nil)
 
 // NextRow implements [driver.RowsColumnScanner].
 func (r *rows) NextRow() error {
-	if len(r.unread) == 0 {
-		return io.EOF
+	if err := r.fill(); err != nil {
+		return err
 	}
 	if r.row == nil {
 		r.row = make([]driver.Value, len(r.names))

@@ -37,3 +37,17 @@ test("a statement calls the script's functions", () => {
   early.function('closes', () => void early.close());
   assert.throws(() => early.exec('SELECT closes()'), TypeError);
 });
+
+test('large results come in parts, beside other statements', () => {
+  const text = `SELECT value, printf('%.5000c', 'a') AS text FROM generate_series(1, ?)`;
+  for (const db of [new DatabaseSync('a.db', { timeout: 100 }), new Database('a.db', { timeout: 100 })]) {
+    const query = db.prepare(text);
+    let last = 0;
+    for (const { value } of query.iterate(400)) {
+      assert.equal(value, ++last);
+      if (value === 250) assert.deepEqual([query.get(300).value, query.all(300).length], [1, 300]);
+    }
+    assert.equal(last, 400);
+    assert.equal(query.get(7000).value, 1);
+  }
+});
