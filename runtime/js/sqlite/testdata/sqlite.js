@@ -16,6 +16,12 @@ test('node:sqlite keeps the types of values', () => {
   assert.throws(() => query.get({ other: 1 }), /Unknown named parameter/);
 });
 
+test('numbers after a prefix are names', () => {
+  assert.equal(early.prepare('SELECT $2 || $1').pluck().get({ 1: 'a', 2: 'b' }), 'ba');
+  assert.equal(early.prepare('SELECT ?2 || ?1').pluck().get({ 1: 'a', 2: 'b' }), 'ba');
+  assert.equal(new DatabaseSync('a.db').prepare('SELECT $2 || $1 AS v').get({ $1: 'a', $2: 'b' }).v, 'ba');
+});
+
 test('transactions nest, and describing a statement changes nothing', async (env) => {
   early.exec('CREATE TABLE "a b" (n INTEGER UNIQUE)');
   early.prepare('CREATE TRIGGER t AFTER INSERT ON "a b" BEGIN SELECT 1; SELECT CASE 1 WHEN 1 THEN 2 END; END;').run();
