@@ -40,7 +40,11 @@ func (c *SQLiteConn) RegisterFunc(name string, function any, pure bool) error {
 		if err, failed := out[len(out)-1].Interface().(error); failed {
 			return nil, err
 		}
-		return driver.DefaultParameterConverter.ConvertValue(out[0].Interface())
+		result, err := driver.DefaultParameterConverter.ConvertValue(out[0].Interface())
+		if blob, ok := result.([]byte); ok && len(blob) == 0 {
+			result = nil
+		}
+		return result, err
 	})
 }
 

@@ -23,6 +23,11 @@ type SQLiteDriver struct {
 // SQLiteTimestampFormats are the formats of times. The driver writes the first one.
 var SQLiteTimestampFormats = slices.Clone(sqlite.Layouts)
 
+// Version returns the version of SQLite on the nodes of the release that has built the program.
+func Version() (text string, number int, sourceID string) {
+	return "3.54.1", 3054001, "2026-10-16 14:45:20 555e07ef33f69a0957d24d8e555b702464a131d6f1607f4c3c1e4551e8e6ca76"
+}
+
 // Open implements [driver.Driver].
 func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
 	opened, err := sqlite.Driver{Rules: rules, Configure: configure, Translate: func(code int, cause error) error {

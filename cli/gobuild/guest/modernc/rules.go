@@ -20,7 +20,7 @@ var rules = sync.OnceValue(func() *sqlite.Rules {
 	const module = "modernc.org/sqlite"
 	r := &sqlite.Rules{
 		Options: []string{"_pragma", "_time_format", "_txlock"}, Bind: bind, Lock: lock, TypeName: strings.ToUpper,
-		PreparesLate: isFork || sqlite.Before(module, 1, 41, 0), HasLengths: true,
+		PreparesLate: isFork || sqlite.Before(module, 1, 41, 0), HasLengths: true, BindsNumbers: true,
 	}
 	if isFork {
 		return r

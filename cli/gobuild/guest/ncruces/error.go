@@ -19,6 +19,9 @@ func (e *Error) Code() ErrorCode { return e.code.Code() }
 // ExtendedCode returns the extended result code.
 func (e *Error) ExtendedCode() ExtendedErrorCode { return e.code }
 
+// Temporary reports whether the statement may succeed if it is repeated.
+func (e *Error) Temporary() bool { return e.Code() == BUSY || e.Code() == INTERRUPT }
+
 // Unwrap returns both codes, for errors.Is and errors.As, and the error of the node.
 func (e *Error) Unwrap() []error { return []error{e.Code(), e.code, e.cause} }
 

@@ -6,9 +6,11 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
 )
@@ -30,6 +32,7 @@ type Conn struct {
 	settings Settings
 
 	// Only a process uses these fields.
+	path     string            // of the file; empty for a database in memory
 	last     result            // of Exec
 	accepted map[string]uint64 // the texts that were prepared, with schemaChanges at that time
 	altering bool              // its open transaction may have changed the schema
@@ -119,6 +122,11 @@ func (c *Conn) writeTimes(args []driver.NamedValue) {
 // argumentsInPool returns the arguments for a node, which binds them as for our SDK.
 func (c *Conn) argumentsInPool(query string, args []driver.NamedValue) []driver.NamedValue {
 	c.writeTimes(args)
+	if len(args) > 1 && !c.driver.Rules.BindsNumbers && strings.Contains(query, "$") &&
+		slices.ContainsFunc(split(query), func(s Statement) bool { return s.renumbered }) {
+		remark.Once("in a pool, $2 is always the second argument, but this driver numbers such parameters as they appear; " +
+			"write ?2, or set `process: true`")
+	}
 	return withoutSurplus(query, args)
 }
 

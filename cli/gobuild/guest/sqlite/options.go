@@ -34,10 +34,10 @@ var knownOptions = map[string]struct{ pragma, values string }{
 	"_busy_timeout":             {"busy_timeout", number},
 	"_cache_size":               {"cache_size", number},
 	"_case_sensitive_like":      {"case_sensitive_like", boolean},
-	"_defensive":                {"", boolean},
+	"_defensive":                {"", boolean + " t f"},
 	"_defer_foreign_keys":       {"defer_foreign_keys", boolean},
 	"_dqs":                      {"lenient_syntax", boolean},
-	"_error_rc":                 {"", boolean},
+	"_error_rc":                 {"", boolean + " t f"},
 	"_foreign_keys":             {"foreign_keys", boolean},
 	"_ignore_check_constraints": {"ignore_check_constraints", boolean},
 	"_journal_mode":             {"journal_mode", "delete truncate persist memory wal off"},
@@ -80,7 +80,7 @@ func (s *Settings) readOfProcess(d Driver, file string, options url.Values) erro
 			return fmt.Errorf("invalid %s %q: want a number", option, value)
 		case known.values != number && !slices.Contains(strings.Fields(known.values), strings.ToLower(value)):
 			return fmt.Errorf("invalid %s %q: want one of %s", option, value, known.values)
-		case known.pragma == "auto_vacuum", known.pragma == "busy_timeout": // they must precede all writes
+		case known.pragma == "auto_vacuum", known.pragma == "busy_timeout", name == "immutable": // they must precede all writes
 			s.pragmas = append(s.pragmas, known.pragma+" = '"+value+"'")
 		case known.pragma != "":
 			last = append(last, known.pragma+" = '"+value+"'")

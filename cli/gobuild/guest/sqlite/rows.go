@@ -4,6 +4,7 @@ import (
 	"database/sql/driver"
 	"math"
 	"reflect"
+	"strings"
 	"time"
 )
 
@@ -44,6 +45,7 @@ type processRows struct {
 	rows
 
 	conn *Conn
+	text string         // of the query; empty after the first row
 	row  []driver.Value // as it is stored; nil before the first one
 	// ahead is set if the first row was read for the types of its values. err is from that read.
 	ahead bool
@@ -60,8 +62,20 @@ func (r *processRows) Next(to []driver.Value) error {
 	if r.ahead = false; r.err != nil {
 		return r.conn.driver.translate(r.err)
 	}
-	r.convert(to, r.row)
+	if r.convert(to, r.row); r.text != "" {
+		r.nameFile(to)
+		r.text = ""
+	}
 	return nil
+}
+
+// nameFile puts the path into the answer of PRAGMA database_list. To a voter, each file is "main".
+func (r *processRows) nameFile(row []driver.Value) {
+	for n, v := range row {
+		if v == "main" && r.Columns()[n] == "file" && strings.Contains(strings.ToLower(r.text), "database_list") {
+			row[n] = r.conn.path
+		}
+	}
 }
 
 // stored returns a value of the current row, or of the first one. It is nil if there is no row.

@@ -18,6 +18,8 @@ type Rules struct {
 	// Bind sets a value for each parameter of a statement. earlier counts the parameters of the
 	// statements before it in the text.
 	Bind func(s *Statement, args []driver.NamedValue, earlier int, values []driver.NamedValue) error
+	// BindsNumbers is set if $2 is the second argument, as it is in a pool.
+	BindsNumbers bool
 	// Inputs returns how many arguments a prepared statement needs, or -1. It may be nil.
 	Inputs func(*Statement) int
 	// PreparesLate is set if mistakes in a prepared statement show only when it runs.

@@ -57,6 +57,9 @@ func (d Driver) Open(name string) (*Conn, error) {
 		return nil, needsGrant(err)
 	}
 	c.wholeConn = opened.(wholeConn)
+	if path, _ := pathOf(file); !strings.HasPrefix(address, inMemory) {
+		c.path, _ = filepath.Abs(path) // addressOf has checked that for a process
+	}
 	if err := c.prepare(context.Background()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

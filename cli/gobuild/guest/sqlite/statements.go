@@ -74,7 +74,7 @@ func (c *Conn) query(ctx context.Context, all []Statement, args []driver.NamedVa
 	if err != nil {
 		return nil, c.failure(ctx, err)
 	}
-	return &processRows{rows: rows{found.(typedRows), &c.settings}, conn: c}, nil
+	return &processRows{rows: rows{found.(typedRows), &c.settings}, conn: c, text: text}, nil
 }
 
 // bind returns the text of statements, and one value for each of their parameters. If a statement

@@ -17,8 +17,9 @@ type Statement struct {
 
 	// text takes one argument for each parameter, in their order. Nodes take $2 for the second
 	// argument, so such a name is replaced unless it is the second parameter.
-	text string
-	verb string // the first word, in upper case
+	text       string
+	renumbered bool
+	verb       string // the first word, in upper case
 }
 
 // Name returns the name of the parameter at a position from 1, with its prefix, or "".
@@ -91,7 +92,7 @@ func (s *Statement) read(text string) (rest string) {
 			}
 		}
 	}
-	s.text = string(rewritten) + text[copied:]
+	s.text, s.renumbered = string(rewritten)+text[copied:], copied > 0
 	return rest
 }
 

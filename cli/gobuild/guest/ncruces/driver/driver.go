@@ -41,12 +41,35 @@ func configure(options url.Values, s *sqlite.Settings) error {
 		s.WriteTime = func(t time.Time) driver.Value { return t.UTC().Format(time.DateTime) }
 	case toNumber != nil:
 		s.WriteTime, fromNumber = func(t time.Time) driver.Value { return toNumber(t) }, from
+	case sqlite.Locate != nil && strings.Contains(format, "2006"):
+		useLayout(s, format)
+		return nil
 	default:
-		return fmt.Errorf("_timefmt=%s: wasmatrix has auto, rfc3339, sqlite, and unixepoch with _milli, _micro or _nano", format)
+		return fmt.Errorf("_timefmt=%s: wasmatrix has auto, rfc3339, sqlite, unixepoch with _milli, _micro or _nano, "+
+			"and in a process layouts with a year", format)
 	}
 	s.ChoosesTimes = format != ""
 	s.Read = func(stored driver.Value, declared string) driver.Value { return read(stored, declared, fromNumber) }
 	return nil
+}
+
+// useLayout writes and reads times in a layout of package time.
+func useLayout(s *sqlite.Settings, layout string) {
+	inUTC := strings.HasPrefix(time.DateTime+".000", strings.Replace(layout, "T", " ", 1)) // SQLite's own formats mean UTC
+	s.WriteTime = func(t time.Time) driver.Value {
+		if inUTC {
+			t = t.UTC()
+		}
+		return t.Format(layout)
+	}
+	s.Read = func(stored driver.Value, declared string) driver.Value {
+		if text, ok := stored.(string); ok && (sqlite.IsTime(declared) || declared == "TIME") {
+			if t, err := time.Parse(layout, text); err == nil {
+				return t
+			}
+		}
+		return read(stored, declared, anyUnit)
+	}
 }
 
 // anyUnit returns the time of a Julian day or a Unix time. Its unit is the largest one that gives a

@@ -75,7 +75,13 @@ var examples = map[string]any{
 func scanType(c sqlite.Column) reflect.Type {
 	v := examples[c.Declared]
 	if c.HasRow && (c.Stored() != nil || c.Declared != "BLOB") {
-		v = read(c.Stored(), c.Declared, anyUnit)
+		switch v.(type) {
+		case bool, time.Time:
+			if converted := read(c.Stored(), c.Declared, anyUnit); reflect.TypeOf(converted) == reflect.TypeOf(v) {
+				return reflect.TypeOf(v)
+			}
+		}
+		v = c.Stored()
 	}
 	if v == nil {
 		return reflect.TypeFor[any]()
