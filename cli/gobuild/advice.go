@@ -100,7 +100,7 @@ func adviseOn(p *program, pkg *listed, errors string) []string {
 	default:
 		advice = fmt.Sprintf("a newer version may support it: try `go get %s@latest`, or %s", pkg.Module.Path, exclude)
 	}
-	chain := p.pathTo(pkg.ImportPath)
+	chain := p.pathBetween(p.main().ImportPath, pkg.ImportPath)
 	return []string{fmt.Sprintf("package %s can't be built for wasip1 (%s): %s",
 		pkg.ImportPath, cmp.Or(importers(chain), "it is the program itself"), advice)}
 }

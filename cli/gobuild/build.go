@@ -33,10 +33,20 @@ func Is(module string) bool {
 	return err == nil && info.IsDir()
 }
 
+// Options are the optional settings of a build.
+type Options struct {
+	// Tags are build tags, in addition to those of GOFLAGS.
+	Tags []string
+	// Progress is called for each package that is not in Go's cache.
+	Progress func(done, all int, name string)
+	// Note is told how the module differs from a native build.
+	Note func(format string, args ...any)
+}
+
 // Build compiles the program in a directory to a module. If the file target is up to date, it is
-// kept. Errors that the user can correct have the code INVALID_REQUEST. progress is called for each
-// package that is not in Go's cache. It may be nil.
-func Build(ctx context.Context, dir string, kind Kind, target string, progress func(done, all int, name string)) (err error) {
+// kept. Errors that the user can correct have the code INVALID_REQUEST. opts may be nil.
+func Build(ctx context.Context, dir string, kind Kind, target string, opts *Options) (err error) {
+	opts = cmp.Or(opts, &Options{})
 	if !HasGoFiles(dir) {
 		return invalid("%s is a directory without Go files: give a .wasm file, or the directory of a Go program", dir)
 	}
@@ -52,6 +62,7 @@ func Build(ctx context.Context, dir string, kind Kind, target string, progress f
 	if err != nil {
 		return err
 	}
+	tool.tags = append(tool.tags, opts.Tags...)
 	files := overlay{}
 	if err := replaceDrivers(ctx, tool, files); err != nil {
 		return err
@@ -64,11 +75,52 @@ func Build(ctx context.Context, dir string, kind Kind, target string, progress f
 	if err != nil {
 		return err
 	}
-	if done := 0; progress != nil {
+	if done := 0; opts.Progress != nil {
 		tool.compiling = func(name string) {
 			done++
-			progress(done, max(done, len(p.packages)), name)
+			opts.Progress(done, max(done, len(p.packages)), name)
 		}
+	}
+	tagged, taggedFiles, err := withCgoTag(ctx, tool, files, p)
+	if err != nil {
+		return err
+	}
+	var withTag error
+	if tagged != nil {
+		if withTag = compileAs(ctx, tool, taggedFiles, tagged, kind, target); withTag == nil {
+			opts.noteLeftOut(tool, tagged, nil)
+			return nil
+		} else if !errors.Is(withTag, ErrCompile) {
+			return withTag
+		}
+	}
+	if err = compileAs(ctx, tool, files, p, kind, target); err == nil {
+		opts.noteLeftOut(tool, p, withTag)
+	} else if withTag != nil && withTag.Error() != err.Error() {
+		err = fmt.Errorf("%w\nwith the files for the tag cgo, %w", err, withTag)
+	}
+	return err
+}
+
+// noteLeftOut names the files for cgo that a program lacks. cause is the error of a build with
+// them, or nil.
+func (o *Options) noteLeftOut(tool *toolchain, p *program, cause error) {
+	if o.Note == nil {
+		return
+	}
+	if names := leftToCgo(tool, p); len(names) > 0 {
+		o.Note("as with CGO_ENABLED=0, the build leaves out %s; check that the program works without that code",
+			strings.Join(names, ", "))
+	}
+	if cause != nil {
+		o.Note("with the files for the tag cgo, %.400s", strings.ReplaceAll(cause.Error(), "\n", " "))
+	}
+}
+
+// compileAs is like compile, but also takes the kind Detect.
+func compileAs(ctx context.Context, tool *toolchain, files overlay, p *program, kind Kind, target string) error {
+	if err := p.checkMain(tool.shown); err != nil {
+		return err
 	}
 	if kind == Detect && !p.imports("net/http") {
 		kind = Command
@@ -99,6 +151,7 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 		args = append(args, "-buildmode=c-shared")
 	}
 	a := attempt{tool: tool, program: p, kind: kind, ports: ports{stubs: kind == Process, system: map[string]int{}}, preempts: true}
+	a.ports.tags = tool.tags
 	unported := map[string]string{} // the errors of each package with its own files
 	for {
 		files := drivers.clone()

@@ -8,6 +8,7 @@
 //   - The main module gets a directory with the SDK and the packages below guest, which set the
 //     hooks: see glue.go.
 //   - The usual SQLite drivers are replaced: see drivers.go.
+//   - Plain Go behind the tag cgo is built: see cgo.go.
 //   - Packages that don't compile for WASI get what other systems have: see port.go and stubs.go.
 //
 // The package doesn't upload or start what it builds. docs/go.md describes the result for users.

@@ -2,7 +2,6 @@ package gobuild
 
 import (
 	packages "go/build"
-	"go/build/constraint"
 	"io/fs"
 	"os"
 	"path"
@@ -28,6 +27,7 @@ var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints 
 type ports struct {
 	stubs  bool           // see stubs.go
 	system map[string]int // by import path: the index of its system, plus 1
+	tags   []string
 }
 
 // next chooses what to try after the errors of some packages. It reports false if one of them has
@@ -69,9 +69,9 @@ func lackingNames(p *program, pkg *listed, errors string) (all []*listed) {
 // advance gives a package the next system for which it has other files, if there is one.
 func (ps *ports) advance(pkg *listed) bool {
 	n := slices.IndexFunc(systems[ps.system[pkg.ImportPath]:], func(system [2]string) bool {
-		other := filesFor(pkg.Dir, system)
+		other := ps.filesFor(pkg, system)
 		return pkg.Module != nil && len(other.GoFiles) > 0 && !slices.Contains(other.Imports, "syscall/js") &&
-			!slices.Equal(other.GoFiles, filesFor(pkg.Dir, wasi).GoFiles)
+			!slices.Equal(other.GoFiles, ps.filesFor(pkg, wasi).GoFiles)
 	})
 	if n >= 0 {
 		ps.system[pkg.ImportPath] += n + 1
@@ -80,12 +80,21 @@ func (ps *ports) advance(pkg *listed) bool {
 	return n >= 0
 }
 
+func (ps *ports) filesFor(pkg *listed, system [2]string) *packages.Package {
+	return filesWith(pkg.Dir, system, false, ps.tags)
+}
+
 var wasi = [2]string{"wasip1", "wasm"}
 
 // filesFor describes the package in a directory for a system.
 func filesFor(dir string, system [2]string) *packages.Package {
+	return filesWith(dir, system, false, nil)
+}
+
+// filesWith is like filesFor with build tags.
+func filesWith(dir string, system [2]string, cgo bool, tags []string) *packages.Package {
 	c := packages.Default
-	c.GOOS, c.GOARCH, c.CgoEnabled, c.ToolTags = system[0], system[1], false, nil
+	c.GOOS, c.GOARCH, c.CgoEnabled, c.ToolTags, c.BuildTags = system[0], system[1], cgo, nil, tags
 	pkg, _ := c.ImportDir(dir, 0) // it has no files then, or the compiler reports the error
 	return pkg
 }
@@ -102,7 +111,7 @@ func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
 		if err != nil {
 			return err
 		}
-		had, wanted := filesFor(pkg.Dir, wasi).GoFiles, filesFor(pkg.Dir, systems[n-1]).GoFiles
+		had, wanted := ps.filesFor(pkg, wasi).GoFiles, ps.filesFor(pkg, systems[n-1]).GoFiles
 		for _, file := range slices.Concat(had, wanted) {
 			switch {
 			case !slices.Contains(wanted, file):
@@ -120,16 +129,7 @@ func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
 }
 
 func withoutConstraints(source string) string {
-	lines := strings.Split(source, "\n")
-	for n, line := range lines {
-		if strings.HasPrefix(line, "package ") {
-			break
-		}
-		if constraint.IsGoBuild(line) || constraint.IsPlusBuild(line) {
-			lines[n] = ""
-		}
-	}
-	return strings.Join(lines, "\n")
+	return editConstraints(source, func(string) string { return "" })
 }
 
 // editable returns the directory in which the overlay can change a package. It can't in the module

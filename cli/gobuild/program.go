@@ -25,9 +25,10 @@ type program struct {
 
 // listed is a package as `go list` describes it.
 type listed struct {
-	ImportPath, Name, Dir string
-	GoFiles, Imports      []string
-	Module                *struct {
+	ImportPath, Name, Dir    string
+	GoFiles, Imports         []string
+	CgoFiles, IgnoredGoFiles []string
+	Module                   *struct {
 		Path, Version, Dir string
 		Main               bool
 	}
@@ -35,7 +36,7 @@ type listed struct {
 
 // listProgram lists the packages of a program, and some more. It leaves errors to the build.
 func listProgram(ctx context.Context, tool *toolchain, files overlay, more ...string) (*program, error) {
-	flags := []string{"-e", "-deps", "-json=ImportPath,Name,Dir,GoFiles,Imports,Module"}
+	flags := []string{"-e", "-deps", "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,IgnoredGoFiles,Imports,Module"}
 	text, err := tool.runWith(ctx, files, "list", slices.Concat(flags, more, []string{"."})...)
 	if err != nil {
 		return nil, tool.failed(err)
@@ -46,18 +47,29 @@ func listProgram(ctx context.Context, tool *toolchain, files overlay, more ...st
 		if err := decoder.Decode(one); err != nil {
 			return nil, tool.failed(err)
 		}
-		p.packages = append(p.packages, one)
-		p.hasSDK = p.hasSDK || one.inSDK()
-		p.handles = p.handles || one.callsHandle()
-	}
-	if len(p.packages) == 0 || p.main().Name == "" {
-		return nil, invalid("%s has no Go files that can be built for wasip1: check their //go:build lines", tool.shown)
-	}
-	if name := p.main().Name; name != "main" {
-		return nil, invalid("%s has package %s, not a program: give the directory of package main, such as ./cmd/server",
-			tool.shown, name)
+		p.include(one)
 	}
 	return p, nil
+}
+
+// include appends a package, unless the program has it.
+func (p *program) include(pkg *listed) {
+	if !p.imports(pkg.ImportPath) {
+		p.packages = append(p.packages, pkg)
+		p.hasSDK = p.hasSDK || pkg.inSDK()
+		p.handles = p.handles || pkg.callsHandle()
+	}
+}
+
+// checkMain returns an error unless the program's directory has package main.
+func (p *program) checkMain(dir string) error {
+	if len(p.packages) == 0 || p.main().Name == "" {
+		return invalid("%s has no Go files that can be built for wasip1: check their //go:build lines", dir)
+	}
+	if name := p.main().Name; name != "main" {
+		return invalid("%s has package %s, not a program: give the directory of package main, such as ./cmd/server", dir, name)
+	}
+	return nil
 }
 
 // add adds the packages of another list that the program lacks.
@@ -81,9 +93,9 @@ func (p *program) find(importPath string) *listed {
 // imports reports whether the program contains a package.
 func (p *program) imports(importPath string) bool { return p.find(importPath) != nil }
 
-// pathTo returns the shortest chain of imports from main to a package.
-func (p *program) pathTo(importPath string) []string {
-	chains, seen := [][]string{{p.main().ImportPath}}, map[string]bool{}
+// pathBetween returns the shortest chain of imports from one package to another, or nil.
+func (p *program) pathBetween(from, importPath string) []string {
+	chains, seen := [][]string{{from}}, map[string]bool{}
 	for ; len(chains) > 0; chains = chains[1:] {
 		last := chains[0][len(chains[0])-1]
 		if last == importPath {

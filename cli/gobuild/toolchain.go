@@ -27,6 +27,7 @@ type toolchain struct {
 	scratch   string // a temporary directory
 	command   string
 	env       []string
+	tags      []string                // those of GOFLAGS and of the options
 	compiling func(importPath string) // may be nil
 
 	goroot     string
@@ -66,6 +67,7 @@ func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
 	if env.GOWORK != "" && env.GOWORK != "off" {
 		t.manifest = env.GOWORK
 	}
+	t.tags = tagsIn(strings.Fields(env.GOFLAGS))
 	t.vendor = vendorOf(t.manifest, strings.Fields(env.GOFLAGS))
 	if t.cache = env.GOMODCACHE; t.inCache(env.GOROOT) {
 		return t, t.linkGoroot()
@@ -76,6 +78,16 @@ func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
 func (t *toolchain) inCache(dir string) bool {
 	below, err := filepath.Rel(t.cache, dir)
 	return err == nil && filepath.IsLocal(below)
+}
+
+// tagsIn returns the build tags among flags of the go command. The last -tags counts.
+func tagsIn(flags []string) (tags []string) {
+	for _, flag := range flags {
+		if list, ok := strings.CutPrefix(strings.TrimLeft(flag, "-"), "tags="); ok {
+			tags = strings.Split(list, ",")
+		}
+	}
+	return tags
 }
 
 func vendorOf(manifest string, flags []string) string {
@@ -149,6 +161,9 @@ func (t *toolchain) runWith(ctx context.Context, files overlay, verb string, arg
 	mode := "-mod=readonly"
 	if t.vendor != "" {
 		mode = "-mod=vendor"
+	}
+	if len(t.tags) > 0 {
+		args = append([]string{"-tags=" + strings.Join(t.tags, ",")}, args...)
 	}
 	return t.run(ctx, append([]string{verb, mode, "-overlay", index}, args...)...)
 }

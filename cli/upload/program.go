@@ -23,6 +23,8 @@ type Program struct {
 	Path string
 	// Kind is how it runs. For a script, only [gobuild.Process] matters.
 	Kind gobuild.Kind
+	// Tags are the build tags of a Go program.
+	Tags []string
 	// Script says how JavaScript is bundled. Its Entry is ignored.
 	Script jsbuild.Options
 }
@@ -73,8 +75,15 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 	} else {
 		fmt.Fprintf(c.IO.Err, "building %s with Go\n", output.Clean(p.Path))
 		progress := c.IO.Progress()
-		err = gobuild.Build(ctx, p.Path, p.Kind, target, func(done, all int, name string) {
-			progress.Show("compiled %d of about %d packages: %s", done, all, name)
+		err = gobuild.Build(ctx, p.Path, p.Kind, target, &gobuild.Options{
+			Tags: p.Tags,
+			Progress: func(done, all int, name string) {
+				progress.Show("compiled %d of about %d packages: %s", done, all, name)
+			},
+			Note: func(format string, args ...any) {
+				progress.End()
+				c.IO.Note(format, args...)
+			},
 		})
 		progress.End()
 	}
