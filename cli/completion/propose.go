@@ -173,9 +173,9 @@ func (c *completer) flagValue(l *line, f cli.Flag, current string) proposals {
 	switch word := flags.ValueName(f); {
 	case word == "APP":
 		return ask.apps()
-	case word == "FILE" || word == "[FILE]":
+	case word == "FILE" || word == "[FILE]" || word == "DIR[:/PATH]":
 		return proposals{files: "any"}
-	case word == "DIR" || word == "DIR[:/PATH]":
+	case word == "DIR":
 		return proposals{files: "dirs"}
 	case word == "NODE":
 		return ask.nodes()

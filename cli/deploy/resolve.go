@@ -163,7 +163,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		}
 	case upload.IsProgram(req.Module):
 		program := upload.ProgramFor(filepath.Clean(req.Module), req.Spec)
-		program.Script = r.source.Scripts[one.Name]
+		program.Script, program.Tags = r.source.Scripts[one.Name], one.Get("build-tags").Words
 		key := fmt.Sprint(program) // a server and a release step may come from one directory
 		if r.modules[key] == nil {
 			file, err := r.builder.Open(ctx, c, program)

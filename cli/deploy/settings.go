@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -36,6 +38,8 @@ func Settings() []appfile.Setting {
 		},
 		{Name: "args", Kind: appfile.Arguments, Help: "arguments for the guest"},
 		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component, for deploy --build and dev"},
+		{Name: "build-tags", Kind: appfile.List, Help: "build tags for a Go program, in addition to those of GOFLAGS"},
+		{Name: "mkdir", Kind: appfile.List, Help: "absolute paths of directories that exist when the guest starts"},
 		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make dev run build; by default, all"},
 		{
 			Name: "release-step", Read: flags.Boolean,
@@ -124,6 +128,9 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 	if err != nil {
 		return c, err
 	}
+	if err := addForGuest(from, req); err != nil {
+		return c, err
+	}
 	req.Timeless = true // another checkout of the same files changes nothing
 	req.Spec.Name, req.Spec.PrivateSubjects = fact.ComponentName(a.App, from.Name), a.PrivateSubjects
 	if req.Private = a.Private; req.Module != "" || req.Static != "" {
@@ -141,6 +148,27 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 		count = usualVoters
 	}
 	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), fact.ValidateCopies(whole, count))
+}
+
+// addForGuest checks the settings for guests that are no flags, and adds the directories of mkdir.
+func addForGuest(from appfile.Component, req *spec.Request) error {
+	if len(from.Get("build-tags").Words) > 0 && !gobuild.Is(req.Module) {
+		return errors.New("build-tags needs the directory of a Go program as the module")
+	}
+	empty := spec.Directory{Path: "/"}
+	for _, dir := range from.Get("mkdir").Words {
+		switch {
+		case req.Module == "":
+			return errors.New("mkdir creates directories for a guest, so it needs a module")
+		case !path.IsAbs(dir):
+			return fmt.Errorf("mkdir %q: must be an absolute path, such as /data", dir)
+		}
+		empty.Empty = append(empty.Empty, path.Clean(dir))
+	}
+	if empty.Empty != nil {
+		req.Directories = slices.Insert(req.Directories, 0, empty)
+	}
+	return nil
 }
 
 // flagsOf returns the settings of a component as flags. Unlike a command line, they don't depend on

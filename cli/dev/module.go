@@ -146,6 +146,10 @@ func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
 		directories = append(directories, spec.Directory{Dir: d.path})
 	}
 	for _, in := range directories {
+		if in.Name != "" { // editors replace a file, which ends a watch of the file itself
+			absolute, failed := filepath.Abs(in.Dir)
+			err = errors.Join(err, failed, w.Add(filepath.Dir(absolute)))
+		}
 		err = errors.Join(err, filepath.WalkDir(in.Dir, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.IsDir() {
 				return err

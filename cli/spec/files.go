@@ -3,6 +3,7 @@ package spec
 import (
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -15,8 +16,8 @@ func filesFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
 			Name: "files", EnvVars: flags.Env("files"),
-			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`; the default path is /. Each instance has a copy that it " +
-				"may change, and that is lost when it ends; repeatable",
+			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`, or one file, as FILE[:/PATH]; by default, they are in /. " +
+				"Each instance has a copy that it may change, and that is lost when it ends; repeatable",
 		},
 		&cli.StringFlag{
 			Name: "scratch", Value: "64MiB", EnvVars: flags.Env("scratch"),
@@ -29,6 +30,10 @@ func filesFlags() []cli.Flag {
 type Directory struct {
 	Dir  string // on this machine
 	Path string // for the guest
+	// Name is set if Dir is a single file. The guest finds it under this name in Path.
+	Name string
+	// Empty are the paths of empty directories, which the guest gets in place of Dir.
+	Empty []string
 }
 
 // ParseDirectory splits a value of --files. It doesn't check that the directory exists.
@@ -39,15 +44,21 @@ func ParseDirectory(given string) Directory {
 	return Directory{Dir: given, Path: "/"}
 }
 
-// ParseFiles returns the directories of --files, or an error if one doesn't exist.
+// ParseFiles returns the values of --files, or an error if one doesn't exist.
 func ParseFiles(c *cli.Context) ([]Directory, error) {
 	var all []Directory
 	for _, given := range c.StringSlice("files") {
 		d := ParseDirectory(given)
-		if info, err := os.Stat(d.Dir); err != nil {
+		switch info, err := os.Stat(d.Dir); {
+		case err != nil:
 			return nil, usage.Errorf(c, "--files %s: %s", given, err)
-		} else if !info.IsDir() {
-			return nil, usage.Errorf(c, "--files %s: %s is not a directory", given, d.Dir)
+		case info.IsDir():
+		case !info.Mode().IsRegular():
+			return nil, usage.Errorf(c, "--files %s: %s is neither a directory nor a regular file", given, d.Dir)
+		case d.Path == "/" || d.Path == "/tmp" || strings.HasSuffix(given, "/") || strings.HasSuffix(given, "/."):
+			d.Name = filepath.Base(d.Dir)
+		default:
+			d.Path, d.Name = path.Dir(d.Path), path.Base(d.Path)
 		}
 		all = append(all, d)
 	}

@@ -36,7 +36,7 @@ func Pack(c *client.Client, req *spec.Request) (packed []*File, err error) {
 		packed, req.Spec.ModuleHash = append(packed, file), file.Hash
 	}
 	for _, d := range req.Directories {
-		file, _, err := packDirectory(c, d.Dir, files.Packing{Timeless: req.Timeless})
+		file, err := packMount(c, d, files.Packing{Timeless: req.Timeless})
 		if err != nil {
 			return packed, err
 		}
