@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -29,11 +32,20 @@ func initCommand() *cli.Command {
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
 			"In a Go project, or one with a server for Node.js, it writes only the app file,\n" +
-			"which runs the program as a process.",
+			"which runs the program as a process. For Go, it finds the program that serves,\n" +
+			"and takes its arguments, variables, files and volume from the Dockerfile.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
 				Usage: "the `TEMPLATE` of the app: go, js, rust, python or static",
+			},
+			&cli.StringFlag{
+				Name: "program", EnvVars: flags.Env("program"),
+				Usage: "in a Go project, the `DIR` of the program to run, relative to the project",
+			},
+			&cli.StringFlag{
+				Name: "dockerfile", EnvVars: flags.Env("dockerfile"),
+				Usage: "in a Go project, the `FILE` to take settings from, relative to the project; none reads no Dockerfile",
 			},
 		},
 		Action: initApp,
@@ -48,12 +60,15 @@ func initApp(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, release := exit.UntilEnded(c.Context)
-	defer release()
 	dir := filepath.Clean(c.Args().First())
+	if c.String("program")+c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir)) {
+		return usage.Errorf(c, "--program and --dockerfile need a directory with a go.mod, and no --template")
+	}
 	if !c.IsSet("template") && scaffold.IsProject(dir) {
 		return adoptProject(c, dir)
 	}
+	ctx, release := exit.UntilEnded(c.Context)
+	defer release()
 	app, err := template.Create(ctx, dir)
 	if err != nil {
 		return err
@@ -73,17 +88,47 @@ func initApp(c *cli.Context) error {
 }
 
 func adoptProject(c *cli.Context, dir string) error {
-	app, programs, err := scaffold.Adopt(dir)
+	user := output.IO{Err: c.App.ErrWriter}
+	choices := scaffold.Choices{Module: c.String("program"), Dockerfile: c.String("dockerfile")}
+	if user.Interactive() {
+		choices.Ask = func(programs []string) string { return askForProgram(user, programs) }
+	}
+	app, err := scaffold.Adopt(dir, choices)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. Check its arguments and grants, and run `wasmatrix dev`.\n",
-		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app)
-	if len(programs) > 1 {
-		output.IO{Err: c.App.ErrWriter}.Note("its module is %s; the project also has %.200s", programs[0],
-			strings.Join(programs[1:], ", "))
+	runs := app.Module
+	if runs == "." {
+		runs = "the program in the top directory"
+	}
+	if app.Dockerfile != "" {
+		runs += ", with settings from " + app.Dockerfile
+	}
+	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. It runs %s.\nCheck its arguments and grants, and run `wasmatrix dev`.\n",
+		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app.App, output.Clean(runs))
+	for _, note := range app.Notes {
+		user.Note("%s", note)
 	}
 	return nil
+}
+
+// askForProgram returns the program whose number or path the user types, or "" if the input ends.
+func askForProgram(user output.IO, programs []string) string {
+	for n, program := range programs {
+		fmt.Fprintf(user.Err, "%3d  %s\n", n+1, output.Clean(program))
+	}
+	for lines := bufio.NewScanner(os.Stdin); ; {
+		fmt.Fprintf(user.Err, "Which program is the server? [1-%d] ", len(programs))
+		if !lines.Scan() {
+			fmt.Fprintln(user.Err)
+			return ""
+		}
+		for n, program := range programs {
+			if answer := strings.TrimSpace(lines.Text()); answer == strconv.Itoa(n+1) || answer == program || "./"+answer == program {
+				return program
+			}
+		}
+	}
 }
 
 func chosenTemplate(c *cli.Context) (scaffold.Template, error) {

@@ -5,5 +5,7 @@
 // app's name replaces {{app}}, and the suffix .embed is removed. A file go.mod needs that suffix,
 // or its directory could not be embedded.
 //
+// For an existing project, [Adopt] writes only the app file, from the source and the Dockerfile.
+//
 // The package builds nothing. The tests in e2e create, test, run and deploy each template.
 package scaffold

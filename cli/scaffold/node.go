@@ -37,7 +37,7 @@ func readNodeProject(dir string) *project {
 			entry := path.Clean(name + ending)
 			source, err := os.ReadFile(filepath.Join(dir, entry))
 			if err == nil && jsbuild.Is(filepath.Join(dir, entry)) && isServer.MatchString(string(source)+p.imports.String()) {
-				p.programs, p.files = []string{entry}, directoriesBeside(dir, entry)
+				p.Module, p.files = entry, directoriesBeside(dir, entry)
 				return p
 			}
 		}
@@ -49,7 +49,7 @@ func directoriesBeside(dir, entry string) (found []string) {
 	for _, parent := range slices.Compact([]string{".", path.Dir(entry)}) {
 		for _, name := range readDirectories {
 			if info, err := os.Stat(filepath.Join(dir, parent, name)); err == nil && info.IsDir() {
-				found = append(found, path.Join(parent, name))
+				found = append(found, path.Join(parent, name)+":"+path.Join("/", parent, name))
 			}
 		}
 	}

@@ -1,36 +1,39 @@
 package scaffold
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"go/parser"
-	"go/token"
-	"io/fs"
+	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // IsProject reports whether a directory has a module of Go, or a server for Node.js.
-func IsProject(dir string) bool { return isGoProject(dir) || readNodeProject(dir) != nil }
+func IsProject(dir string) bool { return IsGoProject(dir) || readNodeProject(dir) != nil }
 
-func isGoProject(dir string) bool {
+// IsGoProject reports whether a directory has a module of Go.
+func IsGoProject(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))
 	return err == nil
 }
 
 // project is what the source of a program suggests.
 type project struct {
-	programs []string // directories of package main, or a script
-	files    []string // directories that the program seems to read
-	imports  strings.Builder
-	serve    bool // it seems to have a command of this name
+	Adopted
+
+	tags, args []string
+	env        map[string]string
+	files      []string // as in the app file
+	mkdir      []string
+	volume     string // "" stands for /
+	imports    strings.Builder
 }
 
 // servers has the usual ports for the imports of some clients.
@@ -44,80 +47,76 @@ var servers = []struct {
 	{regexp.MustCompile(`redis|redigo|valkey`), 6379},
 }
 
-// Adopt writes the app file for such a project. It returns the name of the app, and the project's
-// programs, of which the file has the first one.
-func Adopt(dir string) (app string, programs []string, err error) {
+// Choices are what the user says about a project. All fields are optional.
+type Choices struct {
+	// Module is the directory of a Go program, and Dockerfile a file or "none". Both are relative to
+	// the project.
+	Module, Dockerfile string
+	// Ask returns the one of several programs that the user chooses, or "".
+	Ask func(programs []string) string
+}
+
+// Adopted describes the app file of a project.
+type Adopted struct {
+	App, Module string
+	Dockerfile  string // "" if none was read
+	// Notes say what the user should check. The app file has them as comments.
+	Notes []string
+}
+
+// Adopt writes the app file for such a project.
+func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
-		return "", nil, err
+		return nil, err
+	}
+	for _, name := range []string{"wasmatrix.yaml", "wasmatrix.yml"} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return nil, invalid("%s already has %s; for a new app, give a new directory", dir, name)
+		}
 	}
 	p := readNodeProject(dir)
-	if p == nil || isGoProject(dir) {
-		if p, err = readProject(os.DirFS(dir)); err != nil {
-			return "", nil, err
+	if p == nil || IsGoProject(dir) {
+		if p, err = readGoProject(dir, choices); err != nil {
+			return nil, err
 		}
 	}
-	if len(p.programs) == 0 {
-		return "", nil, rpc.Errorf(rpc.InvalidRequest,
-			"%s has a go.mod, but no package main; for a new app, give a new directory", dir)
+	p.App = appName(filepath.Base(dir))
+	var made creation
+	if err := made.write(filepath.Join(dir, "wasmatrix.yaml"), []byte(p.appFile())); err != nil {
+		return nil, errors.Join(err, made.undo())
 	}
-	app = appName(filepath.Base(dir))
-	rank := func(program string) int { // the highest one is most likely the server
-		return slices.Index([]string{"api", "web", "server", app, "."}, path.Base(program))
-	}
-	slices.SortStableFunc(p.programs, func(a, b string) int { return rank(b) - rank(a) })
-	name := filepath.Join(dir, "wasmatrix.yaml")
-	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) //nolint:gosec // it is source
-	if errors.Is(err, fs.ErrExist) {
-		return "", nil, rpc.Errorf(rpc.InvalidRequest, "%s already has wasmatrix.yaml; for a new app, give a new directory", dir)
-	} else if err != nil {
-		return "", nil, err
-	}
-	_, err = file.WriteString(p.appFile(app))
-	return app, p.programs, cmp.Or(err, file.Close())
+	return &p.Adopted, nil
 }
 
-var (
-	skipped      = regexp.MustCompile(`^([._].+|vendor|testdata|node_modules)$`)
-	serveCommand = regexp.MustCompile(`(Use|Name): +"serve\b|pocketbase\.New`)
-)
-
-func readProject(root fs.FS) (*project, error) {
-	p := &project{}
-	return p, fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() && skipped.MatchString(entry.Name()) {
-			return fs.SkipDir // also one that can't be read, such as the data of a container
-		}
-		if entry.IsDir() || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
-			return nil
-		}
-		source, err := fs.ReadFile(root, name)
-		file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), parser.ImportsOnly) // the build reports mistakes
-		for _, i := range file.Imports {
-			p.imports.WriteString(i.Path.Value)
-		}
-		isProgram := file.Name.Name == "main" && !strings.Contains(string(source), "//go:build ignore")
-		if program := strings.TrimSuffix("./"+path.Dir(name), "/."); isProgram && !slices.Contains(p.programs, program) {
-			p.programs = append(p.programs, program)
-		}
-		p.serve = p.serve || serveCommand.Match(source)
-		return err
-	})
+func (p *project) notef(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-func (p *project) appFile(app string) string {
-	text := fmt.Sprintf("app: %q\nprivate-subjects: true\ncomponents:\n  web:\n    module: %q\n", app, p.programs[0])
-	if p.serve {
-		text += "    args: [serve]\n"
+func (p *project) appFile() (text string) {
+	for _, note := range p.Notes {
+		text += "# " + strings.Join(strings.FieldsFunc(strings.ToValidUTF8(note, "?"), isUnprintable), " ") + "\n"
+	}
+	text += fmt.Sprintf("app: %q\nprivate-subjects: true\ncomponents:\n  web:\n    module: %s\n", p.App, quoted(p.Module))
+	text += list("build-tags", p.tags) + list("args", p.args)
+	if len(p.env) > 0 {
+		text += "    env:\n"
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.env)) {
+		text += fmt.Sprintf("      %s: %s\n", scalar(name), quoted(p.env[name]))
 	}
 	if len(p.files) > 0 {
-		text += "    files: # the bundle has only code; these are the directories that it reads\n"
+		text += "    files: # the module has only code; these are the files that it reads\n"
 	}
-	for _, dir := range p.files {
-		text += fmt.Sprintf("      - %q\n", dir+":/"+dir)
+	for _, mount := range p.files {
+		text += "      - " + quoted(mount) + "\n"
 	}
-	text += `    process: true # it runs once, all the time, with all requests
-    volume: / # all files last, except for /tmp
-    http: /
+	text += list("mkdir", p.mkdir) + "    process: true # it runs once, all the time, with all requests\n"
+	if p.volume == "" {
+		text += "    volume: / # all files last, except for /tmp\n"
+	} else {
+		text += "    volume: " + scalar(p.volume) + " # only the files in this directory last\n"
+	}
+	text += `    http: /
     capability:
       sql: [sql:read, sql:write] # its SQLite files are replicated databases
       http: [http:request] # to public hosts; add http:domain:HOST to allow only some
@@ -132,4 +131,34 @@ func (p *project) appFile(app string) string {
 		text += "      # tcp: [" + strings.Join(connections, ", ") + "] # name the servers that it uses\n"
 	}
 	return text
+}
+
+// list returns the line of a setting, or "" if it has no values.
+func list(setting string, values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	var words []string
+	for _, value := range values {
+		words = append(words, scalar(value))
+	}
+	return "    " + setting + ": [" + strings.Join(words, ", ") + "]\n"
+}
+
+var plainScalar = regexp.MustCompile(`^-*[A-Za-z/][\w/.=-]*$`)
+
+func scalar(value string) string {
+	if plainScalar.MatchString(value) && !strings.EqualFold(value, "null") {
+		return value
+	}
+	return quoted(value)
+}
+
+// quoted returns a string of YAML in which the app file's parser finds no variables.
+func quoted(value string) string { return strconv.Quote(strings.ReplaceAll(value, "$", "$$")) }
+
+func isUnprintable(r rune) bool { return !unicode.IsPrint(r) }
+
+func invalid(format string, args ...any) error {
+	return rpc.Errorf(rpc.InvalidRequest, format, args...)
 }

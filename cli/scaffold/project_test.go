@@ -19,8 +19,8 @@ func TestGoProjectGetsAnAppFileForItsServer(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, programs, err := Adopt(dir); strings.Join(programs, " ") != "./cmd/shop ./cmd/admin" {
-		t.Fatalf("got %v, %v", programs, err)
+	if _, err := Adopt(dir, Choices{}); err != nil {
+		t.Fatal(err)
 	}
 	text, _ := os.ReadFile(filepath.Join(dir, "wasmatrix.yaml"))
 	for _, want := range []string{`module: "./cmd/shop"`, "args: [serve]", "process: true", "volume: /",
@@ -29,7 +29,7 @@ func TestGoProjectGetsAnAppFileForItsServer(t *testing.T) {
 			t.Errorf("the file lacks %s:\n%s", want, text)
 		}
 	}
-	if _, _, err := Adopt(dir); err == nil {
+	if _, err := Adopt(dir, Choices{}); err == nil {
 		t.Error("the file was overwritten")
 	}
 }
@@ -42,7 +42,7 @@ func TestNodeProjectGetsAnAppFileForItsServer(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := Adopt(dir)
+	_, err := Adopt(dir, Choices{})
 	text, _ := os.ReadFile(filepath.Join(dir, "wasmatrix.yaml"))
 	for _, want := range []string{`module: "src/www.js"`, "process: true", "public", "src/views", "tcp:connect:HOST:5432"} {
 		if !strings.Contains(string(text), want) {
