@@ -43,6 +43,8 @@ type process struct {
 	// asked ends when the process must stop. It gets time for that, unless kill is called.
 	asked     context.Context //nolint:containedctx // of the run
 	ask, kill context.CancelCauseFunc
+
+	restarting sync.Once
 }
 
 // runProcess runs a process until it ends. begun is called when it serves. It has time to stop
@@ -52,6 +54,16 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 		return i.notBegun(rpc.Errorf(rpc.InvalidRequest,
 			"--process needs the directory of a Go program or the source of a script, and not a finished module"))
 	}
+	begun = sync.OnceFunc(begun)
+	return i.throughSelfRestarts(ctx, func(again *selfRestart, fuel uint64) end {
+		return g.runProgram(ctx, clock, i, module, fuel, begun, again)
+	}, fuel)
+}
+
+// runProgram runs a process until it ends or restarts itself. again is nil for its first run.
+func (g *guests) runProgram(
+	ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func(), again *selfRestart,
+) (e end) {
 	p := &process{instance: i, handlers: g.handlers, guest: live.New(), ended: make(chan struct{})}
 	life, kill := g.contact.lasts(i)
 	defer kill(nil)
@@ -69,6 +81,8 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
 		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())}
 	defer s.Process.Memory.Close()
+	s.Process.Restart = p.restartItself
+	again.apply(&s)
 	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
 		p.running, err = g.engine.Instantiate(ctx, module, s)
 		return err
@@ -78,7 +92,7 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 	if fact.ServesHTTP(i.rec.Load().GetSpec()) {
 		p.served = newRequests(i, module, s.Env)
 		p.served.process, p.served.server, p.served.calls = p.guest, p.running, calls
-	} else {
+	} else if again == nil {
 		clock.start()
 	}
 	return p.run(life, g, begun)
@@ -192,6 +206,10 @@ func (p *process) terminate() {
 		p.served.close()
 		p.served.endStreams()
 		p.handlers.finishRequests(p.served, exitWithin)
+	}
+	if errors.As(context.Cause(p.asked), new(*selfRestart)) {
+		p.kill(errClosed) // Exec sends no signal
+		return
 	}
 	p.guest.Post(live.Terminate, 0)
 	select {

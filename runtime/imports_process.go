@@ -53,6 +53,8 @@ type Process struct {
 	Disk files.Disk
 	// Memory has the guest's databases in memory, under the id [capability.MemoryProvider].
 	Memory *capability.Session
+	// Restart ends the guest soon, and starts it again. It must not wait, and may be nil.
+	Restart func(args []string, env map[string]string)
 }
 
 // IsProcess reports whether the module was built to run as a process.

@@ -62,10 +62,14 @@ func (h *host) preview1Config() preview1.Config {
 	for _, key := range slices.Sorted(maps.Keys(s.Env)) {
 		env = append(env, key+"="+s.Env[key])
 	}
-	return preview1.Config{
+	cfg := preview1.Config{
 		Args: s.Args, Env: env, Files: h.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
 		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting,
 	}
+	if s.Process != nil {
+		cfg.Restart = s.Process.Restart
+	}
+	return cfg
 }
 
 // findGuest returns the guest that calls a WASI function.

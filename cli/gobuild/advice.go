@@ -29,7 +29,7 @@ var alternatives = []struct {
 	{
 		[]string{"go.etcd.io/bbolt", "github.com/boltdb/bolt", "github.com/dgraph-io/badger", "github.com/cockroachdb/pebble",
 			"github.com/syndtr/goleveldb"},
-		"guests can't map files into memory; keep the data in SQLite or in the capability kv",
+		"only a process can map files into memory, and only to read them; keep the data in SQLite or in the capability kv",
 	},
 	{
 		[]string{"modernc.org/libc", "zombiezen.com/go/sqlite", "crawshaw.io/sqlite", "github.com/tursodatabase/go-libsql"},

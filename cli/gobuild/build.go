@@ -206,6 +206,9 @@ func (a *attempt) prepare(ctx context.Context, files overlay) error {
 	} else {
 		err = errors.Join(err, hookStdlib(files, p, hooks))
 	}
+	if err == nil && a.kind == Process {
+		err = addLinuxCalls(tool, files, p)
+	}
 	if err != nil {
 		return tool.failed(err)
 	}

@@ -41,7 +41,6 @@ var processHooks = append([]hook{
 	{"os/signal", "", "Stop", "if $1 != nil { WasmatrixSignals($1, false, nil) }", ""},
 	{"os/signal", "", "Reset", "WasmatrixSignals(nil, false, $1)", ""},
 	{"os/signal", "", "Ignore", "WasmatrixSignals(nil, true, $1)", ""},
-	{"os", "", "Executable", `if len(Args) > 0 { return "/" + Args[0], nil }`, ""},
 	{"internal/poll", "FD", "Pread", "$0.wasmatrixLoad($2, len($1))", awaitContent},
 	{"syscall", "", "Fsync", "if WasmatrixSync != nil { return WasmatrixSync() }", "var WasmatrixSync func() error"},
 	{
@@ -132,6 +131,7 @@ func init() {
 	net.WasmatrixListen, net.WasmatrixRawConn = network.Listen, network.RawConn{}
 	net.WasmatrixAccepts, net.WasmatrixConnect, net.WasmatrixLookup = process.Accepts, process.Connect, process.Lookup
 	net.WasmatrixRecords, syscall.WasmatrixSync = process.Records, process.Sync
+	syscall.WasmatrixSignal = process.Deliver
 	process.Start(runtime.WasmatrixPreemption())
 }
 `

@@ -65,7 +65,7 @@ func TestUncachedFileStopsOnlyItsGoroutine(t *testing.T) {
 		t.Fatal(err)
 	}
 	exit := guest.Run(t.Context())
-	if want := "whole\nread /data/broken: I/O error\npa\nrt\n"; output.String() != want {
+	if want := "whole\nread /data/broken: input/output error\npa\nrt\n"; output.String() != want {
 		t.Errorf("got %q and %+v, want %q", &output, exit, want)
 	}
 }

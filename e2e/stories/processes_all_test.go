@@ -65,6 +65,7 @@ components:
 		{"clients of all nodes meet", s.clientsMeet}, {"no goroutine holds up the others", s.goroutinesGoOn},
 		{"the network works within the grants", s.usesNetwork}, {"SQLite is as with the real driver", s.usesSQLite},
 		{"a directory moves in and out", s.movesFiles}, {"deploys and drains lose no request", s.isReplaced},
+		{"it restarts itself", s.restartsItself},
 		{"it survives its host", s.survives}, {"it gets new secrets", s.getsSecrets}, {"it is restarted if it hangs", s.hangs},
 	} {
 		if !t.Run(step.name, func(t *testing.T) {
@@ -158,7 +159,6 @@ func (s *processStory) usesNetwork() {
 	s.answers("/mx", "example.invalid", "no grant allows example.invalid")
 	prints(t, s.node, "tcp:connect:localhost:1", "logs", "shop")
 	prints(t, s.node, "tcp:connect:mail.invalid:PORT", "logs", "shop")
-	s.answers("/exec", "", "ot implemented")
 }
 
 // natively is what the program answers for /drivers with the real driver.
@@ -228,6 +228,15 @@ func (s *processStory) isReplaced() {
 	s.answers("/query", "", fmt.Sprint("200 ", stored.Load()))
 	s.types("wasmatrix operator raft transfer --to "+host, 0, "")
 	s.answers("/drivers", "follower.db", natively)
+}
+
+func (s *processStory) restartsItself() {
+	t := s.t
+	s.answers("/sync", "kept", "200 synced")
+	answer(http.Get(ingress(s.node) + "/restart?v=again")) // Exec may cut it off
+	prints(t, s.node, "the process restarts itself", "logs", "shop")
+	s.answers("/", "", "200 again")
+	s.answers("/files/synced", "", "200 kept")
 }
 
 func (s *processStory) survives() {

@@ -40,7 +40,7 @@ func (n *node) info() Info {
 		size = int64(len(n.target))
 	}
 	return Info{
-		Kind: n.kind, Size: size, Inode: n.inode, Links: n.links,
+		Kind: n.kind, Mode: n.mode, Size: size, Inode: n.inode, Links: n.links,
 		Accessed: n.times.accessed, Modified: n.times.modified, Changed: n.times.changed,
 	}
 }
@@ -261,12 +261,12 @@ func (h *File) MkdirAll(path string) error {
 	return nil
 }
 
-// Symlink creates a symbolic link to a relative path.
+// Symlink creates a symbolic link to a relative path; see [FS.AllowAbsoluteLinks].
 func (h *File) Symlink(target, path string) error {
 	if err := checkTarget(target); err != nil {
 		return err
 	}
-	if strings.HasPrefix(target, "/") {
+	if strings.HasPrefix(target, "/") && !h.fs.absoluteLinks {
 		return ErrNotPermitted
 	}
 	at, err := h.fs.find(h.node, path, false)

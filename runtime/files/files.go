@@ -49,6 +49,8 @@ type Mount struct {
 // FS is the file system of one guest. Its methods and those of its files are not safe for
 // concurrent use, since a guest makes one call at a time.
 type FS struct {
+	absoluteLinks bool // are allowed
+
 	root    *node
 	limit   int64
 	used    int64
@@ -124,6 +126,7 @@ const (
 // Info describes a file.
 type Info struct {
 	Kind  Kind
+	Mode  Mode
 	Size  int64
 	Inode uint64 // identifies the file while the guest runs
 	Links uint64

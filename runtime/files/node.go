@@ -10,6 +10,7 @@ import (
 // node of an unchanged file is dropped when nobody uses it.
 type node struct {
 	kind  Kind
+	mode  Mode
 	inode uint64
 	times times
 	links uint64

@@ -34,6 +34,8 @@ type Volume interface {
 	// Release deletes a file that has no name, and is not open.
 	Release(file uint64)
 	Touch(file uint64, modified int64)
+	SetMode(file uint64, mode Mode)
+	Space() Space
 
 	// Read fills b, which doesn't reach beyond the end of the file.
 	Read(file uint64, b []byte, at int64) error
@@ -56,6 +58,7 @@ type Stored struct {
 	Name, Target   string
 	File           uint64
 	Kind           Kind
+	Mode           Mode
 	Size, Modified int64
 }
 
@@ -97,7 +100,7 @@ func (f *FS) mount() {
 				dir.adopt(s.Name, n)
 			}
 			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified}, n
-			if n.kind == Directory {
+			if n.mode = s.Mode; n.kind == Directory {
 				dirs = append(dirs, n)
 			}
 		}
@@ -142,7 +145,9 @@ func (f *FS) store(dir *node, as string, n *node) {
 		f.store(dir.parent, dir.name, dir)
 	}
 	if n.stored == 0 {
-		n.stored = f.disk.Volume.Create(n.kind, n.target)
+		if n.stored = f.disk.Volume.Create(n.kind, n.target); n.mode != 0 {
+			f.disk.Volume.SetMode(n.stored, n.mode)
+		}
 	}
 	f.disk.Volume.Link(dir.stored, as, n.stored)
 }

@@ -83,7 +83,7 @@ type file struct {
 	number         uint64
 	kind           files.Kind
 	size, modified int64
-	target         string
+	target         string // of a link, or the mode of another file
 	released       bool
 	changed        uint64 // the number of its last change
 	batch          int64  // the last stored one that has changed it
@@ -147,7 +147,7 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 			}
 			v.used += s.Size
 		}
-		v.initial[last.dir], v.last, v.names = append(v.initial[last.dir], s), max(v.last, s.File), v.names+1
+		v.initial[last.dir], v.last, v.names = append(v.initial[last.dir], withMode(s)), max(v.last, s.File), v.names+1
 	}
 	if v.names > 2*maxNames {
 		return last, false, fmt.Errorf("there are more than %d", maxNames)

@@ -34,7 +34,7 @@ func addChecks() {
 	})
 	on("/compute", compute)
 	on("/frames", largeFrames)
-	on("/exec", func(string) any { return syscall.Exec("/bin/true", nil, nil) })
+	on("/restart", restart)
 	on("/drivers", drivers)
 	on("/names", func(address string) any { return fmt.Sprint(net.LookupAddr(address)) })
 	on("/mx", func(domain string) any { return fmt.Sprint(net.LookupMX(domain)) })
@@ -61,6 +61,13 @@ func addChecks() {
 		n, err := io.Copy(f, r.Body)
 		fmt.Fprint(w, n, " ", errors.Join(err, f.Sync(), f.Close()))
 	})
+}
+
+// restart runs the program again, as another version.
+func restart(version string) any {
+	os.Setenv("VERSION", version)
+	go func() { panic(syscall.Exec(must(os.Executable()), os.Args, os.Environ())) }()
+	return "restarts"
 }
 
 // compute never waits, and ends only when another goroutine has got the result of a query.

@@ -1,5 +1,9 @@
 module example.com/process
 
-go 1.26
+go 1.26.0
 
-require github.com/mattn/go-sqlite3 v1.14.55
+require (
+	github.com/mattn/go-sqlite3 v1.14.55
+	go.etcd.io/bbolt v1.4.3
+	golang.org/x/sys v0.50.0
+)

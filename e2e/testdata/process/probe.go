@@ -61,13 +61,12 @@ func say(values ...any) string { return strings.TrimSpace(fmt.Sprintln(values...
 
 func errOf[T any](_ T, err error) error { return err }
 
-// cause returns the text of the innermost error, which has no path or address. Go capitalizes the
-// texts of WASI's errors, so it is in lower case.
+// cause returns the text of the innermost error, which has no path or address.
 func cause(err error) string {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
-	return strings.ToLower(fmt.Sprint(err))
+	return fmt.Sprint(err)
 }
 
 // newDir creates a directory in the volume, and returns its path with a final slash.

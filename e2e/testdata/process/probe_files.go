@@ -3,7 +3,11 @@ package main
 import (
 	"io"
 	"os"
+	"path/filepath"
+	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func init() {
@@ -23,4 +27,54 @@ func init() {
 		name, then := put(newDir()+"dated", ""), time.Unix(1e9, 42)
 		return say(os.Chtimes(name, then, then), must(os.Stat(name)).ModTime())
 	})
+	same("file-errors", func() string {
+		d := newDir()
+		return say(get(d+"missing"), get(d), get(put(d+"file", "")+"/below"), cause(os.Remove(d)), get(""), cause(errOf(os.Stat(""))),
+			os.Symlink("loop", d+"loop"), get(d+"loop"), syscall.Fsync(999), syscall.Fdatasync(999))
+	})
+	same("file-absolute-link", func() string {
+		d := newDir()
+		return say(os.Symlink(must(filepath.Abs(put(d+"target", "found"))), d+"link"), get(d+"link"), modeOf(d+"link"))
+	})
+	same("file-modes", func() string {
+		d := newDir()
+		f := must(os.OpenFile(d+"key", os.O_CREATE|os.O_WRONLY|os.O_SYNC, 0o640))
+		defer f.Close()
+		return say(modeOf(d), modeOf(put(d+"key", "")), f.Chmod(0), must(f.Stat()).Mode(), errOf(f.WriteString("synced")),
+			os.Chmod(d+"key", 0o751|os.ModeSetuid), modeOf(d+"key"), os.Mkdir(d+"all", 0o777|os.ModeSticky), modeOf(d+"all"),
+			must(must(os.ReadDir(d))[1].Info()).Mode(), cause(os.Chmod(d+"missing", 0)), os.Chown(d, os.Getuid(), -1),
+			unix.Access(d+"key", unix.X_OK), unix.Access(put(d+"plain", ""), unix.X_OK), modeOf(d+"plain"))
+	})
+	same("file-modes-in-root", func() string {
+		root := must(os.OpenRoot(newDir()))
+		defer root.Close()
+		return say(root.Mkdir("dir", 0o770), must(root.Stat("dir")).Mode(), root.WriteFile("file", nil, 0o666),
+			must(root.Stat("file")).Mode(), root.Chmod("file", 0o400), must(root.Stat("file")).Mode())
+	})
+	same("file-umask", func() string { return say(syscall.Umask(0o027), modeOf(put(newDir()+"file", "")), unix.Umask(0o022)) })
+	same("file-devices", func() string {
+		zero, random, b := must(os.Open("/dev/zero")), must(os.Open("/dev/urandom")), [16]byte{1}
+		defer zero.Close()
+		defer random.Close()
+		return say(get(put(os.DevNull, "gone")), modeOf(os.DevNull), must(zero.Read(b[:])), say(b), must(random.Read(b[:])),
+			b != [16]byte{}, errOf(zero.WriteString("x")), zero.Sync(), put("/dev/stderr", ""))
+	})
+	differs("file-room", probe{
+		Why: "the sizes are those of the volume and of scratch", Here: "268435456 268435456 true 1073741824",
+	}, func() string {
+		var before, scratch syscall.Statfs_t
+		var after unix.Statfs_t
+		f := must(os.Create(newDir() + "file"))
+		defer f.Close()
+		return say(syscall.Statfs(".", &before), f.Truncate(1<<20), unix.Fstatfs(int(f.Fd()), &after),
+			syscall.Statfs(os.TempDir(), &scratch), say(int64(before.Blocks)*before.Bsize, int64(after.Blocks)*after.Bsize,
+				after.Bavail > 0 && after.Bavail < after.Blocks, int64(scratch.Blocks)*scratch.Bsize))
+	})
+	differs("file-rename-from-tmp", probe{
+		Why: "an error, as with a volume of Docker", Here: "invalid cross-device link", Log: "set TMPDIR",
+	}, func() string { return cause(os.Rename(put(os.TempDir()+"/moved", ""), newDir()+"moved")) })
+	differs("file-name-not-utf8", probe{Why: "an error, as on macOS", Here: "invalid or incomplete multibyte"},
+		func() string { return cause(os.WriteFile(newDir()+"\xff", nil, 0o600)) })
 }
+
+func modeOf(name string) os.FileMode { return must(os.Lstat(name)).Mode() }

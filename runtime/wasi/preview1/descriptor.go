@@ -81,7 +81,7 @@ func setRights(c *call) error {
 	return errNotSupported
 }
 
-// putInfo writes the status of a file.
+// putInfo writes the status of a file. The mode goes into the padding after the type.
 func (c *call) putInfo(arg int, kind byte, info files.Info) error {
 	b, err := c.bytes(c.number(arg), 64)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *call) putInfo(arg int, kind byte, info files.Info) error {
 	}
 	const device = 1 // of all files
 	for n, value := range [...]uint64{
-		device, info.Inode, uint64(kind), info.Links, uint64(info.Size),
+		device, info.Inode, uint64(kind) | uint64(info.Mode)<<16, info.Links, uint64(info.Size),
 		uint64(info.Accessed), uint64(info.Modified), uint64(info.Changed),
 	} {
 		binary.LittleEndian.PutUint64(b[8*n:], value)
@@ -146,6 +146,9 @@ func allocate(c *call) error {
 }
 
 func advise(c *call) error {
+	if c.number(3) >= requestExtensions && c.Restart != nil {
+		return request(c)
+	}
 	if _, err := c.regular(0); err != nil {
 		return err
 	}

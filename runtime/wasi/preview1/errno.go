@@ -13,6 +13,7 @@ import (
 type errno uint16
 
 const (
+	errListTooLong   errno = 1
 	errAccess        errno = 2
 	errAgain         errno = 6
 	errBadDescriptor errno = 8

@@ -24,6 +24,8 @@ type Config struct {
 	Sleep func(ctx context.Context, d time.Duration, wake <-chan struct{})
 	// Starting is called for each function that the guest calls, before it runs. It may be nil.
 	Starting func(function string, args []uint64)
+	// Restart is nil unless the guest is a process, which may also make the other requests.
+	Restart func(args []string, env map[string]string)
 }
 
 // Guest is the state of a guest's WASI functions. A guest makes one call at a time. Between two

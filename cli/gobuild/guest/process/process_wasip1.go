@@ -23,7 +23,6 @@ const settle = 50 * time.Millisecond
 var (
 	mu        sync.Mutex
 	listeners []*listener // the first one gets the requests
-	handlers  = map[chan<- os.Signal]bool{}
 )
 
 type listener struct {
@@ -75,37 +74,6 @@ func connected(c net.Conn) {
 		}
 	}
 	_ = c.Close() // the ingress tries again
-}
-
-// Signals notes whether a channel wants some signals, or all if there are none. A nil channel
-// stands for all channels. Only SIGTERM ever arrives.
-func Signals(c chan<- os.Signal, wanted bool, signals []os.Signal) {
-	if len(signals) > 0 && !slices.Contains(signals, os.Signal(syscall.SIGTERM)) {
-		return
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if delete(handlers, c); c == nil {
-		clear(handlers)
-	}
-	if wanted {
-		handlers[c] = true
-	}
-}
-
-func terminate() {
-	const terminated = 128 + 15 // as shells report it
-	mu.Lock()
-	defer mu.Unlock()
-	for c := range handlers {
-		select {
-		case c <- syscall.SIGTERM:
-		default:
-		}
-	}
-	if len(handlers) == 0 {
-		syscall.Exit(terminated)
-	}
 }
 
 // Sync is what [syscall.Fsync] does. The node's log says why it has failed.

@@ -1,0 +1,90 @@
+package syscall
+
+import (
+	"runtime"
+	"sync"
+	"unsafe"
+)
+
+// The requests for the node; see docs/guest-abi.md.
+const (
+	requestExtensions = 256 + iota
+	requestMode
+	requestRoom
+	requestRestart
+)
+
+const rootDescriptor = 3
+
+//go:wasmimport wasi_snapshot_preview1 fd_advise
+func sendRequest(fd int32, at, size int64, request int32) Errno
+
+// extended is false on a node of version 0.4.
+var extended = sendRequest(rootDescriptor, 0, 0, requestExtensions) == 0
+
+// requestBuffer keeps a request on the heap, because a stack may move.
+var requestBuffer []byte
+
+func askNode(fd int, request int32, b []byte) error {
+	if !extended {
+		return &explained{ENOSYS, "this node is too old for the call; upgrade it"}
+	}
+	requestBuffer = b
+	defer runtime.KeepAlive(b)
+	return errnoErr(sendRequest(int32(fd), int64(uintptr(unsafe.Pointer(&b[0]))), int64(len(b)), request))
+}
+
+// resolve returns a directory, and the way from there to a path.
+func resolve(path string) (dir int, rest string) {
+	fd, at, size := preparePath(path)
+	return int(fd), unsafe.String(at, size)
+}
+
+func absolute(path string) string {
+	if isAbs(path) {
+		return joinPath("/", path)
+	}
+	return joinPath(cwd, path)
+}
+
+// explained is an error whose code doesn't say enough.
+type explained struct {
+	code Errno
+	why  string
+}
+
+func (e *explained) Error() string { return e.why }
+func (e *explained) Unwrap() error { return e.code }
+
+var remarked sync.Map
+
+// remark writes a line to the log, once.
+func remark(text string) {
+	if _, repeated := remarked.LoadOrStore(text, true); !repeated {
+		wasiWrite(Stderr, []byte("wasmatrix: note: "+text+"\n"))
+	}
+}
+
+// refuse also logs its error, because programs don't expect these calls to fail.
+func refuse(code Errno, why string) error {
+	remark(why)
+	return &explained{code, why}
+}
+
+// Programs look for Linux's texts in errors.
+func init() {
+	for code, text := range errorstr {
+		if text != "" && 'A' <= text[0] && text[0] <= 'Z' {
+			errorstr[code] = string(rune(text[0]-'A'+'a')) + text[1:]
+		}
+	}
+	for code, text := range map[Errno]string{
+		EADDRNOTAVAIL: "cannot assign requested address", EAGAIN: "resource temporarily unavailable", EBADF: "bad file descriptor",
+		ECANCELED: "operation canceled", ECONNABORTED: "software caused connection abort", EHOSTUNREACH: "no route to host",
+		EILSEQ: "invalid or incomplete multibyte or wide character", EIO: "input/output error", EXDEV: "invalid cross-device link",
+		ELOOP: "too many levels of symbolic links", ENOMEM: "cannot allocate memory", ENOTSUP: "operation not supported",
+		ENOTCONN: "transport endpoint is not connected", ENOTTY: "inappropriate ioctl for device",
+	} {
+		errorstr[code] = text
+	}
+}

@@ -1,0 +1,61 @@
+package files
+
+import "time"
+
+// Mode holds the twelve permission bits of Unix, which restrict nobody here. It is 0 until a
+// program sets them, because WASI has no modes.
+type Mode uint16
+
+// ModeOf returns the mode with some bits.
+func ModeOf(bits uint32) Mode { return 1<<15 | Mode(bits&0o7777) }
+
+// Bits returns the permission bits.
+func (m Mode) Bits() uint32 { return uint32(m & 0o7777) }
+
+// SetMode sets the mode of the file at a path, or of h if the path is empty.
+func (h *File) SetMode(path string, mode Mode) error {
+	at, err := h.orItself(path)
+	if err == nil {
+		err = h.fs.change(at.node)
+	}
+	if err != nil {
+		return err
+	}
+	n := at.node
+	if n.stored != 0 && n.mode != mode {
+		h.fs.disk.Volume.SetMode(n.stored, mode)
+	}
+	n.mode, n.times.changed = mode, time.Now().UnixNano()
+	return nil
+}
+
+func (h *File) orItself(path string) (location, error) {
+	if path == "" {
+		return location{node: h.node}, nil
+	}
+	return h.fs.existing(h.node, path, true)
+}
+
+// Space describes how much a volume or the scratch space can hold.
+type Space struct{ Bytes, FreeBytes, Names, FreeNames int64 }
+
+// Space describes the storage at a path, or that of h if the path is empty.
+func (h *File) Space(path string) (Space, error) {
+	at, err := h.orItself(path)
+	if err != nil {
+		return Space{}, err
+	}
+	if at.node.kind == Directory {
+		at.dir = at.node
+	}
+	f := h.fs
+	if at.node.stored != 0 || at.dir != nil && f.lasts(at.dir) {
+		return f.disk.Volume.Space(), nil
+	}
+	free := max(0, f.limit-f.used)
+	return Space{f.limit, free, f.limit / entryCost, free / entryCost}, nil
+}
+
+// AllowAbsoluteLinks lets the guest create symbolic links to absolute paths, which WASI forbids.
+// They start at the guest's own root.
+func (f *FS) AllowAbsoluteLinks() { f.absoluteLinks = true }

@@ -1,0 +1,70 @@
+package preview1
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+// A process asks for what WASI lacks with further kinds of advice. An older node answers those with
+// an error, whereas it would refuse a module that imports further functions.
+const (
+	requestExtensions = 256 + iota
+	requestMode
+	requestSpace
+	requestRestart
+)
+
+// maxRequest limits the buffer of a request, in bytes.
+const maxRequest = 1 << 20
+
+// request implements fd_advise for these kinds. Its offset and size are those of a buffer.
+func request(c *call) error {
+	d, err := c.get(c.number(0))
+	switch {
+	case err != nil:
+		return err
+	case d.file == nil:
+		return errInvalid
+	case c.args[2] > maxRequest:
+		return errListTooLong
+	}
+	switch b, err := c.bytes(c.number(1), c.number(2)); {
+	case err != nil:
+		return err
+	case c.number(3) == requestExtensions:
+		c.Files.AllowAbsoluteLinks()
+		return nil
+	case c.number(3) == requestMode && len(b) >= 4:
+		return d.file.SetMode(string(b[4:]), files.ModeOf(binary.LittleEndian.Uint32(b)))
+	case c.number(3) == requestSpace && len(b) >= 32:
+		s, err := d.file.Space(string(b[32:]))
+		for n, value := range [...]int64{s.Bytes, s.FreeBytes, s.Names, s.FreeNames} {
+			binary.LittleEndian.PutUint64(b[8*n:], uint64(value))
+		}
+		return err
+	case c.number(3) == requestRestart && len(b) >= 4:
+		return c.restart(binary.LittleEndian.Uint32(b), string(b[4:]))
+	}
+	return errInvalid
+}
+
+// restart takes the arguments and then the variables, each of which ends with a zero byte.
+func (c *call) restart(arguments uint32, texts string) error {
+	const maxTexts = 4096
+	switch count := strings.Count(texts, "\x00"); {
+	case count > maxTexts:
+		return errListTooLong
+	case arguments == 0 || arguments > uint32(count):
+		return errInvalid
+	}
+	all, env := strings.Split(texts, "\x00"), map[string]string{}
+	for _, variable := range all[arguments:] {
+		if name, value, ok := strings.Cut(variable, "="); ok {
+			env[name] = value
+		}
+	}
+	c.Restart(all[:arguments], env)
+	return nil
+}
