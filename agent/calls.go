@@ -192,6 +192,10 @@ func (c *calls) Denied(who capability.Caller, capabilityID, operation string, er
 	c.mu.Unlock()
 	if i := c.find(who.InstanceID); i != nil {
 		details["error"] = i.shown(err.Message)
+		if i.out.attached != nil { // the message may quote an argument
+			i.out.remark("%s", err.Message)
+			details["error"] = "only the caller of `wasmatrix exec` was told why"
+		}
 	}
 	c.record(&pb.Event{Type: eventDenied, InstanceId: who.InstanceID, Name: who.Name, Details: details})
 }

@@ -16,7 +16,7 @@ import (
 // contact with the leader.
 func (s *supervisor) runOnce() end {
 	await := s.agent.contact.await
-	if fact.TakesOver(s.rec.Load().GetSpec()) { // another version may be running
+	if spec := s.rec.Load().GetSpec(); fact.TakesOver(spec) || fact.PausesProcess(spec) { // another guest may have the data
 		await = s.agent.contact.awaitFresh
 	}
 	if !await(s.instance) {
@@ -26,7 +26,11 @@ func (s *supervisor) runOnce() end {
 	if !some {
 		return s.notBegun(wasm.ErrOutOfFuel)
 	}
-	return s.agent.guests.runCommand(s.instance, s.module, fuel, func() { s.announce(running(s.rec.Load(), s.restarts)) })
+	return s.agent.guests.runCommand(s.instance, s.module, fuel, func() {
+		if s.out.attached == nil { // a run of `exec` was announced before it had its arguments
+			s.announce(running(s.rec.Load(), s.restarts))
+		}
+	})
 }
 
 // runCommand runs a guest until it ends. If the instance must not run twice, the guest also ends
@@ -69,6 +73,7 @@ func (g *guests) launchCommand(
 	var launching sync.WaitGroup
 	launching.Go(func() {
 		s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: session})
+		i.out.attached.connect(ctx, &s)
 		s.Fuel, s.Env = fuel, withDueTime(s.Env, i.rec.Load())
 		err = g.launch(ctx, i, module, func(ctx context.Context) (err error) {
 			clock.start()

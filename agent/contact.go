@@ -22,7 +22,7 @@ var (
 	// errNoContact ends a run when the node has lost contact with the leader.
 	errNoContact = errors.New("the node lost contact with the leader, and this instance must not run twice (on_partition stop)")
 	// errHeld ends the run of an instance that is about to start on another node.
-	errHeld = errors.New("the instance is about to move or to be replaced, and must not run twice (on_partition stop)")
+	errHeld = errors.New("it was paused for a move, a new version or a command with its volume, because it must not run twice")
 )
 
 // contact tracks how long the leader's last grant is valid, and which instances depend on it.
@@ -124,8 +124,11 @@ func (c *contact) awaitFresh(i *instance) bool {
 // during returns the context of a run. It ends when the instance must end or, if the instance must
 // never run twice, when the node loses contact. The caller must call the returned function after
 // the run.
+//
+// A command with the volume of a process needs contact only to begin. Nothing would repeat it, so
+// it outlasts a slow election. If its node is lost, the process's [volume.Writer] ends its writes.
 func (c *contact) during(i *instance) (context.Context, func()) {
-	if !fact.StopsOnPartition(i.rec.Load().GetSpec()) {
+	if spec := i.rec.Load().GetSpec(); !fact.StopsOnPartition(spec) || fact.PausesProcess(spec) {
 		return i.ctx, func() {}
 	}
 	ctx, end := context.WithCancelCause(i.ctx)

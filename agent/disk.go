@@ -33,6 +33,8 @@ type disk struct {
 
 	stop  context.CancelFunc
 	parts sync.WaitGroup
+
+	unsaved bool // close could not store the last changes
 }
 
 // The connections of a disk. Guests count theirs from 1.
@@ -55,7 +57,7 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	d, caller := &disk{guests: g, of: i}, capability.CallerOf(i.id, spec)
 	d.Path, d.Explain = spec.GetVolume(), i.out.remarkOnce
 	d.own = capability.NewSession(caller, caller.DiskGrants(), g.providers, g.calls.of(i))
-	if dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); fact.WritesAlone(spec) &&
+	if dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); (fact.WritesAlone(spec) || fact.PausesProcess(spec)) &&
 		(err != nil || dialect == capability.SQLite) {
 		d.writer = volume.NewWriter()
 	}
@@ -168,6 +170,7 @@ func (d *disk) close() {
 	defer cancel()
 	if d.Volume != nil {
 		if err := d.Volume.Sync(ctx); err != nil {
+			d.unsaved = true
 			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
 		}
 	}

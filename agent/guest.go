@@ -112,7 +112,7 @@ func (i *instance) fuelUsedUp() string {
 // guestSpec adds what all guests of the instance have in common.
 func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	spec := i.rec.Load().GetSpec()
-	s.Name, s.Args = i.id, append([]string{spec.GetName()}, spec.GetArgs()...)
+	s.Name, s.Args = i.id, append([]string{fact.DataName(spec)}, spec.GetArgs()...)
 	if s.Env == nil {
 		s.Env = i.env()
 	}

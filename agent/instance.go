@@ -149,6 +149,9 @@ func (i *instance) closeAll() {
 		i.leaveStarting()
 	}
 	i.out.close()
+	if i.out.attached != nil {
+		i.out.attached.finish(i.execEnd())
+	}
 	close(i.done)
 }
 

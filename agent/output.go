@@ -30,6 +30,8 @@ type output struct {
 	mask   atomic.Pointer[mask] // of the instance's secrets
 	log    *logbook.Source      // gets each line, too
 	script atomic.Bool          // the guests are scripts, which write only problems to standard error
+	// attached gets all output of a run of `exec`, instead of the ring and the log. It may be nil.
+	attached *attachment
 
 	mu      sync.Mutex // guards the fields below
 	ring    ring
@@ -47,6 +49,10 @@ func newOutput(limits *outputLimits) *output {
 
 func (a *Agent) outputFor(rec *pb.Instance) *output {
 	o, spec := newOutput(&a.logLimits), rec.GetSpec()
+	if spec.GetExec() {
+		o.attached = newAttachment(a.engine.Memory(), spec.GetApp())
+		return o
+	}
 	o.log = a.cfg.Logbook.Source(spec.GetApp(),
 		&pb.LogSource{Name: spec.GetName(), InstanceId: rec.GetInstanceId(), Release: spec.GetRelease()})
 	return o
@@ -144,6 +150,10 @@ func (o *output) remarkOnce(format string, args ...any) {
 
 // remarkFor is like remark for the HTTP request with an id.
 func (o *output) remarkFor(request, format string, args ...any) {
+	if o.attached != nil {
+		o.attached.remark(fmt.Sprintf(format, args...))
+		return
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.keepLocked(time.Now(), streamAgent, request, fmt.Appendf(nil, format, args...))

@@ -49,7 +49,9 @@ type process struct {
 
 // runProcess runs a process until it ends. begun is called when it serves. It has time to stop
 // after ctx has ended, but not after the node has lost contact with the leader.
-func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func()) end {
+func (g *guests) runProcess(
+	ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func(),
+) (e end) {
 	if !module.IsProcess() {
 		return i.notBegun(rpc.Errorf(rpc.InvalidRequest,
 			"--process needs the directory of a Go program or the source of a script, and not a finished module"))
@@ -74,10 +76,15 @@ func (g *guests) runProgram(
 	if err != nil {
 		return i.notBegun(causeOr(ctx, err))
 	}
-	defer d.close()
+	defer func() {
+		if d.close(); d.unsaved && !e.failed() && fact.PausesProcess(i.rec.Load().GetSpec()) {
+			e.exited, e.why = false, "its last changes of the volume may be lost"
+		}
+	}()
 	calls := &recentCalls{}
 	calls.watch(d.guest, i.out)
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
+	i.out.attached.connect(life, &s)
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
 		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())}
 	defer s.Process.Memory.Close()

@@ -112,7 +112,9 @@ func (s *supervisor) attempt() end {
 	var do func() end
 	switch fact.KindOf(s.rec.Load().GetSpec()) {
 	case fact.Command, fact.Process:
-		do = s.runOnce
+		if do = s.runOnce; s.out.attached != nil {
+			do = s.runAttached
+		}
 	case fact.Handler, fact.Static, fact.Redirect:
 		do = s.answerRequests
 	case fact.Scheduled:

@@ -55,7 +55,7 @@ type Release struct {
 	EndedAt    *time.Time `json:"ended_at"`
 	// The number of the release that a rollback returns to, or 0.
 	RollbackTo uint32 `json:"rollback_to"`
-	// "pause", "resume" or "repair" if it only stops or starts the instances of that release.
+	// "pause", "resume", "repair" or "restart" if it only stops or starts that release's instances.
 	Cause   string   `json:"cause,omitempty"`
 	Removal bool     `json:"removal"`
 	Changes []Change `json:"changes"`

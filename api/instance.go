@@ -185,7 +185,7 @@ func FromInstance(i *pb.Instance) Instance {
 		ScratchLimitBytes: spec.GetScratchLimitBytes(),
 		HTTP:              fromHTTP(spec.GetHttp()),
 		Process:           spec.GetProcess(),
-		Volume:            spec.GetVolume(),
+		Volume:            fact.OwnVolume(spec),
 		VolumeBytes:       spec.GetVolumeBytes(),
 		Objects:           notNil(spec.GetObjects()),
 		HTTPReuse:         spec.GetHttpReuse(),

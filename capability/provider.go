@@ -3,6 +3,7 @@ package capability
 import (
 	"reflect"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -24,7 +25,7 @@ type Caller struct {
 // CallerOf returns the caller for an instance.
 func CallerOf(instanceID string, spec *pb.InstanceSpec) Caller {
 	return Caller{
-		InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects(),
+		InstanceID: instanceID, Name: fact.DataName(spec), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects(),
 		Process: spec.GetProcess(), Zone: spec.GetEnv()["TZ"], ReleaseStep: spec.GetReleaseStep(),
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -55,6 +56,12 @@ func appCommand() *cli.Command {
 					"new release, so a second one undoes the first. The modules and files of five successful releases are kept.\n" +
 					"The exit codes are those of `wasmatrix deploy`.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(rollBackApp)),
+			},
+			{
+				Name: "restart", Usage: "replace the instances of an app or a component, as a deploy would", ArgsUsage: "APP[.COMPONENT]",
+				Description: "The settings stay the same. Instances that were stopped or have crashed start, too. Migrations, steps\n" +
+					"and tasks don't run. The exit codes are those of `wasmatrix deploy`.",
+				Flags: client.Flags(), Action: client.Action(client.Interruptible(restartApp)),
 			},
 			{
 				Name: "cancel", Usage: "end the release in progress, and undo it", ArgsUsage: "APP",
@@ -232,6 +239,21 @@ func rollBackApp(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
+}
+
+func restartApp(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP")
+	if err != nil {
+		return err
+	}
+	app, component, dotted := strings.Cut(args[0], ".")
+	if app == "" || dotted && component == "" {
+		return usage.Errorf(c.Context, "%q: must be APP or APP.COMPONENT", args[0])
+	}
+	if err := c.Require(ctx, fact.Exec, "restarts"); err != nil {
+		return err
+	}
+	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app, Restart: &component})
 }
 
 func removeApp(ctx context.Context, c *client.Client) error {

@@ -92,7 +92,7 @@ func TestUnknownCommandsAreCorrected(t *testing.T) {
 	for _, c := range []struct{ group, typed, want string }{
 		{"", "lgos", "logs"}, {"", "sp", "ps"}, {"", "rnu", "run"}, {"", "modules", "module"}, {"", "PS", "ps"},
 		{"", "list", "ps"}, {"", "kill", "stop"}, {"", "rm", "stop"}, {"", "describe", "inspect"}, {"", "nodes", "members"},
-		{"", "frobnicate", ""}, {"", "exec", ""},
+		{"", "frobnicate", ""},
 		{"module", "list", "ls"}, {"module", "remove", "rm"}, {"module", "show", "inspect"}, {"provider", "add", "start"},
 		{"token", "delete", "revoke"}, {"node", "drian", "drain"},
 	} {

@@ -60,6 +60,11 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	if err := checkSecrets(a.server.fsm, specs...); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(specs, fact.PausesProcess) {
+		if err := allSupport(a.server.fsm.Nodes(), fact.Exec, "release steps with a volume"); err != nil {
+			return err
+		}
+	}
 	next.Steps = release.Steps(next)
 	slices.SortFunc(all, func(a, b *pb.Component) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	next.Components = all

@@ -12,16 +12,21 @@ import (
 )
 
 var causeEvents = map[pb.ReleaseCause]string{
-	release.Pause: "app.paused", release.Resume: "app.resumed", release.Repair: "app.repaired",
+	release.Pause: "app.paused", release.Resume: "app.resumed", release.Repair: "app.repaired", release.Restart: "app.restarted",
 }
 
-// setCause makes the next release the pause or the end of a pause that a request asks for.
+// setCause makes the next release the restart, pause or resume that a request asks for.
 func setCause(h release.History, req *pb.StartReleaseRequest, next *pb.Release) error {
 	switch {
-	case req.GetRemoval() || req.RollbackTo != nil || len(req.GetComponents()) > 0 || req.GetPause() && req.GetResume() != "":
-		return rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to, removal, pause and resume")
+	case req.GetRemoval() || req.RollbackTo != nil || len(req.GetComponents()) > 0 || req.GetPause() && req.GetResume() != "",
+		req.Restart != nil && (req.GetPause() || req.GetResume() != ""):
+		return rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to, removal, restart, pause and resume")
 	case h.Current() == nil:
-		return rpc.Errorf(rpc.AppNotFound, "no release of %q has succeeded", req.GetApp())
+		return rpc.Errorf(rpc.AppNotFound, "no release of %q has succeeded; list apps with `wasmatrix app ls`", req.GetApp())
+	case req.Restart != nil && h.Paused():
+		return rpc.Errorf(rpc.InvalidRequest, "%s", pausedAdvice(h[0]))
+	case req.Restart != nil:
+		next.Cause = release.Restart
 	case req.GetPause():
 		next.Cause = release.Pause
 	case !h.Paused() || h[0].GetReleaseId() != req.GetResume():

@@ -77,7 +77,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if other := h.Active(); other != nil {
 		// A request that can't succeed must not end a release. It gets its error when that has ended.
 		switch next, err := a.requested(ctx, h, req); {
-		case err != nil, req.GetPause(), req.GetResume() != "":
+		case err != nil, next.GetCause() != 0:
 		case l.rollouts.controlOf(other).cramped.Load():
 			if err := a.displace(l, h, next); err != nil {
 				return nil, err
@@ -96,6 +96,12 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 			return &pb.StartReleaseResponse{Busy: u.GetName() + " is being updated"}, nil
 		}
 	}
+	if busy := s.apps.executing(h.Current(), func(*pb.Instance) bool { return true }); busy != "" {
+		return &pb.StartReleaseResponse{Busy: busy}, nil
+	}
+	if req.Restart != nil {
+		return a.restart(l, h, next, req.GetRestart())
+	}
 	if next.GetCause() != 0 {
 		h.Repeat(next, a.server.apps.records, l.notary.proven, false)
 		return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
@@ -111,6 +117,20 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		return nil, err
 	}
 	// The token is held until the result is known, so that no other release gets the same number.
+	return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
+}
+
+// restart stores the next release as a restart of a component, or of all for "".
+func (a *appService) restart(l *lead, h release.History, next *pb.Release, component string) (*pb.StartReleaseResponse, error) {
+	if err := allSupport(a.server.fsm.Nodes(), fact.Exec, "restarts"); err != nil {
+		return nil, err
+	}
+	if err := h.PlanRestart(next, component, a.server.apps.records, l.notary.proven); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if err := l.rollouts.fit(next); err != nil {
+		return nil, l.placer.unplaced(err)
+	}
 	return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
 }
 
@@ -155,7 +175,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		return nil, rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to and removal")
 	case proto.Size(req.GetProvenance()) > maxProvenance:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the bindings, routes and the name of the project exceed %d KiB", maxProvenance>>10)
-	case req.GetPause() || req.GetResume() != "":
+	case req.GetPause() || req.GetResume() != "" || req.Restart != nil:
 		return next, setCause(h, req, next)
 	case req.GetRemoval():
 		return next, nil
@@ -188,6 +208,9 @@ func userOf(ctx context.Context, given string) string {
 func activity(r *pb.Release) string {
 	if r.GetRemoval() {
 		return fmt.Sprintf("%s is removing %s", r.GetDeployedBy(), r.GetApp())
+	}
+	if r.GetCause() == release.Restart {
+		return fmt.Sprintf("%s is restarting %s", r.GetDeployedBy(), r.GetApp())
 	}
 	return fmt.Sprintf("%s is deploying release %d of %s", r.GetDeployedBy(), r.GetNumber(), r.GetApp())
 }

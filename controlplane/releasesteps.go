@@ -81,7 +81,8 @@ func (s *stepRun) await() *pb.StartFailure {
 		case time.Since(s.heard) > deployer.Patience:
 			return stepFailure(release.UnknownOutcome + ", because a node that may run it can't be reached")
 		case i == nil && (!s.inherited || !s.stopper.anyUnseen()), i != nil && s.nodes.orderable(i.GetNodeId()):
-			if last = s.startOne(s.control.ctx, release.StepStart(s.release, s.step), s.release.GetModuleNodeIds()); last == nil {
+			start := release.StepStart(s.release, s.step, s.apps.records)
+			if last = s.startOne(s.control.ctx, start, s.release.GetModuleNodeIds()); last == nil {
 				s.heard = time.Now()
 			}
 		}

@@ -55,7 +55,7 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 	if err := validateStart(req, most); err != nil {
 		return nil, err
 	}
-	req.Spec.App, req.Spec.EarlierFiles = st.apps.owner(req.GetSpec().GetName()), nil
+	req.Spec.App, req.Spec.EarlierFiles = st.apps.owner(fact.DataName(req.GetSpec())), nil
 	req.Spec.Release = st.apps.releaseOf(req.GetSpec())
 	if fact.TraitsOf(req.GetSpec()).Files {
 		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.notary.onlyProven(st.ledger.Routed()))

@@ -106,6 +106,12 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 	if r := up.apps.releasing(u.GetName()); r != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has finished", activity(r))
 	}
+	for _, i := range up.ledger.ActingFor(u.GetName()) {
+		if live(i) && fact.PausesProcess(i.GetSpec()) {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "%s has the volume of %s; try again when that has ended", i.GetSpec().GetName(),
+				u.GetName())
+		}
+	}
 	named := up.ledger.List(u.GetName(), "")
 	if newest, _ := rollout.Newest(named); len(newest) == 0 {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "no instance with the name %q runs; start one with `wasmatrix run --name %s`",

@@ -86,6 +86,11 @@ func ValidateApp(app string, components []*pb.Component) error {
 			return &ComponentError{c.GetName(), err}
 		}
 		spec := WithDefaults(c.GetSpec())
+		if PausesProcess(spec) {
+			if _, err := VolumeOwner(spec, components); err != nil {
+				return &ComponentError{c.GetName(), err}
+			}
+		}
 		for _, r := range spec.GetHttp() {
 			if other := routes[RouteText(r)]; other != "" {
 				return &ComponentError{c.GetName(), fmt.Errorf("component %s already serves the route %s", other, RouteText(r))}
@@ -113,6 +118,8 @@ func validateComponent(app string, c *pb.Component) error {
 	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst() || s.GetApp() != "",
 		len(s.GetEarlierFiles()) > 0 || s.GetRelease() > 0:
 		return errors.New("only the leader sets replaces, previous, update_id, try_first, app, earlier_files and release")
+	case s.GetExec() || s.GetActsFor() != "" || len(s.GetBeside()) > 0:
+		return errors.New("only the leader sets exec, acts_for and beside")
 	case s.GetReleaseStep() && c.GetCount() > 1:
 		return fmt.Errorf("count %d: a release step runs once", c.GetCount())
 	case c.GetCount() > MaxCount:

@@ -15,6 +15,7 @@ type Index struct {
 	byID   map[string]*pb.Instance
 	byName map[string]map[string]struct{} // name → ids
 	byNode map[string]map[string]struct{} // node id → ids
+	acting map[string]map[string]struct{} // name → ids of the instances that act for it
 	count  map[pb.InstanceStatus]int
 	usage  map[string]Usage          // node id → usage by live instances
 	memory map[string]*MemorySum     // node id → memory of live instances
@@ -39,6 +40,7 @@ func NewIndex() *Index {
 		byID:   map[string]*pb.Instance{},
 		byName: map[string]map[string]struct{}{},
 		byNode: map[string]map[string]struct{}{},
+		acting: map[string]map[string]struct{}{},
 		count:  map[pb.InstanceStatus]int{},
 		usage:  map[string]Usage{},
 		memory: map[string]*MemorySum{},
@@ -96,6 +98,9 @@ func (x *Index) All() []*pb.Instance {
 
 // Named returns the records with a name, in no particular order.
 func (x *Index) Named(name string) []*pb.Instance { return x.collect(x.byName[name]) }
+
+// ActingFor returns the records of the commands that use the data of the instances with a name.
+func (x *Index) ActingFor(name string) []*pb.Instance { return x.collect(x.acting[name]) }
 
 // OnNode returns the records of a node, in no particular order.
 func (x *Index) OnNode(nodeID string) []*pb.Instance { return x.collect(x.byNode[nodeID]) }
@@ -224,6 +229,9 @@ func (x *Index) collect(ids map[string]struct{}) []*pb.Instance {
 func (x *Index) link(i *pb.Instance) {
 	link(x.byName, i.GetSpec().GetName(), i.GetInstanceId())
 	link(x.byNode, i.GetNodeId(), i.GetInstanceId())
+	if name := i.GetSpec().GetActsFor(); name != "" {
+		link(x.acting, name, i.GetInstanceId())
+	}
 	x.count[i.GetStatus()]++
 	x.charge(i, 1)
 	if (ServesHTTP(i.GetSpec()) || len(i.GetSpec().GetReplaces()) > 0) && Live(i.GetStatus()) {
@@ -235,6 +243,9 @@ func (x *Index) link(i *pb.Instance) {
 func (x *Index) unlink(i *pb.Instance) {
 	unlink(x.byName, i.GetSpec().GetName(), i.GetInstanceId())
 	unlink(x.byNode, i.GetNodeId(), i.GetInstanceId())
+	if name := i.GetSpec().GetActsFor(); name != "" {
+		unlink(x.acting, name, i.GetInstanceId())
+	}
 	x.count[i.GetStatus()]--
 	x.charge(i, -1)
 	if _, routed := x.routed[i.GetInstanceId()]; routed {

@@ -100,7 +100,7 @@ func (g Gauge) Planned(i *pb.Instance) uint64 { return PlannedMemory(i.GetSpec()
 // Inherited returns how much planned memory an instance of a spec takes over on a node. The
 // guests of two versions of a process never run together, so they count once.
 func (g Gauge) Inherited(s *pb.InstanceSpec, nodeID string) (bytes uint64) {
-	for _, id := range s.GetReplaces() {
+	for _, id := range Follows(s) {
 		if old := g.Get(id); succeeds(s, old) && old.GetNodeId() == nodeID {
 			bytes = max(bytes, g.Planned(old))
 		}
@@ -109,7 +109,7 @@ func (g Gauge) Inherited(s *pb.InstanceSpec, nodeID string) (bytes uint64) {
 }
 
 func succeeds(s *pb.InstanceSpec, old *pb.Instance) bool {
-	return Live(old.GetStatus()) && TakesOver(s) && TakesOver(old.GetSpec())
+	return Live(old.GetStatus()) && (TakesOver(s) || PausesProcess(s)) && TakesOver(old.GetSpec())
 }
 
 // MemorySum adds up the memory of a node's live instances. It is not safe for concurrent use.
@@ -160,7 +160,7 @@ func (m *MemorySum) Clone() *MemorySum {
 func (m *MemorySum) sum(size func(*pb.Instance) uint64) (bytes uint64) {
 	for _, i := range m.varying {
 		own, inherited := size(i), uint64(0)
-		for _, id := range i.GetSpec().GetReplaces() {
+		for _, id := range Follows(i.GetSpec()) {
 			if old := m.varying[id]; succeeds(i.GetSpec(), old) {
 				inherited = max(inherited, size(old))
 			}

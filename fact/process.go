@@ -54,7 +54,7 @@ func withProcessDefaults(s *pb.InstanceSpec) {
 	if s.GetVolume() != "" && s.GetVolumeBytes() == 0 {
 		s.VolumeBytes = DefaultVolume
 	}
-	if Lasts(s) && s.GetOnPartition() == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
+	if (Lasts(s) || PausesProcess(s)) && s.GetOnPartition() == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
 		s.OnPartition = pb.OnPartition_ON_PARTITION_STOP
 	}
 }
@@ -66,10 +66,10 @@ func validateProcess(s *pb.InstanceSpec) error {
 		return errors.New("--process runs a program from its start, so it can't have --static, --redirect, --queue or --on-message")
 	case s.GetHttpReuse() || len(s.GetWarm()) > 0:
 		return errors.New("a process gets all requests, so it has no --http-reuse or --warm")
-	case len(s.GetName()) > maxProcessName:
+	case len(DataName(s)) > maxProcessName:
 		return fmt.Errorf("name %q: a process may have %d characters, as its databases are named after it", s.GetName(),
 			maxProcessName)
-	case WritesAlone(s) && !StopsOnPartition(s):
+	case (WritesAlone(s) || PausesProcess(s)) && !StopsOnPartition(s):
 		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
 	}
 	return validateVolume(s)
@@ -80,8 +80,8 @@ func validateVolume(s *pb.InstanceSpec) error {
 	case where == "":
 	case !s.GetProcess():
 		return errors.New("only a process has a --volume: add --process")
-	case !Lasts(s):
-		return errors.New("a --volume is for a process that runs all the time, and not for a step, a schedule or --restart never")
+	case !Lasts(s) && !PausesProcess(s):
+		return errors.New("a --volume is for a process that runs all the time and its release steps, not for a schedule or a task")
 	case !validMount(where):
 		return fmt.Errorf("--volume %q: want an absolute path such as /data, or / for all files", where)
 	case strings.Contains(where, ":"):

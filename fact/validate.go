@@ -123,7 +123,7 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	}
 	for _, validate := range []func(*pb.InstanceSpec) error{
 		validateComputing, validateFiles, validateWorker, validateStatic, validateHTTP, validateRouteRules, validateSchedule,
-		validateSecrets, validateStep, validateUpdate, validateSpin, validateProcess, validateObjects,
+		validateSecrets, validateStep, validateUpdate, validateSpin, validateProcess, validateObjects, validateExec,
 	} {
 		if err := validate(s); err != nil {
 			return err

@@ -36,6 +36,9 @@ func newAuditor(report func(context.Context, Audited)) *auditor {
 // served reports a call if a user asked for a change. Nodes also make some of these calls, for
 // example to copy modules.
 func (a *auditor) served(ctx context.Context, method string, req any, err error) {
+	if method == pb.AppService_ContinueExec_FullMethodName { // it polls; StartExec is reported
+		return
+	}
 	caller, ok := CallerOf(ctx)
 	allowed := a.allowed[method]
 	changes := slices.ContainsFunc(allowed, func(c pb.Caller) bool {
@@ -77,7 +80,7 @@ func (s *namedStream) RecvMsg(m any) error {
 // naming are the fields of requests that name something. The others may contain secrets.
 var naming = []protoreflect.Name{
 	"app", "spec", "update", "ref", "refs", "node", "node_id", "name", "role", "instance_id", "instance_ids", "provider_id", "hash",
-	"database", "target", "range", "bucket",
+	"database", "target", "range", "bucket", "component",
 }
 
 // targetOf returns what a request names, such as "name=web node=n1".

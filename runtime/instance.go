@@ -84,6 +84,9 @@ type Spec struct {
 	// Stdout and Stderr receive the guest's output. They may be nil. Writes must not block for
 	// long.
 	Stdout, Stderr io.Writer
+	// Attached says that the output goes to a user instead of a log. Writes may then block until the
+	// run's context ends, and a script's writes are not made into lines.
+	Attached bool
 	// Files are mounted in the guest's file system, which always has a directory /tmp.
 	Files []files.Mount
 	// Scratch is how much the guest may write to its files, in bytes.
@@ -270,6 +273,9 @@ func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w 
 		if m.command != nil { // a goroutine of its own reads the input of a component
 			s.Stdin = s.Request.Body
 		}
+	}
+	if s.Attached {
+		s.Stdout, s.Stderr = blockingWriter{h, s.Stdout}, blockingWriter{h, s.Stderr}
 	}
 	if h.spec = s; h.wasi != nil {
 		h.wasi.Config = h.preview1Config()

@@ -136,7 +136,7 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 	run := i.newScriptRun(ctx)
 	what, do := "handler", i.script.Handle
 	if p := i.host.spec.Process; p != nil {
-		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory}
+		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory, Attached: i.host.spec.Attached}
 		what, do = "process", i.script.RunProcess
 	}
 	if run.Object != nil {

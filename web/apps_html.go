@@ -148,6 +148,7 @@ func releaseRow(r api.Release) g.Node {
 		cell("ago", h.Class("started"), ago(r.StartedAt)),
 		cell("by", foreign(r.DeployedBy)),
 		cell("changes", h.Span(
-			g.If(r.RollbackTo > 0, mix("rollback to ", r.RollbackTo, ": ")), changes, g.If(len(r.Changes) > fewRows, g.Text(", …")))),
+			g.If(r.Cause != "", mix(r.Cause, ": ")), g.If(r.Cause == "" && r.RollbackTo > 0, mix("rollback to ", r.RollbackTo, ": ")),
+			changes, g.If(len(r.Changes) > fewRows, g.Text(", …")))),
 		cell("error", h.Class("error"), foreign(cmp.Or(r.Error, strings.Join(slices.Sorted(maps.Values(r.FailedTasks)), "; ")))))
 }

@@ -16,13 +16,14 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func showFiles(v *visit) (g.Node, error) {
 	tops := map[string]string{}
 	for _, c := range v.app.GetComponents() {
-		if spec := c.GetSpec(); spec.GetVolume() != "" {
+		if spec := c.GetSpec(); fact.OwnVolume(spec) != "" {
 			tops[spec.GetName()] = spec.GetVolume()
 		}
 	}

@@ -17,6 +17,8 @@ import (
 func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) error {
 	var feature, plural string
 	switch {
+	case slices.ContainsFunc(specs, fact.PausesProcess):
+		feature, plural = fact.Exec, "release steps with a volume"
 	case slices.ContainsFunc(specs, fact.NeedsObjects):
 		feature, plural = fact.Objects, "objects and calls between apps"
 	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetProcess):
@@ -36,6 +38,11 @@ func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) erro
 	default:
 		return nil
 	}
+	return c.Require(ctx, feature, plural)
+}
+
+// Require returns an error if a node lacks a feature. plural names it for the user.
+func (c *Client) Require(ctx context.Context, feature, plural string) error {
 	resp, err := Ask(ctx, c, c.registeredMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err

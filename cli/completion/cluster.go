@@ -258,3 +258,18 @@ func (a asker) apps() proposals {
 		return p
 	})
 }
+
+func (a asker) components() proposals {
+	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
+		resp, err := pb.NewAppServiceClient(conn).ListApps(ctx, &pb.ListAppsRequest{Brief: true})
+		if err != nil {
+			return p
+		}
+		for _, app := range resp.GetApps() {
+			for _, c := range app.GetComponents() {
+				p.words = append(p.words, proposal{word: c.GetSpec().GetName()})
+			}
+		}
+		return p
+	})
+}

@@ -243,6 +243,10 @@ func (c *completer) argument(l *line, current string) proposals {
 		return list(capability.Types()...)
 	case word == "APP":
 		return ask.apps()
+	case word == "APP.COMPONENT":
+		return ask.components()
+	case word == "APP[.COMPONENT]":
+		return proposals{words: append(ask.apps().words, ask.components().words...)}
 	case word == "on|off":
 		return list("on", "off")
 	case word == "[LEVEL]":

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -44,8 +45,8 @@ type released struct {
 	Cautions []string `json:"cautions,omitempty"`
 }
 
-// Release has the cluster carry out a rollback or a removal, and prints the result. If the node at
-// --addr fails meanwhile, it asks the others.
+// Release has the cluster carry out a rollback, a restart or a removal, and prints the result. If
+// the node at --addr fails meanwhile, it asks the others.
 func Release(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) error {
 	return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
 		r, changed, err := CarryOutRelease(ctx, c, req)
@@ -79,6 +80,12 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 		result = fmt.Sprintf("The database of %s is up to date. Release %d keeps running.", r.GetApp(), r.GetNumber())
 	case !o.Changed:
 		result = fmt.Sprintf("%s runs like this already (release %d).", r.GetApp(), r.GetNumber())
+	case r.GetCause() == pb.ReleaseCause_RELEASE_CAUSE_RESTART:
+		var names []string
+		for _, change := range r.GetChanges() {
+			names = append(names, fact.ComponentName(r.GetApp(), change.GetComponent()))
+		}
+		result = fmt.Sprintf("Restarted %s (release %d).", strings.Join(names, ", "), r.GetNumber())
 	case r.GetRollbackTo() > 0:
 		result += fmt.Sprintf(" It is a copy of release %d.", r.GetRollbackTo())
 	}

@@ -3,10 +3,12 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"path"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -52,4 +54,25 @@ func failedStep(r *pb.Release) *pb.Step {
 		}
 	}
 	return nil
+}
+
+// stepsWithoutVolume names the steps that run the program of a process without its volume. Giving
+// it to them would pause a server that they may call, so the app file must ask for that.
+func (r *Resolved) stepsWithoutVolume() (all []caution) {
+	modules := map[string]string{}
+	for _, c := range r.source.Components {
+		modules[c.Name] = path.Clean(c.Text("module"))
+	}
+	for _, step := range r.Components {
+		if !step.GetSpec().GetReleaseStep() || step.GetSpec().GetVolume() != "" || step.GetCount() == 0 {
+			continue
+		}
+		for _, c := range r.Components {
+			if volume := fact.OwnVolume(c.GetSpec()); volume != "" && modules[c.GetName()] == modules[step.GetName()] {
+				all = append(all, caution{fmt.Sprintf("the step %s doesn't see the files of %s, and may open other databases; "+
+					"to share them, give it `process: true` and `volume: %s`", step.GetName(), c.GetName(), volume), noted})
+			}
+		}
+	}
+	return all
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -117,10 +118,10 @@ func (r *Resolved) queuesWithoutWorker() (all []caution) {
 func (r *Resolved) changedVolumes() (all []caution) {
 	paths := map[string]string{}
 	for _, c := range r.Components {
-		paths[c.GetName()] = c.GetSpec().GetVolume()
+		paths[c.GetName()] = fact.OwnVolume(c.GetSpec())
 	}
 	for _, c := range r.deployed().GetComponents() {
-		switch name, was := c.GetSpec().GetName(), c.GetSpec().GetVolume(); {
+		switch name, was := c.GetSpec().GetName(), fact.OwnVolume(c.GetSpec()); {
 		case was == "" || was == paths[c.GetName()]:
 		case paths[c.GetName()] == "":
 			all = append(all, caution{fmt.Sprintf("%s no longer uses its volume; the files stay for a component of that name",

@@ -216,6 +216,10 @@ func (t *typedFlags) unknown(word, name string) {
 		t.reject("unknown flag; if the value begins with a dash, write -- before it")
 		return
 	}
+	if t.name == "wasmatrix exec" { // the word may be a password
+		t.reject("unknown flag; write -- before the arguments of the program")
+		return
+	}
 	word, _, _ = strings.Cut(word, "=")
 	if best := usage.Similar(name, names); best != "" {
 		t.reject("unknown flag %s; did you mean --%s?", word, best)

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -55,9 +56,9 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 	var others []string
 	for _, a := range apps.GetApps() {
 		for _, component := range a.GetComponents() {
-			if spec := component.GetSpec(); spec.GetVolume() != "" && spec.GetName() == name {
+			if spec := component.GetSpec(); fact.OwnVolume(spec) != "" && spec.GetName() == name {
 				return spec, a.GetName(), nil
-			} else if spec.GetVolume() != "" {
+			} else if fact.OwnVolume(spec) != "" {
 				others = append(others, spec.GetName())
 			}
 		}
@@ -66,7 +67,7 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 	if err != nil {
 		return nil, "", err
 	}
-	if n := slices.IndexFunc(list.Instances, func(i *pb.Instance) bool { return i.GetSpec().GetVolume() != "" }); n >= 0 {
+	if n := slices.IndexFunc(list.Instances, func(i *pb.Instance) bool { return fact.OwnVolume(i.GetSpec()) != "" }); n >= 0 {
 		spec := list.Instances[n].GetSpec()
 		return spec, cmp.Or(spec.GetApp(), name), nil
 	}

@@ -75,7 +75,7 @@ func (t *Term) Start(s Start, now time.Time) (calls map[string]*Call, mine []*Ca
 		e := g.entry(id)
 		i := t.signed(reservation(id, s.Spec, nodes[n], 1, nil), s.Sources...)
 		i.CreatedAt = timestamppb.New(now)
-		if fact.TakesOver(s.Spec) {
+		if fact.TakesOver(s.Spec) || fact.PausesProcess(s.Spec) {
 			t.compiling[heldOf(i)] = true
 		}
 		c := e.reserve(i)

@@ -57,7 +57,7 @@ func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
 	peak := g.Peak(i)
 	for n := range nodes {
 		nodes[n].peak, nodes[n].inherited = peak, g.Inherited(i.GetSpec(), nodes[n].NodeID)
-		nodes[n].stays = !nodes[n].Crowded && slices.ContainsFunc(i.GetSpec().GetReplaces(), func(id string) bool {
+		nodes[n].stays = !nodes[n].Crowded && slices.ContainsFunc(fact.Follows(i.GetSpec()), func(id string) bool {
 			old := g.Get(id)
 			return fact.Live(old.GetStatus()) && old.GetNodeId() == nodes[n].NodeID
 		})
@@ -252,6 +252,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "private subjects"
 	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
 		return "processes"
+	case spec.GetActsFor() != "" && !slices.Contains(c.Capabilities, fact.Exec):
+		return "exec and release steps with a volume"
 	case fact.NeedsObjects(spec) && !slices.Contains(c.Capabilities, fact.Objects):
 		return "objects and calls between apps"
 	}

@@ -15,6 +15,8 @@ const (
 	Kept = 20
 	// KeptModules is for how many successful releases the modules and files are kept.
 	KeptModules = 5
+	// keptRestarts is how many restarts are kept in addition, so that they push out no other release.
+	keptRestarts = 5
 )
 
 // History holds the releases of an app, newest first. Only the newest one can be in progress.
@@ -71,8 +73,18 @@ func (h History) Target(number uint32) (*pb.Release, error) {
 func (h History) Repeats(next *pb.Release) bool { return !next.GetRemoval() && alike(h.Active(), next) }
 
 // Expired returns the releases that are no longer kept.
-func (h History) Expired() []*pb.Release {
-	return slices.DeleteFunc(slices.Clone(h[min(Kept, len(h)):]), func(r *pb.Release) bool { return r == h.Current() })
+func (h History) Expired() (all []*pb.Release) {
+	restarts, others := keptRestarts, Kept
+	for _, r := range h {
+		room := &others
+		if r.GetCause() == Restart {
+			room = &restarts
+		}
+		if *room--; *room < 0 && r != h.Current() {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // Stored returns the hashes of the modules and files that must be kept, each with the number of the

@@ -170,6 +170,9 @@ func Goals(r *pb.Release) []rollout.Goal {
 		if r.GetCause() != 0 {
 			g.Spec = c.GetSpecBefore()
 		}
+		if r.GetCause() == Restart {
+			g.Restart = r.GetReleaseId()
+		}
 		if r.GetState() == pb.UpdateState_UPDATE_STATE_UNDOING {
 			g.ID, g.Spec, g.Count, g.Undo = rollout.Derive(g.ID, "undo"), c.GetSpecBefore(), int(c.GetCountBefore()), true
 		}

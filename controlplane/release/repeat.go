@@ -9,14 +9,15 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Some releases repeat the current one, and only change how many instances run. So any leader can
+// Some releases repeat the current one, and only start and stop its instances. So any leader can
 // finish them, and people find them among the releases.
 
 // The causes of such releases.
 const (
-	Pause  = pb.ReleaseCause_RELEASE_CAUSE_PAUSE
-	Resume = pb.ReleaseCause_RELEASE_CAUSE_RESUME
-	Repair = pb.ReleaseCause_RELEASE_CAUSE_REPAIR
+	Pause   = pb.ReleaseCause_RELEASE_CAUSE_PAUSE
+	Resume  = pb.ReleaseCause_RELEASE_CAUSE_RESUME
+	Repair  = pb.ReleaseCause_RELEASE_CAUSE_REPAIR
+	Restart = pb.ReleaseCause_RELEASE_CAUSE_RESTART
 )
 
 // Pauses reports whether the newest release of an app has stopped it for a restore, or is doing so.
@@ -46,6 +47,10 @@ func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Insta
 			c.Kind, c.Count, c.CountBefore = pb.Change_KIND_ADDED, c.GetCountBefore(), 0
 		case was == nil:
 			return true
+		case next.GetCause() == Restart:
+			c.Kind, c.SpecBefore = pb.Change_KIND_CHANGED, without(c.GetSpecBefore(), current.GetTaken())
+			c.Count = max(c.GetCountBefore(), lasting(was))
+			return c.GetCount() == 0
 		case repaired && c.GetCountBefore() > lasting(was):
 			c.Kind, c.Count = pb.Change_KIND_CHANGED, lasting(was)
 		case forgotten:

@@ -23,9 +23,12 @@ func Steps(r *pb.Release) (all []*pb.Step) {
 }
 
 // StepStart returns the instance of a step.
-func StepStart(r *pb.Release, step *pb.Step) rollout.Start {
+func StepStart(r *pb.Release, step *pb.Step, records Records) rollout.Start {
 	spec := proto.CloneOf(componentOf(r, step.GetComponent()).GetSpec())
 	spec.UpdateId = r.GetReleaseId()
+	if fact.PausesProcess(spec) {
+		actFor(spec, r, records)
+	}
 	return rollout.Start{ID: step.GetInstanceId(), Spec: spec}
 }
 

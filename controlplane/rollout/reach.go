@@ -20,6 +20,8 @@ type Goal struct {
 	// Undo is set if the goal is what ran before a failed release. New instances needn't prove
 	// themselves then, and those that end are started again a few times.
 	Undo bool
+	// Restart is the id of the release, if that also replaces instances with the right settings.
+	Restart string
 	// Awaits reports whether to wait for the work of an old task or schedule, instead of stopping it.
 	// It may be nil.
 	Awaits func(*pb.Instance) bool
@@ -123,7 +125,16 @@ func mayOverlap(old, next *pb.InstanceSpec) bool {
 	return !fact.StopsOnPartition(old)
 }
 
-func (g Goal) fits(i *pb.Instance) bool { return g.Count > 0 && Runs(i, g.Spec) }
+// fits reports whether an instance can stay. A restart keeps only its own instances, and its undo
+// keeps those only if they run.
+func (g Goal) fits(i *pb.Instance) bool {
+	switch restarted := i.GetSpec().GetUpdateId() == g.Restart; {
+	case g.Restart == "":
+	case !g.Undo && !restarted, g.Undo && restarted && i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING:
+		return false
+	}
+	return g.Count > 0 && Runs(i, g.Spec)
+}
 
 // Runs reports whether an instance has the settings of a spec.
 func Runs(i *pb.Instance, spec *pb.InstanceSpec) bool { return same(Current(i), spec) }

@@ -28,7 +28,7 @@ func (Calls) Request(user *pb.User, message any) error {
 	case *pb.StatModuleRequest, *pb.PushModuleRequest, *healthpb.HealthCheckRequest:
 		return nil
 	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
-		*pb.SearchLogsRequest:
+		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest:
 		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
 	case *pb.StartReleaseRequest:
 		err := apps.Check("the app", req.GetApp())

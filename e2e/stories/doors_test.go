@@ -96,6 +96,8 @@ var doors = []door{
 	{name: "AppService/ListApps", who: "viewer operator admin agent voter token"},
 	{name: "AppService/CancelRelease", who: "operator admin voter token:own"},
 	{name: "AppService/SetMaintenance", who: "operator admin voter token:own"},
+	{name: "AppService/StartExec", who: "operator admin voter token:own"},
+	{name: "AppService/ContinueExec", who: "operator admin voter token:own"},
 
 	{name: "ModuleService/StatModule", who: "operator admin agent voter token"},
 	{name: "ModuleService/PushModule", who: "operator admin agent voter token"},
@@ -116,6 +118,7 @@ var doors = []door{
 	{name: "NodeAgentService/QueryInstance", who: "voter"},
 	{name: "NodeAgentService/TryInstance", who: "voter"},
 	{name: "NodeAgentService/StartRun", who: "voter", through: "guests.launchCommand"},
+	{name: "NodeAgentService/ExchangeExec", who: "voter"},
 	{name: "NodeAgentService/RenewSecrets", who: "voter"},
 	{name: "NodeAgentService/ListInstances", who: "voter"},
 	{name: "NodeAgentService/StreamLogs", who: "voter"},

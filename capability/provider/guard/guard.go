@@ -140,7 +140,7 @@ func (g *Guard) check(ctx context.Context, instanceID string, allows func(*pb.In
 
 // covers reports whether an instance runs on a node, and has the names and the grant of a call.
 func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
-	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() || c.GetProcess() && !i.GetSpec().GetProcess() {
+	if i.GetNodeId() != nodeID || fact.DataName(i.GetSpec()) != c.GetName() || c.GetProcess() && !i.GetSpec().GetProcess() {
 		return false
 	}
 	if c.GetApp() != "" && c.GetApp() != i.GetSpec().GetApp() { // nodes of the first release send none

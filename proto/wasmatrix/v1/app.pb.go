@@ -34,6 +34,8 @@ const (
 	ReleaseCause_RELEASE_CAUSE_RESUME ReleaseCause = 2
 	// It starts instances whose records were lost with their nodes.
 	ReleaseCause_RELEASE_CAUSE_REPAIR ReleaseCause = 3
+	// It replaces instances by new ones with the same settings.
+	ReleaseCause_RELEASE_CAUSE_RESTART ReleaseCause = 4
 )
 
 // Enum value maps for ReleaseCause.
@@ -43,12 +45,14 @@ var (
 		1: "RELEASE_CAUSE_PAUSE",
 		2: "RELEASE_CAUSE_RESUME",
 		3: "RELEASE_CAUSE_REPAIR",
+		4: "RELEASE_CAUSE_RESTART",
 	}
 	ReleaseCause_value = map[string]int32{
 		"RELEASE_CAUSE_UNSPECIFIED": 0,
 		"RELEASE_CAUSE_PAUSE":       1,
 		"RELEASE_CAUSE_RESUME":      2,
 		"RELEASE_CAUSE_REPAIR":      3,
+		"RELEASE_CAUSE_RESTART":     4,
 	}
 )
 
@@ -1084,8 +1088,10 @@ type StartReleaseRequest struct {
 	// when it has succeeded. They are ignored if no release begins.
 	Secrets []*SetSecretRequest `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	// Instead of the other kinds: stop all instances, or end the pause with this release id.
-	Pause         bool   `protobuf:"varint,11,opt,name=pause,proto3" json:"pause,omitempty"`
-	Resume        string `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
+	Pause  bool   `protobuf:"varint,11,opt,name=pause,proto3" json:"pause,omitempty"`
+	Resume string `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
+	// Instead of the other kinds: replace the instances of this component, or of all if it is empty.
+	Restart       *string `protobuf:"bytes,13,opt,name=restart,proto3,oneof" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1200,6 +1206,13 @@ func (x *StartReleaseRequest) GetPause() bool {
 func (x *StartReleaseRequest) GetResume() string {
 	if x != nil {
 		return x.Resume
+	}
+	return ""
+}
+
+func (x *StartReleaseRequest) GetRestart() string {
+	if x != nil && x.Restart != nil {
+		return *x.Restart
 	}
 	return ""
 }
@@ -2010,7 +2023,7 @@ var File_wasmatrix_v1_app_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
-	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xd9\x01\n" +
+	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/exec.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xd9\x01\n" +
 	"\tComponent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
@@ -2120,7 +2133,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
 	"\x06misfit\x18\x02 \x01(\tR\x06misfit\x12)\n" +
-	"\x10failover_warning\x18\x03 \x01(\tR\x0ffailoverWarning\"\xfd\x03\n" +
+	"\x10failover_warning\x18\x03 \x01(\tR\x0ffailoverWarning\"\xa8\x04\n" +
 	"\x13StartReleaseRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2141,8 +2154,11 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\asecrets\x18\n" +
 	" \x03(\v2\x1e.wasmatrix.v1.SetSecretRequestR\asecrets\x12\x14\n" +
 	"\x05pause\x18\v \x01(\bR\x05pause\x12\x16\n" +
-	"\x06resume\x18\f \x01(\tR\x06resumeB\x0e\n" +
-	"\f_rollback_to\"y\n" +
+	"\x06resume\x18\f \x01(\tR\x06resume\x12\x1d\n" +
+	"\arestart\x18\r \x01(\tH\x01R\arestart\x88\x01\x01B\x0e\n" +
+	"\f_rollback_toB\n" +
+	"\n" +
+	"\b_restart\"y\n" +
 	"\x14StartReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x1c\n" +
 	"\tunchanged\x18\x02 \x01(\bR\tunchanged\x12\x12\n" +
@@ -2190,12 +2206,13 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x03all\x18\x01 \x03(\v2\x1e.wasmatrix.v1.Erasures.ErasureR\x03all\x1an\n" +
 	"\aErasure\x121\n" +
 	"\x02of\x18\x01 \x01(\v2!.wasmatrix.v1.EraseHistoryRequestR\x02of\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until*z\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until*\x95\x01\n" +
 	"\fReleaseCause\x12\x1d\n" +
 	"\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13RELEASE_CAUSE_PAUSE\x10\x01\x12\x18\n" +
 	"\x14RELEASE_CAUSE_RESUME\x10\x02\x12\x18\n" +
-	"\x14RELEASE_CAUSE_REPAIR\x10\x032\x92\x06\n" +
+	"\x14RELEASE_CAUSE_REPAIR\x10\x03\x12\x19\n" +
+	"\x15RELEASE_CAUSE_RESTART\x10\x042\xd1\a\n" +
 	"\n" +
 	"AppService\x12]\n" +
 	"\vPlanRelease\x12 .wasmatrix.v1.PlanReleaseRequest\x1a!.wasmatrix.v1.PlanReleaseResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12`\n" +
@@ -2204,7 +2221,9 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"RestoreApp\x12\x1f.wasmatrix.v1.RestoreAppRequest\x1a .wasmatrix.v1.RestoreAppResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12]\n" +
 	"\vWaitRelease\x12 .wasmatrix.v1.WaitReleaseRequest\x1a!.wasmatrix.v1.WaitReleaseResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12c\n" +
 	"\rCancelRelease\x12\".wasmatrix.v1.CancelReleaseRequest\x1a#.wasmatrix.v1.CancelReleaseResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12f\n" +
-	"\x0eSetMaintenance\x12#.wasmatrix.v1.SetMaintenanceRequest\x1a$.wasmatrix.v1.SetMaintenanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12Y\n" +
+	"\x0eSetMaintenance\x12#.wasmatrix.v1.SetMaintenanceRequest\x1a$.wasmatrix.v1.SetMaintenanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12W\n" +
+	"\tStartExec\x12\x1e.wasmatrix.v1.StartExecRequest\x1a\x1f.wasmatrix.v1.StartExecResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12d\n" +
+	"\fContinueExec\x12!.wasmatrix.v1.ContinueExecRequest\x1a\".wasmatrix.v1.ContinueExecResponse\"\r\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\xb8\xbb\x18\x02\x12Y\n" +
 	"\bListApps\x12\x1d.wasmatrix.v1.ListAppsRequest\x1a\x1e.wasmatrix.v1.ListAppsResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12`\n" +
 	"\fEraseHistory\x12!.wasmatrix.v1.EraseHistoryRequest\x1a\".wasmatrix.v1.EraseHistoryResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01B\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bAppProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
@@ -2263,6 +2282,10 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(*Instance)(nil),               // 36: wasmatrix.v1.Instance
 	(*Preparation)(nil),            // 37: wasmatrix.v1.Preparation
 	(*Copy)(nil),                   // 38: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 39: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 40: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 41: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 42: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	30, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
@@ -2309,18 +2332,22 @@ var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	16, // 41: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
 	18, // 42: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
 	20, // 43: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	22, // 44: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	24, // 45: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	11, // 46: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	13, // 47: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	15, // 48: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	17, // 49: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	19, // 50: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	21, // 51: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	23, // 52: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	25, // 53: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	46, // [46:54] is the sub-list for method output_type
-	38, // [38:46] is the sub-list for method input_type
+	39, // 44: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	40, // 45: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	22, // 46: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	24, // 47: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	11, // 48: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	13, // 49: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	15, // 50: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	17, // 51: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	19, // 52: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	21, // 53: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	41, // 54: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	42, // 55: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	23, // 56: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	25, // 57: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	48, // [48:58] is the sub-list for method output_type
+	38, // [38:48] is the sub-list for method input_type
 	38, // [38:38] is the sub-list for extension type_name
 	38, // [38:38] is the sub-list for extension extendee
 	0,  // [0:38] is the sub-list for field type_name
@@ -2333,6 +2360,7 @@ func file_wasmatrix_v1_app_proto_init() {
 	}
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_control_plane_proto_init()
+	file_wasmatrix_v1_exec_proto_init()
 	file_wasmatrix_v1_secret_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()

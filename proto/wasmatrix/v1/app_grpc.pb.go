@@ -25,6 +25,8 @@ const (
 	AppService_WaitRelease_FullMethodName    = "/wasmatrix.v1.AppService/WaitRelease"
 	AppService_CancelRelease_FullMethodName  = "/wasmatrix.v1.AppService/CancelRelease"
 	AppService_SetMaintenance_FullMethodName = "/wasmatrix.v1.AppService/SetMaintenance"
+	AppService_StartExec_FullMethodName      = "/wasmatrix.v1.AppService/StartExec"
+	AppService_ContinueExec_FullMethodName   = "/wasmatrix.v1.AppService/ContinueExec"
 	AppService_ListApps_FullMethodName       = "/wasmatrix.v1.AppService/ListApps"
 	AppService_EraseHistory_FullMethodName   = "/wasmatrix.v1.AppService/EraseHistory"
 )
@@ -51,6 +53,12 @@ type AppServiceClient interface {
 	CancelRelease(ctx context.Context, in *CancelReleaseRequest, opts ...grpc.CallOption) (*CancelReleaseResponse, error)
 	// SetMaintenance makes all nodes answer the routes of an app with status 503, or ends that.
 	SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error)
+	// StartExec prepares one run of a component's program, with the component's data, secrets and
+	// grants. ContinueExec begins the run. A retry with the same id returns the same instance.
+	StartExec(ctx context.Context, in *StartExecRequest, opts ...grpc.CallOption) (*StartExecResponse, error)
+	// ContinueExec returns the next output of that run, or nothing after half a second. The caller
+	// repeats it until the end. After 30 seconds without a call, the program is stopped.
+	ContinueExec(ctx context.Context, in *ContinueExecRequest, opts ...grpc.CallOption) (*ContinueExecResponse, error)
 	// ListApps returns apps with their releases.
 	ListApps(ctx context.Context, in *ListAppsRequest, opts ...grpc.CallOption) (*ListAppsResponse, error)
 	// EraseHistory has the voters forget what the data of an app was before now.
@@ -125,6 +133,26 @@ func (c *appServiceClient) SetMaintenance(ctx context.Context, in *SetMaintenanc
 	return out, nil
 }
 
+func (c *appServiceClient) StartExec(ctx context.Context, in *StartExecRequest, opts ...grpc.CallOption) (*StartExecResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StartExecResponse)
+	err := c.cc.Invoke(ctx, AppService_StartExec_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *appServiceClient) ContinueExec(ctx context.Context, in *ContinueExecRequest, opts ...grpc.CallOption) (*ContinueExecResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ContinueExecResponse)
+	err := c.cc.Invoke(ctx, AppService_ContinueExec_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *appServiceClient) ListApps(ctx context.Context, in *ListAppsRequest, opts ...grpc.CallOption) (*ListAppsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListAppsResponse)
@@ -167,6 +195,12 @@ type AppServiceServer interface {
 	CancelRelease(context.Context, *CancelReleaseRequest) (*CancelReleaseResponse, error)
 	// SetMaintenance makes all nodes answer the routes of an app with status 503, or ends that.
 	SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error)
+	// StartExec prepares one run of a component's program, with the component's data, secrets and
+	// grants. ContinueExec begins the run. A retry with the same id returns the same instance.
+	StartExec(context.Context, *StartExecRequest) (*StartExecResponse, error)
+	// ContinueExec returns the next output of that run, or nothing after half a second. The caller
+	// repeats it until the end. After 30 seconds without a call, the program is stopped.
+	ContinueExec(context.Context, *ContinueExecRequest) (*ContinueExecResponse, error)
 	// ListApps returns apps with their releases.
 	ListApps(context.Context, *ListAppsRequest) (*ListAppsResponse, error)
 	// EraseHistory has the voters forget what the data of an app was before now.
@@ -198,6 +232,12 @@ func (UnimplementedAppServiceServer) CancelRelease(context.Context, *CancelRelea
 }
 func (UnimplementedAppServiceServer) SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetMaintenance not implemented")
+}
+func (UnimplementedAppServiceServer) StartExec(context.Context, *StartExecRequest) (*StartExecResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartExec not implemented")
+}
+func (UnimplementedAppServiceServer) ContinueExec(context.Context, *ContinueExecRequest) (*ContinueExecResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ContinueExec not implemented")
 }
 func (UnimplementedAppServiceServer) ListApps(context.Context, *ListAppsRequest) (*ListAppsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListApps not implemented")
@@ -334,6 +374,42 @@ func _AppService_SetMaintenance_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AppService_StartExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartExecRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AppServiceServer).StartExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AppService_StartExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AppServiceServer).StartExec(ctx, req.(*StartExecRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AppService_ContinueExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ContinueExecRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AppServiceServer).ContinueExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AppService_ContinueExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AppServiceServer).ContinueExec(ctx, req.(*ContinueExecRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AppService_ListApps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListAppsRequest)
 	if err := dec(in); err != nil {
@@ -400,6 +476,14 @@ var AppService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetMaintenance",
 			Handler:    _AppService_SetMaintenance_Handler,
+		},
+		{
+			MethodName: "StartExec",
+			Handler:    _AppService_StartExec_Handler,
+		},
+		{
+			MethodName: "ContinueExec",
+			Handler:    _AppService_ContinueExec_Handler,
 		},
 		{
 			MethodName: "ListApps",

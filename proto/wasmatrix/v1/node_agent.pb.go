@@ -1282,11 +1282,109 @@ func (x *StartRunResponse) GetInstance() *Instance {
 	return nil
 }
 
+// ExchangeExecRequest passes on a call of a user.
+type ExchangeExecRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Call          *ContinueExecRequest   `protobuf:"bytes,2,opt,name=call,proto3" json:"call,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeExecRequest) Reset() {
+	*x = ExchangeExecRequest{}
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeExecRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeExecRequest) ProtoMessage() {}
+
+func (x *ExchangeExecRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeExecRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeExecRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ExchangeExecRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *ExchangeExecRequest) GetCall() *ContinueExecRequest {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+// ExchangeExecResponse has the answer for that user.
+type ExchangeExecResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Answer        *ContinueExecResponse  `protobuf:"bytes,1,opt,name=answer,proto3" json:"answer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeExecResponse) Reset() {
+	*x = ExchangeExecResponse{}
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeExecResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeExecResponse) ProtoMessage() {}
+
+func (x *ExchangeExecResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeExecResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeExecResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ExchangeExecResponse) GetAnswer() *ContinueExecResponse {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_node_agent_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwasmatrix/v1/node_agent.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x16wasmatrix/v1/sql.proto\x1a\x18wasmatrix/v1/types.proto\"\xf6\x01\n" +
+	"\x1dwasmatrix/v1/node_agent.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/exec.proto\x1a\x16wasmatrix/v1/sql.proto\x1a\x18wasmatrix/v1/types.proto\"\xf6\x01\n" +
 	"$NodeAgentServiceStartInstanceRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x120\n" +
@@ -1383,14 +1481,21 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\n" +
 	"trigger_id\x18\x03 \x01(\tR\ttriggerId\"F\n" +
 	"\x10StartRunResponse\x122\n" +
-	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance2\xcc\v\n" +
+	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"m\n" +
+	"\x13ExchangeExecRequest\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\x125\n" +
+	"\x04call\x18\x02 \x01(\v2!.wasmatrix.v1.ContinueExecRequestR\x04call\"R\n" +
+	"\x14ExchangeExecResponse\x12:\n" +
+	"\x06answer\x18\x01 \x01(\v2\".wasmatrix.v1.ContinueExecResponseR\x06answer2\xae\f\n" +
 	"\x10NodeAgentService\x12\x7f\n" +
 	"\rStartInstance\x122.wasmatrix.v1.NodeAgentServiceStartInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceStartInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12|\n" +
 	"\fStopInstance\x121.wasmatrix.v1.NodeAgentServiceStopInstanceRequest\x1a2.wasmatrix.v1.NodeAgentServiceStopInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x7f\n" +
 	"\rQueryInstance\x122.wasmatrix.v1.NodeAgentServiceQueryInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceQueryInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12Y\n" +
 	"\vTryInstance\x12 .wasmatrix.v1.TryInstanceRequest\x1a!.wasmatrix.v1.TryInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
 	"\fRenewSecrets\x12!.wasmatrix.v1.RenewSecretsRequest\x1a\".wasmatrix.v1.RenewSecretsResponse\"\x05\xa2\xbb\x18\x01\x06\x12P\n" +
-	"\bStartRun\x12\x1d.wasmatrix.v1.StartRunRequest\x1a\x1e.wasmatrix.v1.StartRunResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x81\x01\n" +
+	"\bStartRun\x12\x1d.wasmatrix.v1.StartRunRequest\x1a\x1e.wasmatrix.v1.StartRunResponse\"\x05\xa2\xbb\x18\x01\x06\x12`\n" +
+	"\fExchangeExec\x12!.wasmatrix.v1.ExchangeExecRequest\x1a\".wasmatrix.v1.ExchangeExecResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x02\x12\x81\x01\n" +
 	"\rListInstances\x122.wasmatrix.v1.NodeAgentServiceListInstancesRequest\x1a3.wasmatrix.v1.NodeAgentServiceListInstancesResponse\"\x05\xa2\xbb\x18\x01\x060\x01\x12X\n" +
 	"\n" +
 	"StreamLogs\x12\x1f.wasmatrix.v1.StreamLogsRequest\x1a .wasmatrix.v1.StreamLogsResponse\"\x05\xa2\xbb\x18\x01\x060\x01\x12\\\n" +
@@ -1414,7 +1519,7 @@ func file_wasmatrix_v1_node_agent_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_node_agent_proto_rawDescData
 }
 
-var file_wasmatrix_v1_node_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wasmatrix_v1_node_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*NodeAgentServiceStartInstanceRequest)(nil),  // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest
 	(*StartOrder)(nil),                            // 1: wasmatrix.v1.StartOrder
@@ -1436,95 +1541,103 @@ var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*TryInstanceResponse)(nil),                   // 17: wasmatrix.v1.TryInstanceResponse
 	(*StartRunRequest)(nil),                       // 18: wasmatrix.v1.StartRunRequest
 	(*StartRunResponse)(nil),                      // 19: wasmatrix.v1.StartRunResponse
-	(*Fence)(nil),                                 // 20: wasmatrix.v1.Fence
-	(*InstanceSpec)(nil),                          // 21: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                              // 22: wasmatrix.v1.Instance
-	(*ScheduledRuns)(nil),                         // 23: wasmatrix.v1.ScheduledRuns
-	(*Proof)(nil),                                 // 24: wasmatrix.v1.Proof
-	(*StartFailure)(nil),                          // 25: wasmatrix.v1.StartFailure
-	(*durationpb.Duration)(nil),                   // 26: google.protobuf.Duration
-	(*Preparation)(nil),                           // 27: wasmatrix.v1.Preparation
-	(*NodeLoad)(nil),                              // 28: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),                         // 29: wasmatrix.v1.InstanceUsage
-	(*JournalState)(nil),                          // 30: wasmatrix.v1.JournalState
-	(*LogEntry)(nil),                              // 31: wasmatrix.v1.LogEntry
-	(*Grant)(nil),                                 // 32: wasmatrix.v1.Grant
-	(*SetProvidersRequest)(nil),                   // 33: wasmatrix.v1.SetProvidersRequest
-	(*InvokeCapabilityRequest)(nil),               // 34: wasmatrix.v1.InvokeCapabilityRequest
-	(*SubscribeCapabilityRequest)(nil),            // 35: wasmatrix.v1.SubscribeCapabilityRequest
-	(*ExchangeHTTPRequest)(nil),                   // 36: wasmatrix.v1.ExchangeHTTPRequest
-	(*RunSQLRequest)(nil),                         // 37: wasmatrix.v1.RunSQLRequest
-	(*SetProvidersResponse)(nil),                  // 38: wasmatrix.v1.SetProvidersResponse
-	(*InvokeCapabilityResponse)(nil),              // 39: wasmatrix.v1.InvokeCapabilityResponse
-	(*SubscribeCapabilityResponse)(nil),           // 40: wasmatrix.v1.SubscribeCapabilityResponse
-	(*ExchangeHTTPResponse)(nil),                  // 41: wasmatrix.v1.ExchangeHTTPResponse
-	(*RunSQLResponse)(nil),                        // 42: wasmatrix.v1.RunSQLResponse
+	(*ExchangeExecRequest)(nil),                   // 20: wasmatrix.v1.ExchangeExecRequest
+	(*ExchangeExecResponse)(nil),                  // 21: wasmatrix.v1.ExchangeExecResponse
+	(*Fence)(nil),                                 // 22: wasmatrix.v1.Fence
+	(*InstanceSpec)(nil),                          // 23: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                              // 24: wasmatrix.v1.Instance
+	(*ScheduledRuns)(nil),                         // 25: wasmatrix.v1.ScheduledRuns
+	(*Proof)(nil),                                 // 26: wasmatrix.v1.Proof
+	(*StartFailure)(nil),                          // 27: wasmatrix.v1.StartFailure
+	(*durationpb.Duration)(nil),                   // 28: google.protobuf.Duration
+	(*Preparation)(nil),                           // 29: wasmatrix.v1.Preparation
+	(*NodeLoad)(nil),                              // 30: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),                         // 31: wasmatrix.v1.InstanceUsage
+	(*JournalState)(nil),                          // 32: wasmatrix.v1.JournalState
+	(*LogEntry)(nil),                              // 33: wasmatrix.v1.LogEntry
+	(*Grant)(nil),                                 // 34: wasmatrix.v1.Grant
+	(*ContinueExecRequest)(nil),                   // 35: wasmatrix.v1.ContinueExecRequest
+	(*ContinueExecResponse)(nil),                  // 36: wasmatrix.v1.ContinueExecResponse
+	(*SetProvidersRequest)(nil),                   // 37: wasmatrix.v1.SetProvidersRequest
+	(*InvokeCapabilityRequest)(nil),               // 38: wasmatrix.v1.InvokeCapabilityRequest
+	(*SubscribeCapabilityRequest)(nil),            // 39: wasmatrix.v1.SubscribeCapabilityRequest
+	(*ExchangeHTTPRequest)(nil),                   // 40: wasmatrix.v1.ExchangeHTTPRequest
+	(*RunSQLRequest)(nil),                         // 41: wasmatrix.v1.RunSQLRequest
+	(*SetProvidersResponse)(nil),                  // 42: wasmatrix.v1.SetProvidersResponse
+	(*InvokeCapabilityResponse)(nil),              // 43: wasmatrix.v1.InvokeCapabilityResponse
+	(*SubscribeCapabilityResponse)(nil),           // 44: wasmatrix.v1.SubscribeCapabilityResponse
+	(*ExchangeHTTPResponse)(nil),                  // 45: wasmatrix.v1.ExchangeHTTPResponse
+	(*RunSQLResponse)(nil),                        // 46: wasmatrix.v1.RunSQLResponse
 }
 var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
-	20, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	21, // 1: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	22, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	23, // 1: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
 	1,  // 2: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.orders:type_name -> wasmatrix.v1.StartOrder
 	2,  // 3: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.module_sources:type_name -> wasmatrix.v1.ModuleSource
-	22, // 4: wasmatrix.v1.StartOrder.moved_from:type_name -> wasmatrix.v1.Instance
-	23, // 5: wasmatrix.v1.StartOrder.inherited_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	24, // 6: wasmatrix.v1.StartOrder.proof:type_name -> wasmatrix.v1.Proof
-	22, // 7: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	25, // 8: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	20, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	26, // 10: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
-	22, // 11: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	20, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	22, // 14: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	27, // 15: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	20, // 16: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	28, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
-	29, // 19: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	30, // 20: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
-	31, // 21: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	20, // 22: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
-	32, // 23: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
-	32, // 24: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
-	24, // 25: wasmatrix.v1.ChangeGrantsRequest.proof:type_name -> wasmatrix.v1.Proof
-	32, // 26: wasmatrix.v1.ChangeGrantsRequest.proven:type_name -> wasmatrix.v1.Grant
-	22, // 27: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
-	20, // 28: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
-	20, // 29: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 30: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
-	0,  // 31: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
-	4,  // 32: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
-	6,  // 33: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
-	16, // 34: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
-	14, // 35: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
-	18, // 36: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
-	8,  // 37: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
-	10, // 38: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
-	12, // 39: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
-	33, // 40: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
-	34, // 41: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
-	35, // 42: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
-	36, // 43: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	37, // 44: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
-	3,  // 45: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 46: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 47: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	17, // 48: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	15, // 49: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
-	19, // 50: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
-	9,  // 51: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 52: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 53: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	38, // 54: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	39, // 55: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	40, // 56: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	41, // 57: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	42, // 58: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
-	45, // [45:59] is the sub-list for method output_type
-	31, // [31:45] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	24, // 4: wasmatrix.v1.StartOrder.moved_from:type_name -> wasmatrix.v1.Instance
+	25, // 5: wasmatrix.v1.StartOrder.inherited_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	26, // 6: wasmatrix.v1.StartOrder.proof:type_name -> wasmatrix.v1.Proof
+	24, // 7: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	27, // 8: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
+	22, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	28, // 10: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
+	24, // 11: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	22, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	24, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	24, // 14: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	29, // 15: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	22, // 16: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
+	24, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	30, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
+	31, // 19: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	32, // 20: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
+	33, // 21: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	22, // 22: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
+	34, // 23: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
+	34, // 24: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
+	26, // 25: wasmatrix.v1.ChangeGrantsRequest.proof:type_name -> wasmatrix.v1.Proof
+	34, // 26: wasmatrix.v1.ChangeGrantsRequest.proven:type_name -> wasmatrix.v1.Grant
+	24, // 27: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
+	22, // 28: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
+	22, // 29: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
+	24, // 30: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
+	35, // 31: wasmatrix.v1.ExchangeExecRequest.call:type_name -> wasmatrix.v1.ContinueExecRequest
+	36, // 32: wasmatrix.v1.ExchangeExecResponse.answer:type_name -> wasmatrix.v1.ContinueExecResponse
+	0,  // 33: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
+	4,  // 34: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
+	6,  // 35: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
+	16, // 36: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
+	14, // 37: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
+	18, // 38: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
+	20, // 39: wasmatrix.v1.NodeAgentService.ExchangeExec:input_type -> wasmatrix.v1.ExchangeExecRequest
+	8,  // 40: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
+	10, // 41: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
+	12, // 42: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
+	37, // 43: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
+	38, // 44: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
+	39, // 45: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
+	40, // 46: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
+	41, // 47: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
+	3,  // 48: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 49: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 50: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 51: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 52: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	19, // 53: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
+	21, // 54: wasmatrix.v1.NodeAgentService.ExchangeExec:output_type -> wasmatrix.v1.ExchangeExecResponse
+	9,  // 55: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 56: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 57: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	42, // 58: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	43, // 59: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	44, // 60: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	45, // 61: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	46, // 62: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
+	48, // [48:63] is the sub-list for method output_type
+	33, // [33:48] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_node_agent_proto_init() }
@@ -1535,6 +1648,7 @@ func file_wasmatrix_v1_node_agent_proto_init() {
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_control_plane_proto_init()
+	file_wasmatrix_v1_exec_proto_init()
 	file_wasmatrix_v1_sql_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	type x struct{}
@@ -1543,7 +1657,7 @@ func file_wasmatrix_v1_node_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_node_agent_proto_rawDesc), len(file_wasmatrix_v1_node_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	NodeAgentService_TryInstance_FullMethodName         = "/wasmatrix.v1.NodeAgentService/TryInstance"
 	NodeAgentService_RenewSecrets_FullMethodName        = "/wasmatrix.v1.NodeAgentService/RenewSecrets"
 	NodeAgentService_StartRun_FullMethodName            = "/wasmatrix.v1.NodeAgentService/StartRun"
+	NodeAgentService_ExchangeExec_FullMethodName        = "/wasmatrix.v1.NodeAgentService/ExchangeExec"
 	NodeAgentService_ListInstances_FullMethodName       = "/wasmatrix.v1.NodeAgentService/ListInstances"
 	NodeAgentService_StreamLogs_FullMethodName          = "/wasmatrix.v1.NodeAgentService/StreamLogs"
 	NodeAgentService_ChangeGrants_FullMethodName        = "/wasmatrix.v1.NodeAgentService/ChangeGrants"
@@ -55,6 +56,8 @@ type NodeAgentServiceClient interface {
 	RenewSecrets(ctx context.Context, in *RenewSecretsRequest, opts ...grpc.CallOption) (*RenewSecretsResponse, error)
 	// StartRun starts a run of an instance with a schedule now.
 	StartRun(ctx context.Context, in *StartRunRequest, opts ...grpc.CallOption) (*StartRunResponse, error)
+	// ExchangeExec serves a call of ContinueExec for an instance on this node.
+	ExchangeExec(ctx context.Context, in *ExchangeExecRequest, opts ...grpc.CallOption) (*ExchangeExecResponse, error)
 	// ListInstances streams all records of this agent, unless the caller has them already.
 	ListInstances(ctx context.Context, in *NodeAgentServiceListInstancesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[NodeAgentServiceListInstancesResponse], error)
 	// StreamLogs streams the output of an instance of this agent.
@@ -139,6 +142,16 @@ func (c *nodeAgentServiceClient) StartRun(ctx context.Context, in *StartRunReque
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(StartRunResponse)
 	err := c.cc.Invoke(ctx, NodeAgentService_StartRun_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *nodeAgentServiceClient) ExchangeExec(ctx context.Context, in *ExchangeExecRequest, opts ...grpc.CallOption) (*ExchangeExecResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeExecResponse)
+	err := c.cc.Invoke(ctx, NodeAgentService_ExchangeExec_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -278,6 +291,8 @@ type NodeAgentServiceServer interface {
 	RenewSecrets(context.Context, *RenewSecretsRequest) (*RenewSecretsResponse, error)
 	// StartRun starts a run of an instance with a schedule now.
 	StartRun(context.Context, *StartRunRequest) (*StartRunResponse, error)
+	// ExchangeExec serves a call of ContinueExec for an instance on this node.
+	ExchangeExec(context.Context, *ExchangeExecRequest) (*ExchangeExecResponse, error)
 	// ListInstances streams all records of this agent, unless the caller has them already.
 	ListInstances(*NodeAgentServiceListInstancesRequest, grpc.ServerStreamingServer[NodeAgentServiceListInstancesResponse]) error
 	// StreamLogs streams the output of an instance of this agent.
@@ -325,6 +340,9 @@ func (UnimplementedNodeAgentServiceServer) RenewSecrets(context.Context, *RenewS
 }
 func (UnimplementedNodeAgentServiceServer) StartRun(context.Context, *StartRunRequest) (*StartRunResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StartRun not implemented")
+}
+func (UnimplementedNodeAgentServiceServer) ExchangeExec(context.Context, *ExchangeExecRequest) (*ExchangeExecResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExchangeExec not implemented")
 }
 func (UnimplementedNodeAgentServiceServer) ListInstances(*NodeAgentServiceListInstancesRequest, grpc.ServerStreamingServer[NodeAgentServiceListInstancesResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListInstances not implemented")
@@ -479,6 +497,24 @@ func _NodeAgentService_StartRun_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeAgentService_ExchangeExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeExecRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeAgentServiceServer).ExchangeExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeAgentService_ExchangeExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeAgentServiceServer).ExchangeExec(ctx, req.(*ExchangeExecRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _NodeAgentService_ListInstances_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(NodeAgentServiceListInstancesRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -610,6 +646,10 @@ var NodeAgentService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "StartRun",
 			Handler:    _NodeAgentService_StartRun_Handler,
+		},
+		{
+			MethodName: "ExchangeExec",
+			Handler:    _NodeAgentService_ExchangeExec_Handler,
 		},
 		{
 			MethodName: "ChangeGrants",

@@ -653,8 +653,15 @@ type InstanceSpec struct {
 	// The memory limit is the default, and the instance counts on its node with what it uses. The leader
 	// sets it if memory_limit_bytes is zero.
 	MemoryUnreserved bool `protobuf:"varint,55,opt,name=memory_unreserved,json=memoryUnreserved,proto3" json:"memory_unreserved,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The instance is a run of `wasmatrix exec`. Its arguments and its output are in no record or log.
+	Exec bool `protobuf:"varint,56,opt,name=exec,proto3" json:"exec,omitempty"`
+	// For such a run, or a step with a volume: the name of the instances whose data it uses. If it has
+	// their volume, they pause while it runs.
+	ActsFor string `protobuf:"bytes,57,opt,name=acts_for,json=actsFor,proto3" json:"acts_for,omitempty"`
+	// The ids of those instances when it started. It prefers their nodes.
+	Beside        []string `protobuf:"bytes,58,rep,name=beside,proto3" json:"beside,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -1007,6 +1014,27 @@ func (x *InstanceSpec) GetMemoryUnreserved() bool {
 		return x.MemoryUnreserved
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetExec() bool {
+	if x != nil {
+		return x.Exec
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetActsFor() string {
+	if x != nil {
+		return x.ActsFor
+	}
+	return ""
+}
+
+func (x *InstanceSpec) GetBeside() []string {
+	if x != nil {
+		return x.Beside
+	}
+	return nil
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3416,7 +3444,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xc3\x10\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x8a\x11\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3471,7 +3499,10 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x12\x18\n" +
 	"\arelease\x185 \x01(\rR\arelease\x12A\n" +
 	"\aobjects\x186 \x03(\v2'.wasmatrix.v1.InstanceSpec.ObjectsEntryR\aobjects\x12+\n" +
-	"\x11memory_unreserved\x187 \x01(\bR\x10memoryUnreserved\x1a6\n" +
+	"\x11memory_unreserved\x187 \x01(\bR\x10memoryUnreserved\x12\x12\n" +
+	"\x04exec\x188 \x01(\bR\x04exec\x12\x19\n" +
+	"\bacts_for\x189 \x01(\tR\aactsFor\x12\x16\n" +
+	"\x06beside\x18: \x03(\tR\x06beside\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -54,7 +54,7 @@ export function futimes(fd: number, ...times: unknown[]): void {
 export function read(fd: number, buffer: unknown, ...range: unknown[]): number {
   const part = partOf(buffer, range);
   if (part[1] < 0) finishReadsOf(fd, true);
-  return fd === 0 ? 0 : ofFile('read', fd, () => host.fsRead(fd, ...part));
+  return fd === 0 ? host.processRead(part[0]) : ofFile('read', fd, () => host.fsRead(fd, ...part));
 }
 
 export function write(fd: number, data: unknown, ...rest: unknown[]): number {
@@ -87,11 +87,20 @@ function using<T>(file: unknown, flags: string | number, use: (fd: number) => T)
   }
 }
 
+function restOfInput(): Uint8Array[] {
+  for (const parts: Uint8Array[] = []; ; ) {
+    const part = new Uint8Array(64 << 10);
+    const size = read(0, part);
+    if (size === 0) return parts;
+    parts.push(part.subarray(0, size));
+  }
+}
+
 export function readFile(file: unknown, options?: Options | string): Uint8Array | string {
   const { flag = 'r', encoding } = optionsOf(options);
   return using(file, flag, (fd) => {
     const buffer = Buffer.alloc(fd === 0 ? 0 : fstat(fd).size);
-    const content = buffer.slice(0, read(fd, buffer));
+    const content = fd === 0 ? Buffer.concat(restOfInput()) : buffer.slice(0, read(fd, buffer));
     return encoding && encoding !== 'buffer' ? content.toString(encoding) : content;
   });
 }

@@ -72,6 +72,8 @@ type Process struct {
 	*live.Guest
 
 	Args []string
+	// Attached says that a user gets the output, and not a log.
+	Attached bool
 	// Memory has its databases in memory, under the id [capability.MemoryProvider].
 	Memory *capability.Session
 }

@@ -6,7 +6,9 @@ import { describe, listeners, report } from '../core/errors';
 import { host } from '../core/host';
 import { hasTimers, startTimer } from '../core/timers';
 import fs from '../fs';
+import { dataOf } from '../fs/parts';
 import { usualPort } from '../net/ports';
+import { Buffer } from '../node/buffer';
 import { nodeError } from '../node/errors';
 import { lacks } from '../node/lacking';
 import { createRequire } from '../node/module';
@@ -23,6 +25,10 @@ declare module '../core/host' {
     /** Fills a buffer with pairs of an event and its number, and returns their size. */
     processEvents(buffer: Uint8Array): number;
     processListen(): void;
+    processAttached(): boolean;
+    processWrite(fd: number, bytes: Uint8Array): void;
+    /** Fills a buffer from standard input, and returns how many bytes it got. */
+    processRead(buffer: Uint8Array): number;
     processExit(code: number): never;
   }
 }
@@ -60,7 +66,9 @@ const process = Object.assign(base, {
   stdin: Object.assign(
     new Readable({
       read(this: Readable) {
-        this.push(null);
+        const buffer = Buffer.alloc(64 << 10);
+        const size = host.processRead(buffer);
+        this.push(size > 0 ? buffer.slice(0, size) : null);
       },
     }),
     { fd: 0 },
@@ -88,6 +96,20 @@ const process = Object.assign(base, {
 });
 
 process.env.PORT ??= `${usualPort}`;
+
+// A log has lines, but the user of `wasmatrix exec` gets the bytes as they are.
+if (host.processAttached()) {
+  for (const [n, stream] of [process.stdout, process.stderr].entries()) {
+    Object.assign(stream, {
+      write(chunk: unknown, ...rest: unknown[]): boolean {
+        const done = typeof rest.at(-1) === 'function' ? rest.pop() : undefined;
+        host.processWrite(n + 1, dataOf('chunk', chunk, rest[0]));
+        if (done) nextTick(done as Callback);
+        return true;
+      },
+    });
+  }
+}
 
 function uncaught(error: unknown, origin: string): false {
   try {

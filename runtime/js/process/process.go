@@ -2,6 +2,7 @@ package process
 
 import (
 	"errors"
+	"io"
 
 	"github.com/tetratelabs/wazero/sys"
 
@@ -16,6 +17,10 @@ var Functions = native.Functions{
 	"processListen":    ofProcess(listen),
 	"processExit":      ofProcess(func(c *native.Call) (any, error) { panic(sys.NewExitError(uint32(uint8(c.Int(0))))) }),
 	"processMemory":    func(c *native.Call) (any, error) { return []any{c.MemoryUsed(), c.MemoryLimit}, nil },
+
+	"processAttached": ofProcess(func(c *native.Call) (any, error) { return c.Process.Attached, nil }),
+	"processWrite":    ofProcess(writeOutput),
+	"processRead":     readInput,
 
 	"clientPeer":  ofClient(func(_ *native.Call, conn *live.Conn) any { return conn.Peer }),
 	"clientRead":  ofClient(read),
@@ -41,6 +46,32 @@ func ofClient(f func(*native.Call, *live.Conn) any) native.Function {
 		}
 		return f(c, conn), nil
 	})
+}
+
+// writeOutput writes bytes as they are to standard output or standard error.
+func writeOutput(c *native.Call) (any, error) {
+	to := c.Stdout
+	if c.Int(0) == 2 {
+		to = c.Stderr
+	}
+	if to == nil {
+		return nil, nil
+	}
+	_, err := to.Write(c.Bytes(1))
+	return nil, err
+}
+
+// readInput returns how many bytes of standard input it has read. Only a process has any, and all
+// of it has arrived before the process starts.
+func readInput(c *native.Call) (any, error) {
+	if c.Process == nil || c.Stdin == nil {
+		return 0, nil
+	}
+	n, err := c.Stdin.Read(c.Bytes(0))
+	if errors.Is(err, io.EOF) {
+		return n, nil
+	}
+	return n, err
 }
 
 func listen(c *native.Call) (any, error) {

@@ -1,0 +1,56 @@
+//go:build all
+
+package stories
+
+import (
+	"bufio"
+	"net/http"
+	"syscall"
+	"testing"
+)
+
+const serverWithCommands = `const fs = require('fs'), [command, word] = process.argv.slice(2);
+if (word) fs.appendFileSync('/data/words', word + ' ');
+if (command === 'serve') require('http').createServer((_, w) => w.end(fs.readFileSync('/data/words'))).listen(8080);
+if (command === 'copy') process.stdin.pipe(process.stdout);
+if (command === 'fail') { console.error(process.env.KEY, word, fs.readFileSync(0, 'utf8')); process.exit(7); }
+if (command === 'wait') { console.log('waiting'); setInterval(() => {}, 1000); }`
+
+func TestCommandsAndStepsGetTheVolumeOfTheirProcess(t *testing.T) {
+	p := newProject(t)
+	p.has("main.js", serverWithCommands, "package.json", "{}", "wasmatrix.yaml", `app: shop
+components:
+  web: {module: main.js, process: true, volume: /data, http: /, args: [serve, "", --dir=/data], secret: {KEY: shop.key}}
+  setup: {module: main.js, process: true, volume: "${AT:-/data}", release-step: true, args: [add, $V]}`)
+	p.types("wasmatrix secret set shop.key sesame", 0, "")
+	p.types("V=one AT=/other wasmatrix deploy", 2, "no process of the app has the volume /other")
+	p.types("V=one wasmatrix deploy && V=two wasmatrix deploy", 0, "Release 2")
+	serves(t, p.node, "/", "200 one two ")
+
+	p.types("printf typed | wasmatrix exec -i shop.web -- fail hunter2 >/dev/null", 7, "doesn't name /data … sesame hunter2 typed\n")
+	p.types("head -c 700000 /dev/urandom >in && wasmatrix exec -i shop.web -- copy <in | cmp - in", 0, "")
+	p.types("wasmatrix exec --run-timeout 1ms shop.web -- wait", 4, "ran longer than 1ms")
+	p.types("(wasmatrix ps -a -o json; wasmatrix events -o json; wasmatrix logs shop) | grep hunter2", 1, "")
+
+	waiting := p.command("exec wasmatrix exec shop.web -- wait three")
+	out, err := waiting.StdoutPipe()
+	must(t, err)
+	must(t, waiting.Start())
+	_, err = bufio.NewReader(out).ReadString('\n')
+	must(t, err)
+	held := make(chan string, 1)
+	go func() { held <- answer(http.Get(ingress(p.node))) }()
+	must(t, waiting.Process.Signal(syscall.SIGTERM))
+	if waiting.Wait() == nil {
+		t.Error("the interrupted command has succeeded")
+	}
+	must(t, contains(<-held, "200 one two hunter2 three "))
+
+	before := p.node.Inspect("shop.web").InstanceID
+	p.types("wasmatrix app restart shop.setup", 1, "nothing to restart")
+	p.types("wasmatrix app restart shop", 0, `Restarted shop.web \(release 3\)`)
+	if p.node.Inspect("shop.web").InstanceID == before {
+		t.Error("the restart has kept the instance")
+	}
+	p.types("wasmatrix app rollback shop", 0, "copy of release 1")
+}

@@ -1,0 +1,76 @@
+package fact
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Exec is the feature of nodes that know `exec`, `app restart`, and release steps with a volume.
+const Exec = "exec"
+
+const (
+	// ExecTimeout is the default time limit of `exec`, and of a release step with a volume.
+	ExecTimeout = 5 * time.Minute
+	// MaxExecInput limits the standard input of `exec`, in bytes. It travels in one message.
+	MaxExecInput = 3 << 20
+)
+
+// DataName returns the name after which the volume and the default bucket of a spec are named.
+func DataName(s *pb.InstanceSpec) string { return cmp.Or(s.GetActsFor(), s.GetName()) }
+
+// PausesProcess reports whether a spec is for a command that runs once with the volume of a
+// process. That process pauses meanwhile.
+func PausesProcess(s *pb.InstanceSpec) bool {
+	return s.GetVolume() != "" && (s.GetExec() || s.GetReleaseStep())
+}
+
+// OwnVolume returns the path of a spec's volume, or "" if it has none or uses another one's.
+func OwnVolume(s *pb.InstanceSpec) string {
+	if PausesProcess(s) {
+		return ""
+	}
+	return s.GetVolume()
+}
+
+// Follows returns the ids of the instances that a spec replaces, or beside which it runs once.
+func Follows(s *pb.InstanceSpec) []string {
+	if s.GetActsFor() != "" {
+		return s.GetBeside()
+	}
+	return s.GetReplaces()
+}
+
+// VolumeOwner returns the process whose volume a release step uses: the one with the same path, and
+// among several the one with the same module.
+func VolumeOwner(step *pb.InstanceSpec, components []*pb.Component) (*pb.InstanceSpec, error) {
+	owners := slices.DeleteFunc(SpecsOf(components), func(s *pb.InstanceSpec) bool { return OwnVolume(s) != step.GetVolume() })
+	switch len(owners) {
+	case 0:
+		return nil, fmt.Errorf("a release step uses the volume of a process, but no process of the app has the volume %s",
+			step.GetVolume())
+	case 1:
+		return owners[0], nil
+	}
+	owners = slices.DeleteFunc(owners, func(s *pb.InstanceSpec) bool { return s.GetModuleHash() != step.GetModuleHash() })
+	if len(owners) != 1 {
+		return nil, fmt.Errorf("several processes have a volume at %s: give the step the module of only one of them, "+
+			"or give the volumes different paths", step.GetVolume())
+	}
+	return owners[0], nil
+}
+
+func validateExec(s *pb.InstanceSpec) error {
+	switch name := s.GetActsFor(); {
+	case s.GetExec() && (KindOf(s) != Command || !RunsOnce(s)):
+		return errors.New("exec runs a program once, so it has no routes, schedule or restarts")
+	case name == "":
+	case !s.GetExec() && !PausesProcess(s), !ValidName(name), AppOf(name) != AppOf(s.GetName()):
+		return fmt.Errorf("acts_for %.80q: only exec and steps with a volume act for a component, and only within their app", name)
+	}
+	return nil
+}
