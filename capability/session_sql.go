@@ -3,6 +3,7 @@ package capability
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync"
 	"time"
 )
@@ -209,6 +210,9 @@ func (c *connection) run(ctx context.Context, st Statement) (Result, error) {
 	}
 	st.State.Zone = cmp.Or(c.zone, st.State.Zone)
 	r, err := c.conn.Run(ctx, st)
+	if st.ReadOnly && strings.HasPrefix(st.Text, "EXPLAIN ") { // a driver's Prepare, in any kind of transaction
+		st.ReadOnly = c.last.readOnly
+	}
 	c.last = lastStatement{st.ReadOnly, *st.State}
 	e := FromError(err)
 	if e != nil && e.Status == Interrupted && c.why() != nil {

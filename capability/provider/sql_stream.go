@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -77,6 +78,7 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		return answer{err: capability.Errorf(capability.Unavailable, "%w", failure), again: true}
 	}
 	if state := capability.SQLStateOf(resp.GetState()); state != nil {
+		state.BusyTimeout = cmp.Or(state.BusyTimeout, s.State.BusyTimeout) // a node of version 0.4 drops it
 		*s.State = *state
 		if known := h.takesState.Load(); known == nil || *known != l.to.id {
 			h.takesState.Store(&l.to.id)

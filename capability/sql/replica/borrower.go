@@ -69,7 +69,8 @@ func (g *Group) ConnectHere(provider, name string, st capability.Statement, f Fe
 	case sqlite.ChangesRows(word):
 		use = writing
 	}
-	if !isQuery(st.Text) && !g.mayBorrow(s, k, f) {
+	mayWrite := !isQuery(st.Text)
+	if mayWrite && !g.mayBorrow(s, k, f) {
 		return nil
 	}
 	d := g.useOwnCopy(s, leader, k, use)
@@ -77,7 +78,7 @@ func (g *Group) ConnectHere(provider, name string, st capability.Statement, f Fe
 		return nil
 	}
 	c := g.Connect(provider, name)
-	c.db = d
+	c.db, c.txn.sawOwnNumber = d, mayWrite && f.Writer != 0 // mayBorrow has read it
 	return c
 }
 

@@ -64,6 +64,8 @@ func TestLoans(t *testing.T) {
 		{"idle-transaction-lasts-without-a-recall", idleTransactionLastsWithoutARecall},
 		{"lagging-holder-borrows-nothing", laggingHolderBorrowsNothing},
 		{"full-leader-refuses", fullLeaderRefuses},
+		{"full-holder-borrows-nothing", fullHolderBorrowsNothing},
+		{"replaced-writer-may-not-pause", replacedWriterMayNotPause},
 		{"damaged-holder-gives-up", damagedHolderGivesUp},
 		{"bad-entries-are-refused", badEntriesAreRefused},
 		{"lists-and-exports-wait", listsAndExportsWait},
@@ -184,6 +186,40 @@ func fullLeaderRefuses(t *testing.T, s loanScene) {
 	defer s.leader.full.Store(false)
 	s.process.fails("COMMIT", capability.Exhausted, "the disk is full")
 	s.other.want("SELECT count(*) FROM t", "0")
+}
+
+func fullHolderBorrowsNothing(t *testing.T, s loanScene) {
+	t.Helper()
+	s.process.do("BEGIN; INSERT INTO t VALUES (1)")
+	s.follower.full.Store(true)
+	defer s.follower.full.Store(false)
+	if c := s.follower.ConnectHere("sql", s.name, statement("BEGIN"), Fence{}); c != nil {
+		c.Close()
+		t.Error("a new transaction begins on the full disk")
+	}
+	s.process.do("COMMIT")
+	s.other.want("SELECT v FROM t", "1")
+}
+
+// The connection has run no statement that checks the fence.
+func replacedWriterMayNotPause(t *testing.T, s loanScene) {
+	t.Helper()
+	volume, fence := s.leader.connect(t, "paused.volume"), Fence{"paused.volume", 1}
+	volume.do("PRAGMA user_version = 1")
+	var c *Conn
+	waitFor(t, "a connection", func() bool {
+		publish(s.leader.Current())
+		c = s.follower.ConnectHere("sql", s.name, statement("BEGIN"), fence)
+		return c != nil
+	})
+	defer c.Close()
+	c.state.Patient, c.txn.limits.Fence = true, fence
+	volume.do("PRAGMA user_version = 2")
+	waitFor(t, "the next writer", func() bool {
+		publish(s.leader.Current())
+		return !s.follower.mayBorrow(s.follower.Current(), s.key, fence)
+	})
+	waitFor(t, "the pause to end", func() bool { return !c.mayPause(time.Hour) })
 }
 
 func damagedHolderGivesUp(t *testing.T, s loanScene) {

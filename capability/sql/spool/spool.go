@@ -114,6 +114,9 @@ func (f *file) takeLocked(size int64) error {
 		return capability.Errorf(capability.Exhausted, "the app's open results need more than %s, which is three times the quota "+
 			"of the database; select fewer rows, close other results, or raise the quota", humanize.IBytes(uint64(3*f.quota)))
 	case s.Room != nil:
+		if first { // all of the app's spools may be at their start
+			size = now.files * capability.MaxRows
+		}
 		if err := s.Room(size); err != nil {
 			return capability.Errorf(capability.Exhausted, "a result of more than %d MiB needs a temporary file: %v",
 				capability.MaxRows>>20, err)

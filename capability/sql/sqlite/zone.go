@@ -6,8 +6,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"github.com/wasmatrix/wasmatrix/capability"
 )
 
 // localtimeAt is where SQLite's configuration has the flag bLocaltimeFault, and after it the
@@ -37,10 +35,8 @@ type localClock struct {
 // convert reads a time_t in SQLite's memory, and writes a struct tm. It returns 0 if it succeeds.
 func (l *localClock) convert(from, to int32) int32 {
 	if name := l.conn.state.Zone; name != l.name {
-		zone, err := time.LoadLocation(cmp.Or(strings.TrimPrefix(name, ":"), "Local"))
+		zone, err := loadZone(name)
 		if err != nil {
-			l.conn.failure = capability.Errorf(capability.InvalidRequest,
-				"the local time is unknown, because TZ is %.60q; set it to a name such as Europe/Berlin", name)
 			return 1
 		}
 		l.name, l.zone = name, zone
@@ -51,4 +47,15 @@ func (l *localClock) convert(from, to int32) int32 {
 		binary.LittleEndian.PutUint32(buf[int(to)+4*n:], uint32(field))
 	}
 	return 0
+}
+
+// loadZone reads TZ as the C library does: as a name, or as a rule such as CST-8, or else as UTC.
+func loadZone(name string) (*time.Location, error) {
+	if zone, err := time.LoadLocation(cmp.Or(strings.TrimPrefix(name, ":"), "Local")); err == nil {
+		return zone, nil
+	}
+	// Package time takes a rule only from the end of a zone's file (RFC 8536). This one has only UTC.
+	const sizes, utc = "\x00\x00\x00\x01\x00\x00\x00\x04", "\x00\x00\x00\x00\x00\x00UTC\x00"
+	header := "TZif2" + strings.Repeat("\x00", 31) + sizes + utc
+	return time.LoadLocationFromTZData(name, []byte(header+header+"\n"+name+"\n"))
 }
