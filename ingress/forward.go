@@ -198,8 +198,9 @@ var buffers = sync.Pool{New: func() any { return new([copied]byte) }}
 func passOn(to *target, r *http.Request) *http.Request {
 	url := *r.URL
 	url.Scheme, url.Host = "http", to.addr
-	if strings.HasPrefix(r.RequestURI, url.RawPath) && !strings.HasPrefix(url.RawPath, "//") { // two slashes would begin a host
-		url.Opaque = url.RawPath // as the client has sent it
+	// Two slashes would begin a host, and only HTTP/2 can carry a space.
+	if raw := url.RawPath; strings.HasPrefix(r.RequestURI, raw) && !strings.HasPrefix(raw, "//") && !strings.Contains(raw, " ") {
+		url.Opaque = raw // as the client has sent it
 	}
 	header := maps.Clone(r.Header)
 	header[aboutRequest] = []string{to.instanceID, r.Pattern, r.RemoteAddr, r.Proto, r.Host}

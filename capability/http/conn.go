@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -94,11 +95,13 @@ func (c *Client) roundTrip(
 		return nil, err
 	}
 	if err := requests.Err(); err != nil || wake.Closed(n.done) || n.http2 && requests.Available() == 0 {
-		return nil, capability.Errorf(capability.ErrUnsent.Status, "%v: %v", capability.ErrUnsent, cmp.Or(err, net.ErrClosed))
+		return nil, unsent(cmp.Or(err, net.ErrClosed))
 	}
 	wait.wait(answering)
 	resp, err := requests.RoundTrip(h.request(ctx, wait))
-	if err != nil {
+	if err != nil && n.http2 && unprocessed.MatchString(err.Error()) {
+		return nil, unsent(err)
+	} else if err != nil {
 		return nil, err
 	}
 	if resp.Header["(status)"] = []string{resp.Status}; resp.Close {
@@ -108,6 +111,15 @@ func (c *Client) roundTrip(
 		resp.Header.Add("Trailer", name)
 	}
 	return resp, nil
+}
+
+// unprocessed matches the errors after which Go's transport for HTTP/2 repeats any request. Package
+// http doesn't export them.
+var unprocessed = regexp.MustCompile(
+	`^http2: (client conn not usable|Transport received Server's graceful shutdown GOAWAY)$|^stream error: [^;]*; REFUSED_STREAM`)
+
+func unsent(why error) error {
+	return capability.Errorf(capability.ErrUnsent.Status, "%v: %v", capability.ErrUnsent, why)
 }
 
 // check returns an error if the grant has become too narrow for the connection's address.

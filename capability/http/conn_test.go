@@ -96,7 +96,8 @@ func TestOwnConnectionReachesOnlyWhatARequestWould(t *testing.T) {
 	named := strings.Replace(s.URL, "127.0.0.1", "localhost", 1)
 	p := newProcess(t, Config{}, strings.TrimPrefix(named, "http://"))
 	p.fails(capability.PermissionDenied, "http:domain:127.0.0.1", "(dial)", s.URL, "Address", "127.0.0.1")
-	p.fails(capability.NotFound, "not an address of localhost", "(dial)", named, "Address", "127.0.0.2")
+	p.fails(capability.NotFound, "not an address of other.invalid", "(dial)",
+		strings.Replace(named, "localhost", "other.invalid", 1), "Address", "127.0.0.1")
 	if p.logged != 1 || s.connections.Load() != 0 {
 		t.Errorf("%d failures were logged, and the server has %d connections", p.logged, s.connections.Load())
 	}

@@ -150,12 +150,14 @@ func init() { signal.WasmatrixSignals = process.Signals }
 import (
 	"crypto/x509"
 	"os"
+	"path/filepath"
 
 	"` + sdkPath + `/wasmprocess"
 )
 
 func init() {
-	if os.Getenv("SSL_CERT_FILE")+os.Getenv("SSL_CERT_DIR") != "" {
+	file, dirs := os.Getenv("SSL_CERT_FILE"), os.Getenv("SSL_CERT_DIR")
+	if file != "" && dirs != "" { // Linux has its certificates in both places
 		return
 	}
 	x509.WasmatrixRoots = func() (*x509.CertPool, error) {
@@ -164,6 +166,16 @@ func init() {
 		for _, der := range all {
 			if c, err := x509.ParseCertificate(der); err == nil {
 				pool.AddCert(c)
+			}
+		}
+		own := []string{file}
+		for _, dir := range filepath.SplitList(dirs) {
+			names, _ := filepath.Glob(dir + "/*")
+			own = append(own, names...)
+		}
+		for _, name := range own {
+			if pem, err := os.ReadFile(name); err == nil {
+				pool.AppendCertsFromPEM(pem)
 			}
 		}
 		return pool, err

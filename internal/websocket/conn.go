@@ -272,7 +272,7 @@ func (c *Conn) flush() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.opaque {
-		c.cut() // in place of a close frame
+		c.endOpaque()
 	} else if c.out.left == 0 {
 		c.sendOwn()
 	}

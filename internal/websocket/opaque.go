@@ -50,3 +50,11 @@ func (c *Conn) writeOpaque(p []byte) (int, error) {
 	}
 	return len(p), nil
 }
+
+// endOpaque ends the stream to the client. Closing the connection with unread bytes would reset it,
+// and the client might lose the guest's last bytes.
+func (c *Conn) endOpaque() {
+	if half, ok := c.raw.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
+		c.cut()
+	}
+}

@@ -95,10 +95,14 @@ func headOf(r *http.Request) *bytes.Buffer {
 // such as |, package url would escape that one, and turn %2F into a slash.
 func targetOf(r *http.Request) string {
 	if raw := r.URL.RawPath; raw != "" && strings.HasPrefix(r.RequestURI, raw) && !strings.Contains(r.RequestURI, " ") {
-		return r.RequestURI
+		return delimiters.Replace(raw) + r.RequestURI[len(raw):]
 	}
 	return r.URL.RequestURI()
 }
+
+// delimiters escapes what routes take for a part of a name, but some servers for its end. To these,
+// /admin#/../public would be a path of another route.
+var delimiters = strings.NewReplacer("#", "%23", `\`, "%5C")
 
 func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []byte, long bool) error {
 	stop, reusable := context.AfterFunc(ctx, c.Close), false

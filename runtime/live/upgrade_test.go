@@ -41,3 +41,10 @@ func TestGuestReadsAllThatAnUpgradedClientHasSent(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestCannotReadAnotherPathThanTheRouteHas(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, `/admin#/../public/..\a?b\c`, nil)
+	if got, want := targetOf(r), `/admin%23/../public/..%5Ca?b\c`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
