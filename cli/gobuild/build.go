@@ -81,11 +81,10 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 			opts.Progress(done, max(done, len(p.packages)), name)
 		}
 	}
-	tagged, taggedFiles, err := withCgoTag(ctx, tool, files, p)
-	if err != nil {
-		return err
+	tagged, taggedFiles, withTag := withCgoTag(ctx, tool, files, p)
+	if _, byGo := errors.AsType[*failure](withTag); withTag != nil && !byGo {
+		return withTag
 	}
-	var withTag error
 	if tagged != nil {
 		if withTag = compileAs(ctx, tool, taggedFiles, tagged, kind, target); withTag == nil {
 			opts.noteLeftOut(tool, tagged, nil)
