@@ -6,7 +6,7 @@ export class Tested {
   open(rows) {
     this.sql.exec('CREATE TABLE IF NOT EXISTS t (n)');
     this.cursor = this.sql.exec(
-      'WITH s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ?) SELECT n, zeroblob(100000) AS b FROM s',
+      'WITH s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ?) SELECT n, zeroblob(400000) AS b FROM s',
       rows,
     );
     return this.cursor.next().value.n;
@@ -22,7 +22,7 @@ export default {
   async fetch(_, env) {
     const object = env.OBJECTS.getByName('a');
     // These are more abandoned cursors than an app may have open.
-    for (let n = 0; n < 130; n++) await object.open(12);
-    return Response.json([await object.open(400), await object.copy()]);
+    for (let n = 0; n < 130; n++) await object.open(4);
+    return Response.json([await object.open(100), await object.copy()]);
   },
 };

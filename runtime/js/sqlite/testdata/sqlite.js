@@ -45,15 +45,15 @@ test("a statement calls the script's functions", () => {
 });
 
 test('large results come in parts, beside other statements', () => {
-  const text = `SELECT value, printf('%.5000c', 'a') AS text FROM generate_series(1, ?)`;
+  const text = `SELECT value, printf('%.50000c', 'a') AS text FROM generate_series(1, ?)`;
   for (const db of [new DatabaseSync('a.db', { timeout: 100 }), new Database('a.db', { timeout: 100 })]) {
     const query = db.prepare(text);
     let last = 0;
-    for (const { value } of query.iterate(400)) {
+    for (const { value } of query.iterate(40)) {
       assert.equal(value, ++last);
-      if (value === 250) assert.deepEqual([query.get(300).value, query.all(300).length], [1, 300]);
+      if (value === 25) assert.deepEqual([query.get(30).value, query.all(30).length], [1, 30]);
     }
-    assert.equal(last, 400);
-    assert.equal(query.get(7000).value, 1);
+    assert.equal(last, 40);
+    assert.equal(query.get(700).value, 1);
   }
 });
