@@ -86,6 +86,7 @@ func TestAppFileHasTheSettingsOfTheDockerfile(t *testing.T) {
       - "config.yml:/app/c.yml"
     process: true # it runs once, all the time, with all requests
     volume: /d #`,
+		copied + "EXPOSE 1025 8025\nCMD /app/x":                  `PORT: "8025"`,
 		copied + "VOLUME /a /b\nCMD /app/x":                      "mkdir: [/a, /b]",
 		copied + "VOLUME /root/.x\nCMD /app/x":                   "volume: / #",
 		copied + "VOLUME /app/data\nCMD /app/x":                  "volume: / #",
@@ -101,5 +102,18 @@ func TestAppFileHasTheSettingsOfTheDockerfile(t *testing.T) {
 		if got := adopt(t, files, Choices{}); !strings.Contains(got, want) {
 			t.Errorf("%s\nwant %s\ngot:\n%s", dockerfile, want, got)
 		}
+	}
+}
+
+func TestModuleMayBeBesideAFrontEnd(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"backend/go.mod": {Data: []byte("module shop")}, "backend/app/m.go": {Data: []byte(aServer)},
+		"Dockerfile": {Data: []byte("FROM golang\nADD backend /b\nWORKDIR /b\nRUN go build -o /x ./app\nCMD /x run")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Adopt(dir, Choices{}); err != nil || !IsProject(dir) || got.Module != "./backend/app" || got.Dockerfile == "" {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

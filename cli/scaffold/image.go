@@ -57,7 +57,8 @@ func (p *project) takePort(ports []int) {
 	}
 	usual := only(usualPorts, func(port int) bool { return slices.Contains(ports, port) })
 	unprivileged := prefer(ports, func(port int) bool { return port > 1023 })
-	p.env["PORT"] = cmp.Or(p.env["PORT"], strconv.Itoa(slices.Concat(usual, unprivileged)[0]))
+	likely := prefer(unprivileged, func(port int) bool { return port/1000 == 8 }) // by custom
+	p.env["PORT"] = cmp.Or(p.env["PORT"], strconv.Itoa(slices.Concat(usual, likely)[0]))
 	if len(ports) > 1 {
 		p.imageNotef("it exposes the ports %v; only the server on PORT, %s, gets requests", ports, p.env["PORT"])
 	}

@@ -18,10 +18,13 @@ import (
 // IsProject reports whether a directory has a module of Go, or a server for Node.js.
 func IsProject(dir string) bool { return IsGoProject(dir) || readNodeProject(dir) != nil }
 
-// IsGoProject reports whether a directory has a module of Go.
+// IsGoProject reports whether a directory has a module of Go, at its top or beside a front end.
 func IsGoProject(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "go.mod"))
-	return err == nil
+	isModule := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name, "go.mod"))
+		return err == nil
+	}
+	return isModule(".") || slices.ContainsFunc([]string{"backend", "server", "api", "src"}, isModule) && readNodeProject(dir) == nil
 }
 
 // project is what the source of a program suggests.
