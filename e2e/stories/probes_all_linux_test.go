@@ -37,13 +37,15 @@ func TestProcessAnswersAsOnLinux(t *testing.T) {
 		env = append(env, name+"="+address)
 		grants["http"], grants["tcp"] = append(grants["http"], "http:domain:"+address), append(grants["tcp"], "tcp:connect:"+address)
 	}
+	packed := filepath.Dir(write(t, t.TempDir(), "page.txt", "packed"))
 	app, err := json.Marshal(map[string]any{"app": "probes", "components": map[string]any{"web": map[string]any{
 		"module": source, "process": true, "volume": "/", "volume-size": "256MiB", "http": "/", "env": env, "capability": grants,
+		"files": []string{packed + ":/packed"},
 	}}})
 	must(t, err)
 	run(t, c.Any(), "deploy", write(t, t.TempDir(), "wasmatrix.yaml", string(app)))
 	serves(t, c.Any(), "/probes", "200 ")
-	native := startNatively(t, source, c.Address(2)+":3000", append(env, roots))
+	native := startNatively(t, source, c.Address(2)+":3000", append(env, roots, "PROBE_FILES="+packed))
 
 	client := &http.Client{Timeout: patience}
 	var probes map[string]struct{ Why, Here, Log string }

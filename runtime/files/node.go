@@ -183,6 +183,7 @@ func (f *FS) add(dir *node, as string, n *node) error {
 	}
 	dir.adopt(as, n)
 	dir.touch()
+	f.storeTime(dir)
 	return nil
 }
 
@@ -240,6 +241,7 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	n.links--
 	n.times.changed = time.Now().UnixNano()
 	dir.touch()
+	f.storeTime(dir)
 	f.release(n)
 	return nil
 }

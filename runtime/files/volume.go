@@ -148,8 +148,17 @@ func (f *FS) store(dir *node, as string, n *node) {
 		if n.stored = f.disk.Volume.Create(n.kind, n.target); n.mode != 0 {
 			f.disk.Volume.SetMode(n.stored, n.mode)
 		}
+		f.storeTime(n)
 	}
 	f.disk.Volume.Link(dir.stored, as, n.stored)
+}
+
+// storeTime gives the volume the time that the guest sees. By the volume's own reading of the
+// clock, each file would look changed after a restart.
+func (f *FS) storeTime(n *node) {
+	if n.stored != 0 {
+		f.disk.Volume.Touch(n.stored, n.times.modified)
+	}
 }
 
 // mayChange returns an error if a file in a directory must stay as it is. Its change would be lost.
@@ -217,6 +226,7 @@ func (h *File) readStored(b []byte, at int64) (err error) {
 func (h *File) writeStored(b []byte, at int64) (n int, err error) {
 	if h.fs.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
 		h.node.data.size = max(h.node.data.size, at+int64(n))
+		h.fs.storeTime(h.node)
 	}
 	return n, err
 }
@@ -224,6 +234,7 @@ func (h *File) writeStored(b []byte, at int64) (n int, err error) {
 func (h *File) resizeStored(size int64) (err error) {
 	if h.fs.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
 		h.node.data.size = size
+		h.fs.storeTime(h.node)
 	}
 	return err
 }

@@ -34,3 +34,19 @@ func TestSpaceIsThatOfTheQuota(t *testing.T) {
 		}
 	}
 }
+
+// The times differed by a microsecond, which changed the ETags of files.
+func TestRestartKeepsTheExactTimes(t *testing.T) {
+	r := newRig(t)
+	m := r.start()
+	r.must(m.MkdirAll("data/a/b"), m.MkdirAll("data/c/d"), m.RemoveDirectory("data/c/d"),
+		write(m.File, "data/written", 0, []byte("x")), write(m.File, "data/resized", 9, nil), m.volume.Sync(t.Context()))
+	restarted := r.mount()
+	for _, name := range []string{"a", "a/b", "c", "written", "resized"} {
+		before, err := m.Lookup("data/"+name, false)
+		after, missing := restarted.Lookup("data/"+name, false)
+		if r.must(err, missing); after.Modified != before.Modified {
+			t.Errorf("%s has the time %d, want %d", name, after.Modified, before.Modified)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"path/filepath"
@@ -73,6 +74,12 @@ func init() {
 	differs("file-rename-from-tmp", probe{
 		Why: "an error, as with a volume of Docker", Here: "invalid cross-device link", Log: "set TMPDIR",
 	}, func() string { return cause(os.Rename(put(os.TempDir()+"/moved", ""), newDir()+"moved")) })
+	differs("file-packed-time", probe{
+		Why: "equal files must give an equal release, and net/http takes this time as unknown", Here: "packed 1970-01-01",
+	}, func() string {
+		name := cmp.Or(os.Getenv("PROBE_FILES"), "/packed") + "/page.txt"
+		return say(get(name), must(os.Stat(name)).ModTime())
+	})
 	differs("file-name-not-utf8", probe{Why: "an error, as on macOS", Here: "invalid or incomplete multibyte"},
 		func() string { return cause(os.WriteFile(newDir()+"\xff", nil, 0o600)) })
 }
