@@ -78,7 +78,7 @@ func (o *times) read(stored driver.Value, declared string) driver.Value {
 	case string:
 		if sqlite.IsTime(declared) || declared == "" && o.untypedTexts {
 			text, _, _ := strings.Cut(v, " m=")
-			if t, ok := sqlite.ParseTime(text, layouts, cmp.Or(o.zone, time.UTC)); ok {
+			if t, ok := sqlite.ParseTime(text, layouts, o.zone); ok {
 				return t
 			}
 		}

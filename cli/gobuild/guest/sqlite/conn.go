@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -174,9 +175,8 @@ func (c *Conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, erro
 
 // onlyReads reports whether a statement has failed because its connection may not write.
 func onlyReads(err error) bool {
-	const readOnly = "8" // SQLite's code
 	e, ok := errors.AsType[*wasmsql.Error](err)
-	return ok && (e.Code == readOnly || errors.Is(err, wasmatrix.ErrPermissionDenied))
+	return ok && (e.Code == strconv.Itoa(readOnly) || errors.Is(err, wasmatrix.ErrPermissionDenied))
 }
 
 type tx struct {

@@ -104,13 +104,18 @@ var Layouts = []string{
 	"2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly,
 }
 
-// ParseTime reads a time in one of some formats. zone applies if the text has none.
+// ParseTime reads a time in one of some formats. zone applies if the text has none. With a nil
+// zone, that is UTC, and a time with the local offset is a local time.
 func ParseTime(text string, layouts []string, zone *time.Location) (_ time.Time, ok bool) {
 	if rest, utc := strings.CutSuffix(text, "Z"); utc {
 		text, zone = rest, time.UTC
 	}
+	parse := time.Parse
+	if zone != nil {
+		parse = func(layout, text string) (time.Time, error) { return time.ParseInLocation(layout, text, zone) }
+	}
 	for _, layout := range layouts {
-		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+		if t, err := parse(layout, text); err == nil {
 			return t, true
 		}
 	}

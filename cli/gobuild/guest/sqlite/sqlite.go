@@ -49,6 +49,8 @@ func (d Driver) Open(name string) (*Conn, error) {
 	address, err := addressOf(file, options)
 	if errors.Is(err, wasmatrix.ErrUnknownGrant) {
 		return nil, needsGrant(err)
+	} else if err != nil && strings.Contains(err.Error(), Reason(notDatabase)) {
+		return nil, d.Translate(notDatabase, err)
 	} else if err != nil {
 		return nil, d.Translate(cantOpen, fmt.Errorf("unable to open database file: %w", err))
 	}
@@ -112,13 +114,16 @@ func pathOf(file string) (path string, isURI bool) {
 }
 
 // Result codes of SQLite.
-const failed, busy, cantOpen = 1, 5, 14
+const failed, busy, readOnly, interrupted, cantOpen, notDatabase = 1, 5, 8, 9, 14, 26
 
 // translate returns the driver's errors for those that SQLite would have, too.
 func (d Driver) translate(err error) error {
 	if e, ok := errors.AsType[*wasmsql.Error](err); ok {
 		if code, invalid := strconv.Atoi(e.Code); invalid == nil {
 			return d.Translate(code, err)
+		}
+		if Locate != nil && errors.Is(err, wasmatrix.ErrPermissionDenied) && strings.Contains(e.Message, "read-only") {
+			return d.Translate(readOnly, err)
 		}
 		if Locate != nil && errors.Is(err, wasmatrix.ErrConflict) { // programs look for these words, and retry
 			return d.Translate(busy, fmt.Errorf("database is locked: %w", err))

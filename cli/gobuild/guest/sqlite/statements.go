@@ -117,9 +117,6 @@ func (c *Conn) failure(ctx context.Context, err error) error {
 	return c.driver.translate(err)
 }
 
-// interrupted is a result code of SQLite.
-const interrupted = 9
-
 // result is the outcome of Exec.
 type result struct{ changes, id int64 }
 

@@ -103,7 +103,7 @@ func read(stored driver.Value, declared string, fromNumber func(int64) time.Time
 		}
 	case string:
 		if isTime || declared != "TEXT" && len(v) > len(time.DateTime) && v[len(time.DateOnly)] == 'T' {
-			if t, ok := sqlite.ParseTime(v, sqlite.Layouts, time.UTC); ok && (isTime || t.Format(time.RFC3339Nano) == v) {
+			if t, ok := sqlite.ParseTime(v, sqlite.Layouts, nil); ok && (isTime || t.Format(time.RFC3339Nano) == v) {
 				return t
 			}
 		}
