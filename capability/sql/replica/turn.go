@@ -155,10 +155,11 @@ func (c *Conn) evict(idle time.Duration) {
 }
 
 // mayPause reports whether an idle transaction keeps the turn, because its process still runs. One
-// on this node closes its connections when it ends.
+// on this node closes its connections when it ends. A release step is urgent itself, and its
+// connections must not evict each other.
 func (c *Conn) mayPause(silence time.Duration) bool {
 	heard := c.heard.Load()
-	return c.state.Patient && (heard == nil || time.Since(*heard) < silence) && !c.db.isWantedUrgently() &&
+	return c.state.Patient && (heard == nil || time.Since(*heard) < silence) && (c.txn.urgent || !c.db.isWantedUrgently()) &&
 		!errors.Is(c.txn.checkFence(), capability.ErrReplaced)
 }
 

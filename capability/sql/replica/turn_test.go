@@ -59,6 +59,12 @@ func TestPausedTransactionOfAProcess(t *testing.T) {
 		process.fails("COMMIT", capability.Conflict, "because it was idle")
 	}
 
+	step, sameStep := scene("step")
+	step.limits.Owner, sameStep.limits.Owner = capability.Operator, capability.Operator // both are urgent
+	step.want("SELECT 1", "1")
+	sameStep.fails("INSERT INTO t VALUES (2)", capability.Conflict, "database is locked")
+	step.want("COMMIT; SELECT v FROM t", "1")
+
 	process, _ = scene("deleted")
 	if _, err := n.Delete(t.Context(), "sql", "deleted"); err != nil {
 		t.Error(err)
