@@ -31,6 +31,10 @@ type disk struct {
 	writer volume.Writer       // 0 unless the process writes alone
 	volume *volume.Volume      // may be nil
 
+	catalog    *volume.Catalog     // may be nil
+	forCatalog *capability.Session // like own, but a replaced process can't write
+	connected  uint32              // how many connections the catalog has; it closes the last one first
+
 	stop  context.CancelFunc
 	parts sync.WaitGroup
 
@@ -43,8 +47,9 @@ const (
 	writing
 	checking
 	collecting
-	cataloging
 	loading // the first of several
+	// cataloging is the first of those that the catalog uses at once.
+	cataloging = loading - loaders
 )
 
 // loaders is how many parts of files a process fetches at once.
@@ -62,6 +67,8 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 		d.writer = volume.NewWriter()
 	}
 	d.guest = g.openSessionFor(i, uint32(d.writer))
+	caller.Writer = uint32(d.writer)
+	d.forCatalog = capability.NewSession(caller, caller.DiskGrants(), g.providers, g.calls.of(i))
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	d.stop = stop
 	for err := d.open(ctx, life); err != nil; err = d.open(ctx, life) {
@@ -83,7 +90,18 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	if d.writer != 0 {
 		d.parts.Go(func() { lost(d.watch(work)) })
 	}
+	d.tidy(ctx)
 	return d, nil
+}
+
+// tidy only logs a failure. The catalog tries again when it needs to.
+func (d *disk) tidy(ctx context.Context) {
+	if d.catalog == nil {
+		return
+	}
+	if err := d.catalog.Tidy(ctx); err != nil {
+		d.Explain("can't clean up the databases of renamed and removed files yet: %s", err)
+	}
 }
 
 func (d *disk) open(ctx, life context.Context) (err error) {
@@ -104,8 +122,17 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 			return err
 		}
 	}
-	if d.Databases, err = volume.OpenCatalog(life, caller.Database(), d.connect, d.Explain); err != nil || d.Path == "" {
+	cfg := volume.CatalogConfig{App: caller.Database(), Connect: d.connect, Guest: d.guest, Explain: d.Explain}
+	if d.writer != 0 {
+		cfg.Process = caller.Name
+	}
+	catalog, err := volume.OpenCatalog(life, cfg)
+	if err != nil {
 		return err
+	}
+	if d.Path == "" {
+		d.catalog, d.Databases = catalog, catalog
+		return nil
 	}
 	var forLoads []volume.Run
 	for n := range uint32(loaders) {
@@ -114,8 +141,11 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 	d.volume, err = volume.Open(life, volume.Config{
 		Read: d.tables(reading), Write: d.tables(writing), Loaders: forLoads, Blobs: d.own.Blobs(capability.TypeBlob),
 		Bucket: capability.VolumeOf(caller.Name), Writer: d.writer, Quota: int64(spec.GetVolumeBytes()), Explain: d.Explain,
-		Memory: d.guests.engine.Memory(), App: d.of.owner(),
+		Memory: d.guests.engine.Memory(), App: d.of.owner(), Catalog: catalog,
 	})
+	if err == nil {
+		d.catalog, d.Databases = catalog, catalog
+	}
 	return err
 }
 
@@ -127,14 +157,21 @@ func (d *disk) tables(number uint32) volume.Run {
 // connect implements [volume.Connect]. The guest's own grants decide whether it may read a file of
 // SQLite, and whether it may add or remove one.
 func (d *disk) connect(database string) (volume.Run, func()) {
+	number := cataloging - d.connected
+	d.connected++
+	done := func() {
+		d.guest.Disconnect(number)
+		d.forCatalog.Disconnect(number)
+		d.connected--
+	}
 	if caller := d.own.Caller(); database != capability.CatalogOf(caller.Database()) {
-		return runOn(d.guest, cataloging, database), func() { d.guest.Disconnect(cataloging) }
+		return runOn(d.guest, number, database), done
 	}
 	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
 		g := d.guest.GrantOf(capability.TypeSQL)
 		st.ReadOnly = g.GetCapabilityId() != capability.TypeSQL || !slices.Contains(g.GetPermissions(), capability.SQLWrite)
-		return runOn(d.own, cataloging, database)(ctx, st)
-	}, func() { d.own.Disconnect(cataloging) }
+		return runOn(d.forCatalog, number, database)(ctx, st)
+	}, done
 }
 
 func runOn(s *capability.Session, number uint32, database string) volume.Run {
@@ -166,6 +203,7 @@ func yieldsVolume(cause error) bool {
 func (d *disk) close() {
 	d.guests.closeSession(d.of, d.guest)
 	defer d.own.Close()
+	defer d.forCatalog.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), volume.StoreWithin)
 	defer cancel()
 	if d.Volume != nil {
@@ -173,6 +211,11 @@ func (d *disk) close() {
 			d.unsaved = true
 			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
 		}
+	}
+	if d.writer == 0 { // the next run of a writer does that
+		tidying, cancel := context.WithTimeout(ctx, volume.StoreWithin/6)
+		defer cancel()
+		d.tidy(tidying) // the closed session opens new connections
 	}
 	d.stop()
 	d.parts.Wait()

@@ -1,7 +1,6 @@
 package capability
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -88,7 +87,7 @@ func (s *Session) queue(capabilityID, name string, j *Job) (_ Queues, q QueueNam
 
 // holds reports whether a connection leads to the database that stores a queue.
 func (s *Session) holds(c *connection, q QueueName) bool {
-	return c.CapabilityID == QueueDatabases && c.dialect == SQLite && cmp.Or(c.Database, s.caller.Database()) == q.Database
+	return c.CapabilityID == QueueDatabases && c.dialect == SQLite && s.databaseOf(c) == q.Database
 }
 
 // writersOf returns the connections with a transaction that may write to the database of a queue.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,8 @@ type connection struct {
 	dialect  Dialect
 	zone     string
 	mayWrite bool // at its last statement; guarded by the session's mu
+	// moved is nil unless the content of its file has moved to another database.
+	moved atomic.Pointer[string]
 
 	mu          sync.Mutex // held during a statement; guards the fields below
 	conn        SQLConn    // nil after end
@@ -141,6 +144,8 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 		most = MaxProcessConnections
 	}
 	switch {
+	case st.Text == LoadFile && !st.OfNode:
+		return nil, Errorf(InvalidRequest, "only nodes use this statement; load a file with wasmatrix sql --load")
 	case c == nil && len(s.connections) >= most:
 		return nil, Errorf(Exhausted, "the guest has %d open connections to databases, which is the limit; close some", most)
 	case c != nil && c.Connection != id:
@@ -149,18 +154,17 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 		c.mayWrite = right.has(SQLWrite)
 		return c, nil
 	}
-	name, own := id.Database, s.caller.Database()
-	name = cmp.Or(name, own)
 	fresh := &connection{Connection: id, dialect: engine.Dialect(), mayWrite: right.has(SQLWrite)}
 	if fresh.zone = s.caller.Zone; s.caller.Process { // its own local time is UTC by default
 		fresh.zone = cmp.Or(fresh.zone, "UTC")
 	}
-	fresh.conn = engine.Connect(name, name == own)
 	if c != nil { // a revocation has ended it
 		c.mu.Lock()
 		fresh.transaction = c.transaction
 		c.mu.Unlock()
+		fresh.moved.Store(c.moved.Load())
 	}
+	fresh.conn = s.connect(engine, fresh)
 	if s.connections == nil {
 		s.connections = map[uint32]*connection{}
 	}

@@ -84,6 +84,8 @@ type Statement struct {
 	// Urgent lets the statement roll back even the idle transaction of a process, which would
 	// otherwise hold up a deploy. The session sets it.
 	Urgent bool
+	// OfNode allows [LoadFile]. Guests can't set it.
+	OfNode bool
 	// Grant is the one that allows the statement. The session sets it.
 	Grant *Grant
 	// State belongs to the connection, and the statement updates it. The caller keeps it for as long

@@ -38,13 +38,7 @@ type disk struct {
 // findDisk returns the disk of a component, or of the instances with a name.
 func findDisk(ctx context.Context, c *client.Client, name string) (_ *disk, err error) {
 	d := &disk{client: c}
-	if d.spec, d.app, err = specOf(ctx, c, name); err != nil {
-		return nil, err
-	}
-	d.catalog, err = volume.OpenCatalog(ctx, d.app, func(name string) (volume.Run, func()) {
-		ctx, hangUp := context.WithCancel(ctx)
-		return database.Connect(ctx, d.client, capability.TypeSQL, name), hangUp
-	}, c.IO.Remark)
+	d.spec, d.app, err = specOf(ctx, c, name)
 	return d, err
 }
 
@@ -81,8 +75,17 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 // mount reads the names. Without a writer, it shows the volume as it is at this moment.
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.client, capability.VolumeOf(d.spec.GetName())
+	d.catalog, err = volume.OpenCatalog(ctx, volume.CatalogConfig{
+		App: d.app, Explain: c.IO.Remark, Connect: func(name string) (volume.Run, func()) {
+			ctx, hangUp := context.WithCancel(ctx)
+			return database.Connect(ctx, c, capability.TypeSQL, name), hangUp
+		},
+	})
+	if err != nil {
+		return err
+	}
 	cfg := volume.Config{
-		Read: d.tables(ctx), Write: d.tables(ctx), Bucket: name, Writer: writer, Explain: c.IO.Remark,
+		Read: d.tables(ctx), Write: d.tables(ctx), Bucket: name, Writer: writer, Explain: c.IO.Remark, Catalog: d.catalog,
 		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
 			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
 			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },

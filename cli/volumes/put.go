@@ -157,6 +157,9 @@ func (d *disk) check(it item) (isDatabase bool, _ error) {
 		}
 		defer f.Close()
 		if magic, err := io.ReadAll(io.LimitReader(f, int64(len(database.SQLiteMagic)))); string(magic) == database.SQLiteMagic {
+			if files.IsTemporary("/"+it.to) && d.catalog.Name("/"+it.to) == "" {
+				err = fmt.Errorf("/%s would be gone when the process starts; choose a path outside of /tmp", it.to)
+			}
 			return true, err
 		}
 	}
@@ -220,6 +223,9 @@ func (d *disk) alone(ctx context.Context, change func(context.Context) error) (e
 		return err
 	}
 	parts.Go(func() { lost(d.volume.Run(held)) })
+	if err := d.catalog.Tidy(held); err != nil {
+		return err
+	}
 	return cmp.Or(change(held), d.volume.Sync(held))
 }
 

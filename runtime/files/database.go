@@ -1,100 +1,257 @@
 package files
 
 import (
+	"errors"
 	"io"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 )
 
 // Databases are the SQLite files of a process, by their absolute paths. They are replicated
 // databases, which the file system shows as files. Its methods may wait.
+//
+// Some methods take a function that changes the names in the file system. They call it at most
+// once, and store both changes as one.
 type Databases interface {
 	// Paths returns those that existed when the process started.
 	Paths() []string
+	// Name returns the database of a known file, or "".
+	Name(path string) string
 	// Open returns the name of a file's database. It returns [ErrNotExist] unless the file exists or
 	// may be created.
 	Open(path string, create bool) (name string, err error)
-	Size(path string) (int64, error)
+	// Stat returns the size of a file, and a number that changes with each commit.
+	Stat(path string) (size, version int64, err error)
 	// Copy writes the file as it is at one moment.
 	Copy(path string, to io.Writer) error
-	Remove(path string) error
+	// Import turns a plain file into a database.
+	Import(path string, content io.Reader, change func() error) error
+	// Move renames and removes files. Their connections keep their content.
+	Move(moves []Move, change func() error) error
+	// Truncate removes a file. Its connections fail until the path has a database again.
+	Truncate(path string, change func() error) error
+	// Replaced notes that a file has taken the place of another database.
+	Replaced(path string)
 }
+
+// Move is the new path of a database. To is empty for one that is removed.
+type Move struct{ From, To string }
 
 // database marks the file of a database. Each descriptor has a node of its own, which gets a copy
 // with its first read.
 type database struct {
-	path   string
-	copied bool
+	// Of the file itself.
+	path    string // empty once it is removed
+	dir     *node
+	name    string
+	version int64
+	unread  map[*node]bool // descriptors without a copy
+
+	// Of a descriptor.
+	file          *node
+	copied, early bool
 }
 
 // showDatabases adds the files of the databases, and the directories above them.
 func (f *FS) showDatabases() {
-	root := &File{f, f.root}
+	root := &File{fs: f, node: f.root}
+	f.databases = map[*node]bool{}
 	for _, name := range f.disk.Databases.Paths() {
 		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
-		if _, err := f.OpenDatabase(name, false); err != nil {
+		at, err := f.findDatabase(name)
+		switch {
+		case err != nil:
+		case at.node != nil && (at.node.database != nil || at.node.data.size > 0 || len(at.node.packed) > 0):
+			err = ErrPlainFile
+		default:
+			err = f.show(at, name)
+		}
+		if err != nil {
 			f.disk.Explain("the database %s has no file: %s", name, err)
 		}
 	}
 }
 
-// OpenDatabase returns the name of the database at an absolute path. It may wait.
+func (f *FS) findDatabase(name string) (location, error) {
+	at, err := f.find(f.root, path.Clean("/" + name)[1:], true)
+	if err == nil && at.node != nil && at.node.kind != Regular {
+		err = ErrIsDirectory
+	}
+	return at, err
+}
+
+// OpenDatabase returns the name of the database at an absolute path. A plain file becomes a
+// database. It may wait, so the caller must have let other guests compute.
 func (f *FS) OpenDatabase(name string, create bool) (string, error) {
-	name = path.Clean("/" + name)
-	at, err := f.find(f.root, strings.TrimPrefix(name, "/"), true)
+	defer f.waiting()()
+	at, err := f.findDatabase(name)
 	switch n := at.node; {
 	case err != nil:
 		return "", err
 	case f.disk.Databases == nil:
 		return "", ErrNotPermitted
-	case n == nil:
-	case n.database != nil:
-		return f.disk.Databases.Open(n.database.path, false)
-	case n.kind != Regular:
-		return "", ErrIsDirectory
-	case n.data.size > 0 || len(n.packed) > 0:
-		return "", ErrPlainFile
-	}
-	found, err := f.disk.Databases.Open(name, create || at.node != nil)
-	if err != nil {
-		return "", err
-	}
-	if at.node != nil { // programs create the file before SQLite does
-		if err := f.remove(at.dir, at.name, at.node); err != nil {
+	case n != nil && n.database != nil:
+	case n != nil && (n.data.size > 0 || len(n.packed) > 0):
+		if f.disk.Databases.Name(path.Clean("/"+name)) != "" {
+			return "", ErrPlainFile
+		}
+		if err := f.importFile(at); err != nil {
 			return "", err
 		}
+	default: // programs may create the file before SQLite does
+		if name = path.Clean("/" + name); f.disk.Databases.Name(name) == "" { // commands don't resolve links
+			if name, err = f.pathOf(at.dir, at.name); err != nil {
+				return "", err
+			}
+		}
+		found, err := f.disk.Databases.Open(name, create || n != nil)
+		if err != nil {
+			return "", err
+		}
+		return found, f.show(at, name)
 	}
-	n := f.create(Regular)
-	n.database = &database{path: name}
-	if err := f.add(at.dir, at.name, n); err != nil {
-		return "", err
-	}
-	at.dir.pin(1)
-	return found, nil
+	return f.disk.Databases.Open(at.node.database.path, false)
 }
 
-// measure sets the size of a database's file.
-func (f *FS) measure(n *node) (err error) {
-	if n.database != nil {
-		f.block(func() { n.data.size, err = f.disk.Databases.Size(n.database.path) })
-		n.touch()
+// show gives a database its file. A plain file keeps its node, so that its descriptors follow.
+func (f *FS) show(at location, name string) error {
+	n, d := at.node, &database{path: name, dir: at.dir, name: at.name, unread: map[*node]bool{}}
+	if n != nil && n.links > 1 {
+		if err := f.remove(at.dir, at.name, n); err != nil {
+			return err
+		}
+		n = nil
 	}
-	return err
-}
-
-// copyDatabase fills the node of a descriptor.
-func (f *FS) copyDatabase(n *node) (err error) {
+	switch {
+	case n == nil:
+		n = f.create(Regular)
+		n.database = d
+		if err := f.add(at.dir, at.name, n); err != nil {
+			return err
+		}
+	case n.stored != 0:
+		if err := f.charge(entryCost); err != nil {
+			return err
+		}
+		f.disk.Volume.Unlink(at.dir.stored, at.name)
+		f.disk.Volume.Release(n.stored)
+	}
 	f.truncate(n, 0)
-	f.block(func() {
-		yield := f.yield
-		defer func() { f.yield = yield }()
-		f.yield = func() {} // others compute anyway
-		err = f.disk.Databases.Copy(n.database.path, appender{f, &n.data})
-	})
-	if n.database.copied = err == nil; err != nil {
-		f.disk.Explain("can't copy the database %s: %s", n.database.path, err)
+	n.stored, n.database, f.databases[n] = 0, d, true
+	return nil
+}
+
+// pathOf returns the absolute path of a name in a directory, without symbolic links.
+func (f *FS) pathOf(dir *node, name string) (string, error) {
+	for ; dir != f.root && len(name) < maxPath; dir = dir.parent {
+		own := dir.name
+		if own == "" {
+			at := slices.IndexFunc(dir.parent.dir.added, func(a addition) bool { return a.node == dir })
+			if at < 0 {
+				return "", ErrNotExist
+			}
+			own = dir.parent.dir.added[at].name
+		}
+		name = own + "/" + name
 	}
+	if len(name) >= maxPath {
+		return "", ErrNameTooLong
+	}
+	return "/" + name, nil
+}
+
+// IsTemporary reports whether an absolute path is in /tmp.
+func IsTemporary(path string) bool { return strings.HasPrefix(path, "/tmp/") }
+
+// wait runs a function that waits for the databases, and may use the file system meanwhile.
+func (f *FS) wait(do func() error) (err error) {
+	f.block(func() {
+		defer f.waiting()()
+		err = do()
+	})
 	return err
+}
+
+// waiting turns off the hooks that let other guests compute, for a time in which they do anyway.
+func (f *FS) waiting() (end func()) {
+	yield, block := f.yield, f.block
+	f.yield, f.block = func() {}, func(do func()) { do() }
+	return func() { f.yield, f.block = yield, block }
+}
+
+// measure sets the size and the time of a database's file.
+func (f *FS) measure(n *node) error {
+	d := n.database
+	if d == nil {
+		return nil
+	}
+	return f.wait(func() error {
+		size, version, err := f.disk.Databases.Stat(d.path)
+		if err != nil {
+			return err
+		}
+		if version != d.version {
+			n.touch()
+		}
+		n.data.size, d.version = size, version
+		return nil
+	})
+}
+
+// measureUnread sets the size for a descriptor that was open before its file became a database.
+func (f *FS) measureUnread(n *node) {
+	if d := n.database; d != nil && d.early && !d.copied && f.measure(d.file) == nil { // a read reports a failure
+		n.data.size = d.file.data.size
+	}
+}
+
+// descriptor returns the node for a descriptor of a database's file.
+func (n *node) descriptor() *node {
+	own := new(*n)
+	own.links, own.open, own.database = 0, 0, &database{file: n}
+	n.database.unread[own] = true
+	return own
+}
+
+// follow changes the node of a descriptor whose file has become a database, or a plain file again.
+func (h *File) follow() {
+	n, d := h.node, h.node.database
+	switch {
+	case d == nil:
+		return
+	case d.file == nil:
+		h.node = n.descriptor()
+		h.node.database.early = true
+	case d.file.database == nil && d.file.links > 0:
+		h.node = d.file
+	default:
+		return
+	}
+	n.open--
+	h.node.open++
+	h.fs.release(n)
+}
+
+// copyDatabase fills the node of a descriptor, unless it is filled or belongs to a plain file.
+func (f *FS) copyDatabase(n *node) error {
+	if n.database == nil || n.database.copied {
+		return nil
+	}
+	d := n.database.file.database
+	if d == nil || d.path == "" {
+		return f.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
+	}
+	f.truncate(n, 0)
+	if err := f.wait(func() error { return f.disk.Databases.Copy(d.path, appender{f, &n.data}) }); err != nil {
+		f.truncate(n, 0)
+		f.disk.Explain("can't copy the database %s: %s", d.path, err)
+		return err
+	}
+	n.database.copied = true
+	delete(d.unread, n)
+	return nil
 }
 
 type appender struct {
@@ -104,10 +261,188 @@ type appender struct {
 
 func (a appender) Write(b []byte) (int, error) { return a.fs.write(a.to, b, a.to.size) }
 
-func (f *FS) removeDatabase(at location) (err error) {
-	if f.block(func() { err = f.disk.Databases.Remove(at.node.database.path) }); err != nil {
+// closed is called after a descriptor of a node was closed.
+func (f *FS) closed(n *node) {
+	if d := n.database; d != nil && d.file != nil && d.file.database != nil {
+		delete(d.file.database.unread, n)
+	}
+	if n.database != nil || n.kind != Regular || n.open > 0 || n.links == 0 || len(f.vacated) == 0 {
+		return
+	}
+	defer f.waiting()() // the guest may have ended, and then its hooks must not run
+	for _, name := range slices.Clone(f.vacated) {
+		if at, err := f.findDatabase(name); err == nil && at.node == n && (n.overwritten || n.stored == 0) {
+			f.replace(name)
+		}
+	}
+}
+
+// truncateDatabase turns the file of a database into an empty plain file.
+func (f *FS) truncateDatabase(n *node) error {
+	d := n.database
+	if d == nil || d.path == "" {
+		return f.refuse(ErrBusy, "the file of a removed database can't be changed")
+	}
+	return f.explained("overwrite", d.path, func() error {
+		return f.disk.Databases.Truncate(d.path, func() error {
+			delete(f.databases, n)
+			f.vacate(d.path)
+			if n.database, n.data, n.overwritten = nil, (content{}), true; f.lasts(d.dir) {
+				f.refund(entryCost)
+				f.store(d.dir, d.name, n)
+			}
+			return nil
+		})
+	})
+}
+
+// explained is like wait, and logs the errors for which guests have no code.
+func (f *FS) explained(verb, name string, do func() error) error {
+	err := f.wait(do)
+	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more
 		return err
 	}
-	at.dir.pin(-1)
-	return f.remove(at.dir, at.name, at.node)
+	code, ok := errors.AsType[Error](err)
+	if !ok {
+		code = ErrIO
+	}
+	return f.refuse(code, "can't %s the database %s: %s", verb, name, err)
+}
+
+func (f *FS) removeDatabase(at location) error {
+	return f.moveDatabases(at.node, nil, func() error { return f.remove(at.dir, at.name, at.node) })
+}
+
+// rename runs a function that renames a file or a directory, and lets the databases follow.
+func (f *FS) rename(from, to location, relink func() error) error {
+	var replaced *node
+	if to.node != nil && to.node.database != nil && from.node.kind != Directory {
+		// Outside of the volume, only a database outlasts the process.
+		if replaced = to.node; from.node.stored == 0 && f.isSQLite(from.node) {
+			if err := f.explained("replace", replaced.database.path, func() error { return f.importFile(from) }); err != nil {
+				return err
+			}
+		}
+	}
+	paths, err := f.pathsAfter(from, to)
+	switch {
+	case err != nil:
+	case replaced == nil && len(paths) == 0:
+		err = func() error {
+			defer f.together()()
+			return relink()
+		}()
+	default:
+		err = f.moveDatabases(replaced, paths, func() error {
+			err := relink()
+			if d := from.node.database; d != nil && err == nil {
+				d.dir, d.name = to.dir, to.name
+			}
+			return err
+		})
+	}
+	for _, name := range slices.Clone(f.vacated) {
+		if at, missing := f.findDatabase(name); err == nil && missing == nil && at.node != nil &&
+			(at.node == from.node || f.contains(from.node, at.dir)) {
+			f.replace(name)
+		}
+	}
+	return err
+}
+
+// pathsAfter returns the new paths of the databases that a rename moves.
+func (f *FS) pathsAfter(from, to location) (map[*node]string, error) {
+	var moved []*node
+	if from.node.database != nil {
+		moved = append(moved, from.node)
+	} else if from.node.kind == Directory {
+		moved = slices.DeleteFunc(slices.Collect(maps.Keys(f.databases)),
+			func(n *node) bool { return !f.contains(from.node, n.database.dir) })
+	}
+	if len(moved) == 0 {
+		return nil, nil
+	}
+	before, err := f.pathOf(from.dir, from.name)
+	if err != nil {
+		return nil, err
+	}
+	paths := map[*node]string{}
+	for _, n := range moved {
+		f.yield()
+		old, err := f.pathOf(n.database.dir, n.database.name)
+		if err != nil {
+			return nil, err
+		}
+		if paths[n], err = f.pathOf(to.dir, to.name+old[len(before):]); err != nil {
+			return nil, err
+		}
+	}
+	return paths, nil
+}
+
+// moveDatabases removes one database, unless that is nil, and gives others new paths.
+func (f *FS) moveDatabases(removed *node, paths map[*node]string, change func() error) error {
+	var moves []Move
+	if removed != nil {
+		for n := range removed.database.unread {
+			_ = f.copyDatabase(n) // it has said why, and only reads of that descriptor fail
+		}
+		moves = append(moves, Move{From: removed.database.path})
+	}
+	for n, to := range paths {
+		moves = append(moves, Move{n.database.path, to})
+	}
+	return f.explained("rename or remove", moves[0].From, func() error {
+		return f.disk.Databases.Move(moves, func() error {
+			if err := change(); err != nil {
+				return err
+			}
+			if removed != nil {
+				removed.database.path = ""
+				delete(f.databases, removed)
+			}
+			for n, to := range paths {
+				n.database.path = to
+			}
+			for _, m := range moves {
+				f.vacate(m.From)
+			}
+			return nil
+		})
+	})
+}
+
+// mostVacated limits the paths that are watched. At others, a file waits until it is opened.
+const mostVacated = 16
+
+// vacate watches a path for the successor of its database.
+func (f *FS) vacate(name string) {
+	if !slices.Contains(f.vacated, name) {
+		f.vacated = append(f.vacated[max(0, len(f.vacated)+1-mostVacated):], name)
+	}
+}
+
+// replace lets the file at a vacated path take the place of the database, if it is complete. So
+// commands, migrations and open connections needn't wait until the program opens it.
+func (f *FS) replace(name string) {
+	at, err := f.findDatabase(name)
+	if err != nil || at.node == nil {
+		return
+	}
+	if n := at.node; n.database == nil && (n.open > 0 || !f.isComplete(at)) {
+		if n.overwritten && n.stored == 0 {
+			f.noteLoss(at.dir, at.name)
+		}
+		return
+	}
+	f.vacated = slices.DeleteFunc(f.vacated, func(other string) bool { return other == name })
+	_ = f.explained("load", name, func() error { // the file stays, and opening it tries again
+		if at.node.database == nil {
+			if err := f.importFile(at); err != nil {
+				return err
+			}
+		}
+		f.disk.Databases.Replaced(at.node.database.path)
+		return nil
+	})
 }

@@ -23,6 +23,7 @@ const (
 	ErrBusy         Error = "the file is in use"
 	ErrReadOnly     Error = "the file is read-only"
 	ErrOtherDevice  Error = "one path is in the volume, and the other is not"
-	ErrPlainFile    Error = "SQLite can't open a plain file; `wasmatrix volume put` turns one into a replicated database"
+	ErrPlainFile    Error = "a plain file hides the app's database at this path; rename or remove the file"
+	ErrNotDatabase  Error = "file is not a database"
 	ErrIO           Error = "input/output error of the node"
 )

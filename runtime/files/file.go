@@ -29,10 +29,15 @@ func (h *File) Close() {
 	}
 	h.fs.release(h.node)
 	h.node.detach()
+	h.fs.closed(h.node)
 }
 
 // Info describes the file.
-func (h *File) Info() Info { return h.node.info() }
+func (h *File) Info() Info {
+	h.follow()
+	h.fs.measureUnread(h.node)
+	return h.node.info()
+}
 
 func (n *node) info() Info {
 	size := n.data.size
@@ -47,10 +52,9 @@ func (n *node) info() Info {
 
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
 func (h *File) Read(b []byte, at int64) (_ int, err error) {
-	if d := h.node.database; d != nil && !d.copied {
-		if err := h.fs.copyDatabase(h.node); err != nil {
-			return 0, err
-		}
+	h.follow()
+	if err := h.fs.copyDatabase(h.node); err != nil {
+		return 0, err
 	}
 	switch c := &h.node.data; {
 	case h.node.kind != Regular:
@@ -99,6 +103,11 @@ func (h *File) SetSize(size int64) error {
 	if h.node.kind != Regular {
 		return ErrIsDirectory
 	}
+	if h.follow(); h.node.database != nil && size == 0 {
+		if err := h.fs.truncateDatabase(h.node.database.file); err != nil {
+			return err
+		}
+	}
 	if err := h.change(); err != nil {
 		return err
 	}
@@ -110,6 +119,7 @@ func (h *File) SetSize(size int64) error {
 
 // change prepares a change of a regular file's content.
 func (h *File) change() error {
+	h.follow()
 	f, n := h.fs, h.node
 	if err := f.mayChange(n.parent, n); err != nil {
 		return err
@@ -204,11 +214,10 @@ func (f *FS) holdExisting(n *node, truncate bool) (*File, error) {
 		return nil, err
 	}
 	if n.database != nil {
-		n = new(*n)
-		n.links, n.database = 0, &database{path: n.database.path}
+		n = n.descriptor()
 	}
 	file := f.hold(n)
-	if truncate && file.node.data.size > 0 {
+	if truncate && (n.data.size > 0 || n.database != nil) {
 		if err := file.SetSize(0); err != nil {
 			file.Close()
 			return nil, err
@@ -356,6 +365,8 @@ func (h *File) Link(path string, to *File, as string) error {
 		return ErrNotExist
 	case from.node.kind == Directory:
 		return ErrNotPermitted
+	case from.node.database != nil:
+		return h.fs.mayChange(from.dir, from.node)
 	}
 	if err := h.fs.mayMove(from, at); err != nil {
 		return err
@@ -395,14 +406,13 @@ func (h *File) Rename(path string, to *File, as string) error {
 	case at.node == from.node:
 		return nil
 	}
-	return h.move(from, at)
-}
-
-func (h *File) move(from, at location) error {
 	if err := h.fs.mayMove(from, at); err != nil {
 		return err
 	}
-	defer h.fs.together()()
+	return h.fs.rename(from, at, func() error { return h.move(from, at) })
+}
+
+func (h *File) move(from, at location) error {
 	isDirectory := from.node.kind == Directory
 	if (from.node.stored == 0 || at.dir.stored == 0) && h.fs.used+renameCost > h.fs.limit { // it must not fail halfway
 		return ErrNoSpace

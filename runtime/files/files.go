@@ -61,6 +61,9 @@ type FS struct {
 	disk    Disk
 	block   func(func())
 	loses   func(name string)
+
+	databases map[*node]bool
+	vacated   []string // paths that have lost their database
 }
 
 // New returns a file system. It has a directory /tmp.

@@ -29,7 +29,9 @@ type node struct {
 
 	stored   uint64    // its number in the volume, or 0
 	database *database // nil for other files
-	pins     int32     // how many databases and volumes a directory contains
+	pins     int32     // how many volumes a directory contains
+
+	overwritten bool // it was a database, whose connections wait for its new content
 }
 
 type times struct{ accessed, modified, changed int64 }

@@ -165,10 +165,10 @@ func (f *FS) storeTime(n *node) {
 func (f *FS) mayChange(dir, n *node) error {
 	switch {
 	case n.database != nil:
-		return f.refuse(ErrBusy, "%s is a replicated database, so only SQL can change it, and it can't be renamed; "+
-			"`wasmatrix volume put` replaces it", n.database.path)
+		return f.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
+			"use SQL, or replace the whole file")
 	case n.pins > 0:
-		return f.refuse(ErrBusy, "a directory that contains the volume or a database can't be renamed or removed")
+		return f.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.lasts(dir):
 		return f.refuse(ErrReadOnly, "%q comes from --files, so it is read-only in the volume; "+
 			"copy it there with `wasmatrix volume put` instead", n.name)
@@ -182,10 +182,13 @@ func (f *FS) mayMove(from, to location) error {
 	case f.lasts(from.dir) != f.lasts(to.dir):
 		return f.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
-	case to.node != nil:
+	case to.node != nil && to.node.database == nil:
 		if err := f.mayChange(to.dir, to.node); err != nil {
 			return err
 		}
+	}
+	if from.node.database != nil {
+		return nil
 	}
 	return f.mayChange(from.dir, from.node)
 }

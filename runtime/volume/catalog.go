@@ -2,13 +2,16 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -17,98 +20,243 @@ import (
 // Connect returns a connection to a database, and the function that closes it.
 type Connect func(database string) (Run, func())
 
+// CatalogConfig configures a catalog.
+type CatalogConfig struct {
+	App string
+	// Process is the name of a process that never runs twice. It is empty for all others.
+	Process string
+	Connect Connect
+	// Guest has the program's connections. It is nil for commands, which only find and add files.
+	Guest *capability.Session
+	// Explain is told when a file gets or loses its database.
+	Explain func(format string, args ...any)
+}
+
 // Catalog implements [files.Databases] for all processes of an app. So a release step and a server
 // find the same database at a path.
 //
 // The first file is the app's own database, which has its migrations and jobs, and what it stored
-// as a pool. The database of a removed file stays, without a path.
+// as a pool. rename.go changes paths, and replace.go moves content between databases.
 type Catalog struct {
-	life    context.Context //nolint:containedctx // calls for files have none
-	app     string
-	connect Connect
-	explain func(format string, args ...any)
-	known   map[string]string // databases, by path
+	cfg   CatalogConfig
+	life  context.Context //nolint:containedctx // calls for files have none
+	owner string          // this process in the tables
+	known map[string]entry
+	// volume is nil unless one was opened with this catalog.
+	volume *Volume
+
+	extended  bool    // the catalog has more tables than that of version 0.4
+	pending   *update // known has it, and the tables may lack it
+	littered  bool    // this process may have databases to delete
+	renewed   time.Time
+	truncated map[string]func(database string) // attach the connections to overwritten files
 }
 
-// OpenCatalog reads the catalog of an app. explain is told when a file gets or loses its database.
-func OpenCatalog(ctx context.Context, app string, connect Connect, explain func(string, ...any)) (*Catalog, error) {
-	c := &Catalog{life: ctx, app: app, connect: connect, explain: explain}
-	return c, c.read()
+// entry is the database at a path.
+type entry struct {
+	name      string
+	temporary bool // the tables don't have its path
+	opened    bool // at this path, so its name is final
 }
 
+// catalogSchema is the stored format. Version 0.4 has only the first table, and ignores the others.
+// These name a database by what follows the app's name, so that they also fit a clone.
+//
+//   - states: the process that has last moved a database, whether that may delete it once it has no
+//     path, and whether nobody has opened it since. A database without a row is never deleted.
+//   - former: the database that a path had.
+//   - applied: the last update of each process.
+//   - lease: the process that may change paths.
+const catalogSchema = `
+CREATE TABLE IF NOT EXISTS databases (name TEXT NOT NULL UNIQUE COLLATE NOCASE, path TEXT UNIQUE);
+CREATE TABLE IF NOT EXISTS states (ending TEXT PRIMARY KEY, process TEXT NOT NULL, disposable INTEGER NOT NULL,
+  moved INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS former (path TEXT NOT NULL UNIQUE, ending TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS applied (process TEXT PRIMARY KEY, id TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS lease (one INTEGER PRIMARY KEY, process TEXT NOT NULL, until INTEGER NOT NULL);
+`
+
+// oneRun begins the owners that don't start again. The day of their start follows.
+const oneRun = "run "
+
+// OpenCatalog reads the catalog of an app. A writer of the volume must then call [Catalog.Tidy].
+func OpenCatalog(ctx context.Context, cfg CatalogConfig) (*Catalog, error) {
+	c := &Catalog{cfg: cfg, life: ctx, known: map[string]entry{}, truncated: map[string]func(string){}}
+	if c.owner = "process " + c.ending(cfg.Process); cfg.Process == "" {
+		c.owner = oneRun + time.Now().UTC().Format(time.DateOnly) + " " + newID()
+	}
+	if err := c.read(); err != nil {
+		return nil, fmt.Errorf("read %s: %w", capability.CatalogOf(cfg.App), err)
+	}
+	c.littered = c.extended
+	return c, nil
+}
+
+func (c *Catalog) ending(database string) string { return strings.TrimPrefix(database, c.cfg.App) }
+
+// query runs a statement in the catalog.
+func (c *Catalog) query(text string, args ...any) ([][]capability.Value, error) {
+	run, done := c.cfg.Connect(capability.CatalogOf(c.cfg.App))
+	defer done()
+	return run.rows(c.life, text, args...)
+}
+
+// transact runs a function in a transaction of the catalog.
+func (c *Catalog) transact(do func(Run) error) error {
+	run, done := c.cfg.Connect(capability.CatalogOf(c.cfg.App))
+	defer done()
+	err := run.within(c.life, "BEGIN IMMEDIATE;"+catalogSchema, func() error { return do(run) })
+	c.extended = c.extended || err == nil
+	return err
+}
+
+// read adds the files that aren't known yet.
 func (c *Catalog) read() error {
 	const page = 5000
-	run, done := c.connect(capability.CatalogOf(c.app))
-	defer done()
-	known, after := map[string]string{}, ""
-	more, err := run.has(c.life, "databases")
-	for more && len(known) < capability.ClusterDatabases {
+	tables, err := c.query("SELECT 1 FROM sqlite_schema WHERE name IN ('databases', 'states')")
+	c.extended = c.extended || len(tables) > 1
+	for after, n, more := "", 0, len(tables) > 0; more && n < capability.ClusterDatabases; n += page {
 		var rows [][]capability.Value
-		rows, err = run.rows(c.life, "SELECT path, name FROM databases WHERE path > ? ORDER BY path LIMIT ?", after, page)
-		before := len(known)
+		rows, err = c.query("SELECT path, name FROM databases WHERE path > ? ORDER BY path LIMIT ?", after, page)
 		for _, r := range rows {
-			after = string(r[0].Bytes)
-			if known[after] = string(r[1].Bytes); !strings.HasPrefix(known[after]+".", c.app+".") {
-				err = fmt.Errorf("it names %.80q, which belongs to another app", known[after])
+			name := string(r[1].Bytes)
+			if !strings.HasPrefix(name+".", c.cfg.App+".") {
+				return fmt.Errorf("it names %.80q, which belongs to another app", name)
+			}
+			if after = string(r[0].Bytes); c.Name(after) == "" {
+				c.known[after] = entry{name: name}
 			}
 		}
-		more = err == nil && len(known) == before+page
+		more = len(rows) == page
 	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", capability.CatalogOf(c.app), err)
-	}
-	c.known = known
-	return nil
+	return err
 }
 
 // Paths implements [files.Databases].
 func (c *Catalog) Paths() []string { return slices.Sorted(maps.Keys(c.known)) }
 
-// Name returns the database of a known file, or "".
-func (c *Catalog) Name(file string) string { return c.known[file] }
-
-var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
-
-// addFile names a database after its file, or else after its row.
-const addFile = `CREATE TABLE IF NOT EXISTS databases (name TEXT NOT NULL UNIQUE COLLATE NOCASE, path TEXT UNIQUE);
-INSERT INTO databases SELECT CASE WHEN max(rowid) IS NULL THEN ?2
-  WHEN NOT EXISTS (SELECT 1 FROM databases WHERE name = ?3 || ?4) THEN ?3 || ?4
-  ELSE ?3 || '.' || max(rowid) || ?4 END, ?1 FROM databases WHERE true
-ON CONFLICT (path) DO UPDATE SET path = path RETURNING name`
+// Name implements [files.Databases].
+func (c *Catalog) Name(file string) string { return c.known[file].name }
 
 // Open implements [files.Databases].
 func (c *Catalog) Open(file string, create bool) (string, error) {
-	if c.known[file] == "" && !create { // another component may have created it
-		if err := c.read(); err != nil {
-			return "", err
-		}
+	err := c.finish()
+	switch {
+	case err != nil, c.Name(file) != "":
+	case create:
+		err = c.create(file)
+	default: // another component may have created it
+		err = c.read()
 	}
-	switch name := c.known[file]; {
-	case name != "":
-		return name, nil
-	case !create:
+	if err == nil && c.Name(file) == "" {
 		return "", files.ErrNotExist
 	}
-	run, done := c.connect(capability.CatalogOf(c.app))
-	defer done()
-	stem := c.app + "." + notInNames.ReplaceAllString(strings.TrimSuffix(path.Base(file), path.Ext(file)), "_")
-	rows, err := run.rows(c.life, addFile, file, c.app, fmt.Sprintf("%.53s", stem), capability.FileEnding)
-	if err != nil || len(rows) == 0 {
-		return "", fmt.Errorf("add %s to %s: %w", file, capability.CatalogOf(c.app), err)
+	if err == nil && !c.known[file].opened && c.cfg.Guest != nil {
+		err = c.openFirst(file)
 	}
-	c.known[file] = string(rows[0][0].Bytes)
-	c.explain("%s is the replicated database %s", file, c.known[file])
-	return c.known[file], nil
+	if err != nil {
+		return "", fmt.Errorf("find %s in %s: %w", file, capability.CatalogOf(c.cfg.App), err)
+	}
+	return c.Name(file), nil
 }
 
-// Size implements [files.Databases].
-func (c *Catalog) Size(file string) (int64, error) {
-	if c.known[file] == "" {
-		return 0, files.ErrNotExist
+func (c *Catalog) create(file string) (err error) {
+	if c.volume != nil { // a plain file that had the path must not return
+		if err := c.volume.SyncClosed(c.life); err != nil {
+			return err
+		}
 	}
-	run, done := c.connect(c.known[file])
+	e := entry{temporary: files.IsTemporary(file)}
+	if e.name, err = c.add(file, !e.temporary); err == nil {
+		c.known[file] = e
+		c.announce(file)
+	}
+	return err
+}
+
+func (c *Catalog) announce(file string) {
+	if c.known[file].temporary {
+		c.cfg.Explain("%s is a temporary database, which ends with the process", file)
+	} else {
+		c.cfg.Explain("%s is the replicated database %s", file, c.Name(file))
+	}
+}
+
+var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
+
+// freeNames returns unused names for the file ?1, the best one first: the name that its path had,
+// that of the app ?2 if ?3 allows it, and the stem ?4 alone, with its row or with the number ?5.
+const freeNames = `WITH names (rank, name) AS (
+  SELECT 0, ?2 || ending FROM former WHERE path = ?1 AND ending != '' UNION ALL SELECT 1, ?2 WHERE ?3
+  UNION ALL SELECT 2, ?4 || ?6 UNION ALL SELECT 3, ?4 || '.' || (SELECT max(rowid) FROM databases) || ?6
+  UNION ALL SELECT 4, ?4 || '.' || ?5 || ?6)
+SELECT name FROM names WHERE name NOT NULL AND NOT EXISTS (SELECT 1 FROM databases d WHERE d.name = names.name)
+  AND NOT EXISTS (SELECT 1 FROM former WHERE path != ?1 AND ?2 || ending = names.name) ORDER BY rank`
+
+// add adds a database that is named after a file. With its path, that may be a database that exists
+// already, such as the app's own. Without, it is an empty one.
+func (c *Catalog) add(file string, withPath bool) (name string, _ error) {
+	stem, stored := notInNames.ReplaceAllString(strings.TrimSuffix(path.Base(file), path.Ext(file)), "_"), file
+	if files.IsTemporary(file) {
+		stem = "tmp." + stem
+	}
+	if !withPath {
+		stored, c.littered = "", true
+	}
+	err := c.transact(func(run Run) error {
+		if rows, err := run.rows(c.life, "SELECT name FROM databases WHERE path = ?", stored); err != nil {
+			return err
+		} else if len(rows) > 0 {
+			name = string(rows[0][0].Bytes)
+			return nil
+		}
+		names, err := run.keys(c.life, freeNames, file, c.cfg.App, withPath, fmt.Sprintf("%.53s", c.cfg.App+"."+stem),
+			1e6+rand.IntN(9e6), capability.FileEnding) //nolint:gosec // it is no secret
+		if err != nil {
+			return err
+		}
+		for _, free := range names {
+			name = free.(string)
+			if size, err := c.size(name); err != nil {
+				return err
+			} else if size == 0 || withPath {
+				return c.insert(run, name, stored, size == 0)
+			}
+		}
+		return errors.New("all names for its database are taken; try again")
+	})
+	return name, err
+}
+
+func (c *Catalog) insert(run Run, name, file string, disposable bool) error {
+	_, err := run.rows(c.life, "INSERT INTO databases VALUES (?, nullif(?, '')); REPLACE INTO states VALUES (?, ?, ?, 0)",
+		name, file, c.ending(name), c.owner, disposable)
+	return err
+}
+
+// Stat implements [files.Databases].
+func (c *Catalog) Stat(file string) (size, version int64, err error) {
+	if c.Name(file) == "" {
+		return 0, 0, files.ErrNotExist
+	}
+	if size, err = c.size(c.Name(file)); err == nil {
+		version, err = c.version(c.Name(file))
+	}
+	return size, version, err
+}
+
+func (c *Catalog) size(database string) (int64, error) {
+	return c.number(database, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+}
+
+func (c *Catalog) version(database string) (int64, error) {
+	return c.number(database, "PRAGMA data_version")
+}
+
+func (c *Catalog) number(database, query string) (int64, error) {
+	run, done := c.cfg.Connect(database)
 	defer done()
-	rows, err := run.rows(c.life, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+	rows, err := run.rows(c.life, query)
 	if len(rows) == 0 {
 		return 0, err
 	}
@@ -117,10 +265,14 @@ func (c *Catalog) Size(file string) (int64, error) {
 
 // Copy implements [files.Databases].
 func (c *Catalog) Copy(file string, to io.Writer) error {
-	if c.known[file] == "" {
+	if c.Name(file) == "" {
 		return files.ErrNotExist
 	}
-	run, done := c.connect(c.known[file])
+	return c.copy(c.Name(file), to)
+}
+
+func (c *Catalog) copy(database string, to io.Writer) error {
+	run, done := c.cfg.Connect(database)
 	defer done()
 	return run.within(c.life, "BEGIN; PRAGMA schema_version", func() error {
 		for at := 0; ; {
@@ -134,18 +286,6 @@ func (c *Catalog) Copy(file string, to io.Writer) error {
 			}
 		}
 	})
-}
-
-// Remove implements [files.Databases].
-func (c *Catalog) Remove(file string) error {
-	run, done := c.connect(capability.CatalogOf(c.app))
-	defer done()
-	if _, err := run.rows(c.life, "UPDATE databases SET path = NULL WHERE path = ?", file); err != nil {
-		return err
-	}
-	c.explain("%s was removed; its rows stay until `wasmatrix sql --delete %s`", file, c.known[file])
-	delete(c.known, file)
-	return nil
 }
 
 // MoveCatalog makes the copy of an app's catalog name the databases of another app.

@@ -9,5 +9,6 @@
 // refuses a write for which the disks have no room: see room.go.
 //
 // SQLite's files are not in the volume. Each is a database of its own, which a [Catalog] finds.
+// A note in the volume keeps both in step during a rename: see rename.go.
 // Package files decides what paths mean.
 package volume

@@ -108,6 +108,11 @@ func valueOf(arg any) capability.Value {
 	switch v := arg.(type) {
 	case nil:
 		return capability.Value{}
+	case bool:
+		if v {
+			return valueOf(1)
+		}
+		return valueOf(0)
 	case int:
 		return valueOf(int64(v))
 	case uint64:

@@ -30,6 +30,8 @@ type Config struct {
 	// Writer must have taken the volume.
 	Writer Writer
 	Quota  int64 // bytes
+	// Catalog has the SQLite files of the process, and gets the volume. It may be nil.
+	Catalog *Catalog
 	// Memory is charged for App. It may be nil.
 	Memory *ram.Budget
 	App    string
@@ -46,6 +48,7 @@ type Volume struct {
 	wake, hurry chan struct{}
 
 	together sync.Mutex // taken before mu
+	note     uint64     // the file with the catalog's update, or 0; see rename.go
 
 	mu       sync.Mutex // guards the fields below, and all files
 	files    map[uint64]*file
@@ -119,6 +122,11 @@ func Open(ctx context.Context, cfg Config) (_ *Volume, err error) {
 	}
 	if cfg.Writer != 0 {
 		if err := v.measure(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Catalog != nil {
+		if err := cfg.Catalog.join(v); err != nil {
 			return nil, err
 		}
 	}

@@ -76,7 +76,7 @@ func (r *rig) mount() mounted {
 		Read: r.tables(), Write: r.tables(), Blobs: &r.blobs, Bucket: "b", Writer: w, Quota: 100 << 20, Explain: r.Logf,
 		Memory: r.memory,
 	})
-	catalog, unread := OpenCatalog(r.Context(), "shop", r.connect, r.Logf)
+	catalog, unread := OpenCatalog(r.Context(), CatalogConfig{App: "shop", Connect: r.connect, Explain: r.Logf})
 	r.must(err, unread)
 	fs := files.New(files.Config{Limit: 1 << 30, Disk: files.Disk{Volume: v, Path: "/data", Databases: catalog, Explain: r.Logf}})
 	r.Cleanup(func() { r.must(fs.Close()) })
@@ -242,7 +242,7 @@ func TestLargeFileNeedsLittleMemoryAndIsNotRewritten(t *testing.T) {
 	}
 }
 
-func TestDatabaseIsAFileThatOnlySQLChanges(t *testing.T) {
+func TestDatabaseIsAFileThatOnlySQLChangesInPlace(t *testing.T) {
 	r := newRig(t)
 	m := r.start()
 	opens := func(file, want string) {
@@ -266,9 +266,7 @@ func TestDatabaseIsAFileThatOnlySQLChanges(t *testing.T) {
 		t.Errorf("the file of the database has %s", got)
 	}
 	r.refuses(write(m.File, "data/touched.db", 0, []byte("x")), files.ErrBusy)
-	r.refuses(m.Rename("data/plain", m.File, "data/touched.db"), files.ErrBusy)
-	r.refuses(m.Rename("data/sub", m.File, "data/other"), files.ErrBusy)
+	r.refuses(m.Link("data/touched.db", m.File, "data/link"), files.ErrBusy)
 	r.refuses(m.Rename("data/plain", m.File, "tmp/plain"), files.ErrOtherDevice)
-	r.must(m.Remove("data/sub/a b.db"), m.RemoveDirectory("data/sub"), m.Remove("data/touched.db"))
-	opens("/data/touched.db", "shop.touched.db")
+	r.refuses(m.Rename("data/touched.db", m.File, "tmp/plain"), files.ErrOtherDevice)
 }

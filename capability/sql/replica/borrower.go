@@ -58,7 +58,8 @@ func (g *Group) ConnectHere(provider, name string, st capability.Statement, f Fe
 	k, s := key{provider, name}, g.Current()
 	word, _ := capability.Keyword(st.Text)
 	leader, self := g.Leader()
-	if s == nil || leader == "" || self || word == "VACUUM" || !k.isLendable() { // VACUUM would send all blocks twice
+	whole := word == "VACUUM" || st.Text == capability.LoadFile // it would send all blocks twice
+	if s == nil || leader == "" || self || whole || !k.isLendable() {
 		return nil
 	}
 	use := reading

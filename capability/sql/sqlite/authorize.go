@@ -18,7 +18,8 @@ func (c *Conn) authorize(action sqlite3.AuthorizerActionCode, name, value, schem
 		return sqlite3.AUTH_DENY
 	case action == sqlite3.AUTH_ATTACH && (!c.stepping || name != ""): // VACUUM attaches a temporary file while it runs
 		return c.deny("ATTACH and VACUUM INTO are not available, because guests have no files on the voters; " +
-			"open a second connection for another database, and copy one with wasmatrix sql --dump")
+			"open a second connection for another database, and copy one with wasmatrix sql --dump; " +
+			"a process can execute VACUUM INTO as a statement of its own")
 	case action == sqlite3.AUTH_PRAGMA:
 		return c.authorizePragma(strings.ToLower(schema), strings.ToLower(name), strings.ToLower(value))
 	case action == sqlite3.AUTH_DROP_TABLE, action == sqlite3.AUTH_DROP_TEMP_TABLE:

@@ -61,6 +61,9 @@ type Conn struct {
 	vacuum    *vacuum        // nil unless one runs
 	adds      bool           // the transaction has a statement that may add data
 
+	compact    *temporary // nil unless the guest is reading the result of VACUUM INTO
+	compacting bool
+
 	cache    map[string]*Stmt // by the text from which they were prepared
 	peeker   *sqlite3.Stmt
 	text     string // begins with the statement that is prepared
@@ -117,6 +120,7 @@ func (c *Conn) configure() error {
 			ctx.ResultError(errors.New("extensions can't be loaded; FTS5, JSON, R*Tree and the math functions are built in"))
 		}),
 		c.db.CreateFunction("wasmatrix_file", 1, sqlite3.DIRECTONLY, c.readFile),
+		c.db.CreateFunction("wasmatrix_vacuumed", 1, sqlite3.DIRECTONLY, c.readCompact),
 		// SQLite's own function would tell about the statements of earlier guests.
 		c.db.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultInt64(c.state.TotalChanges + c.db.TotalChanges() - c.total)
@@ -154,14 +158,14 @@ func (c *Conn) Vacuums() bool { return c.vacuum != nil }
 
 // HasState reports whether the connection has something of its guest that a [capability.SQLState]
 // can't hold, such as temporary tables.
-func (c *Conn) HasState() bool { return c.hasState }
+func (c *Conn) HasState() bool { return c.hasState || c.compact != nil }
 
 // Broken reports whether the connection can only be closed.
 func (c *Conn) Broken() bool { return c.broken }
 
 // Reusable reports whether the connection is worth keeping for another guest.
 func (c *Conn) Reusable() bool {
-	return !c.broken && !c.hasState && !c.InTransaction() && c.memory.charged == 0
+	return !c.broken && !c.HasState() && !c.InTransaction() && c.memory.charged == 0
 }
 
 // Committed returns the changes that the last statement has committed, or nil. The caller must
@@ -179,6 +183,7 @@ func (c *Conn) Close() {
 	if c.memory.env != nil {
 		c.closeSQLite()
 	}
+	c.dropCompact()
 	c.committed = false
 	c.endTransaction()
 	if commit := c.Committed(); commit != nil {

@@ -20,13 +20,16 @@ func (f files) Open(name string, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, er
 	switch {
 	case flags&vfs.OPEN_MAIN_DB != 0 && name == "main":
 		return database{plain(f)}, flags, nil
+	case flags&vfs.OPEN_MAIN_DB != 0 && f.conn.compacting && f.conn.compact == nil:
+		f.conn.compact = &temporary{plain: plain(f), content: pages.NewChanges(nil, f.conn.dir)}
+		return compact{f.conn.compact}, flags, nil
 	case flags&(vfs.OPEN_MAIN_DB|vfs.OPEN_WAL) != 0:
 		return nil, flags, sqlite3.CANTOPEN
 	}
 	c := f.conn
 	t := &temporary{plain: plain(f), content: pages.NewChanges(nil, c.dir)}
 	switch {
-	case flags&vfs.OPEN_MAIN_JOURNAL != 0 && c.main != nil:
+	case flags&vfs.OPEN_MAIN_JOURNAL != 0 && c.main != nil && !c.compacting:
 		return &journal{temporary: t, before: pages.NewChanges(c.main.Base(), "")}, flags, nil
 	case flags&vfs.OPEN_TEMP_DB != 0 && c.vacuum != nil:
 		c.vacuum.rebuilt = t.content

@@ -91,6 +91,8 @@ func (c *Conn) answer(p pragma) (query string, err error) {
 		if c.state.WAL {
 			return "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed", nil
 		}
+	case compactPragma:
+		return c.vacuumInto()
 	case "data_version":
 		commits, err := c.peek()
 		return fmt.Sprintf("SELECT %d AS data_version", commits-c.state.Commits+1), err

@@ -33,7 +33,8 @@ func (p *Providers) RunProcess(ctx context.Context, t testing.TB, app App) (runt
 	defer s.Process.Memory.Close()
 	defer s.Process.Close()
 	if p.engines[capability.TypeSQL] != nil {
-		s.Process.Disk.Databases = own.catalog(t)
+		s.Process.Disk.Databases = own.catalog(t, s.Session)
+		s.Process.Disk.Explain = t.Logf
 	}
 	module := Compile(t, app)
 	engine, _ := Engine() // Compile has checked it
@@ -42,17 +43,24 @@ func (p *Providers) RunProcess(ctx context.Context, t testing.TB, app App) (runt
 	return guest.Run(ctx), output.String()
 }
 
-func (p *Providers) catalog(t testing.TB) *volume.Catalog {
+func (p *Providers) catalog(t testing.TB, guest *capability.Session) *volume.Catalog {
 	t.Helper()
 	session := capability.NewSession(p.Caller, p.Caller.DiskGrants(), p.engines, p.engines)
 	t.Cleanup(session.Close)
-	catalog, err := volume.OpenCatalog(t.Context(), p.Caller.App, func(database string) (volume.Run, func()) {
-		c := capability.Connection{Number: math.MaxUint32, CapabilityID: capability.TypeSQL, Database: database}
+	var last uint32
+	connect := func(database string) (volume.Run, func()) {
+		last++
+		c, s := capability.Connection{Number: math.MaxUint32 - last, CapabilityID: capability.TypeSQL, Database: database}, guest
+		if database == capability.CatalogOf(p.Caller.App) {
+			s = session
+		}
 		return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
-				return session.Run(ctx, c, st)
+				return s.Run(ctx, c, st)
 			},
-			func() { session.Disconnect(c.Number) }
-	}, t.Logf)
+			func() { s.Disconnect(c.Number) }
+	}
+	catalog, err := volume.OpenCatalog(t.Context(),
+		volume.CatalogConfig{App: p.Caller.App, Connect: connect, Guest: guest, Explain: t.Logf})
 	must(t, err)
 	return catalog
 }

@@ -32,6 +32,7 @@ declare module '../core/host' {
     sqliteRun(connection: number, text: string, values: Bound[], readOnly: boolean, functions: string): Outcome;
     sqliteAnswer(connection: number, result: Bound[]): Outcome;
     sqliteNext(result: number): [cells: Cell[], rest: number];
+    sqliteVacuumInto(connection: number, path: string, functions: string): string;
     sqliteClose(connection: number): void;
   }
 }
@@ -53,6 +54,9 @@ cleanups.push(() => {
 });
 
 const mostCached = 500;
+const vacuumInto = /^\s*VACUUM\s+(main\s+)?INTO\b/i;
+
+const pathOf = (file: string) => resolve(file.replace(/^file:([^?]*).*/, '$1'));
 
 export class Connection {
   inTransaction = false;
@@ -72,8 +76,7 @@ export class Connection {
     private readonly readOnly: boolean,
     private readonly mustExist = readOnly,
   ) {
-    this.path =
-      file === '' || /^(file:)?:memory:|[?&]mode=memory/.test(file) ? '' : resolve(file.replace(/^file:([^?]*).*/, '$1'));
+    this.path = file === '' || /^(file:)?:memory:|[?&]mode=memory/.test(file) ? '' : pathOf(file);
     if (inHandler()) this.#connect();
   }
 
@@ -119,6 +122,7 @@ export class Connection {
       return { inTransaction: false, columns: [], cells: [], rest: 0, changes: 0, lastId: '0' };
     }
     const handle = this.#connect();
+    if (vacuumInto.test(text) && !new Query(text).hasMore) return this.#vacuumInto(handle, text, values);
     let outcome = host.sqliteRun(handle, text, values.map(this.#bind, this), this.readOnly, this.#declared);
     const thrown: unknown[] = [];
     while (outcome.question) outcome = host.sqliteAnswer(handle, this.#answer(outcome.question, thrown));
@@ -126,6 +130,19 @@ export class Connection {
     if (outcome.failure) throw thrown.length > 0 ? thrown[0] : this.flavor.failure(...outcome.failure);
     dropWith(outcome, outcome.rest);
     return outcome;
+  }
+
+  /** The voters have no files of the script, so they make a copy that the host fetches. */
+  #vacuumInto(handle: number, text: string, values: unknown[]): Outcome {
+    const [file] = this.run(text.replace(vacuumInto, 'SELECT'), values).cells;
+    const failure = (message: string) => this.flavor.failure(message, 1, 'SQLITE_ERROR');
+    if (typeof file !== 'string') throw failure('non-text filename');
+    const outcome = this.run('PRAGMA wasmatrix_vacuum');
+    if (outcome.cells.length === 0) throw failure('a voter has version 0.4, which lacks VACUUM INTO: upgrade all nodes');
+    const why = host.sqliteVacuumInto(handle, pathOf(file), this.#declared);
+    if (why === '') return { ...outcome, columns: [], cells: [] };
+    this.run('SELECT wasmatrix_vacuumed(-1)');
+    throw failure(why);
   }
 
   #answer([declaration, ...cells]: [string, ...Cell[]], thrown: unknown[]): Bound[] {

@@ -13,7 +13,7 @@ import (
 // Functions are those that connection.ts and rest.ts declare.
 var Functions = native.Functions{
 	"sqliteOpen": open, "sqliteRun": run, "sqliteAnswer": answer, "sqliteClose": closeConnection,
-	"sqliteNext": next, "sqliteDrop": drop,
+	"sqliteNext": next, "sqliteDrop": drop, "sqliteVacuumInto": vacuumInto,
 }
 
 // connection is the connection to a database.
@@ -79,6 +79,9 @@ func open(c *native.Call) (_ any, err error) {
 	}
 	if c.Process != nil {
 		c.Block(func() { conn.Database, err = c.Files().OpenDatabase(path, create) })
+		if err == nil {
+			err = conn.session.Connect(conn.Connection)
+		}
 	}
 	if errors.As(err, new(files.Error)) {
 		return nil, native.Coded("SQLITE_CANTOPEN", "unable to open database file %s: %v", path, err)

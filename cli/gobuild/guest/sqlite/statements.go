@@ -25,7 +25,7 @@ func (c *Conn) exec(ctx context.Context, all []Statement, args []driver.NamedVal
 	if err != nil {
 		return nil, err
 	}
-	if target := vacuumTarget(text); target != "" {
+	if target := vacuumTarget(text); target != "" && len(all) == 1 {
 		return c.last, c.vacuumInto(ctx, target, values)
 	}
 	writes := 0

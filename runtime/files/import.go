@@ -1,0 +1,168 @@
+package files
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+)
+
+// The parts of SQLite's file format that an import reads.
+const (
+	sqliteMagic, sqliteHeader         = "SQLite format 3\x00", 100
+	pageSizeAt, walModeAt, pagesAt    = 16, 18, 28
+	journalMagic                      = "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
+	walMagic, walHeader, frameHeader  = 0x377f0682, 32, 24
+	smallestPage, largestPage, inWAL  = 512, 1 << 16, 2
+	walEnding, shmEnding, journalName = "-wal", "-shm", "-journal"
+)
+
+// mostFrames limits the memory for the index of a write-ahead log to about 10 MiB.
+const mostFrames = 1 << 18
+
+// head returns the first bytes of a plain file, and zeros for those that it lacks. n may be nil.
+func (f *FS) head(n *node) ([]byte, error) {
+	b := make([]byte, sqliteHeader)
+	if n == nil || n.kind != Regular || n.database != nil {
+		return b, nil
+	}
+	return b, f.readAt(n, b, 0)
+}
+
+func (f *FS) readAt(n *node, b []byte, at int64) error {
+	_, err := (&File{fs: f, node: n}).Read(b, at)
+	return err
+}
+
+// isSQLite reports whether a plain file begins like a database.
+func (f *FS) isSQLite(n *node) bool {
+	head, err := f.head(n)
+	return err == nil && bytes.HasPrefix(head, []byte(sqliteMagic))
+}
+
+// isComplete reports whether a plain file has all pages of a database, and no log can follow it.
+func (f *FS) isComplete(at location) bool {
+	head, err := f.head(at.node)
+	return err == nil && f.isSQLite(at.node) && head[walModeAt] != inWAL &&
+		pageSizeIn(head)*int64(binary.BigEndian.Uint32(head[pagesAt:])) == at.node.data.size
+}
+
+// pageSizeIn reads the size of pages from a header, in which 1 stands for 65,536.
+func pageSizeIn(head []byte) int64 { return int64(head[pageSizeAt])<<8 | int64(head[pageSizeAt+1])<<16 }
+
+// importFile turns a plain file into a database, with the transactions in its write-ahead log.
+func (f *FS) importFile(at location) error {
+	name, err := f.pathOf(at.dir, at.name)
+	if err != nil {
+		return err
+	}
+	content, err := f.readSQLite(at)
+	if err != nil {
+		return err
+	}
+	return f.disk.Databases.Import(name, content, func() error {
+		if err := f.show(at, name); err != nil {
+			return err
+		}
+		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
+			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
+				_ = f.remove(at.dir, side, n) // only hiding a packed file can fail
+			}
+		}
+		return nil
+	})
+}
+
+func (f *FS) readSQLite(at location) (io.Reader, error) {
+	head, err := f.head(at.node)
+	if err != nil {
+		return nil, err
+	}
+	r := &pageReader{fs: f, file: at.node, log: at.dir.child(at.name + walEnding), pageSize: pageSizeIn(head)}
+	switch journal, err := f.head(at.dir.child(at.name + journalName)); {
+	case err != nil:
+		return nil, err
+	case len(at.node.packed) > 0:
+		return nil, fmt.Errorf("%w: it comes from --files; let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
+	case !bytes.HasPrefix(head, []byte(sqliteMagic)), r.pageSize < smallestPage, r.pageSize > largestPage:
+		return nil, ErrNotDatabase
+	case at.node.links > 1:
+		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
+	case bytes.HasPrefix(journal, []byte(journalMagic)):
+		return nil, fmt.Errorf("%w: its -journal file has an unfinished transaction; open both with sqlite3 first", ErrBusy)
+	}
+	r.size = at.node.data.size
+	return r, r.readLog()
+}
+
+// pageReader reads a plain SQLite file as it is after the commits in its write-ahead log.
+type pageReader struct {
+	fs                 *FS
+	file, log          *node
+	pageSize, size, at int64
+	newer              map[uint32]int64 // offsets in the log, by the number of their page
+}
+
+// readLog finds the committed pages. Like SQLite, it stops at the first frame that isn't valid.
+func (r *pageReader) readLog() error {
+	number := binary.BigEndian.Uint32
+	head, err := r.fs.head(r.log)
+	if err != nil || number(head)&^1 != walMagic || int64(number(head[8:])) != r.pageSize {
+		return err
+	}
+	word := binary.LittleEndian.Uint32
+	if number(head)&1 == 1 {
+		word = number
+	}
+	var first, second uint32
+	matches := func(sum []byte, parts ...[]byte) bool {
+		for _, b := range parts {
+			for ; len(b) > 0; b = b[8:] {
+				first += word(b) + second
+				second += word(b[4:]) + first
+			}
+		}
+		return first == number(sum) && second == number(sum[4:])
+	}
+	if !matches(head[24:], head[:24]) {
+		return nil
+	}
+	var open []uint32 // the pages since the last commit
+	frame, size := make([]byte, frameHeader+r.pageSize), frameHeader+r.pageSize
+	r.newer = map[uint32]int64{}
+	for at := int64(walHeader); at+size <= r.log.data.size; at += size {
+		if err := r.fs.readAt(r.log, frame, at); err != nil {
+			return err
+		}
+		if !bytes.Equal(frame[8:16], head[16:24]) || !matches(frame[16:], frame[:8], frame[frameHeader:]) {
+			break
+		}
+		if open = append(open, number(frame)); len(open)+len(r.newer) > mostFrames {
+			return fmt.Errorf("%w: its -wal file has over %d pages; use `wasmatrix volume put`", ErrTooLarge, mostFrames)
+		}
+		if pages := int64(number(frame[4:])); pages > 0 {
+			for n, page := range open {
+				r.newer[page] = at - int64(len(open)-1-n)*size + frameHeader
+			}
+			r.size, open = pages*r.pageSize, open[:0]
+		}
+	}
+	return nil
+}
+
+func (r *pageReader) Read(b []byte) (int, error) {
+	if r.at >= r.size {
+		return 0, io.EOF
+	}
+	from, at, within := r.file, r.at, r.at%r.pageSize
+	if inLog, ok := r.newer[uint32(r.at/r.pageSize)+1]; ok {
+		from, at = r.log, inLog+within
+	}
+	b = b[:min(int64(len(b)), r.pageSize-within, r.size-r.at)]
+	clear(b)
+	if err := r.fs.readAt(from, b, at); err != nil {
+		return 0, err
+	}
+	r.at += int64(len(b))
+	return len(b), nil
+}
