@@ -67,7 +67,7 @@ func (h *host) preview1Config() preview1.Config {
 		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting,
 	}
 	if s.Process != nil {
-		cfg.Restart = s.Process.Restart
+		cfg.Restart, cfg.MemoryLimit = s.Process.Restart, s.MemoryLimit
 	}
 	return cfg
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -42,6 +43,16 @@ func init() {
 			defer unix.Munmap(must(unix.Mmap(int(f.Fd()), 0, 1<<30, unix.PROT_READ, unix.MAP_SHARED)))
 			return say(f.Truncate(200 << 20))
 		}))
+	differs("map-leaves-room", probe{Why: "an error that says so", Here: "half of its memory"}, func() string {
+		m, err := unix.Mmap(-1, 0, 257<<20, unix.PROT_READ, unix.MAP_PRIVATE|unix.MAP_ANON)
+		unix.Munmap(m)
+		return say(err)
+	})
+	differs("map-own-limit", probe{Why: "mappings take nothing of the program's limit", Here: "65 <nil> 64"}, func() string {
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(64 << 20))
+		m := must(unix.Mmap(-1, 0, 1<<20, unix.PROT_READ, unix.MAP_PRIVATE|unix.MAP_ANON))
+		return say(debug.SetMemoryLimit(-1)>>20, unix.Munmap(m), debug.SetMemoryLimit(-1)>>20)
+	})
 	same("map-bbolt", func() string {
 		name := newDir() + "bolt"
 		defer os.Remove(name)

@@ -26,6 +26,8 @@ type Config struct {
 	Starting func(function string, args []uint64)
 	// Restart is nil unless the guest is a process, which may also make the other requests.
 	Restart func(args []string, env map[string]string)
+	// MemoryLimit is the size to which the memory of a process may grow, in bytes.
+	MemoryLimit uint64
 }
 
 // Guest is the state of a guest's WASI functions. A guest makes one call at a time. Between two

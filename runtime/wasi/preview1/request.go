@@ -14,6 +14,7 @@ const (
 	requestMode
 	requestSpace
 	requestRestart
+	requestMemory
 )
 
 // maxRequest limits the buffer of a request, in bytes.
@@ -46,6 +47,9 @@ func request(c *call) error {
 		return err
 	case c.number(3) == requestRestart && len(b) >= 4:
 		return c.restart(binary.LittleEndian.Uint32(b), string(b[4:]))
+	case c.number(3) == requestMemory && len(b) >= 8:
+		binary.LittleEndian.PutUint64(b, c.MemoryLimit)
+		return nil
 	}
 	return errInvalid
 }

@@ -22,5 +22,21 @@ func WasmatrixReady(fd int) {
 	})
 }
 
-// WasmatrixMemory returns how many bytes the heap should have at most.
-func WasmatrixMemory() int64 { return min(readGOMEMLIMIT(), 3<<30) }
+// WasmatrixFirstLimit returns the value of GOMEMLIMIT.
+func WasmatrixFirstLimit() int64 { return readGOMEMLIMIT() }
+
+// The collector's limit as the program has set it, and with its mappings.
+var wasmatrixOwnLimit, wasmatrixRaisedLimit int64
+
+// WasmatrixMapped raises the collector's limit by the mapped bytes, up to most. On Linux, mappings
+// don't count. So a program's own limit has no room for them, and the collector would never rest.
+func WasmatrixMapped(bytes, most int64) {
+	current := gcController.memoryLimit.Load()
+	if current != wasmatrixRaisedLimit {
+		wasmatrixOwnLimit = current
+	}
+	wasmatrixRaisedLimit = wasmatrixOwnLimit + max(0, min(bytes, most-wasmatrixOwnLimit))
+	if current != wasmatrixRaisedLimit {
+		setMemoryLimit(wasmatrixRaisedLimit)
+	}
+}

@@ -63,18 +63,25 @@ func Mmap(fd int, offset int64, length, prot, flags int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	allMappings[&m.memory[0]], mappedBytes = m, mappedBytes+int64(len(m.memory))
+	allMappings[&m.memory[0]] = m
+	countMapped(len(m.memory))
 	return unsafe.Slice(&m.memory[0], length), nil
 }
 
-// allocate gives a mapping the bytes that it needs, and room for its file to grow.
+func countMapped(bytes int) {
+	mappedBytes += int64(bytes)
+	runtime.WasmatrixMapped(mappedBytes, memoryLimit()/4*3)
+}
+
+// allocate gives a mapping the bytes that it needs, and room for its file to grow. Mappings get
+// half of the memory, because the collector runs constantly once three quarters are in use.
 func (m *mapping) allocate(needed int64) error {
-	left := runtime.WasmatrixMemory() - mappedBytes
+	left := memoryLimit()/2 - mappedBytes
 	if needed > left {
-		return refuse(ENOMEM, "what the program maps with Mmap doesn't fit into its memory; raise --memory")
+		return refuse(ENOMEM, "what the program maps with Mmap doesn't fit into half of its memory; raise --memory")
 	}
 	const mask = WasmatrixPage - 1
-	size := (min(m.length, 2*needed+left/4, left) + mask) &^ mask
+	size := (min(m.length, 2*needed+left/3, left) + mask) &^ mask
 	memory := make([]byte, size+WasmatrixPage)
 	m.memory = memory[-uintptr(unsafe.Pointer(&memory[0]))&mask:][:size]
 	return nil
@@ -97,7 +104,7 @@ func Munmap(b []byte) error {
 		return EINVAL
 	}
 	delete(allMappings, &b[0])
-	mappedBytes -= int64(len(m.memory))
+	countMapped(-len(m.memory))
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package syscall
 
 import (
+	"internal/byteorder"
 	"runtime"
 	"sync"
 	"unsafe"
@@ -12,6 +13,7 @@ const (
 	requestMode
 	requestRoom
 	requestRestart
+	requestMemory
 )
 
 const rootDescriptor = 3
@@ -33,6 +35,15 @@ func askNode(fd int, request int32, b []byte) error {
 	defer runtime.KeepAlive(b)
 	return errnoErr(sendRequest(int32(fd), int64(uintptr(unsafe.Pointer(&b[0]))), int64(len(b)), request))
 }
+
+// memoryLimit returns --memory in bytes. A node of version 0.4 only sets GOMEMLIMIT to 3/4 of it.
+var memoryLimit = sync.OnceValue(func() int64 {
+	b := make([]byte, 8)
+	if askNode(rootDescriptor, requestMemory, b) != nil {
+		return min(runtime.WasmatrixFirstLimit(), 3<<30) / 3 * 4
+	}
+	return int64(byteorder.LEUint64(b))
+})
 
 // resolve returns a directory, and the way from there to a path.
 func resolve(path string) (dir int, rest string) {
