@@ -204,16 +204,14 @@ func (d *disk) close() {
 	d.guests.closeSession(d.of, d.guest)
 	defer d.own.Close()
 	defer d.forCatalog.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), volume.StoreWithin)
-	defer cancel()
 	if d.Volume != nil {
-		if err := d.Volume.Sync(ctx); err != nil {
+		if err := d.volume.Flush(context.Background()); err != nil {
 			d.unsaved = true
 			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
 		}
 	}
 	if d.writer == 0 { // the next run of a writer does that
-		tidying, cancel := context.WithTimeout(ctx, volume.StoreWithin/6)
+		tidying, cancel := context.WithTimeout(context.Background(), volume.StoreWithin/6)
 		defer cancel()
 		d.tidy(tidying) // the closed session opens new connections
 	}

@@ -210,6 +210,9 @@ func (v *Volume) store(ctx context.Context, b *batch) error {
 				return err
 			}
 			err := v.putBlob(sendCtx, u.key, u.data)
+			if err == nil {
+				v.steps.Add(1)
+			}
 			if u.sent = !isFull(err); !u.sent {
 				return nil
 			}
@@ -232,6 +235,7 @@ func (v *Volume) store(ctx context.Context, b *batch) error {
 			if _, err := v.cfg.Write.rows(ctx, text, args...); err != nil {
 				return err
 			}
+			v.steps.Add(1)
 		}
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -46,6 +47,7 @@ type Volume struct {
 	initial map[uint64][]files.Stored
 	// They have a value when something has changed, and when somebody waits for that.
 	wake, hurry chan struct{}
+	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
 
 	together sync.Mutex // taken before mu
 	note     uint64     // the file with the catalog's update, or 0; see rename.go

@@ -20,7 +20,7 @@ type Writer uint32
 // reservedFor is how long a reservation lasts unless it is renewed, in seconds.
 const reservedFor = 15
 
-// StoreWithin is how long a process that has ended may take to store its last changes.
+// StoreWithin is how long a process that has ended waits for its last changes without any progress.
 const StoreWithin = 30 * time.Second
 
 var (
