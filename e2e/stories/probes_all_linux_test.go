@@ -38,6 +38,7 @@ func TestProcessAnswersAsOnLinux(t *testing.T) {
 		grants["http"], grants["tcp"] = append(grants["http"], "http:domain:"+address), append(grants["tcp"], "tcp:connect:"+address)
 	}
 	packed := filepath.Dir(write(t, t.TempDir(), "page.txt", "packed"))
+	grants["http"] = append(grants["http"], "http:domain:"+strings.Replace(servers["PROBE_TLS"], "127.0.0.1", "localhost", 1))
 	app, err := json.Marshal(map[string]any{"app": "probes", "components": map[string]any{"web": map[string]any{
 		"module": source, "process": true, "volume": "/", "volume-size": "256MiB", "http": "/", "env": env, "capability": grants,
 		"files": []string{packed + ":/packed"},
@@ -128,6 +129,13 @@ func probeHandler() http.Handler {
 		fmt.Fprintln(w, r.Proto, r.Method, r.RequestURI, r.Header, string(body), err)
 	})
 	mux.HandleFunc("/never", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	mux.HandleFunc("/raw", func(w http.ResponseWriter, r *http.Request) { // the body is the whole response
+		response, _ := io.ReadAll(r.Body)
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			defer conn.Close()
+			fmt.Fprintf(conn, "%s", response)
+		}
+	})
 	mux.HandleFunc("/gzip", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		packed := gzip.NewWriter(w)
