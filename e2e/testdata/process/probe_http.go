@@ -81,6 +81,16 @@ func init() {
 			return new(net.Dialer).DialContext(ctx, network, os.Getenv("PROBE_HTTP"))
 		}}).Get("http://service.invalid/"))
 	})
+	same("http-grpc-over-unix", func() string {
+		ln, h2c := must(net.Listen("unix", "@"+newDir())), new(http.Protocols)
+		h2c.SetUnencryptedHTTP2(true)
+		defer ln.Close()
+		go (&http.Server{Protocols: h2c, Handler: http.NotFoundHandler()}).Serve(ln)
+		t := &http.Transport{Protocols: h2c, DialContext: func(context.Context, string, string) (net.Conn, error) {
+			return net.Dial("unix", ln.Addr().String())
+		}}
+		return received(clientWith(t).Post("http://service.invalid/", "application/grpc", nil))
+	})
 	same("https-state", func() string {
 		resp := must(getWithTLS(secureURL, &tls.Config{CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384}}))
 		return say(resp.TLS.Version, resp.TLS.CipherSuite, resp.TLS.PeerCertificates[0].NotAfter, len(resp.TLS.VerifiedChains))

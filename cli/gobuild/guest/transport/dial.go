@@ -79,21 +79,33 @@ func PlainGRPC(t *http.Transport, r *http.Request) (*http.Response, error) {
 		!strings.HasPrefix(r.Header.Get("Content-Type")+"+", "application/grpc+") {
 		return nil, nil
 	}
-	d := Dial{server: url.URL{Scheme: "http", Host: net.JoinHostPort(r.URL.Hostname(), cmp.Or(r.URL.Port(), "80"))}}
-	if own := network.DialOwn(r.Context(), d.server.Host); own != nil {
-		return nil, own.Close()
-	}
-	if d.ways(r.Context()).Get("Tcp") != "" {
+	ctx := context.WithValue(r.Context(), grpcKey{}, true)
+	d := Plan(ctx, t, "http", net.JoinHostPort(r.URL.Hostname(), cmp.Or(r.URL.Port(), "80")), false, false)
+	if d.needsTCP != "" || d.ways(ctx).Get("Tcp") != "" || !d.reachesServer(r.WithContext(ctx)) {
 		return nil, nil
 	}
 	once := t.Clone()
 	once.Protocols = nil
-	resp, err := once.RoundTrip(r.WithContext(context.WithValue(r.Context(), grpcKey{}, true)))
+	resp, err := once.RoundTrip(r.WithContext(ctx))
 	once.CloseIdleConnections() // also the one that becomes idle later
 	return resp, err
 }
 
 type grpcKey struct{}
+
+// reachesServer reports whether the transport would connect to the server in the URL, and not to a
+// proxy or the program itself. The transport's own attempt reports the errors.
+func (d *Dial) reachesServer(r *http.Request) bool {
+	if d.transport.Proxy != nil {
+		if proxy, err := d.transport.Proxy(r); proxy != nil || err != nil {
+			return false
+		}
+	}
+	c, err := d.Dial(r.Context(), func(ctx context.Context) (net.Conn, error) {
+		return d.transport.DialContext(ctx, "tcp", d.server.Host)
+	})
+	return err == nil && c.Close() == nil && d.ByNode()
+}
 
 func onlyHTTP2(t *http.Transport) bool {
 	return t.Protocols != nil && t.Protocols.UnencryptedHTTP2() && !t.Protocols.HTTP1()
