@@ -9,9 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
@@ -73,6 +75,8 @@ func (c *conn) serve() {
 		if err := c.exchange(from, to); err != nil {
 			if err = network.Cause("read", err); errors.As(err, new(*wasmatrix.Error)) {
 				err = nodeError{err}
+			} else if errors.Is(err, syscall.ECONNREFUSED) { // a shared connection is dialed with its request
+				err = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 			}
 			c.failure.Store(&err)
 			return

@@ -146,7 +146,7 @@ func (d *Dial) Dial(ctx context.Context, dialer func(context.Context) (net.Conn,
 		return dialer(plain)
 	}
 	if d.shared != "" && d.transport.DialContext == nil { // this node may not know the host
-		if own := network.DialOwn(plain, d.server.Host); own != nil {
+		if own := network.DialOwn(context.Background(), d.server.Host); own != nil { // httptrace must not see this attempt
 			return own, nil
 		}
 		d.conn = newConn(d.server, &net.TCPAddr{})
