@@ -235,7 +235,7 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 	}
 	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(used, mentionedModules(s.Source)...))))
 	set.NativeAwait = slices.Contains(set.Modules, script.AsyncHooks)
-	notes := slices.Concat(b.warnings(built.Warnings), substitutes(out), replacements(out), mentionedTrouble(s), b.lostTypes(s))
+	notes := slices.Concat(b.warnings(built.Warnings), b.substitutes(out), replacements(out), mentionedTrouble(s), b.lostTypes(s))
 	return &Result{Script: s, Notes: notes}, nil
 }
 

@@ -44,6 +44,7 @@ type builtIns struct {
 	unenvDir func() string
 	// usesNode says that the app imports a module of Node.js that needs the host.
 	usesNode atomic.Bool
+	starters starters
 }
 
 // probe marks the plugin's own calls of Resolve.
@@ -65,7 +66,7 @@ func (b *bundler) setUpBuiltIns(build api.PluginBuild) {
 		return b.resolveBuiltIn(args), nil
 	})
 	for namespace, source := range map[string]func(module string) string{
-		imported: importedSource,
+		imported: b.importedSource,
 		extended: extendedSource,
 		required: func(module string) string { return "module.exports = " + lookup(module) },
 		borrowed: func(module string) string {
@@ -91,7 +92,7 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 		return api.OnResolveResult{}
 	}
 	isRequire := args.Kind == api.ResolveJSRequireCall
-	if _, ok := script.Exports(module); ok && (!likeUnenv.MatchString(module) || b.inUnenv(module) == "") {
+	if _, ok := b.exportsOf(module); ok && (!likeUnenv.MatchString(module) || b.inUnenv(module) == "") {
 		if module == "node:net" || module == "node:http" {
 			b.usesNode.Store(true)
 		}
@@ -107,6 +108,7 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 	case !isInPackage(args.Importer) && !b.Settings.Process, inProject():
 
 	case b.Settings.Node && isOfNode(module):
+		b.starters.add(module, args.Importer)
 		return api.OnResolveResult{Path: module, Namespace: standIn}
 	case isRequire || args.Kind == api.ResolveJSDynamicImport: // in branches for other platforms
 		return api.OnResolveResult{Path: module, Namespace: absent}
@@ -143,11 +145,19 @@ func (b *bundler) inUnenv(module string) string {
 	return b.find(unenvName(module), b.unenvDir())
 }
 
+// exportsOf returns the named exports of a built-in module, and reports whether the app gets it.
+func (b *bundler) exportsOf(module string) ([]string, bool) {
+	if b.Settings.Process {
+		return script.ProcessExports(module)
+	}
+	return script.Exports(module)
+}
+
 // importedSource returns a module with the exports of a built-in one, which esbuild can drop.
-func importedSource(module string) string {
+func (b *bundler) importedSource(module string) string {
 	var source strings.Builder
 	fmt.Fprintf(&source, "const builtIn = %s;\nexport default builtIn;\n", lookup(module))
-	names, _ := script.Exports(module)
+	names, _ := b.exportsOf(module)
 	for _, name := range names {
 		fmt.Fprintf(&source, "const $%s = /* @__PURE__ */ (() => builtIn.%[1]s)();\nexport { $%[1]s as %[1]s };\n", name)
 	}
@@ -212,7 +222,7 @@ func needsGlobals(out bundle, used []string) bool {
 var unenvFile = regexp.MustCompile(`(?:^|/)unenv/dist/runtime/node/(` + bareModules + `|sqlite)\.mjs$`)
 
 // substitutes returns notes on the modules that a bundle uses although nodes lack them.
-func substitutes(out bundle) (notes []string) {
+func (b *bundler) substitutes(out bundle) (notes []string) {
 	var fromUnenv []string
 	for _, input := range slices.Sorted(maps.Keys(out.Inputs)) {
 		if match := unenvFile.FindStringSubmatch(input); match != nil {
@@ -230,8 +240,9 @@ func substitutes(out bundle) (notes []string) {
 	if missing := modulesIn(out, absent); len(missing) > 0 {
 		notes = append(notes, "packages may load "+strings.Join(missing, ", ")+", which nodes lack, and then get an error")
 	}
-	if missing := modulesIn(out, standIn); len(missing) > 0 {
+	missing := slices.DeleteFunc(modulesIn(out, standIn), func(module string) bool { return starts[module] != "" })
+	if len(missing) > 0 {
 		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+"; the app or a package loads that, and its functions throw")
 	}
-	return notes
+	return append(notes, b.starters.notes(out)...)
 }

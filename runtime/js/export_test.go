@@ -36,7 +36,7 @@ func init() { //nolint:gochecknoinits // it must come before the first guest
 				return text, nil
 			}), nil
 		}})
-	for _, l := range []*library{usualLibrary, extendedLibrary} {
+	for _, l := range []*library{usualLibrary, extendedLibrary, processLibrary} {
 		source, err := l.source()
 		l.source = func() ([]byte, error) { return append([]byte("globalThis.testHost = __host;"), source...), err }
 	}

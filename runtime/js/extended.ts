@@ -57,7 +57,6 @@ offerKind('entrypoint', (target) => objects().entrypoint!(target));
 offerKind('absent', (target, name) => require('./bindings/absent').absent(target, name));
 
 // The node calls these, like those of core/entry.ts.
-export const { startProcess, takeEvents, exitIfDone }: Exports = isProcess ? require('./process') : {};
 export const takeObjectEvent = (event: unknown): unknown => objects().takeEvent!(event);
 export const allocateInObject = (bytes: number): unknown => objects().allocate!(bytes);
 export const afterObjectTask = (): unknown => objects().afterTask!();

@@ -160,7 +160,9 @@ func (l *loop) loadLibrary() error {
 		return quickjs.ErrMemory
 	}
 	chosen := usualLibrary
-	if l.run.Settings.Extended() {
+	if l.run.Settings.Process {
+		chosen = processLibrary
+	} else if l.run.Settings.Extended() {
 		chosen = extendedLibrary
 	}
 	if chosen.bytecode.Load() == nil {

@@ -30,8 +30,8 @@ type library struct {
 	bytecode atomic.Pointer[[]byte]
 }
 
-// Code takes time to load, and memory in each app, even if it never runs. So there are two sizes.
-var usualLibrary, extendedLibrary = newLibrary("main"), newLibrary("extended")
+// Code takes time to load, and memory in each app, even if it never runs. So there are three sizes.
+var usualLibrary, extendedLibrary, processLibrary = newLibrary("main"), newLibrary("extended"), newLibrary("complete")
 
 func newLibrary(entry string) *library {
 	return &library{source: func() ([]byte, error) { return bundle(entry) }}

@@ -66,6 +66,7 @@ var formats = map[string]*format{
 		newReader:   func(r io.Reader, _ []byte) (io.Reader, error) { return brotli.NewReader(untilEnd{r}), nil },
 		writerBytes: 3 << 20, readerBytes: 17 << 20,
 	},
+	"zstd": zstandard,
 }
 
 // untilEnd is the input of a reader that looks for more behind its data.

@@ -18,7 +18,7 @@ declare module '../core/host' {
   }
 }
 
-function numbered(prefix: string, names: string, first = 0): Record<string, number> {
+export function numbered(prefix: string, names: string, first = 0): Record<string, number> {
   return Object.fromEntries(names.split(' ').map((name, n) => [prefix + name, first + n]));
 }
 
@@ -80,7 +80,8 @@ class Codec {
   }
 
   get finish(): number {
-    return this.format === 'brotli' ? constants.BROTLI_OPERATION_FINISH : constants.Z_FINISH;
+    // ZSTD_e_end has the same number as Brotli's.
+    return this.format === 'brotli' || this.format === 'zstd' ? constants.BROTLI_OPERATION_FINISH : constants.Z_FINISH;
   }
 
   /** Yields the output for some input, and for a kind of flush. */
@@ -237,7 +238,7 @@ const zlib: Record<string, unknown> = {
   crc32: (data: unknown, before = 0) => host.compressionCRC(inputOf(data), before),
 };
 
-function offer(name: string, format: string, compress: boolean): void {
+export function offer(name: string, format: string, compress: boolean): void {
   const codecOf = (options?: Options): Codec => new Codec(format, compress, options ?? {});
   const type = withoutNew(
     class extends ZlibBase {

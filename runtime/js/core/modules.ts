@@ -21,3 +21,10 @@ export function loadModule(name: string): unknown {
 }
 
 Object.defineProperty(globalThis, Symbol.for('wasmatrix.module'), { value: loadModule });
+
+/** Replaces a module with what a function makes of it, when the module is first asked for. */
+export function extendModule<T>(name: string, extend: (module: T) => unknown): void {
+  const load = loaders.get(name)!;
+  let extended: unknown;
+  offerModule(name, () => (extended ??= extend(load() as T)));
+}

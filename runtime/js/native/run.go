@@ -123,6 +123,8 @@ type Guest interface {
 	// Charge counts what providers have computed during the session's last calls as the guest's
 	// time.
 	Charge(computed time.Duration)
+	// Computed returns the CPU time of the guest.
+	Computed() time.Duration
 	// Drew notes that the script gets secret random numbers. Such a guest can't become a snapshot.
 	Drew()
 	// Upgrade answers the request with status 101 and the header of Response. notify is called from

@@ -8,13 +8,18 @@ import { decode } from './encodings';
 
 const maxStringLength = 2 ** 30 - 1;
 
+/** Packages call it with new, and read its prototype. */
+function SlowBuffer(size: number): Buffer {
+  return Buffer.allocUnsafeSlow(size);
+}
+
 export default {
   Buffer,
   Blob,
   File,
   atob,
   btoa,
-  SlowBuffer: Buffer.allocUnsafeSlow,
+  SlowBuffer,
   INSPECT_MAX_BYTES: shownBytes,
   kMaxLength: maxLength,
   kStringMaxLength: maxStringLength,

@@ -76,7 +76,7 @@ const process = Object.assign(base, {
   exit,
   abort: (): never => host.processExit(128 + signals.SIGABRT),
   memoryUsage,
-  ...lacks('process', 'binding cpuUsage dlopen loadEnvFile resourceUsage'),
+  ...lacks('process', 'binding dlopen'),
   getuid: (): number => 0,
   getgid: (): number => 0,
   umask: (): number => 0o22,

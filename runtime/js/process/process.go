@@ -16,6 +16,7 @@ var Functions = native.Functions{
 	"processEvents":    ofProcess(func(c *native.Call) (any, error) { return c.Process.Take(c.Bytes(0)), nil }),
 	"processListen":    ofProcess(listen),
 	"processExit":      ofProcess(func(c *native.Call) (any, error) { panic(sys.NewExitError(uint32(uint8(c.Int(0))))) }),
+	"processCPU":       ofProcess(func(c *native.Call) (any, error) { return float64(c.Computed().Microseconds()), nil }),
 	"processMemory":    func(c *native.Call) (any, error) { return []any{c.MemoryUsed(), c.MemoryLimit}, nil },
 
 	"processAttached": ofProcess(func(c *native.Call) (any, error) { return c.Process.Attached, nil }),

@@ -1,0 +1,12 @@
+// The library of a process. Its modules have all the exports of Node's, for which handlers don't pay.
+
+export * from './extended';
+
+import './names';
+import { loadModule } from './core/modules';
+
+// The node calls these, like those of core/entry.ts.
+export { exitIfDone, startProcess, takeEvents } from './process';
+
+// Programs reach these without an import, so they are completed at once.
+for (const name of ['node:console', 'node:process']) loadModule(name);

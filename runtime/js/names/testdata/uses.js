@@ -1,0 +1,62 @@
+// Prints what the further exports of a process do. Node.js 20 and 22 print uses.txt.
+
+const [buffer, crypto, os, url] = [require('node:buffer'), require('node:crypto'), require('node:os'), require('node:url')];
+const [hooks, util, { win32 }] = [require('node:perf_hooks'), require('node:util'), require('node:path')];
+
+const show = (...values) => console.log(JSON.stringify(values));
+function outcome(f) {
+  try {
+    return f();
+  } catch (error) {
+    return error.code;
+  }
+}
+
+process.chdir('/');
+for (const path of ['', '.', 'a/b.c/', '..\\..\\a', '/', '\\a//b', '///a', 'C:', 'c:a.b', 'C:\\', 'C:/a/../../.b', '//s/t', '\\\\s\\t\\u\\..\\v']) {
+  show(path, ...['isAbsolute', 'normalize', 'dirname', 'basename', 'extname', 'parse'].map((name) => win32[name](path)));
+  show(win32.join(path, '/x'), win32.resolve('c:/w', path), win32.format(win32.parse(path)), win32.relative('C:/A/z', win32.resolve('c:/a', path)));
+}
+show(win32.normalize('a/../C:/b'), win32.toNamespacedPath('c:/a'), win32.toNamespacedPath('//s/t/u'), win32 === require('node:path/win32'));
+
+for (const curve of ['prime256v1', 'secp384r1', 'secp521r1']) {
+  const [fixed, fresh] = [crypto.createECDH(curve), crypto.createECDH(curve)];
+  show(outcome(() => fixed.getPublicKey()), ...['00', 'ff'.repeat(66)].map((key) => outcome(() => fixed.setPrivateKey(key, 'hex'))));
+  fixed.setPrivateKey('000102', 'hex');
+  const short = fixed.getPublicKey('base64', 'compressed');
+  show(short, fixed.getPrivateKey('hex'), fixed.computeSecret(short, 'base64', 'base64'), outcome(() => fixed.computeSecret('wrong')));
+  show(fixed.computeSecret(fresh.generateKeys(null, 'hybrid')).equals(fresh.computeSecret(crypto.ECDH.convertKey(short, curve, 'base64'))));
+}
+
+const options = { port: { type: 'string', short: 'p', default: '1' }, verbose: { type: 'boolean', short: 'v', multiple: true } };
+for (const line of ['-vvp80', '-vp 80 --no-verbose', '--port= -- -v', '--port -v', '--verbose=1', '--other a', '-p']) {
+  for (const strict of [true, false]) {
+    show(outcome(() => util.parseArgs({ args: line.split(' '), options, strict, allowNegative: true, tokens: strict })));
+  }
+}
+show(util.parseEnv('# X=1\nA=1 # one\r\nexport B="a#\\nb"\nC=\'x\nY=2\'\nD=\nE=a=b\n'));
+show(util.getSystemErrorName(-2), util.isPrimitive(null), util.isObject([]), util === require('node:sys'));
+show(os.constants.errno.EEXIST, require('node:constants').SIGKILL, require('node:fs').constants.S_IRWXU, crypto.constants.SSL_OP_NO_TLSv1);
+show(new buffer.SlowBuffer(2).length, typeof buffer.SlowBuffer.prototype);
+show(...['ascii', 'latin1', 'utf16le'].map((to) => buffer.transcode(Buffer.from('aé€'), 'utf8', to).toString('hex')));
+show(url.domainToUnicode('xn--bcher-kva.example'), url.resolveObject('http://a/b/c', '../d').href);
+show(require('node:querystring').unescapeBuffer('a+%ff%z', true), require('node:module').isBuiltin('worker_threads'));
+
+const before = process.cpuUsage();
+while (process.cpuUsage(before).user < 1000);
+show(process.resourceUsage().userCPUTime > before.user, require('node:v8').getHeapStatistics().used_heap_size > 0);
+
+const histogram = hooks.createHistogram();
+for (const value of [2, 4, 4, 4, 5, 5, 7, 9n]) histogram.record(value);
+show(...['count', 'min', 'max', 'mean', 'stddev'].map((name) => histogram[name]), histogram.percentile(50), histogram.percentile(99));
+
+new hooks.PerformanceObserver((list, observer) => {
+  show(list.getEntries().map((entry) => entry.name));
+  observer.disconnect();
+  const delay = hooks.monitorEventLoopDelay({ resolution: 1 });
+  show(delay.enable(), delay.enable()); // it must not keep the process alive
+  const poll = () => (delay.count > 0 ? show(delay.max > 0) : setTimeout(poll, 1));
+  poll();
+}).observe({ entryTypes: ['measure', 'dns'] });
+performance.mark('start');
+performance.measure('work', 'start');

@@ -1,0 +1,24 @@
+package script
+
+import (
+	_ "embed"
+	"slices"
+	"strings"
+)
+
+// nodeExports is what ../names/testdata/exports.js prints in Node.js 22.
+//
+//go:embed node-exports.txt
+var nodeExports string
+
+// ProcessExports is like [Exports] for a process, whose modules have all names of Node.js.
+func ProcessExports(module string) ([]string, bool) {
+	names, ok := Exports(module)
+	for line := range strings.Lines(nodeExports) {
+		if rest, found := strings.CutPrefix(line, module+" "); found {
+			names = append(names, strings.Fields(strings.ReplaceAll(rest, "()", ""))...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), ok || module == "node:path/win32" || module == "node:sys"
+}
