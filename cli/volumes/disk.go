@@ -101,6 +101,7 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.volume, Path: d.spec.GetVolume(), Databases: d.catalog,
 			Explain: c.IO.Remark},
 	})
+	d.fs.AllowAbsoluteLinks()
 	d.root = d.fs.Root()
 	return nil
 }

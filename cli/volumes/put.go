@@ -163,14 +163,20 @@ func (d *disk) check(it item) (isDatabase bool, _ error) {
 			return true, err
 		}
 	}
-	if target, _ := os.Readlink(it.from); filepath.IsAbs(target) {
-		return false, fmt.Errorf("%s links to the absolute path %s; make the link relative", it.from, target)
+	if target, _ := os.Readlink(it.from); filepath.IsAbs(target) && !d.contains(filepath.ToSlash(target)) {
+		return false, fmt.Errorf("%s links to %s, which is not in the volume %s; make the link relative, or remove it",
+			it.from, target, d.spec.GetVolume())
 	}
-	if at := "/" + it.to + "/"; strings.HasPrefix(at, "/tmp/") ||
-		!strings.HasPrefix(at, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/") {
-		return false, fmt.Errorf("%s is not in the volume, which is %s", path.Clean(at), d.spec.GetVolume())
+	if at := path.Join("/", it.to); !d.contains(at) {
+		return false, fmt.Errorf("%s is not in the volume, which is %s", at, d.spec.GetVolume())
 	}
 	return false, nil
+}
+
+// contains reports whether an absolute path of the guest is in the volume.
+func (d *disk) contains(name string) bool {
+	name = path.Clean(name) + "/"
+	return !strings.HasPrefix(name, "/tmp/") && strings.HasPrefix(name, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/")
 }
 
 func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
