@@ -27,6 +27,11 @@ func (s *Server) AssignCapability(ctx context.Context, req *pb.AssignCapabilityR
 		return nil, err
 	}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Assign: grants})
+	if err == nil {
+		err = l.rollouts.note(ctx, []*pb.Instance{i}, func(r *pb.Release, i *pb.Instance) {
+			release.NoteGiven(r, i, grants, l.rollouts.apps.records)
+		})
+	}
 	return &pb.AssignCapabilityResponse{Instance: i}, err
 }
 
@@ -43,6 +48,10 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Revoke: []*pb.Grant{take}})
 	if err == nil {
 		err = l.rollouts.note(ctx, []*pb.Instance{i}, release.NoteTaken)
+	}
+	if err == nil && l.rollouts.apps.history(i.GetSpec().GetApp()).RestartRegrants(i) {
+		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has lost the permission, but a restart in progress gives it to "+
+			"the next instance of %s; revoke it again when the restart has ended", i.GetInstanceId(), i.GetSpec().GetName())
 	}
 	return &pb.RevokeCapabilityResponse{Instance: i}, err
 }

@@ -25,7 +25,7 @@ func (h History) ExecSpec(
 	removal := &pb.Release{App: current.GetApp()} // its changes say what runs
 	h.PlanProven(removal, records, proven)
 	n := slices.IndexFunc(removal.GetChanges(), func(c *pb.Change) bool { return c.GetComponent() == component })
-	spec := proto.CloneOf(without(removal.GetChanges()[n].GetSpecBefore(), current.GetTaken()))
+	spec := proto.CloneOf(stillGranted(removal.GetChanges()[n].GetSpecBefore(), current, records))
 	switch fact.KindOf(spec) {
 	case fact.Command, fact.Process, fact.Scheduled:
 	case fact.Static, fact.Redirect:

@@ -48,7 +48,7 @@ func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Insta
 		case was == nil:
 			return true
 		case next.GetCause() == Restart:
-			c.Kind, c.SpecBefore = pb.Change_KIND_CHANGED, without(c.GetSpecBefore(), current.GetTaken())
+			c.Kind, c.SpecBefore = pb.Change_KIND_CHANGED, stillGranted(c.GetSpecBefore(), current, records)
 			c.Count = max(c.GetCountBefore(), lasting(was))
 			return c.GetCount() == 0
 		case repaired && c.GetCountBefore() > lasting(was):
@@ -103,4 +103,12 @@ func NoteStop(r *pb.Release, i *pb.Instance) {
 // NoteTaken records in the current release which permissions an instance has lost.
 func NoteTaken(r *pb.Release, i *pb.Instance) {
 	r.Taken = append(r.Taken, except(lacking(i, i.GetSpec()), r.GetTaken())...)
+}
+
+// NoteGiven records in the current release that an instance has got some grants. A permission stays
+// revoked while another instance of the component lacks it.
+func NoteGiven(r *pb.Release, i *pb.Instance, grants []*pb.Grant, records Records) {
+	given := &pb.InstanceSpec{Name: i.GetSpec().GetName(), Grants: grants}
+	back := except(permissions(given.GetName(), grants), lackingAny(given, records))
+	r.Taken, r.Revoked = except(r.GetTaken(), back), except(r.GetRevoked(), back)
 }

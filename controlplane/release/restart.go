@@ -33,3 +33,11 @@ func (h History) PlanRestart(next *pb.Release, component string, records Records
 	maps.DeleteFunc(next.Stopped, func(_, of string) bool { return component == "" || of == component })
 	return nil
 }
+
+// RestartRegrants reports whether a restart in progress replaces an instance by one with a
+// permission that the instance has lost since the restart was planned.
+func (h History) RestartRegrants(i *pb.Instance) bool {
+	return h.Active().GetCause() == Restart && slices.ContainsFunc(h.Active().GetChanges(), func(c *pb.Change) bool {
+		return c.GetSpecBefore().GetName() == i.GetSpec().GetName() && len(lacking(i, c.GetSpecBefore())) > 0
+	})
+}

@@ -7,12 +7,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // A permission that was revoked from an instance returns only with a deploy of a file that grants
-// it. Rollbacks and undos leave it out for the whole component.
+// it, or when somebody grants it again. Rollbacks and undos leave it out for the whole component.
 
 // carryRevoked records the revoked permissions in the next release, and removes them from a
 // rollback. It returns those that are revoked before the release.
@@ -62,18 +63,35 @@ func lacking(i *pb.Instance, spec *pb.InstanceSpec) []string {
 	return except(permissions(spec.GetName(), spec.GetGrants()), permissions(spec.GetName(), i.GetGrants()))
 }
 
-// without returns a spec without some permissions.
+// lackingAny returns the permissions of a spec that some live instance with its name doesn't have.
+func lackingAny(spec *pb.InstanceSpec, records Records) (all []string) {
+	for _, i := range records(spec.GetName()) {
+		if fact.Live(i.GetStatus()) {
+			all = append(all, lacking(i, spec)...)
+		}
+	}
+	return all
+}
+
+// stillGranted returns a spec with only the permissions that the whole component has.
+func stillGranted(spec *pb.InstanceSpec, current *pb.Release, records Records) *pb.InstanceSpec {
+	return without(spec, append(lackingAny(spec, records), current.GetTaken()...))
+}
+
+// without returns a spec without some permissions. Like a revocation, it never widens a grant.
 func without(spec *pb.InstanceSpec, revoked []string) *pb.InstanceSpec {
 	if spec == nil || len(revoked) == 0 {
 		return spec
 	}
 	spec = proto.CloneOf(spec)
 	for _, g := range spec.GetGrants() {
-		g.Permissions = slices.DeleteFunc(g.GetPermissions(), func(p string) bool {
-			return slices.Contains(revoked, permission(spec.GetName(), g, p))
+		taken := slices.DeleteFunc(slices.Clone(g.GetPermissions()), func(p string) bool {
+			return !slices.Contains(revoked, permission(spec.GetName(), g, p))
 		})
+		if len(taken) > 0 {
+			spec.Grants = capability.Revoke(spec.GetGrants(), []*pb.Grant{{CapabilityId: g.GetCapabilityId(), Permissions: taken}})
+		}
 	}
-	spec.Grants = slices.DeleteFunc(spec.GetGrants(), func(g *pb.Grant) bool { return len(g.GetPermissions()) == 0 })
 	return spec
 }
 
