@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -81,6 +82,9 @@ type leases struct {
 func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
 		Hold: ls.hold,
+		Outdating: func(i *pb.Instance) *pb.Step {
+			return release.Outdating(release.History(ls.fsm.Releases(fact.AppOf(i.GetSpec().GetName()))).Active(), i)
+		},
 		Ended: func(nodeID string, epoch uint64) bool {
 			return ls.nodes.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
 		}}, time.Now())

@@ -26,6 +26,8 @@ type Waits struct {
 	Ended func(nodeID string, epoch uint64) bool
 	// Hold begins to end the guest of a process that another one waits for. It must not block.
 	Hold func(*pb.Instance)
+	// Outdating returns the release step after which a process with a volume must not run, or nil.
+	Outdating func(*pb.Instance) *pb.Step
 }
 
 // held is a copy of an instance that has asked this leader for permission to run.

@@ -7,8 +7,8 @@ import (
 
 // A run of `exec` or a release step may need the volume of a process. Like a new version, the
 // command asks for permission when it is ready, and the leader holds the process. The process is
-// cleared again when the command's record has ended. Nothing else records the pause, so it can't
-// outlast the command.
+// cleared again when the command's record has ended. A step may have converted the files, so after
+// it the stored release decides. Nothing else records the pause, so it can't outlast both.
 
 // awaitsVolume reports whether such a command must wait for its process or for another command, or
 // a process for such a command.
@@ -27,7 +27,7 @@ func (t *Term) awaitsVolume(i *pb.Instance, w Waits) (waits bool) {
 		}
 	}
 	if !isCommand {
-		return false
+		return i.GetSpec().GetVolume() != "" && t.hasEnded(w.Outdating(i))
 	}
 	for _, process := range t.ledger.index.Named(name) {
 		if !fact.Live(process.GetStatus()) || !fact.TakesOver(process.GetSpec()) {
@@ -44,6 +44,15 @@ func (t *Term) awaitsVolume(i *pb.Instance, w Waits) (waits bool) {
 		}
 	}
 	return waits
+}
+
+// hasEnded reports whether a step has ended. Its record says so before its release does.
+func (t *Term) hasEnded(step *pb.Step) bool {
+	if step == nil {
+		return false
+	}
+	record := t.ledger.entry(step.GetInstanceId()).counts()
+	return step.GetSucceeded() || record != nil && !fact.Live(record.GetStatus())
 }
 
 // ActingFor returns the records of the commands that use the data of the instances with a name.

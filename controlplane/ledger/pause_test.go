@@ -20,11 +20,13 @@ func TestProcessAndItsCommandsTakeTurnsWithTheVolume(t *testing.T) {
 	g := New("me")
 	term, web, exec := g.Lead(), record("web", 1, running), record("exec", 1, running)
 	var held, lost string
+	var step *pb.Step
 	asks := func(id string, want bool, why string) {
 		t.Helper()
 		cleared, _ := term.Judge(Waits{
 			NodeID: "node of " + id, Generations: map[string]uint64{id: 1},
 			Ended: func(node string, _ uint64) bool { return node == lost }, Hold: func(i *pb.Instance) { held = i.GetInstanceId() },
+			Outdating: func(*pb.Instance) *pb.Step { return step },
 		}, now)
 		if len(cleared) > 0 != want {
 			t.Fatalf("%s: cleared %v, but %s", id, cleared, why)
@@ -52,4 +54,14 @@ func TestProcessAndItsCommandsTakeTurnsWithTheVolume(t *testing.T) {
 	asks("web", false, "the step runs")
 	lost = "node of step"
 	asks("web", true, "the step is lost")
+
+	lost, step = "", &pb.Step{InstanceId: "step"}
+	g.Heard(record("step", 2, stopped))
+	asks("web", false, "the step has just converted the files")
+	term, step = g.Lead(), &pb.Step{InstanceId: "forgotten", Succeeded: true}
+	asks("web", false, "the step has run under an earlier leader")
+	step = nil
+	asks("web", true, "the release has failed")
+	step = &pb.Step{InstanceId: "next"}
+	asks("web", true, "the step of the next release has not run")
 }

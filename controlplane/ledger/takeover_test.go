@@ -22,7 +22,8 @@ func TestOnlyOneVersionOfAProcessIsCleared(t *testing.T) {
 	asks := func(id string, want bool, why string) {
 		t.Helper()
 		cleared, _ := term.Judge(Waits{
-			NodeID: "node of " + id, Generations: map[string]uint64{id: 1}, Ended: func(string, uint64) bool { return false },
+			Outdating: func(*pb.Instance) *pb.Step { return nil },
+			NodeID:    "node of " + id, Generations: map[string]uint64{id: 1}, Ended: func(string, uint64) bool { return false },
 			Hold: func(i *pb.Instance) { held = append(held, i.GetInstanceId()) },
 		}, now)
 		if len(cleared) > 0 != want {

@@ -2,6 +2,7 @@ package release
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,30 @@ func StepStart(r *pb.Release, step *pb.Step, records Records) rollout.Start {
 		actFor(spec, r, records)
 	}
 	return rollout.Start{ID: step.GetInstanceId(), Spec: spec}
+}
+
+// Outdating returns the first step of a running release that has the volume of an older process.
+// After that step, the process must not write. It returns nil once a process that the release keeps
+// has no such step left, because other components may need that process in order to start.
+func Outdating(r *pb.Release, process *pb.Instance) (first *pb.Step) {
+	if r.GetState() != pb.UpdateState_UPDATE_STATE_RUNNING || process.GetSpec().GetUpdateId() == r.GetReleaseId() {
+		return nil
+	}
+	name := process.GetSpec().GetName()
+	waits := slices.ContainsFunc(Goals(r), func(g rollout.Goal) bool { return g.Name == name })
+	for _, step := range r.GetSteps() {
+		spec := componentOf(r, step.GetComponent()).GetSpec()
+		if !fact.PausesProcess(spec) {
+			continue
+		}
+		if owner, _ := fact.VolumeOwner(spec, r.GetComponents()); owner.GetName() == name { // checked when the release began
+			first, waits = cmp.Or(first, step), waits || !step.GetSucceeded()
+		}
+	}
+	if !waits {
+		return nil
+	}
+	return first
 }
 
 // UnknownOutcome begins the failure of a step or task of which nobody knows how far it came.
