@@ -125,13 +125,44 @@ func (c *contact) awaitFresh(i *instance) bool {
 // never run twice, when the node loses contact. The caller must call the returned function after
 // the run.
 //
-// A command with the volume of a process needs contact only to begin. Nothing would repeat it, so
-// it outlasts a slow election. If its node is lost, the process's [volume.Writer] ends its writes.
+// A command with the volume of a process needs contact only for [contact.take]. Nothing would
+// repeat it, so it outlasts a slow election. If its node is lost, the process's [volume.Writer]
+// ends its writes.
 func (c *contact) during(i *instance) (context.Context, func()) {
 	if spec := i.rec.Load().GetSpec(); !fact.StopsOnPartition(spec) || fact.PausesProcess(spec) {
 		return i.ctx, func() {}
 	}
-	ctx, end := context.WithCancelCause(i.ctx)
+	return c.register(i.ctx, i)
+}
+
+// take calls open, which takes the volume. A command that was given up must not take it back from
+// its process. So if contact lapses meanwhile, take calls undo for an open that has succeeded, and
+// waits for a new clearance. Other instances have their whole run under the lease.
+func (c *contact) take(ctx context.Context, i *instance, open func(context.Context) error, undo func()) error {
+	if spec := i.rec.Load().GetSpec(); !fact.StopsOnPartition(spec) || !fact.PausesProcess(spec) {
+		return open(ctx)
+	}
+	for ctx.Err() == nil && c.await(i) {
+		leased, over := c.register(ctx, i)
+		err := context.Cause(leased)
+		if err == nil {
+			err = open(leased)
+		}
+		c.expire() // the timer may be late
+		lasted := leased.Err() == nil
+		if over(); lasted {
+			return err
+		}
+		if err == nil {
+			undo()
+		}
+	}
+	return causeOr(ctx, context.Cause(i.ctx))
+}
+
+// register begins a run that needs contact. The returned function ends it.
+func (c *contact) register(ctx context.Context, i *instance) (context.Context, func()) {
+	ctx, end := context.WithCancelCause(ctx)
 	r := &run{end: end, done: make(chan struct{})}
 	c.mu.Lock()
 	defer c.mu.Unlock()

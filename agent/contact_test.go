@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -242,4 +244,52 @@ func TestOtherInstancesNeedNoContact(t *testing.T) {
 	if _, wants := c.wants(); wants {
 		t.Fatal("the leader is asked for it")
 	}
+}
+
+func TestCommandTakesAVolumeOnlyWithContact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, i := newContact(), single(t.Context())
+		defer c.expiry.Stop()
+		spec := i.rec.Load().GetSpec()
+		spec.Exec, spec.Volume = true, "/"
+		calls, result := make(chan string, 8), make(chan error)
+		take := func() {
+			err := c.take(i.ctx, i, func(ctx context.Context) error {
+				calls <- "open"
+				select {
+				case err := <-result:
+					return err
+				case <-ctx.Done():
+					return nil // at the last moment
+				}
+			}, func() { calls <- "undo" })
+			calls <- fmt.Sprint(err)
+		}
+		after := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
+			var got []string
+			for synctest.Wait(); len(calls) > 0; {
+				got = append(got, <-calls)
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("got %q, want %q", got, want)
+			}
+		}
+		c.granted(time.Now(), 4*time.Second, nil)
+		ctx, over := c.during(i)
+		defer over()
+		go take()
+		after(time.Minute, "open", "undo")
+		c.granted(time.Now(), 4*time.Second, []string{i.id})
+		result <- nil
+		if after(time.Minute, "open", "<nil>"); !runs(ctx) {
+			t.Fatal("a command that has its volume has ended with the contact")
+		}
+		c.granted(time.Now(), 4*time.Second, nil)
+		go take() // after Exec
+		after(time.Minute)
+		i.stop(errStopped)
+		after(0, errStopped.Error())
+	})
 }

@@ -43,6 +43,7 @@ type attachment struct {
 
 	mu       sync.Mutex // guards the fields below
 	input    *pb.ExecInput
+	stdin    *bytes.Reader // what is left of the input, also after Exec
 	unread   []*pb.ExecOutput
 	size     int    // of unread, in bytes
 	received uint64 // how many bytes came before unread
@@ -110,7 +111,7 @@ func (at *attachment) connect(ctx context.Context, s *wasm.Spec) {
 	for _, arg := range at.input.GetArgs() {
 		s.Args = append(s.Args, string(arg))
 	}
-	s.Attached, s.Stdin = true, bytes.NewReader(at.input.GetStdin())
+	s.Attached, s.Stdin = true, at.stdin
 	s.Stdout, s.Stderr = attachedWriter{at, streamStdout, ctx.Done()}, attachedWriter{at, streamStderr, ctx.Done()}
 }
 
@@ -183,7 +184,7 @@ func (i *instance) execEnd() *pb.ExecEnd {
 func (at *attachment) finish(e *pb.ExecEnd) {
 	at.mu.Lock()
 	defer at.mu.Unlock()
-	at.input, at.end = nil, e
+	at.input, at.stdin, at.end = nil, nil, e
 	at.changedLocked()
 	time.AfterFunc(unreadKept, func() {
 		at.mu.Lock()
@@ -248,7 +249,7 @@ func (at *attachment) accept(call *pb.ContinueExecRequest) {
 	at.mu.Lock()
 	defer at.mu.Unlock()
 	if call.GetInput() != nil && at.end == nil && !wake.Closed(at.given) {
-		at.input = call.GetInput()
+		at.input, at.stdin = call.GetInput(), bytes.NewReader(call.GetInput().GetStdin())
 		close(at.given)
 	}
 	for len(at.unread) > 0 && at.received < call.GetReceived() {

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"crypto/rand"
 	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
 
 func TestExecOutputIsWholeAlthoughAnswersGetLost(t *testing.T) {
@@ -57,4 +59,16 @@ func TestExecIsStoppedWhenItsCallerHasGone(t *testing.T) {
 			t.Errorf("%s after the last call: %v", time.Since(last), err)
 		}
 	})
+}
+
+func TestExecInputGoesOnAfterASelfRestart(t *testing.T) {
+	at := newAttachment(ram.New(0), "a")
+	at.accept(&pb.ContinueExecRequest{Input: &pb.ExecInput{Stdin: []byte("onetwo")}})
+	for _, want := range []string{"one", "two", ""} {
+		var s wasm.Spec
+		at.connect(t.Context(), &s)
+		if got, err := io.ReadAll(io.LimitReader(s.Stdin, 3)); string(got) != want || err != nil {
+			t.Errorf("read %q, %v, want %q", got, err, want)
+		}
+	}
 }

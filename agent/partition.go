@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -12,14 +13,19 @@ import (
 
 // runThroughHolds runs the guest until it ends for good, and returns how it ended. A run may also
 // end because the node lost contact or because the instance is about to move. Then the instance
-// waits for the leader's clearance and runs again.
+// waits for the leader's clearance and runs again. The pause of a process counts as no restart.
 func (s *supervisor) runThroughHolds() end {
 	for {
 		e := s.attempt()
+		before := s.rec.Load().GetLastError()
 		if !e.held || !s.putOnHold(e) {
 			return e
 		}
-		if e.began {
+		switch {
+		case !e.began:
+		case e.why == errHeld.Error() && fact.TakesOver(s.rec.Load().GetSpec()):
+			s.errorBeforePause = before
+		default:
 			s.restarts++
 		}
 	}

@@ -72,8 +72,11 @@ func (g *guests) runProgram(
 	p.asked, p.ask = context.WithCancelCause(ctx)
 	defer p.ask(nil)
 	p.kill = kill
-	d, err := g.openDisk(p.asked, life, i, p.ask)
-	if err != nil {
+	var d *disk
+	if err := g.contact.take(p.asked, i, func(ctx context.Context) (err error) {
+		d, err = g.openDisk(ctx, life, i, p.ask)
+		return err
+	}, func() { d.close() }); err != nil {
 		return i.notBegun(causeOr(ctx, err))
 	}
 	defer func() {

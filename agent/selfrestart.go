@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -15,7 +16,8 @@ const (
 	// finishBeforeRestart is how long requests may go on after Exec. One of them may have called it,
 	// and never ends.
 	finishBeforeRestart = time.Second
-	// A process fails after this many restarts in a row, if each run was shorter than quickRestart.
+	// A process fails after this many restarts in a row, if each run was shorter than quickRestart,
+	// or was that of a server and never listened.
 	quickRestarts, quickRestart = 10, time.Second
 )
 
@@ -23,6 +25,8 @@ const (
 type selfRestart struct {
 	args []string
 	env  map[string]string
+
+	neverListened bool // although it has routes
 }
 
 func (*selfRestart) Error() string { return "the process restarts itself" }
@@ -30,7 +34,7 @@ func (*selfRestart) Error() string { return "the process restarts itself" }
 // restartItself implements [wasm.Process.Restart].
 func (p *process) restartItself(args []string, env map[string]string) {
 	p.restarting.Do(func() {
-		p.ask(&selfRestart{args, env})
+		p.ask(&selfRestart{args, env, p.served != nil && !wake.Closed(p.guest.Listening())})
 		time.AfterFunc(finishBeforeRestart, func() { p.kill(errClosed) })
 	})
 }
@@ -49,7 +53,7 @@ func (i *instance) throughSelfRestarts(ctx context.Context, run func(r *selfRest
 	e, quick := run(nil, fuel), 0
 	for total := e.ran; ; total += e.ran {
 		r, restarts := errors.AsType[*selfRestart](e.err)
-		if quick++; e.ran >= quickRestart {
+		if quick++; restarts && e.ran >= quickRestart && !r.neverListened {
 			quick = 0
 		}
 		fuel, some := i.fuelLeft()
@@ -59,7 +63,7 @@ func (i *instance) throughSelfRestarts(ctx context.Context, run func(r *selfRest
 		case !some:
 			return i.notBegun(wasm.ErrOutOfFuel)
 		case quick == quickRestarts:
-			e.err = rpc.Errorf(rpc.InvalidRequest, "it has restarted itself with Exec %d times in a row, right after its start", quick)
+			e.err = rpc.Errorf(rpc.InvalidRequest, "it has restarted itself with Exec %d times in a row, while it was starting", quick)
 		case !retry.Pause(ctx, minBackoff):
 			e.err = context.Cause(ctx)
 		default:

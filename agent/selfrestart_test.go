@@ -12,10 +12,12 @@ func TestSelfRestartsEndOnlyInALoopOrAtAStop(t *testing.T) {
 	for name, c := range map[string]struct {
 		ran          time.Duration
 		stopAt, runs int
+		neverListens bool
 		why          string
 	}{
 		"rare restarts": {ran: time.Hour, runs: 30},
 		"a loop":        {runs: quickRestarts, why: "10 times in a row"},
+		"a slow loop":   {ran: time.Minute, neverListens: true, runs: quickRestarts, why: "10 times in a row"},
 		"a stop":        {ran: time.Hour, stopAt: 2, runs: 2, why: errHeld.Error()},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -29,7 +31,7 @@ func TestSelfRestartsEndOnlyInALoopOrAtAStop(t *testing.T) {
 				case c.stopAt:
 					stop(errHeld)
 				}
-				return end{began: true, err: &selfRestart{}, ran: c.ran}
+				return end{began: true, err: &selfRestart{neverListened: c.neverListens}, ran: c.ran}
 			}, 0)
 			if runs != c.runs || e.failed() != (c.why != "") || !strings.Contains(e.why, c.why) {
 				t.Errorf("%s: got %d runs and %+v, want %d and %q", name, runs, e, c.runs, c.why)

@@ -25,6 +25,8 @@ type supervisor struct {
 
 	restarts uint32 // before the current run
 	retries  uint32 // failures in a row
+
+	errorBeforePause string // the last error of a process, which a pause replaces while it lasts
 }
 
 func newSupervisor(a *Agent, i *instance) *supervisor {
@@ -127,8 +129,14 @@ func (s *supervisor) attempt() end {
 
 // announce publishes the record of an instance that now runs.
 func (s *supervisor) announce(rec *pb.Instance) {
+	paused := rec.GetLastError() == errHeld.Error() && fact.TakesOver(rec.GetSpec())
+	if paused {
+		rec.LastError = s.errorBeforePause
+	}
 	if !s.isStarting() {
-		s.agent.metrics.restarts.Inc()
+		if !paused {
+			s.agent.metrics.restarts.Inc()
+		}
 		restarts := strconv.FormatUint(uint64(rec.GetRestarts()), 10)
 		s.publish(rec, s.event(eventRestarted, rec, map[string]string{"restarts": restarts}))
 		return

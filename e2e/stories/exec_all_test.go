@@ -4,9 +4,13 @@ package stories
 
 import (
 	"bufio"
+	"fmt"
 	"net/http"
+	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
 const serverWithCommands = `const fs = require('fs'), [command, word] = process.argv.slice(2);
@@ -20,7 +24,7 @@ func TestCommandsAndStepsGetTheVolumeOfTheirProcess(t *testing.T) {
 	p := newProject(t)
 	p.has("main.js", serverWithCommands, "package.json", "{}", "wasmatrix.yaml", `app: shop
 components:
-  web: {module: main.js, process: true, volume: /data, http: /, args: [serve, "", --dir=/data], secret: {KEY: shop.key}}
+  web: {module: main.js, process: true, volume: /data, http: /, args: [serve, "", --dir=/data, $V], secret: {KEY: shop.key}}
   setup: {module: main.js, process: true, volume: "${AT:-/data}", release-step: true, args: [add, $V]}`)
 	p.types("wasmatrix secret set shop.key sesame", 0, "")
 	p.types("V=one AT=/other wasmatrix deploy", 2, "no process of the app has the volume /other")
@@ -45,6 +49,19 @@ components:
 		t.Error("the interrupted command has succeeded")
 	}
 	must(t, contains(<-held, "200 one two hunter2 three "))
+	rig.Wait(t, "a record without the pauses", patience, func() error {
+		i := p.node.Inspect("shop.web") // a stalled machine causes a restart, with its own error
+		if strings.Contains(i.LastError, "paused") || i.LastError == "" && i.Restarts > 0 {
+			return fmt.Errorf("%d restarts, and the error %q", i.Restarts, i.LastError)
+		}
+		return nil
+	})
+
+	p.types("mkdir tree && ln -s /data/../words tree/link && wasmatrix volume put shop.web tree /data || echo refused", 0,
+		"which is not in the volume /data")
+	p.types("ln -sf /data/words tree/link && wasmatrix volume put shop.web tree /data", 0, "")
+	p.types("wasmatrix volume get shop.web /data back && readlink back/link", 0, "/data/words")
+	serves(t, p.node, "/", "200 one two ")
 
 	before := p.node.Inspect("shop.web").InstanceID
 	p.types("wasmatrix app restart shop.setup", 1, "nothing to restart")
