@@ -101,11 +101,14 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 	return err
 }
 
-// noteLeftOut names the files for cgo that a program lacks. cause is the error of a build with
-// them, or nil.
+// noteLeftOut names what a program lacks, such as its files for cgo. cause is the error of a build
+// with these files, or nil.
 func (o *Options) noteLeftOut(tool *toolchain, p *program, cause error) {
 	if o.Note == nil {
 		return
+	}
+	if p.imports("golang.org/x/net/icmp") { // monitors report its error as a host that is down
+		o.Note("the program can send pings, but guests have no ICMP, so each ping fails; check hosts with TCP or HTTP")
 	}
 	if names := leftToCgo(tool, p); len(names) > 0 {
 		o.Note("as with CGO_ENABLED=0, the build leaves out %s; check that the program works without that code",
