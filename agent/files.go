@@ -116,8 +116,12 @@ func (ms *modules) openImage(ctx context.Context, i *instance, hash modulestore.
 // mounts returns the instance's files as the runtime needs them.
 func (i *instance) mounts() []files.Mount {
 	var all []files.Mount
+	var deployed int64
+	if rec := i.rec.Load(); rec.GetSpec().GetProcess() { // several instances would disagree about the time
+		deployed = rec.GetCreatedAt().AsTime().UnixNano()
+	}
 	for n, mount := range i.rec.Load().GetSpec().GetFiles() {
-		all = append(all, files.Mount{Path: mount.GetPath(), Image: i.images[n].Image})
+		all = append(all, files.Mount{Path: mount.GetPath(), Image: i.images[n].Image, Deployed: deployed})
 	}
 	return all
 }

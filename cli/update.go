@@ -22,7 +22,7 @@ const howUpdatesWork = "For each instance, a new one starts. Once it runs, it ge
 
 func updateCommand() *cli.Command {
 	own := slices.DeleteFunc(spec.Flags(), func(f cli.Flag) bool {
-		return f.Names()[0] == "name" || f.Names()[0] == "count" || f.Names()[0] == "process"
+		return slices.Contains([]string{"name", "count", "process", "project"}, f.Names()[0])
 	})
 	own = append([]cli.Flag{&cli.GenericFlag{
 		Name: "count", Value: flags.Whole(0), DefaultText: "as many as now",

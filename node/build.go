@@ -27,6 +27,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
@@ -123,7 +124,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
 			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
-			fact.Objects, fact.GrantProofs, fact.MeasuredMemory, fact.Exec),
+			fact.Objects, fact.GrantProofs, fact.MeasuredMemory, fact.Exec, placement.Projects),
 	}
 	if quickjs.Used != quickjs.Older {
 		n.registration.Capabilities = append(n.registration.Capabilities, quickjs.Feature)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/view"
@@ -76,6 +77,10 @@ func difference(path string, before, after *pb.InstanceSpec) string {
 	}
 	if strings.HasPrefix(path, "origin") {
 		name = "image"
+	}
+	isOfProject := func(m *pb.FileMount) bool { return m.GetPath() == jsbuild.TranslationsPath }
+	if path == "files" && slices.ContainsFunc(after.GetFiles(), isOfProject) { // its many hashes tell the user nothing
+		return "files: changed"
 	}
 	was, will := settingText(before, path), settingText(after, path)
 	if before == nil || was == will {

@@ -7,13 +7,13 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -162,7 +162,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			return err
 		}
 	case upload.IsProgram(req.Module):
-		program := upload.ProgramFor(filepath.Clean(req.Module), req.Spec)
+		program := upload.ProgramFor(req)
 		program.Script, program.Tags = r.source.Scripts[one.Name], one.Get("build-tags").Words
 		key := fmt.Sprint(program) // a server and a release step may come from one directory
 		if r.modules[key] == nil {
@@ -176,6 +176,10 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		if one.Text("process") == "" && r.modules[key].IsPool {
 			c.IO.Remark("%s runs as a pool: several guests share no memory, keep no files, and pause between requests. "+
 				"`process: true` runs it as on a host, and `process: false` ends this note", one.Name)
+		}
+		if req.Spec.GetProcess() && req.Project == "" && jsbuild.Is(req.Module) {
+			c.IO.Remark("%s runs as a bundle, so it can't read its project or load code by a computed path. "+
+				"`project: .` deploys the whole project at /app; see docs/node.md before you add it to an app with data", one.Name)
 		}
 		if handler := r.handlerOf(one); handler != "" && r.builder.LacksHandler(ctx, c, program, handler) {
 			return rpc.Errorf(rpc.InvalidRequest, "%s has no handler %s, so each run would fail; add it to the default export: "+

@@ -261,7 +261,7 @@ func (d *devModule) open(ctx context.Context, req *spec.Request) (*upload.File, 
 	if !d.isProgram() {
 		return upload.OpenModule(d.path)
 	}
-	program := upload.ProgramFor(req.Module, req.Spec)
+	program := upload.ProgramFor(req)
 	if program.Kind == gobuild.Command && req.Spec.GetSchedule() == "" {
 		program.Kind = gobuild.Detect
 	}

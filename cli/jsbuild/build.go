@@ -40,7 +40,7 @@ type Options struct {
 	Rules []Rule
 	// Development sets process.env.NODE_ENV to development instead of production.
 	Development bool
-	// Settings are those of the script. Build reads Node and Process, and sets those that
+	// Settings are those of the script. Build reads Node, Process and Project, and sets those that
 	// [script.Settings.WithBundle] copies.
 	Settings script.Settings
 	// Reads is called, from any goroutine, with the absolute path of each file that affects the
@@ -112,6 +112,9 @@ func Build(ctx context.Context, o Options) (*Result, error) {
 	b, err := newBundler(o)
 	if err != nil {
 		return nil, err
+	}
+	if b.Settings.Project {
+		return b.buildProject(ctx)
 	}
 	build := b.buildOnce
 	if b.Settings.Process {

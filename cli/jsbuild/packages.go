@@ -24,6 +24,7 @@ const (
 // Manifest is what a package.json says.
 type Manifest struct {
 	Version      string            `json:"version"`
+	Type         string            `json:"type"`
 	Main         string            `json:"main"`
 	Scripts      map[string]string `json:"scripts"`
 	Dependencies map[string]string `json:"dependencies"`

@@ -60,11 +60,16 @@ func (b *bundler) learnFrom(errors []api.Message) (changed bool) {
 		switch {
 		case strings.HasPrefix(m.Text, "Top-level await") && !b.isModule:
 			b.isModule, changed = true, true
-		case match != nil && m.Location != nil && isInPackage("/"+m.Location.File) && !slices.Contains(b.missing, match[1]):
+		case match != nil && m.Location != nil && b.mayLack(m) && !slices.Contains(b.missing, match[1]):
 			b.missing, changed = append(b.missing, match[1]), true
 		}
 	}
 	return changed
+}
+
+// mayLack reports whether a program may run without the module that an error is about.
+func (b *bundler) mayLack(m api.Message) bool {
+	return isInPackage("/"+m.Location.File) || b.Settings.Project && !b.lacksDependency(m)
 }
 
 func (b *bundler) namedIn(source []byte) (names []string) {
@@ -88,7 +93,7 @@ func (b *bundler) asProcess(o *api.BuildOptions, mode string) {
 		o.Format, o.Footer = api.FormatCommonJS, map[string]string{"js": "})"}
 		o.Banner["js"] += "(function(require,module,exports){"
 	}
-	if b.named != nil {
+	if len(b.named) > 0 {
 		o.Inject = []string{registry}
 	}
 	o.Plugins = append(o.Plugins, api.Plugin{Name: "process", Setup: b.setUpProcess})
@@ -98,7 +103,7 @@ func (b *bundler) setUpProcess(build api.PluginBuild) {
 	for _, name := range b.missing {
 		exactly := api.OnResolveOptions{Filter: "^" + regexp.QuoteMeta(name) + "$"}
 		build.OnResolve(exactly, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-			late := isInPackage(args.Importer) && args.Kind != api.ResolveJSImportStatement
+			late := (isInPackage(args.Importer) || b.Settings.Project) && args.Kind != api.ResolveJSImportStatement
 			return api.OnResolveResult{External: late && b.find(name, args.ResolveDir) == ""}, nil
 		})
 	}

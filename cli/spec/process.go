@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"os"
 	"path"
 
 	"github.com/urfave/cli/v2"
@@ -18,12 +19,33 @@ func processFlags() []cli.Flag {
 				"it gets 512MiB of memory by default",
 		},
 		&cli.StringFlag{
+			Name: "project", EnvVars: flags.Env("project"),
+			Usage: "give a process for Node.js its whole project, the directory `DIR`, as /app, and load its modules from there",
+		},
+		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),
 			Usage: "replicate the directory `PATH` of a process, so that its files last; / keeps everything but /tmp",
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
 			Usage: "quota of the volume, a `SIZE`"},
 	}
+}
+
+// readProject returns the directory of --project, or "".
+func readProject(c *cli.Context) (string, error) {
+	dir := c.String("project")
+	if dir == "" {
+		return "", nil
+	}
+	switch info, err := os.Stat(dir); {
+	case err != nil:
+		return "", usage.Errorf(c, "--project %s: %s", dir, err)
+	case !info.IsDir():
+		return "", usage.Errorf(c, "--project %s: must be a directory, usually the one with package.json", dir)
+	case !c.Bool("process"):
+		return "", usage.Errorf(c, "--project needs --process")
+	}
+	return dir, nil
 }
 
 // readProcess copies the settings of a process into a spec. The cluster has other defaults for it

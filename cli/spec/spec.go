@@ -65,6 +65,7 @@ type Request struct {
 	IDs    []string
 	// Directories are packed into the spec's files.
 	Directories []Directory
+	Project     string           // the directory of a Node.js project, or ""
 	Static      string           // the directory that is packed in place of a module, or ""
 	Private     []string         // files and directories that must not be served, if Static contains them
 	Timeless    bool             // directories are packed without the times of their files
@@ -158,6 +159,9 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 		return nil, err
 	}
 	req := &Request{Module: module, Spec: spec, Directories: directories}
+	if req.Project, err = readProject(c); err != nil {
+		return nil, err
+	}
 	req.Static, err = readStatic(c, spec)
 	return req, err
 }

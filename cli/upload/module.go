@@ -47,6 +47,8 @@ type File struct {
 	Size  int64
 	Shown string     // its name for the user
 	Image *oci.Image // where it was pulled from, or nil
+
+	pack func() (*File, error) // is set in place of File until the content is needed
 }
 
 // IsHashBeginning reports whether s is an abbreviated hash and not the name of an existing file.

@@ -35,6 +35,11 @@ func Pack(c *client.Client, req *spec.Request) (packed []*File, err error) {
 		}
 		packed, req.Spec.ModuleHash = append(packed, file), file.Hash
 	}
+	if req.Project != "" {
+		if packed, err = packProject(c, req); err != nil {
+			return packed, err
+		}
+	}
 	for _, d := range req.Directories {
 		file, err := packMount(c, d, files.Packing{Timeless: req.Timeless})
 		if err != nil {
@@ -49,8 +54,10 @@ func Pack(c *client.Client, req *spec.Request) (packed []*File, err error) {
 // CloseAll closes packed directories, and removes their temporary files.
 func CloseAll(packed []*File) {
 	for _, file := range packed {
-		_ = file.Close()
-		_ = os.Remove(file.Name())
+		if file.File != nil {
+			_ = file.Close()
+			_ = os.Remove(file.Name())
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -13,7 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -25,6 +26,8 @@ type Program struct {
 	Kind gobuild.Kind
 	// Tags are the build tags of a Go program.
 	Tags []string
+	// Project is the directory from which a process loads its modules, or "".
+	Project string
 	// Script says how JavaScript is bundled. Its Entry is ignored.
 	Script jsbuild.Options
 }
@@ -37,11 +40,12 @@ func IsCompileError(err error) bool {
 	return errors.Is(err, gobuild.ErrCompile) || errors.Is(err, jsbuild.ErrCompile)
 }
 
-// ProgramFor returns the program of instances with some settings.
-func ProgramFor(path string, s *pb.InstanceSpec) Program {
-	switch {
+// ProgramFor returns the program of a request.
+func ProgramFor(req *spec.Request) Program {
+	path := filepath.Clean(req.Module)
+	switch s := cmp.Or(req.Updated, req.Spec); {
 	case s.GetProcess():
-		return Program{Path: path, Kind: gobuild.Process}
+		return Program{Path: path, Kind: gobuild.Process, Project: req.Project}
 	case len(s.GetHttp()) > 0:
 		return Program{Path: path, Kind: gobuild.Server}
 	}
@@ -124,13 +128,18 @@ func (b *Builder) bundled(ctx context.Context, c *client.Client, p Program) (*sc
 	options := p.Script
 	options.Entry, options.Development, options.Reads = p.Path, b.Development, b.Reads
 	options.Settings = script.Settings{Node: p.Script.Settings.Node, Process: p.Kind == gobuild.Process}
+	verb := "bundling"
+	if p.Project != "" {
+		verb, options.Dir, options.Settings.Project = "checking", p.Project, true
+		b.reportProject(p)
+	}
 	key := fmt.Sprint(options)
 	if b.bundles == nil {
 		b.bundles = map[string]func() (*script.Script, error){}
 	}
 	if b.bundles[key] == nil {
 		b.bundles[key] = sync.OnceValues(func() (*script.Script, error) {
-			fmt.Fprintf(c.IO.Err, "bundling %s\n", output.Clean(p.Path))
+			fmt.Fprintf(c.IO.Err, "%s %s\n", verb, output.Clean(p.Path))
 			result, err := jsbuild.Build(ctx, options)
 			if err != nil {
 				return nil, err

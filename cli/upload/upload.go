@@ -69,7 +69,7 @@ func openRequested(ctx context.Context, c *client.Client, req *spec.Request) (*F
 	case oci.Is(req.Module):
 		return Pull(ctx, c, req.Module)
 	case IsProgram(req.Module):
-		return new(Builder).Open(ctx, c, ProgramFor(req.Module, cmp.Or(req.Updated, req.Spec)))
+		return new(Builder).Open(ctx, c, ProgramFor(req))
 	}
 	return OpenModule(req.Module)
 }
@@ -116,6 +116,9 @@ func PushAll(ctx context.Context, c *client.Client, all []*File) (holders []stri
 // Push uploads a module and returns the nodes that store it. After an interruption, it begins
 // again.
 func Push(ctx context.Context, c *client.Client, m *File) (holders []string, err error) {
+	if err := m.packLate(); err != nil {
+		return nil, err
+	}
 	if err := m.download(ctx, c); err != nil {
 		return nil, err
 	}

@@ -44,12 +44,15 @@ type Config struct {
 type Mount struct {
 	Path  string
 	Image *Image
+	// Deployed is when the instance got the image, in nanoseconds since 1970. It may be 0.
+	Deployed int64
 }
 
 // FS is the file system of one guest. Its methods and those of its files are not safe for
 // concurrent use, since a guest makes one call at a time.
 type FS struct {
 	absoluteLinks bool // are allowed
+	deployed      int64
 
 	root    *node
 	limit   int64
@@ -77,6 +80,7 @@ func New(cfg Config) *FS {
 	}
 	f.root.parent = f.root
 	for _, m := range cfg.Mounts {
+		f.deployed = max(f.deployed, m.Deployed)
 		f.root.packed = append([]*entry{m.Image.at(m.Path)}, f.root.packed...)
 	}
 	if f.root.packedEntry("tmp") == nil {
@@ -101,6 +105,9 @@ func (f *FS) Close() error { return f.scratch.close() }
 
 // Used returns how much of the limit is used up, in bytes.
 func (f *FS) Used() int64 { return f.used }
+
+// Deployed returns the latest time of the mounts.
+func (f *FS) Deployed() int64 { return f.deployed }
 
 // Root opens the directory /.
 func (f *FS) Root() *File { return f.hold(f.root) }

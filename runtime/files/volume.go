@@ -86,7 +86,7 @@ func (f *FS) mount() {
 				f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
 				continue
 			case n != nil && (n.kind != Directory || s.Kind != Directory || f.isTmp(n)):
-				f.disk.Explain("%q of the volume is hidden, because --files or /tmp has the same path", s.Name)
+				f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
 				continue
 			case n != nil:
 				n.changed = true
@@ -170,8 +170,8 @@ func (f *FS) mayChange(dir, n *node) error {
 	case n.pins > 0:
 		return f.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.lasts(dir):
-		return f.refuse(ErrReadOnly, "%q comes from --files, so it is read-only in the volume; "+
-			"copy it there with `wasmatrix volume put` instead", n.name)
+		return f.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
+			"leave it out (in a project, with .wasmatrixignore), and copy it there with `wasmatrix volume put`", n.name)
 	}
 	return nil
 }

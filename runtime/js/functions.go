@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/nodehttp"
 	jsobjects "github.com/wasmatrix/wasmatrix/runtime/js/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/js/process"
+	"github.com/wasmatrix/wasmatrix/runtime/js/project"
 	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 	"github.com/wasmatrix/wasmatrix/runtime/js/url"
 	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
@@ -35,6 +36,7 @@ var parts = []native.Functions{
 	node.Functions,
 	intl.Functions,
 	process.Functions,
+	project.Functions,
 	jsnet.Functions,
 	nodehttp.Functions,
 	jsfs.Functions,

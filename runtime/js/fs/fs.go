@@ -15,10 +15,11 @@ var Functions = native.Functions{
 	"fsOpen": atPath(open), "fsClose": ofFile(closeFile), "fsRead": ofFile(read), "fsWrite": ofFile(write), "fsLoad": ofFile(load),
 	"fsResize": ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.SetSize(int64(c.Int(1))) }),
 	"fsSync":   ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.Sync(c.Ctx) }),
-	"fsInfo":   ofFile(func(_ *native.Call, f *file) (any, error) { return describe(f.Info(), nil) }),
+	"fsInfo":   ofFile(func(c *native.Call, f *file) (any, error) { return describe(c, f.Info()), nil }),
 	"fsTouch":  ofFile(touch), "fsList": ofFile(list), "fsChange": atPath(change),
 	"fsLookup": atPath(func(c *native.Call, root *files.File, path string) (any, error) {
-		return describe(root.Lookup(path, c.Bool(1)))
+		info, err := root.Lookup(path, c.Bool(1))
+		return describe(c, info), err
 	}),
 	"fsReadLink": atPath(func(_ *native.Call, root *files.File, path string) (any, error) { return root.ReadLink(path) }),
 }
@@ -179,9 +180,14 @@ func touch(c *native.Call, f *file) (any, error) {
 	return nil, f.SetTimes(int64(c.Int(1))*1e3, int64(c.Int(2))*1e3)
 }
 
-// describe returns the Info of host.ts.
-func describe(i files.Info, err error) (any, error) {
-	return []any{int(i.Kind), i.Size, int64(i.Inode), int64(i.Links), i.Accessed / 1e3, i.Modified / 1e3, i.Changed / 1e3}, err
+// describe returns the Info of host.ts. Servers make an ETag of a file's size and time, so a file
+// that was packed without a time gets that of the deploy.
+func describe(c *native.Call, i files.Info) []any {
+	if i.Changed == 0 {
+		deployed := c.Files().Deployed()
+		i.Accessed, i.Modified, i.Changed = deployed, deployed, deployed
+	}
+	return []any{int(i.Kind), i.Size, int64(i.Inode), int64(i.Links), i.Accessed / 1e3, i.Modified / 1e3, i.Changed / 1e3}
 }
 
 func list(c *native.Call, f *file) (any, error) {

@@ -16,6 +16,7 @@ import { resolve, workingDirectory } from '../node/path';
 import base from '../node/process';
 import { Readable } from '../node/stream';
 import { memoryUsage, signals } from '../node/system';
+import { type Project, start } from '../project';
 import { holders, weakOperations } from './alive';
 import { connected, ready } from './clients';
 
@@ -146,15 +147,22 @@ Object.defineProperty(globalThis, 'require', { value: Object.assign(require, { m
 let loading = false;
 let exported: { default?: { fetch?: unknown } } | undefined;
 
-/** Runs the function of a program in CommonJS, or waits for the top level of a module. */
-export function startProcess(program: Callback | Promise<void>, exports: typeof exported): void {
+/** Runs the function of a program in CommonJS or a project, or waits for the top level of a module. */
+export function startProcess(program: Callback | Promise<void> | Project, exports: typeof exported): void {
   exported = exports;
   if (typeof program === 'function') {
     nextTick(() => program.call(main.exports, require, main, main.exports));
-    return;
+  } else if ('entry' in program) {
+    nextTick(() => awaitTopLevel(start(program)));
+  } else {
+    deferTicks(); // Node.js evaluates a module in a microtask
+    awaitTopLevel(program);
   }
+}
+
+function awaitTopLevel(program?: Promise<unknown>): void {
+  if (!program) return;
   loading = true;
-  deferTicks(); // Node.js evaluates a module in a microtask
   program.catch(report).then(() => {
     loading = false;
   });

@@ -21,6 +21,9 @@ type Settings struct {
 	Process bool `json:"process,omitzero"`
 	// CommonJS says that the source of a process is a function of require, module and exports.
 	CommonJS bool `json:"commonJS,omitzero"`
+	// Project says that the process loads its modules from files. Its source is an object that says
+	// where they are.
+	Project bool `json:"project,omitzero"`
 	// NativeAwait says that the script needs an engine whose await carries an AsyncLocalStorage.
 	// Nodes of version 0.3 lack that, and must reject the script.
 	NativeAwait bool `json:"nativeAwait,omitzero"`
@@ -55,7 +58,7 @@ const (
 // WithBundle returns the settings, with those that the bundler has found for the source.
 func (s *Settings) WithBundle(found Settings) Settings {
 	all := *s
-	all.Modules, all.Node, all.Listeners = found.Modules, found.Node, found.Listeners
+	all.Modules, all.Node, all.Listeners, all.Project = found.Modules, found.Node, found.Listeners, found.Project
 	all.Process, all.CommonJS, all.NativeAwait = found.Process, found.CommonJS, found.NativeAwait
 	all.NodeTimers, all.BlobMessages = s.NodeTimers || found.NodeTimers, s.BlobMessages || found.BlobMessages
 	return all

@@ -1,0 +1,148 @@
+package jsbuild_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	guestfiles "github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
+)
+
+// asProject writes files, and returns the options for them as a project.
+func asProject(t *testing.T, entry string, all files) jsbuild.Options {
+	t.Helper()
+	o := project(t, all)
+	o.Dir, o.Settings.Process, o.Settings.Project = dirOf(o), true, true
+	o.Entry = filepath.Join(o.Dir, entry)
+	return o
+}
+
+// runProject returns the output of a project with some files, which was deployed 7 seconds after
+// the start of 1970.
+func runProject(t *testing.T, o jsbuild.Options, all files) string {
+	t.Helper()
+	translations := files{}
+	for name := range all {
+		if code, err := new(jsbuild.Translator).Translate(filepath.Join(o.Dir, name)); err != nil {
+			t.Fatal(err)
+		} else if code != nil {
+			translations[jsbuild.ProjectPath+"/"+name] = string(code)
+		}
+	}
+	app := jstest.App{Script: build(t, o).Script}
+	app.Spec.Env = map[string]string{"NODE_OPTIONS": all["options"]}
+	mounts := map[string]string{jsbuild.ProjectPath: o.Dir, jsbuild.TranslationsPath: dirOf(project(t, translations))}
+	for where, dir := range mounts {
+		var packed bytes.Buffer
+		if _, err := (guestfiles.Packing{Timeless: true}).Pack(&packed, dir, 1<<20); err != nil {
+			t.Fatal(err)
+		}
+		image, err := guestfiles.Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		app.Spec.Files = append(app.Spec.Files, guestfiles.Mount{Path: where, Image: image, Deployed: 7e9})
+	}
+	_, got := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app)
+	return strings.Join(strings.Fields(got), " ")
+}
+
+func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
+	t.Parallel()
+	const code = "const code = (f) => { try { return f() } catch (e) { return e.code ?? e.name } };"
+	for name, c := range map[string]struct {
+		entry, want string
+		files       files
+	}{
+		"places": {"bin/www", "/app/lib /app/bin/www false true null /app true 7000", files{
+			"bin/www": `#!/usr/bin/env node
+				const a = require('../lib/a'), same = require(__dirname + '/../lib/a.js') === a;
+				console.log(require.main === module, module.parent, process.cwd(), same, require('fs').statSync('lib/a.js').mtimeMs)`,
+			"lib/a.js": "sloppy = 1; console.log(__dirname, module.parent.filename, require.main === module)",
+		}},
+		"names": {"a.js", "node star ERR_PACKAGE_PATH_NOT_EXPORTED inner 1 1 MODULE_NOT_FOUND SyntaxError imported", files{
+			"a.js": code + `for (const name of ['p', 'p/x/s', 'p/node.js', '@s/q', '#data', './data', 'none', './bad.mjs'])
+				console.log(code(() => require(name))); import('p').then((p) => console.log(p.default))`,
+			"package.json": `{"imports": {"#data": "./data.json"}}`, "data.json": "1", "bad.mjs": "export {",
+			"node_modules/p/package.json": `{"exports": {"./x/*": "./*.js",
+				".": {"browser": "./none.js", "import": "./i.mjs", "node": "./node.js"}}}`,
+			"node_modules/p/node.js": "module.exports = 'node'", "node_modules/p/s.js": "module.exports = 'star'",
+			"node_modules/p/i.mjs": "export default 'imported'", "node_modules/@s/q/package.json": `{"main": "lib"}`,
+			"node_modules/@s/q/lib/index.js":      "module.exports = require('p')",
+			"node_modules/@s/q/node_modules/p.js": "module.exports = 'inner'",
+		}},
+		"cache and hooks": {"a.js", "first b b hooked true ERR_REQUIRE_ASYNC_MODULE", files{
+			"a.js": code + `require('./b'); require('./b'); delete require.cache[require.resolve('./b')]; require('./b');
+				require.extensions['.x'] = (m, file) => m._compile('module.exports = "hooked"', file);
+				console.log(require('./c'), require('./d.mjs').__esModule, code(() => require('./e.mjs')))`,
+			"b.js": "console.log('b')", "c.x": "", "d.mjs": "export default 1", "e.mjs": "await 0",
+			"options": "-r ./first", "first.js": "console.log('first')",
+		}},
+		"modules": {"a.js", "hoisted false 1 2 3 4 true file:///app/a.js undefined undefined true", files{
+			"package.json": `{"type": "module"}`,
+			"a.js": `import { count, add } from './all.js'; import { createRequire } from 'node:module';
+				export function early() { return 'hoisted' }
+				add(); const name = './b.js', b = await import(await name);
+				console.log(count, named, b.add === add, import.meta.url, typeof require, typeof module,
+					createRequire(import.meta.url)('./c.cjs') === c)
+				import c, { named } from './c.cjs'`,
+			"all.js": "export * from './b.js'", "c.cjs": "exports.__esModule = true; exports.named = 4",
+			"b.js": `import './slow.js'; import { early } from './a.js'; console.log(early(), import.meta.main)
+				export let count = await (0 || null) ?? (!await 0 && Number(2n ** BigInt(1))); export const add = () => count++
+				outer: for await (const n of [Promise.resolve(1), 2]) { console.log(n); continue outer }`,
+			"slow.js": "await new Promise((done) => setTimeout(done))",
+		}},
+		"lines": {"a.mjs", "/app/a.mjs:6 /app/b.js:3", files{
+			"a.mjs": `// ü
+				const place = (e) => /\/app.*?:\d+|ü/.exec(e.stack)[0]
+				function f() {
+					return (
+						[1,
+						new Error()][1])
+				}
+				import b from './b.js'
+				console.log(place(f()), place(b))`,
+			"b.js": "import(\n'fs')\nmodule.exports = new Error()",
+		}},
+		"TypeScript": {"a.ts", "b c /app", files{
+			"tsconfig.json": `{"compilerOptions": {"paths": {"@/*": ["./src/*"]}}}`,
+			"a.ts":          "import b from '@/b'; import { c } from './src/c.js'; console.log(b as string, c, __dirname)",
+			"src/b.ts":      "export default 'b'", "src/c.ts": "export const c: string = 'c'",
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := runProject(t, asProject(t, c.entry, c.files), c.files); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+// pnpm and workspaces install packages as links.
+func TestLinkedPackageHasItsRealPath(t *testing.T) {
+	t.Parallel()
+	all := files{"a.js": "require('p'); require('./p')", "p/index.js": "console.log(__dirname)", "node_modules/other.js": ""}
+	o := asProject(t, "a.js", all)
+	if err := os.Symlink("../p", filepath.Join(o.Dir, "node_modules", "p")); err != nil {
+		t.Fatal(err)
+	}
+	if got := runProject(t, o, all); got != "/app/p" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestProjectThatCannotStartIsRefused(t *testing.T) {
+	for source, want := range map[string]string{
+		"require('express')": "npm install", "let = = 1": "Unexpected", "require('../b')": "outside of the project",
+	} {
+		o := asProject(t, "app/a.js", files{"app/a.js": source, "b.js": "", "package.json": `{"dependencies": {"express": "5"}}`})
+		o.Dir = filepath.Dir(o.Entry)
+		if _, err := jsbuild.Build(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", source, err, want)
+		}
+	}
+}

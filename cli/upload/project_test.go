@@ -1,0 +1,99 @@
+package upload
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+// newProject returns the request for an empty project with the module dist/main.js.
+func newProject(t *testing.T) *spec.Request {
+	t.Helper()
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	dir := t.TempDir()
+	req := &spec.Request{Project: dir, Module: filepath.Join(dir, "dist", "main.js"), Spec: &pb.InstanceSpec{}}
+	writeTo(t, req, "dist/main.js", "")
+	return req
+}
+
+// writeTo gives files, whose names are separated by spaces, a content.
+func writeTo(t *testing.T, req *spec.Request, names, content string) {
+	t.Helper()
+	for name := range strings.FieldsSeq(names) {
+		name = filepath.Join(req.Project, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func mustPack(t *testing.T, req *spec.Request) []*File {
+	t.Helper()
+	packed, err := Pack(&client.Client{IO: output.IO{Err: io.Discard}}, req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { CloseAll(packed) })
+	return packed
+}
+
+func TestProjectTravelsWithoutSecretsDataAndIgnoredFiles(t *testing.T) {
+	req := newProject(t)
+	const want = "dist/main.js docs/api.md views/a.md node_modules/p/dist/a.log"
+	writeTo(t, req, want+` .env .env.local views/.env prod.env .git/config node_modules/p/.env node_modules/big/a vars
+		a.md docs/b.md views/b.log dist/key uploads/a data-wal new.db`, "")
+	writeTo(t, req, "data", "SQLite format 3\x00")
+	writeTo(t, req, ".dockerignore", ".*ignore\nnode_modules\n**/dist\ndist/key\n*.md\n**/*.log\r\n./docs/\n!docs/api.md\n!.env")
+	writeTo(t, req, projectIgnoreFile, "uploads/*\nnode_modules/big")
+	req.Private = []string{filepath.Join(req.Project, "vars")}
+	var got []string
+	for _, file := range mustPack(t, req) {
+		image, err := files.Open(file, file.Size)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = slices.AppendSeq(got, image.Names())
+	}
+	if strings.Join(got, " ") != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestUnchangedPackagesAreOnlyPackedForANodeThatLacksThem(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, "node_modules/p/a.mjs", "export default 1")
+	first := mustPack(t, req)
+	writeTo(t, req, "dist/main.js", "export {}")
+	for n, file := range mustPack(t, req) {
+		if isOwn := n < 2; (file.File != nil) != isOwn || (file.Hash != first[n].Hash) != isOwn {
+			t.Errorf("part %d is %+v, after %+v", n, file, first[n])
+		}
+		if err := file.packLate(); err != nil || file.File == nil {
+			t.Errorf("part %d wasn't packed: %v", n, err)
+		}
+	}
+	writeTo(t, req, "node_modules/p/a.mjs", "export default 22")
+	if last := mustPack(t, req); last[2].Hash == first[2].Hash || last[3].Hash == first[3].Hash {
+		t.Error("a changed package has its old hash")
+	}
+}
+
+func TestOlderNodeRefusesAProject(t *testing.T) {
+	req := newProject(t)
+	mustPack(t, req)
+	if reason, _ := placement.Refuses(placement.Candidate{}, req.Spec); !strings.Contains(reason, "project") {
+		t.Errorf("the reason is %q", reason)
+	}
+}

@@ -1,0 +1,258 @@
+// node:module for a project. Packages replace the members whose names begin with _, so all calls go
+// through the class.
+
+import type { Callback } from '../core/context';
+import { host } from '../core/host';
+import { loadModule, offerModule } from '../core/modules';
+import { invalidType, nodeError } from '../node/errors';
+import { resolve, workingDirectory } from '../node/path';
+import process from '../node/process';
+import url, { fileURLToPath } from '../node/url';
+import { bare, isBuiltin, loadBuiltin, replacementOf } from './builtins';
+import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation';
+import { directoryOf, fileAt, findModule, packagePaths, readJSON, readText, type Search } from './resolve';
+
+/** The value of a project's script. See cli/jsbuild/project.go. */
+export interface Project {
+  dir: string;
+  entry: string;
+  mode: string;
+  isModule: boolean;
+  /** The directory with the translations of files. */
+  translations: string;
+  /** The files for the imports of TypeScript, by importer and name. They follow tsconfig.json. */
+  links: Record<string, Record<string, string> | undefined>;
+}
+
+let project: Project;
+let main: Module | undefined;
+const evaluations = new WeakMap<Module, Evaluation>();
+
+class Module {
+  static Module = Module;
+  static builtinModules = [...bare].sort();
+  static isBuiltin = isBuiltin;
+  static globalPaths: string[] = [];
+  static _cache: Record<string, Module | undefined> = Object.create(null);
+  static _extensions: Record<string, (module: Module, file: string) => void> = {
+    '.js'(module, file) {
+      const translation = fileAt(project.translations + file);
+      if (translation) run(module, file, readText(translation));
+      else module._compile(readText(file), file);
+    },
+    '.json'(module, file) {
+      module.exports = readJSON(file);
+    },
+    '.node'(_, file) {
+      throw nodeError(Error, 'MODULE_NOT_FOUND', `${file} is a native add-on, which scripts can't load`);
+    },
+  };
+
+  path: string;
+  exports: unknown = {};
+  filename: string | null = null;
+  loaded = false;
+  children: Module[] = [];
+  paths: string[] = [];
+
+  constructor(
+    public id = '',
+    public parent?: Module | null,
+  ) {
+    this.path = directoryOf(id);
+    parent?.children?.push(this);
+  }
+
+  static createRequire(from: unknown): Callback {
+    const file = `${from}`.startsWith('file:') ? fileURLToPath(`${from}`) : `${from}`;
+    return requireOf(placed(new Module(file), file));
+  }
+
+  static wrap(source: string): string {
+    return `(function (exports, require, module, __filename, __dirname) { ${source}\n});`;
+  }
+
+  static _nodeModulePaths(dir: string): string[] {
+    return packagePaths(resolve(dir));
+  }
+
+  static _initPaths(): void {
+    Module.globalPaths = (process.env.NODE_PATH ?? '').split(':').flatMap((dir) => (dir ? resolve(dir) : []));
+  }
+
+  static _resolveFilename(name: string, parent?: Module | null, _isMain?: boolean, options?: { paths?: string[] }): string {
+    const parents = options?.paths?.map((dir) => placed(new Module(), `${resolve(dir)}/`)) ?? [parent];
+    for (const from of parents) {
+      const found = find(name, from, 'require');
+      if (found) return found;
+    }
+    const requireStack: string[] = [];
+    for (let at = parent; at; at = at.parent) requireStack.push(at.filename ?? at.id);
+    const text = [`Cannot find module '${name}'\nRequire stack:`, ...requireStack].join('\n- ');
+    throw Object.assign(nodeError(Error, 'MODULE_NOT_FOUND', text), { requireStack });
+  }
+
+  static _load(name: string, parent?: Module | null): unknown {
+    const file = resolveOnce(name, parent);
+    const own = fromNode(name, file);
+    if (own) return own;
+    const module = moduleAt(file, parent);
+    const evaluation = evaluations.get(module);
+    if (evaluation?.pending) {
+      throw nodeError(Error, 'ERR_REQUIRE_ASYNC_MODULE', `${file} or one of its imports has a top-level await: use import()`);
+    }
+    const exports = module.exports as object;
+    if (!evaluation) return exports;
+    if ('default' in exports) Reflect.defineProperty(exports, '__esModule', { value: true });
+    return 'module.exports' in exports ? exports['module.exports'] : exports;
+  }
+
+  require(name: string): unknown {
+    if (typeof name !== 'string') throw invalidType('id', 'of type string', name);
+    return Module._load(name, this);
+  }
+
+  load(file: string): void {
+    (Module._extensions[file.slice(file.lastIndexOf('.'))] ?? Module._extensions['.js'])(placed(this, file), file);
+    this.loaded = true;
+  }
+
+  _compile(source: string, file: string): unknown {
+    return run(this, file, Module.wrap(source.startsWith('#!') ? `//${source.slice(2)}` : source));
+  }
+}
+
+function placed(module: Module, filename: string): Module {
+  return Object.assign(module, { filename, paths: packagePaths(directoryOf(filename)) });
+}
+
+function find(name: string, parent: Module | null | undefined, condition: Search['condition']): string | undefined {
+  if (isBuiltin(name)) return name;
+  const linked = project.links[parent?.filename ?? '']?.[name];
+  if (typeof linked === 'string') return linked;
+  const dir = parent?.filename ? directoryOf(parent.filename) : workingDirectory.path;
+  const paths = (parent?.paths ?? packagePaths(dir)).concat(Module.globalPaths);
+  return findModule(name, { dir, paths, condition, extensions: Object.keys(Module._extensions) }, isBuiltin);
+}
+
+/** The files by directory and name. Some functions call require each time that they run. */
+const resolved = new Map<string, string>();
+
+function resolveOnce(name: string, parent?: Module | null): string {
+  const key = `${parent?.filename ? directoryOf(parent.filename) : workingDirectory.path}\0${name}`;
+  if (!Module._cache[resolved.get(key) ?? '']) resolved.set(key, Module._resolveFilename(name, parent, false));
+  return resolved.get(key)!;
+}
+
+/** Returns the exports of a module that the node provides. */
+function fromNode(name: string, file: string): unknown {
+  if (file.endsWith('.wasm')) return (loadModule('wasmatrix:wasm') as Callback)(file.slice(project.dir.length + 1));
+  return file[0] === '/' ? replacementOf(name, file) : loadBuiltin(file);
+}
+
+/** Returns the one instance of a file. A module that throws is forgotten. */
+function moduleAt(file: string, parent?: Module | null): Module {
+  const known = Module._cache[file];
+  if (known) return known;
+  const module = new Module(file, parent);
+  if (file === project.entry && !main) {
+    main = Object.assign(module, { id: '.', parent: null });
+    Object.assign(process, { mainModule: main });
+  }
+  Module._cache[file] = module;
+  try {
+    module.load(file);
+  } catch (error) {
+    delete Module._cache[file];
+    if (parent?.children) parent.children = parent.children.filter((child) => child !== module);
+    throw error;
+  }
+  return module;
+}
+
+function requireOf(module: Module): Callback {
+  const resolveName = (name: string, options?: object): string => Module._resolveFilename(name, module, false, options);
+  resolveName.paths = (name: string) => (isBuiltin(name) ? null : name[0] === '.' ? [module.path] : module.paths);
+  return Object.assign((name: string) => module.require(name), {
+    resolve: resolveName,
+    main: main && !evaluations.has(main) ? main : undefined,
+    cache: Module._cache,
+    extensions: Module._extensions,
+  });
+}
+
+/** Runs the function of a file. Its parameters are those of cli/jsbuild/translate.go. */
+function run(module: Module, file: string, source: string): unknown {
+  const code = host.projectEvaluate(file, source) as Callback;
+  const dynamic = (name: unknown): Promise<object> => importLater(name, module);
+  const meta = code.length === 5 ? undefined : metaOf(module, file); // only a translation has other parameters
+  if (source.startsWith('(function*') || source.startsWith('(async function*')) {
+    const evaluation = new Evaluation(code(module, dynamic, meta) as Steps, (name) => importNow(name, module));
+    evaluations.set(module, evaluation);
+    return evaluation.start();
+  }
+  return code.call(module.exports, module.exports, requireOf(module), module, file, directoryOf(file), dynamic, meta);
+}
+
+function metaOf(module: Module, filename: string): object {
+  const own = url.pathToFileURL(filename).href;
+  const resolveName = (name: string): string => {
+    if (/^(\.{0,2}\/|\w+:)/.test(name)) return new url.URL(name, own).href;
+    const file = findImport(name, module);
+    return file[0] === '/' ? url.pathToFileURL(file).href : file.replace(/^(node:)?/, 'node:');
+  };
+  return { url: own, filename, dirname: directoryOf(filename), main: module === main, resolve: resolveName };
+}
+
+function findImport(name: string, parent?: Module): string {
+  const path = name.startsWith('file:') ? fileURLToPath(name) : name.replace(/\?.*/, '');
+  const file = find(path, parent, 'import');
+  if (file) return file;
+  const what = /^[./]/.test(path) ? 'module' : 'package';
+  throw nodeError(
+    Error,
+    'ERR_MODULE_NOT_FOUND',
+    `Cannot find ${what} '${path}' imported from ${parent?.filename ?? project.dir}`,
+  );
+}
+
+function importNow(name: string, parent?: Module): Imported {
+  const file = findImport(name, parent);
+  const own = fromNode(name, file);
+  if (own) return { namespace: namespaceOf(own) };
+  const module = moduleAt(file);
+  const evaluation = evaluations.get(module);
+  return { namespace: evaluation ? (module.exports as object) : namespaceOf(module.exports), evaluation };
+}
+
+async function importLater(name: unknown, parent?: Module): Promise<object> {
+  await undefined; // the importer's own top level ends first
+  const { namespace, evaluation } = importNow(`${name}`, parent);
+  await evaluation?.pending;
+  return namespace;
+}
+
+/** Runs the modules of NODE_OPTIONS and the main module. It returns a promise unless all are CommonJS. */
+export function start(given: Project): Promise<unknown> | undefined {
+  project = given;
+  workingDirectory.path = project.dir;
+  process.env.NODE_ENV ??= project.mode;
+  Object.assign(process.argv, { 1: project.entry });
+  for (const [name, value] of Object.entries(loadModule('node:module') as object)) {
+    if (!(name in Module)) Reflect.set(Module, name, value);
+  }
+  offerModule('node:module', () => Module);
+  Reflect.deleteProperty(globalThis, 'require');
+  Module._initPaths();
+  const imports: string[] = [];
+  for (const [, flag, name] of (process.env.NODE_OPTIONS ?? '').matchAll(/(?:^|\s)(-r|--require|--import)[\s=]+"?([^\s"]+)/g)) {
+    if (flag === '--import') imports.push(name);
+    else Module._load(name);
+  }
+  if (!given.isModule && imports.length === 0) return evaluations.get(moduleAt(project.entry))?.pending;
+  return (async () => {
+    for (const name of imports) await importLater(name);
+    await undefined; // Node.js evaluates a module in a microtask
+    await evaluations.get(moduleAt(project.entry))?.pending;
+  })();
+}

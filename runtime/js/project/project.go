@@ -1,0 +1,57 @@
+package project
+
+import (
+	"path"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
+
+// Functions are those that resolve.ts declares.
+var Functions = native.Functions{"projectFind": find, "projectEvaluate": evaluate}
+
+// Code is a result that the event loop replaces with the value of its source.
+type Code struct{ File, Source string }
+
+func evaluate(c *native.Call) (any, error) {
+	if c.Process == nil {
+		return nil, native.TypeError("this script is no process")
+	}
+	const copies = 3 // on the way to the engine
+	return Code{c.Text(0), c.Text(1)}, c.HoldInCall(copies * len(c.Text(1)))
+}
+
+// find tries a path with several endings, and returns the real path of the first regular file. Most
+// tries fail, and an error for each would be slow.
+func find(c *native.Call) (any, error) {
+	root := c.Files().Root()
+	defer root.Close()
+	for _, ending := range c.Texts(1) {
+		name := strings.TrimPrefix(c.Text(0), "/") + ending
+		if info, err := root.Lookup(name, true); err == nil && info.Kind == files.Regular {
+			return realPath(c, root, name), nil
+		}
+		c.Yield()
+	}
+	return nil, nil
+}
+
+// realPath replaces the symbolic links in the path of an existing file.
+func realPath(c *native.Call, root *files.File, rest string) string {
+	done := "/"
+	for ; rest != ""; c.Yield() {
+		var name string
+		name, rest, _ = strings.Cut(rest, "/")
+		next := path.Join(done, name)
+		switch target, err := root.ReadLink(next[1:]); {
+		case err != nil: // it is no link
+			done = next
+		case path.IsAbs(target):
+			done, rest = "/", target+"/"+rest
+		default:
+			rest = target + "/" + rest
+		}
+	}
+	return done
+}
