@@ -1,6 +1,9 @@
 // The content type v8 of messages: what structuredClone copies, as JSON. Strings, booleans, null and
 // most numbers are themselves. Anything else is an array of its type's name and its content. An
 // object that has been seen is ["ref", N], where N counts the objects in the order of the text.
+//
+// The outermost array may have a list of additions as its third element. Nodes up to version 0.4
+// ignore that list. It comes last so that they still count the other objects correctly.
 
 import { bytesOf } from '../core/idl';
 
@@ -20,6 +23,11 @@ const views: Record<string, new (buffer: ArrayBuffer) => object> = {
 };
 const errors: Record<string, ErrorConstructor> = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
 
+const boxes = [Boolean, Number, String, BigInt];
+
+/** The named members and the holes of an array, or the cause of an error. */
+type Addition = [ref: number, members: [string, unknown][], holes: number[]];
+
 /** Reports whether a value is itself in the text. */
 export function isLiteral(value: unknown): boolean {
   if (typeof value === 'number') return value - value === 0 && (value !== 0 || 1 / value > 0);
@@ -34,6 +42,26 @@ function encodeElements(array: unknown[], encode: (value: unknown) => unknown): 
   return ['Array', all];
 }
 
+/** Reports whether an array may have holes or named members. Object.keys would make a string of each index. */
+function isIrregular(array: unknown[]): boolean {
+  return Object.values(array).length !== array.length || array.includes(undefined);
+}
+
+function encodeAddition(ref: number, value: unknown[] | Error, encode: (value: unknown) => unknown): Addition {
+  if (!Array.isArray(value)) return [ref, [['cause', encode(value.cause)]], []];
+  const holes = [];
+  for (let n = 0; n < value.length; n++) if (!(n in value)) holes.push(n);
+  const names = Object.keys(value).slice(value.length - holes.length);
+  return [ref, names.map((name) => [name, encode(Reflect.get(value, name))]), holes];
+}
+
+function decodeAddition(owner: object, [, members, holes]: Addition, decode: (value: unknown) => unknown): void {
+  const enumerable = Array.isArray(owner);
+  for (const hole of holes) Reflect.deleteProperty(owner, hole);
+  for (const [name, member] of members)
+    Object.defineProperty(owner, name, { value: decode(member), writable: true, enumerable, configurable: true });
+}
+
 function encodeMembers(object: object, encode: (value: unknown) => unknown): unknown[] {
   const all = Object.entries(object);
   for (let n = 0; n < all.length; n++) all[n]![1] = encode(all[n]![1]);
@@ -44,6 +72,7 @@ function encodeMembers(object: object, encode: (value: unknown) => unknown): unk
 export function serialize(root: unknown, special?: (value: object) => unknown[] | undefined): string {
   if (isLiteral(root)) return JSON.stringify(root);
   const seen = new Map<unknown, number>();
+  const incomplete: (unknown[] | Error)[] = [];
   const encode = (value: unknown): unknown => {
     if (isLiteral(value)) return value;
     if (value === undefined) return ['undefined'];
@@ -51,7 +80,10 @@ export function serialize(root: unknown, special?: (value: object) => unknown[] 
     if (typeof value === 'number') return ['number', value === 0 ? '-0' : `${value}`];
     if (seen.has(value)) return ['ref', seen.get(value)];
     seen.set(value, seen.size);
-    if (Array.isArray(value)) return encodeElements(value, encode);
+    if (Array.isArray(value)) {
+      if (isIrregular(value)) incomplete.push(value);
+      return encodeElements(value, encode);
+    }
     if (Object.getPrototypeOf(value) === Object.prototype) return encodeMembers(value!, encode);
     const own = special?.(value!);
     if (own) return own;
@@ -59,13 +91,25 @@ export function serialize(root: unknown, special?: (value: object) => unknown[] 
     if (value instanceof Map) return ['Map', Array.from(value, (pair) => pair.map(encode))];
     if (value instanceof Date) return ['Date', encode(value.getTime())];
     if (value instanceof RegExp) return ['RegExp', [value.source, value.flags]];
-    if (value instanceof Error) return ['Error', [value.name, value.message, value.stack]];
+    if (value instanceof Error) {
+      if (Object.hasOwn(value, 'cause')) incomplete.push(value);
+      return ['Error', [value.name, value.message, value.stack, ...(value instanceof DOMException ? [true] : [])]];
+    }
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
     if (type === 'ArrayBuffer' || Object.hasOwn(views, type)) return [type, bytesOf(type, value).toBase64()];
     if (type === 'Object') return encodeMembers(value!, encode);
+    if (boxes.some((box) => value instanceof box)) return ['Boxed', encode(value!.valueOf())];
     throw new DOMException(`a message or a key can't contain a value of type ${type}`, 'DataCloneError');
   };
-  return JSON.stringify(encode(root));
+  const encoded = encode(root) as [string, unknown, Addition[]?];
+  // The list grows while its members are encoded.
+  for (let n = 0; n < incomplete.length; n++) {
+    const addition = encodeAddition(seen.get(incomplete[n])!, incomplete[n], encode);
+    if (addition[1].length + addition[2].length === 0) continue;
+    encoded[2] ??= [];
+    encoded[2].push(addition);
+  }
+  return JSON.stringify(encoded);
 }
 
 /** special is asked for the types that are unknown here. */
@@ -93,8 +137,12 @@ export function deserialize(text: string, special?: (type: string, content: unkn
         return note(new Date(decode(content) as number));
       case 'RegExp':
         return note(new RegExp(content[0], content[1]));
-      case 'Error':
-        return Object.defineProperty(note(new (errors[content[0]] ?? Error)(content[1])), 'stack', { value: content[2] });
+      case 'Boxed':
+        return note(Object(decode(content)));
+      case 'Error': {
+        const error = content[3] ? new DOMException(content[1], content[0]) : new (errors[content[0]] ?? Error)(content[1]);
+        return Object.defineProperty(note(error), 'stack', { value: content[2] });
+      }
       case 'ArrayBuffer':
         return note(Uint8Array.fromBase64(content).buffer);
       case 'Array':
@@ -128,5 +176,8 @@ export function deserialize(text: string, special?: (type: string, content: unkn
       throw new TypeError(`the message contains a value of type ${type}, which this node doesn't know: upgrade the node`);
     return note(new view(Uint8Array.fromBase64(content).buffer));
   };
-  return decode(JSON.parse(text));
+  const whole = JSON.parse(text);
+  const root = decode(whole);
+  if (whole[2]) for (const addition of whole[2]) decodeAddition(seen[addition[0]] as object, addition, decode);
+  return root;
 }

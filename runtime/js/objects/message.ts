@@ -16,7 +16,7 @@ type Content = null | string | [string] | number;
 /** Longer bodies go as a stream, if the message has none yet. */
 const longestInline = 256 << 10;
 
-const clonedClasses = [Map, Set, Date, RegExp, ArrayBuffer];
+const clonedClasses = [Map, Set, Date, RegExp, ArrayBuffer, Boolean, Number, String, BigInt];
 
 /** Returns the text for arrays that have only literals, as most messages do. A space marks it as plain JSON. */
 export function asLiterals(value: unknown[]): string {

@@ -16,6 +16,7 @@ import { linkOf } from './link';
 import { watchMemory } from './memory';
 import { asLiterals, decode, Outgoing } from './message';
 import { DurableObjectId } from './namespace';
+import { unknownMethod } from './pipeline';
 import { receiveFrame, releaseUnreturned, returnSocket } from './sockets';
 import { DurableObjectState, resetFor } from './state';
 import { DurableObjectStorage } from './storage';
@@ -124,10 +125,6 @@ function invoke(value: CallValue, caller: string): unknown {
   if (typeof exported !== 'object') throw new TypeError(`the Worker exports no entrypoint "${name}"`);
   if (typeof exported[method] !== 'function' || method in Object.prototype || args?.length !== 1) throw unknownMethod(method);
   return exported[method](args[0], env, ctx);
-}
-
-function unknownMethod(name: string): TypeError {
-  return new TypeError(`The RPC receiver does not implement the method "${name}".`);
 }
 
 /** Callers reach only what the class declares, so the fields of an instance stay private. */

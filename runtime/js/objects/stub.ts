@@ -11,6 +11,7 @@ import { responseState } from '../http/response';
 import { host } from './host';
 import { linkedSocket } from './link';
 import { asLiterals, decode, errorOf, Outgoing } from './message';
+import { pipelined, remoteMember } from './pipeline';
 
 /** Where the calls of a stub go. */
 export interface Address {
@@ -124,10 +125,10 @@ export class Fetcher {
 
 /** Returns a method. Awaiting it reads the property with that name. */
 function member(to: Address, name: string): unknown {
-  const method = (...args: unknown[]): unknown => call(to, name, args);
-  // biome-ignore lint/suspicious/noThenProperty: see above
-  method.then = (...settlers: []): unknown => call(to, name, null).then(...settlers);
-  return method;
+  return remoteMember(
+    (...args) => pipelined(call(to, name, args)),
+    () => call(to, name, null),
+  );
 }
 
 Object.setPrototypeOf(
