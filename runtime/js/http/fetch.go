@@ -44,7 +44,7 @@ type outgoing struct {
 
 // prepare returns the number of a new request, which later is that of its response's body. Its
 // arguments are the method, the URL, the header, the body, its length, whether the response must
-// not be decoded, and perhaps the component that gets the request.
+// not be decoded, and perhaps the component that gets the request, or else its header Host.
 func prepare(c *native.Call) (any, error) {
 	out := &outgoing{manual: c.Bool(5), request: &capability.HTTPRequest{Method: c.Text(0), URL: c.Text(1)}}
 	r, list, length := out.request, c.Texts(2), c.Int(4)
@@ -54,6 +54,9 @@ func prepare(c *native.Call) (any, error) {
 	}
 	if out.size = len(r.Method) + len(r.URL) + len(list)/2*fieldCost; c.Has(6) {
 		out.size += len(c.Text(6))
+	} else if c.Has(7) { // the provider checks it against the grant
+		r.Header = []capability.HTTPField{{Name: "host", Value: c.Text(7)}}
+		out.size += len(c.Text(7))
 	}
 	for _, text := range list {
 		out.size += len(text)
@@ -61,7 +64,7 @@ func prepare(c *native.Call) (any, error) {
 	if out.size > maxHead {
 		return nil, native.TypeError("the request's URL and headers have more than %d KiB: put long data into its body", maxHead>>10)
 	}
-	r.Header = outgoingHeader(list, out.manual)
+	r.Header = append(outgoingHeader(list, out.manual), r.Header...)
 	if c.Has(3) {
 		if r.Body, err = Upload(c, 3); err != nil {
 			return nil, err

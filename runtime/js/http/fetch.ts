@@ -23,6 +23,8 @@ export interface Hop {
   readonly component: string | undefined;
   readonly signal: AbortSignal | undefined;
   readonly undecoded: boolean;
+  /** The header Host, if it differs from the URL. Only node:http can set it. */
+  readonly site?: string;
 }
 
 export type Reply<Content = Payload> = [status: number, text: string, list: string[], body: Content];
@@ -107,7 +109,7 @@ export async function exchange(hop: Hop): Promise<Reply<HostBody>> {
   };
   try {
     const { method, url, list, undecoded, component, signal } = hop;
-    const handle = host.httpPrepare(method, url, list, upload?.body, upload?.length ?? 0, undecoded, component);
+    const handle = host.httpPrepare(method, url, list, upload?.body, upload?.length ?? 0, undecoded, component, hop.site);
     body = new HostBody(handle, -1);
     body.closed = closed;
     if (signal) unwatch = onAbort(signal, () => body?.abort(signal.reason));

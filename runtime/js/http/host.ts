@@ -49,6 +49,7 @@ declare module '../core/host' {
       length: number,
       undecoded: boolean,
       component: string | undefined,
+      site?: string,
     ): number;
     httpSend(request: number): Promise<[status: number, text: string, length: number, headers: string[]]>;
     httpDataURL(url: string): [type: string, content: Uint8Array];

@@ -21,6 +21,15 @@ export interface Target extends Options {
   path?: string | null;
   timeout?: number;
   lookup?: Callback;
+  localAddress?: string;
+  localPort?: number;
+  blockList?: unknown;
+}
+
+/** Returns the name of an option that the node's connections can't follow, if there is one. */
+export function lackingOption({ localAddress, localPort, blockList }: Target): string | undefined {
+  if (localAddress && localAddress !== '0.0.0.0' && localAddress !== '::') return 'localAddress';
+  return localPort ? 'localPort' : blockList ? 'blockList' : undefined;
 }
 
 /** Returns the options and the callback of connect or listen, whose arguments have many forms. */
@@ -79,6 +88,11 @@ export class Socket extends Duplex {
     if (connected) this.once('connect', connected);
     const name = target.host || 'localhost';
     [this._host, this.connecting] = [name, true];
+    const lacking = !ownServer(name, port) && lackingOption(target);
+    if (lacking)
+      return this.destroy(
+        nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', `wasmatrix lacks the option ${lacking} of sockets; remove it`),
+      );
     if (!target.lookup || host.netFamily(name) !== 0) return this.#dial(name, port);
     checkFunction('options.lookup', target.lookup);
     target.lookup(name, { all: true }, (error: unknown, found?: string | { address: string }[]) => {
@@ -126,8 +140,8 @@ export class Socket extends Duplex {
     return this;
   }
 
-  /** Begins to use a wire with the addresses of its ends. */
-  _open(wire: Wire, local: string, remote: string): void {
+  /** Begins to use a wire with the addresses of its ends. The listeners of checks can still keep waiting data from being sent. */
+  _open(wire: Wire, local: string, remote: string, checks?: string[]): void {
     if (this.destroyed) {
       wire.close();
       return;
@@ -137,9 +151,17 @@ export class Socket extends Duplex {
     ({ address: this.localAddress, family: this.localFamily, port: this.localPort } = splitAddress(local));
     ({ address: this.remoteAddress, family: this.remoteFamily, port: this.remotePort } = splitAddress(remote));
     this.#timer?.refresh();
-    for (const call of this.#early.splice(0)) call();
+    if (!checks) this.#catchUp();
     if (connecting) for (const event of ['connect', 'ready']) this.emit(event);
+    if (checks) {
+      for (const event of checks) this.emit(event);
+      this.#catchUp();
+    }
     nextTick(() => this.isPaused() || this.read(0));
+  }
+
+  #catchUp(): void {
+    for (const call of this.#early.splice(0)) call();
   }
 
   /** Gives up the wire, for TLS. */
@@ -214,7 +236,7 @@ export class Socket extends Duplex {
   override _destroy(error: unknown, done: Done): void {
     this.connecting = false;
     this._detach()?.close();
-    for (const call of this.#early.splice(0)) call();
+    this.#catchUp();
     this.#early = [];
     done(error);
     nextTick(() => this.emit('close', Boolean(error)));

@@ -2,10 +2,12 @@ package jsnet
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +30,11 @@ type tlsOptions struct {
 	Protocols  []string `json:"protocols"`
 	MinVersion string   `json:"minVersion"`
 	MaxVersion string   `json:"maxVersion"`
+	// ExtraRoots are trusted besides those of the host, unless there are Roots.
+	ExtraRoots string `json:"extraRoots"`
+	// Ciphers and Curves are lists with the names of OpenSSL. They may be empty.
+	Ciphers string `json:"ciphers"`
+	Curves  string `json:"curves"`
 	// AnyName leaves the check of the name to the script, and AnyServer also that of the issuer.
 	AnyName   bool `json:"anyName"`
 	AnyServer bool `json:"anyServer"`
@@ -71,14 +78,12 @@ func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
 		ServerName: o.ServerName, NextProtos: o.Protocols, MinVersion: versions[o.MinVersion], MaxVersion: versions[o.MaxVersion],
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection does it
 	}
-	verify := x509.VerifyOptions{Intermediates: x509.NewCertPool()}
-	if !o.AnyName {
-		verify.DNSName = o.ServerName
+	roots, err := o.roots()
+	if err != nil {
+		return nil, err
 	}
-	if o.Roots != "" {
-		if verify.Roots = x509.NewCertPool(); !verify.Roots.AppendCertsFromPEM([]byte(o.Roots)) {
-			return nil, native.TypeError("the option ca has no certificate in PEM")
-		}
+	if err := o.restrict(config); err != nil {
+		return nil, err
 	}
 	if o.Cert != "" || o.Key != "" {
 		pair, err := tls.X509KeyPair([]byte(o.Cert), []byte(o.Key))
@@ -88,10 +93,11 @@ func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		for _, issuer := range state.PeerCertificates[1:] {
-			verify.Intermediates.AddCert(issuer)
+		if config.CipherSuites != nil && !slices.Contains(config.CipherSuites, state.CipherSuite) {
+			return native.Coded("EPROTO", "the server chose %s, because wasmatrix offers all ciphers of TLS 1.3: add it to ciphers",
+				tls.CipherSuiteName(state.CipherSuite))
 		}
-		if _, err := state.PeerCertificates[0].Verify(verify); err != nil {
+		if err := o.verify(state.PeerCertificates, roots); err != nil {
 			*distrust = &tls.CertificateVerificationError{Err: err}
 		}
 		if o.AnyServer {
@@ -100,6 +106,50 @@ func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
 		return *distrust
 	}
 	return config, nil
+}
+
+// roots returns nil for those of the host.
+func (o *tlsOptions) roots() (pool *x509.CertPool, err error) {
+	switch {
+	case o.Roots != "":
+		if pool = x509.NewCertPool(); !pool.AppendCertsFromPEM([]byte(o.Roots)) {
+			return nil, native.TypeError("the option ca has no certificate in PEM")
+		}
+	case o.ExtraRoots != "":
+		if pool, err = x509.SystemCertPool(); err == nil {
+			pool.AppendCertsFromPEM([]byte(o.ExtraRoots)) // Node.js, too, accepts a file without any
+		}
+	}
+	return pool, err
+}
+
+// verify returns an error unless a server's certificates are trusted, and have its name.
+func (o *tlsOptions) verify(sent []*x509.Certificate, roots *x509.CertPool) error {
+	leaf, options := sent[0], x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, issuer := range sent[1:] {
+		options.Intermediates.AddCert(issuer)
+	}
+	chains, err := leaf.Verify(options)
+	if err != nil || o.AnyName {
+		return err
+	}
+	// Private certificates often have only a common name, which Node.js accepts. Verify has not
+	// checked that name against the constraints of the issuers.
+	constrains := func(c *x509.Certificate) bool { return len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains) > 0 }
+	if roots != nil && len(leaf.DNSNames) == 0 && !slices.ContainsFunc(chains[0], constrains) {
+		leaf = &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}, IPAddresses: leaf.IPAddresses}
+	}
+	return leaf.VerifyHostname(o.ServerName)
+}
+
+// publicKey returns the bytes that Node.js has in pubkey, whose hash apps pin.
+func publicKey(c *x509.Certificate) []byte {
+	if key, ok := c.PublicKey.(*ecdsa.PublicKey); ok {
+		if point, err := key.Bytes(); err == nil {
+			return point
+		}
+	}
+	return c.RawSubjectPublicKeyInfo
 }
 
 func describe(state tls.ConnectionState, distrust error) (any, error) {
@@ -119,7 +169,7 @@ func describe(state tls.ConnectionState, distrust error) (any, error) {
 	}
 	return native.AsJSON(map[string]any{
 		"version": strings.Replace(tls.VersionName(state.Version), " ", "v", 1), "cipher": tls.CipherSuiteName(state.CipherSuite),
-		"protocol": state.NegotiatedProtocol, "distrust": code, "raw": leaf.Raw,
+		"protocol": state.NegotiatedProtocol, "distrust": code, "raw": leaf.Raw, "pubkey": publicKey(leaf),
 		"certificate": map[string]any{
 			"subject": map[string]string{"CN": leaf.Subject.CommonName}, "issuer": map[string]string{"CN": leaf.Issuer.CommonName},
 			"valid_from": leaf.NotBefore.Format(layout), "valid_to": leaf.NotAfter.Format(layout),

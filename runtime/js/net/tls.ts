@@ -5,53 +5,27 @@ import { Buffer } from '../node/buffer';
 import crypto from '../node/crypto';
 import { type NodeError, nodeError } from '../node/errors';
 import process from '../node/process';
+import { type ContextOptions, defaults, extraRoots, SecureContext } from './context';
 import { Socket, type Target, targetOf } from './socket';
-import { Connection, callBack, type Handshake, joinAddress, type Security, type Wire } from './wire';
+import { Connection, callBack, type Handshake, joinAddress, type Wire } from './wire';
 
-type Certificate = { subjectaltname?: string };
+type Certificate = { subjectaltname?: string; subject?: { CN?: string } };
 
-export interface SecureOptions extends Target {
+export interface SecureOptions extends Target, ContextOptions {
   socket?: Socket;
   servername?: string;
   secureContext?: SecureContext;
-  ca?: unknown;
-  cert?: unknown;
-  key?: unknown;
-  pfx?: unknown;
-  crl?: unknown;
-  minVersion?: string;
-  maxVersion?: string;
   ALPNProtocols?: string[];
   rejectUnauthorized?: boolean;
   checkServerIdentity?(name: string, certificate: Certificate): Error | undefined;
 }
 
-function pem(given: unknown): string {
-  return [given ?? []]
-    .flat()
-    .map((one) => Buffer.from(Object(one).pem ?? one).toString())
-    .join('\n');
-}
-
-class SecureContext {
-  readonly context: Partial<Security>;
-
-  constructor({ ca, cert, key, pfx, crl, minVersion, maxVersion }: SecureOptions = {}) {
-    if (pfx || crl)
-      throw nodeError(
-        TypeError,
-        'ERR_OPTION_NOT_IMPLEMENTED',
-        'wasmatrix lacks the options pfx and crl; give cert and key in PEM',
-      );
-    this.context = { roots: pem(ca), cert: pem(cert), key: pem(key), minVersion, maxVersion };
-  }
-}
-
-function checkServerIdentity(name: string, { subjectaltname = '' }: Certificate): Error | undefined {
+function checkServerIdentity(name: string, { subjectaltname = '', subject }: Certificate): Error | undefined {
   const plain = name.toLowerCase().replace(/\.$/, '');
   const wanted = host.netFamily(name)
     ? [`ip address:${plain}`]
     : [`dns:${plain}`, `dns:${plain.replace(/^[^.]+(?=\..+\.)/, '*')}`];
+  if (!subjectaltname.includes('DNS:') && subject?.CN && wanted.includes(`dns:${subject.CN.toLowerCase()}`)) return undefined;
   if (
     subjectaltname
       .toLowerCase()
@@ -71,7 +45,7 @@ export function trustsAll(options: SecureOptions): boolean {
 }
 
 /** It counts as connecting until it trusts the server, so nothing is sent before. */
-class TLSSocket extends Socket {
+export class TLSSocket extends Socket {
   readonly encrypted = true;
   authorized = false;
   authorizationError: string | null = null;
@@ -113,7 +87,14 @@ class TLSSocket extends Socket {
     const serverName = servername || this._host || 'localhost';
     const anyServer = trustsAll(this.#options);
     callBack(
-      wire.startTLS({ ...this.#context.context, serverName, protocols, anyServer, anyName: Boolean(check) }),
+      wire.startTLS({
+        ...this.#context.context,
+        extraRoots: extraRoots(),
+        serverName,
+        protocols,
+        anyServer,
+        anyName: Boolean(check),
+      }),
       (error, handshake) => {
         if (!handshake || this.destroyed) return void this.destroy(error);
         [this.#handshake, this.servername, this.alpnProtocol] = [handshake, serverName, handshake.protocol || false];
@@ -122,8 +103,7 @@ class TLSSocket extends Socket {
         this.authorizationError = handshake.distrust || wrong?.code || wrong?.message || null;
         this.authorized = !handshake.distrust && !wrong;
         this.connecting = !this.#plain; // that has emitted connect
-        super._open(wire, local, remote);
-        for (const event of ['secure', 'secureConnect']) this.emit(event);
+        super._open(wire, local, remote, ['secure', 'secureConnect']);
       },
     );
   }
@@ -136,7 +116,8 @@ class TLSSocket extends Socket {
         .toUpperCase()
         .replace(/..(?!$)/g, '$&:'),
     );
-    return Object.assign({ raw, fingerprint, fingerprint256, fingerprint512 }, this.#handshake.certificate);
+    const pubkey = Buffer.from(this.#handshake.pubkey, 'base64');
+    return Object.assign({ raw, pubkey, fingerprint, fingerprint256, fingerprint512 }, this.#handshake.certificate);
   }
 
   getProtocol(): string | null {
@@ -169,7 +150,7 @@ export function noServer(): never {
   );
 }
 
-export default {
+export default Object.assign(defaults, {
   TLSSocket,
   SecureContext,
   connect,
@@ -177,6 +158,4 @@ export default {
   createSecureContext: (options?: SecureOptions) => new SecureContext(options),
   createServer: noServer,
   Server: noServer,
-  DEFAULT_MIN_VERSION: 'TLSv1.2',
-  DEFAULT_MAX_VERSION: 'TLSv1.3',
-};
+});

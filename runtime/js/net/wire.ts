@@ -26,6 +26,9 @@ export interface Wire {
 export interface Security {
   serverName: string;
   roots?: string;
+  extraRoots?: string;
+  ciphers?: string;
+  curves?: string;
   cert?: string;
   key?: string;
   protocols?: string[];
@@ -41,8 +44,9 @@ export interface Handshake {
   protocol: string;
   /** The code of the reason why the server isn't trusted, or empty. */
   distrust: string;
-  /** The certificate in base64. */
+  /** The certificate and its key in base64. */
   raw: string;
+  pubkey: string;
   certificate: { subjectaltname: string };
 }
 

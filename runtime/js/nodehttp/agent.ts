@@ -1,12 +1,16 @@
 // Agents find the socket for a request. The node keeps connections alive, so they keep none.
 
 import type { Callback } from '../core/context';
+import { host as node } from '../core/host';
+import { extraRoots, SecureContext } from '../net/context';
 import { ownServer } from '../net/ports';
-import { connect, type Socket } from '../net/socket';
+import { connect, lackingOption, type Socket } from '../net/socket';
 import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
+import { joinAddress } from '../net/wire';
+import type { NodeError } from '../node/errors';
 import { EventEmitter, initEmitter } from '../node/events';
 import type { ClientRequest } from './client';
-import { gateway } from './gateway';
+import { gateway, SecureGateway } from './gateway';
 
 export interface AgentOptions extends SecureOptions {
   keepAlive?: boolean;
@@ -39,6 +43,7 @@ export class Agent extends EventEmitter {
 
   addRequest(request: ClientRequest, given: AgentOptions): void {
     const options = { ...given, ...this.options, path: given.socketPath };
+    options.servername ??= serverNameOf(request);
     const name = this.getName(options);
     const begin = (): void => this.createSocket(request, options, (error, socket) => request.onSocket(socket, error));
     if ((this.sockets[name]?.length ?? 0) < this.maxSockets) begin();
@@ -60,7 +65,7 @@ export class Agent extends EventEmitter {
   }
 
   createConnection(options: AgentOptions): Socket {
-    return needsSocket(options) ? connect(options) : gateway('http:', options);
+    return needsSocket(options) ? connect(options) : gateway(options);
   }
 
   destroy(): void {
@@ -75,9 +80,7 @@ export class SecureAgent extends Agent {
   }
 
   override createConnection(options: AgentOptions): Socket {
-    const { ca, cert, pfx, crl, secureContext, checkServerIdentity, socket } = options;
-    const ownTLS = ca || cert || pfx || crl || secureContext || checkServerIdentity || socket || trustsAll(options);
-    return ownTLS || needsSocket(options) ? connectTLS(options) : gateway('https:', options);
+    return needsSocket(options) || needsHandshake(options) ? connectTLS(options) : new SecureGateway(options);
   }
 }
 
@@ -99,8 +102,35 @@ export function initSecureAgent(agent: SecureAgent, options?: AgentOptions): voi
 }
 
 /** Reports whether the node can't make a request. Apps use lookup to keep requests from some addresses. */
-function needsSocket({ host, port, path, switches, lookup }: AgentOptions): boolean {
-  return Boolean(path || switches || lookup || ownServer(host!, Number(port)));
+function needsSocket(options: AgentOptions): boolean {
+  const { host, port, path, switches, lookup } = options;
+  return Boolean(path || switches || lookup || lackingOption(options) || ownServer(host!, Number(port)));
+}
+
+/** Reports whether a request has other settings of TLS than the node's shared connections. */
+function needsHandshake(options: AgentOptions): boolean {
+  const { host, port, servername, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
+  if (secureContext || checkServerIdentity || socket || trustsAll(options)) return true;
+  if (servername && servername.toLowerCase() !== host?.toLowerCase()) return true;
+  if (protocols?.length && !protocols.includes('http/1.1')) return true;
+  if (Object.values(new SecureContext(options).context).some(Boolean)) return true;
+  // Extra roots only add trust, so an app without the grant tcp still reaches public servers.
+  return extraRoots() !== '' && mayConnect(joinAddress(host!, port!));
+}
+
+function mayConnect(address: string): boolean {
+  try {
+    node.netClose(node.netConnect(address));
+    return true;
+  } catch (error) {
+    return (error as NodeError).code !== 'EACCES'; // the real attempt reports other errors
+  }
+}
+
+/** Returns the name in the header Host, which the certificate must have. An IP address is no name. */
+function serverNameOf(request: ClientRequest): string {
+  const name = `${request.getHeader('host') ?? ''}`.split(':')[0];
+  return name[0] === '[' || node.netFamily(name) ? '' : name;
 }
 
 /** Calls a function that returns a socket, or passes one to its callback, or both. */

@@ -8,6 +8,7 @@ import { listen } from '../node/events';
 import { urlToHttpOptions } from '../node/url';
 import { URL } from '../url';
 import { type Agent, type AgentOptions, obtain } from './agent';
+import { clientChannels } from './channels';
 import { checkUnsent, fieldsOf, validateHeaderName } from './headers';
 import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
 import { OutgoingMessage } from './outgoing';
@@ -89,6 +90,7 @@ export class ClientRequest extends OutgoingMessage {
     if (this.agent) this.agent.addRequest(this, target);
     else
       obtain(options.createConnection!, { ...target, path: options.socketPath }, (error, socket) => this.onSocket(socket, error));
+    clientChannels.created.publish({ request: this });
   }
 
   #check(usual: Agent): void {
@@ -126,6 +128,7 @@ export class ClientRequest extends OutgoingMessage {
   override _implicitHeader(): void {
     checkUnsent(this, 'render');
     this._storeHeader(`${this.method} ${this.path} HTTP/1.1\r\n`);
+    if (clientChannels.start.hasSubscribers) nextTick(() => clientChannels.start.publish({ request: this }));
   }
 
   onSocket(socket: Socket | undefined, error?: unknown): void {
@@ -165,6 +168,7 @@ export class ClientRequest extends OutgoingMessage {
       return;
     }
     this.res = response;
+    clientChannels.finish.publish({ request: this, response });
     response.on('end', () => (this.writableFinished ? socket.destroy() : this.once('finish', () => socket.destroy())));
     if (!this.emit('response', response)) response._dump();
   }
@@ -191,6 +195,7 @@ export class ClientRequest extends OutgoingMessage {
   #fail(error: unknown): void {
     if (this.#failed) return;
     this.#failed = true;
+    clientChannels.error.publish({ request: this, error });
     this.emit('error', error);
   }
 

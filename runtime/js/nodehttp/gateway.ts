@@ -2,9 +2,12 @@
 
 import { AbortController } from '../events';
 import { exchange } from '../http/fetch';
+import { headerValue } from '../http/headers';
 import { streamOf } from '../http/payload';
 import { Socket, type Target } from '../net/socket';
+import { type SecureOptions, TLSSocket } from '../net/tls';
 import { type Chunk, callBack, joinAddress, joined, type Received, type Wire } from '../net/wire';
+import { nodeError } from '../node/errors';
 import type { Done } from '../node/stream_base';
 import { FixedLengthStream, IdentityTransformStream, type ReadableStream } from '../streams';
 import { chunked, type Head, type Listener, Parser } from './parser';
@@ -52,9 +55,11 @@ class Gateway implements Wire, Listener {
     const [{ method, url, headers }, content] = await this.#request.promise;
     const list = headers.map((text, n) => (n % 2 === 0 ? text.toLowerCase() : text));
     if (list.some((text, n) => n % 2 === 0 && text === 'expect')) yield joined(['HTTP/1.1 100 Continue\r\n\r\n']);
+    const named = headerValue(list, 'host');
+    const site = named && !this.origin.includes(`//${named}:`) && !this.origin.endsWith(`//${named}`) ? named : undefined;
     try {
       const hop = { method: method!, url: this.origin + url, list, content, signal: this.#aborter.signal };
-      const [status, text, received, body] = await exchange({ ...hop, component: undefined, undecoded: true });
+      const [status, text, received, body] = await exchange({ ...hop, component: undefined, undecoded: true, site });
       const lines = received.map((part, n) => (n % 2 === 0 ? `${part}: ` : `${part}\r\n`)).join('');
       yield joined([`HTTP/1.1 ${status} ${text}\r\n${lines}\r\n`]);
       const reader = streamOf(body).getReader();
@@ -82,8 +87,58 @@ class Gateway implements Wire, Listener {
   }
 }
 
-export function gateway(protocol: string, { host, port }: Target): Socket {
-  const [socket, address] = [new Socket(), joinAddress(host!, port!)];
-  socket._open(new Gateway(`${protocol}//${address}`), '127.0.0.1:0', address);
-  return protocol === 'https:' ? Object.assign(socket, { encrypted: true, authorized: true }) : socket;
+/** Opens a socket without a connection or a handshake of its own. */
+function open(socket: Socket, protocol: string, { host, port }: Target): Socket {
+  const address = joinAddress(host!, port!);
+  Socket.prototype._open.call(socket, new Gateway(`${protocol}//${address}`), '127.0.0.1:0', address);
+  return socket;
+}
+
+export function gateway(target: Target): Socket {
+  return open(new Socket(), 'http:', target);
+}
+
+function noHandshake(): Error {
+  const advice = "use checkServerIdentity, or listen for secureConnect during the request's event socket";
+  return nodeError(
+    Error,
+    'ERR_TLS_INVALID_STATE',
+    `the request uses a shared connection of the node; to see the certificate, ${advice}`,
+  );
+}
+
+/** It connects by itself if the app waits for the handshake, which is how apps pin certificates. */
+export class SecureGateway extends TLSSocket {
+  #shared = true;
+  #reads = false;
+
+  constructor(options: SecureOptions) {
+    super(undefined, options);
+    this.authorized = true;
+    open(this, 'https:', options).on('newListener', (event) => {
+      if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
+    });
+  }
+
+  #connectDirectly(options: SecureOptions): void {
+    if (!this.#shared || this.destroyed || this.bytesRead > 0) return;
+    if (this.bytesWritten > 0) {
+      this.destroy(noHandshake());
+      return;
+    }
+    this.#shared = this.authorized = false;
+    this._handle?.close();
+    this.connect(options);
+    if (this.#reads) this._read();
+  }
+
+  override _read(): void {
+    this.#reads = true;
+    super._read();
+  }
+
+  override getPeerCertificate(): object {
+    if (this.#shared) throw noHandshake();
+    return super.getPeerCertificate();
+  }
 }

@@ -16,7 +16,7 @@ import { URL } from '../url';
 import { fields } from './headers';
 import { beginMessage, connectionReset, endMessage, type IncomingMessage } from './incoming';
 import type { ServerResponse } from './response';
-import { Server } from './server';
+import { announce, Server } from './server';
 
 /** Makes a Response of what a ServerResponse writes, which is only its body. */
 class Answer implements Wire {
@@ -110,6 +110,7 @@ async function handleAsNodeRequest(
   });
   response.on('finish', () => socket.destroySoon()).assignSocket(socket);
   readBody(request, message);
+  announce(server, socket, message, response);
   server.emit('request', message, response);
   if (!response.finished) listen(request.signal, 'abort', () => socket.destroy());
   waitUntil(closed.promise); // for the listeners of finish and close

@@ -7,6 +7,7 @@ import type { Socket } from '../net/socket';
 import { wrap } from '../node/buffer';
 import { invalidType, type NodeError } from '../node/errors';
 import { listen } from '../node/events';
+import { serverChannels } from './channels';
 import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
 import { type Head, type Listener, maxHeaderSize, Parser } from './parser';
 import { ServerResponse, statusTexts } from './response';
@@ -55,6 +56,14 @@ export class Server extends NetServer {
   }
 }
 
+/** Publishes a request before the server emits it, and the end of its response. */
+export function announce(server: Server, socket: Socket, request: IncomingMessage, response: ServerResponse): void {
+  const { created, start, finish } = serverChannels;
+  if (created.hasSubscribers) created.publish({ request, response });
+  if (start.hasSubscribers) start.publish({ request, response, socket, server });
+  if (finish.hasSubscribers) response.on('finish', () => finish.publish({ request, response, socket, server }));
+}
+
 /** A connection. Its next request waits for the response to the previous one. */
 class Client implements Listener {
   /** It is set until the request is read and answered. */
@@ -99,6 +108,7 @@ class Client implements Listener {
     this.request = request;
     this.#response = response;
     response.shouldKeepAlive = head.keepAlive;
+    announce(server, socket, request, response);
     response.on('finish', () => this.#answered(request, response));
     response._attach(socket);
     const { expect } = request.headers;
