@@ -56,6 +56,8 @@ offerKind('ratelimit', (target) => require('./bindings/ratelimit').rateLimiter(t
 offerKind('entrypoint', (target) => objects().entrypoint!(target));
 offerKind('absent', (target, name) => require('./bindings/absent').absent(target, name));
 
+if (isProcess) require('./process/globals');
+
 // The node calls these, like those of core/entry.ts.
 export const takeObjectEvent = (event: unknown): unknown => objects().takeEvent!(event);
 export const allocateInObject = (bytes: number): unknown => objects().allocate!(bytes);

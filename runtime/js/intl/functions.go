@@ -24,6 +24,7 @@ var Functions = native.Functions{
 	"intlCase":      changeCase,
 	"intlSegments":  segments,
 	"intlWeek":      week,
+	"intlOffset":    zoneOffset,
 	"intlAllValues": allValues,
 }
 

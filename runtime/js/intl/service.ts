@@ -28,6 +28,8 @@ declare module '../core/host' {
     /** Returns where the segments end. The number is negative for one with a letter or a digit. */
     intlSegments(description: string, text: string): number[];
     intlWeek(tag: string): [firstDay: number, weekendStart: number, weekendEnd: number, minimalDays: number];
+    /** Returns how many milliseconds the zone of a DateTimeFormat is ahead of UTC. */
+    intlOffset(description: string, time: number): number;
     intlAllValues(key: string): string[];
   }
 }
@@ -57,10 +59,14 @@ const namesOf = Object.fromEntries(
   Object.entries(optionsOf).map(([kind, names]) => [kind, `localeMatcher ${names}`.split(/\s+/)]),
 );
 
+/** The default time zone, unless it is UTC. See local.ts. */
+export const local: { zone?: string } = {};
+
 /** Returns the arguments of a constructor as text. The node checks them when it first gets that. */
 export function describe(kind: Kind, locales: Locales, given: Options, purpose?: 'date' | 'time' | 'all'): string {
   const tags = tagsOf(locales);
   const options: Record<string, string | undefined> = { purpose };
+  if (local.zone && kind === 'DateTimeFormat') options.timeZone = local.zone;
   if (given === null) throw new TypeError(`the options of Intl.${kind} must be an object`);
   if (given !== undefined) {
     for (const name of namesOf[kind]) {

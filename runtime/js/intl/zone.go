@@ -51,6 +51,20 @@ func (z zone) String() string {
 	return z.name
 }
 
+// zoneOffset returns how many milliseconds the zone of a DateTimeFormat is ahead of UTC at a time.
+func zoneOffset(c *native.Call) (any, error) {
+	s, err := serviceOf(c)
+	if err != nil {
+		return nil, err
+	}
+	f, ok := s.worker.(*dateFormat)
+	if !ok {
+		return nil, native.TypeError("this class of Intl has no time zone")
+	}
+	_, seconds := time.UnixMilli(int64(c.Number(1))).In(f.zone.location).Zone()
+	return seconds * 1000, nil
+}
+
 var zoneNames = sync.OnceValue(func() []string {
 	var names []string
 	for _, key := range cldr.Shared().Below("zone/") {
