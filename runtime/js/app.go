@@ -23,7 +23,8 @@ const appFile = "app.js"
 type App struct {
 	script *script.Script
 	// places is the source map, or nil. Most apps never need it.
-	places func() *sourcemap.Consumer
+	places  func() *sourcemap.Consumer
+	columns func() *columns
 
 	streaks native.Streaks
 }
@@ -34,7 +35,11 @@ func Open(module []byte) (*App, error) {
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it explains itself
 	}
-	return &App{script: s, places: sync.OnceValue(func() *sourcemap.Consumer { return readPlaces(s.SourceMap) })}, nil
+	return &App{
+		script:  s,
+		places:  sync.OnceValue(func() *sourcemap.Consumer { return readPlaces(s.SourceMap) }),
+		columns: sync.OnceValue(func() *columns { return newColumns(s.Source) }),
+	}, nil
 }
 
 // seed returns the secret of the engine's hash tables. Visitors who lack the bundle can't choose
@@ -75,6 +80,13 @@ func (a *App) Exports(name string) bool { return a.script.Exports(name) }
 // Imported returns the WebAssembly that the script imports.
 func (a *App) Imported() []script.File { return a.script.Imported }
 
+var lastMatch = regexp.MustCompile(`RegExp(\[|\.(\$|input|lastMatch|lastParen|leftContext|rightContext))`)
+
+// readsLastMatch reports whether the script may use RegExp.$1 or the like. Others don't pay for it.
+func (a *App) readsLastMatch() bool {
+	return a.script.Settings.Process || lastMatch.Match(a.script.Source)
+}
+
 var placeInBundle = regexp.MustCompile(`(\bat |\()` + regexp.QuoteMeta(appFile) + `:(\d{1,9}):(\d{1,9})`)
 
 // longestMapped is the length of the longest text whose places are mapped. Stacks are far shorter.
@@ -86,7 +98,8 @@ func (a *App) mapPlaces(r *native.Run, text string) string {
 		return text
 	}
 	var places *sourcemap.Consumer
-	if r.Block(func() { places = a.places() }); places == nil {
+	var index *columns
+	if r.Block(func() { places, index = a.places(), a.columns() }); places == nil {
 		return text
 	}
 	return placeInBundle.ReplaceAllStringFunc(text, func(place string) string {
@@ -96,7 +109,8 @@ func (a *App) mapPlaces(r *native.Run, text string) string {
 		if line > 1 { // the engine counts the columns of the first line from 0, and all others from 1
 			column--
 		}
-		file, line, column := sourceOf(places, line, column)
+		at := index.inMap(position{line, column})
+		file, line, column := sourceOf(places, at.line, at.column)
 		if file == "" || len(file) > longestFile {
 			return place
 		}

@@ -187,6 +187,13 @@ func (l *loop) loadLibrary() error {
 	if e.SetRoot(exports); slices.Contains(l.run.Settings.Modules, script.AsyncHooks) {
 		e.Carry(e.Get(exports, "carry"))
 	}
+	if l.app.readsLastMatch() {
+		array := l.ask("offerLastMatch")
+		if array.Threw() {
+			return l.caughtInLibrary()
+		}
+		e.KeepLastMatch(array)
+	}
 	return l.tell("prepare")
 }
 

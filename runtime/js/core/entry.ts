@@ -6,6 +6,7 @@ import { app, missingHandler, type Trigger } from './run';
 
 export { carry } from './context';
 export { describe, report, unhandled } from './errors';
+export { offerLastMatch } from './lastmatch';
 export { withoutSets } from './regexp';
 export { begin } from './run';
 export { runTicks } from './ticks';

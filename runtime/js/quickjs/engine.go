@@ -61,6 +61,8 @@ const (
 	mayRetryAt  // see [retryAllocations]
 	keptAt      // see [keepCaptured]
 	carrierAt   // see [Engine.Carry]; zero if there is none
+	lastMatchAt // see [Engine.KeepLastMatch]; zero if there is no array
+	matchedAt   // the result of exec, while it is put into that array
 	argumentsAt // two values, for the functions that [Module] adds
 	_
 	carriedAt // three values, likewise

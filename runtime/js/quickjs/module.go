@@ -51,6 +51,7 @@ var adapted = sync.OnceValue(func() (a adaptation) {
 	m.export(compiler, m.wrap(compiler, func(code, byte) []code { return []code{withBoth(compilerMagic, constant(0))} }))
 
 	carryCallbacks(m)
+	recordMatches(m)
 	triggerCollections(m)
 	retryAllocations(m)
 	if Used == Older {

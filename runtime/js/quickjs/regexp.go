@@ -63,6 +63,25 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	return compiled
 }
 
+// KeepLastMatch takes an array with one element, which each successful match replaces.
+func (e *Engine) KeepLastMatch(array Value) {
+	le.PutUint64(e.view(lastMatchAt, valueBytes), uint64(array))
+}
+
+// recordMatches wraps exec, which the other methods call. A replacement in JavaScript would slow
+// all of them down.
+func recordMatches(m *editor) {
+	m.wrap("js_regexp_exec", func(original code, _ byte) []code {
+		context, result, tag := local(0), loadValue(matchedAt), load(matchedAt+4)
+		keep := m.call("JS_SetPropertyUint32", context, loadValue(lastMatchAt), constant(0), m.call("JS_DupValue", context, result))
+		return []code{
+			when(load(lastMatchAt),
+				storeValue(matchedAt, original), when(equals(tag, tagObject), apply(opDrop, keep)), apply(opReturn, result)),
+			original,
+		}
+	})
+}
+
 // mostSteps is how many instructions isAnchored looks at. It also ends loops.
 const mostSteps = 100
 

@@ -42,3 +42,14 @@ test('only patterns that always begin with ^ stay at the start', () => {
   assert.deepEqual('abab'.match(/^a|(^b)/g), ['a']);
   assert.deepEqual('aba'.split(/^a/), ['', 'ba']);
 });
+
+test('RegExp has the parts of the last successful match', () => {
+  assert.ok(/(y+)(x)?-(M+)/.test('<yyyy-MM>') && !/(z)/.test('a'));
+  assert.deepEqual([RegExp.$1, RegExp.$2, RegExp.$9, RegExp.lastParen, RegExp['$&']], ['yyyy', '', '', 'MM', 'yyyy-MM']);
+  assert.deepEqual([RegExp.leftContext, RegExp.rightContext, RegExp.input], ['<', '>', '<yyyy-MM>']);
+  for (const method of ['match', 'search', 'replace']) {
+    `-${method}-`[method](/(\w+)/g, 'x');
+    assert.equal(RegExp.$1, method);
+  }
+  assert.equal('ab'.replace(/(b)/, () => RegExp.$1.toUpperCase()), 'aB');
+});
