@@ -3,6 +3,7 @@ package wrangler
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
@@ -34,12 +35,17 @@ func (t *translator) applies(c change) bool {
 	return slices.Contains(t.flags, c.on) || t.date() >= c.date && !slices.Contains(t.flags, c.off)
 }
 
-// date returns the compatibility date, or "".
+// date returns the compatibility date, or "". Dates are compared as text, so it corrects other
+// separators and missing zeros.
 func (t *translator) date() string {
-	if n := t.config.Get("compatibility_date"); n != nil {
-		return n.Text
+	n := t.config.Get("compatibility_date")
+	if n == nil {
+		return ""
 	}
-	return ""
+	if date, err := time.Parse("2006-1-2", strings.NewReplacer("/", "-", ".", "-", " ", "").Replace(n.Text)); err == nil {
+		return date.Format(time.DateOnly)
+	}
+	return n.Text
 }
 
 // readFlags passes the changes on to the script. It needs the bindings.
@@ -64,8 +70,14 @@ func (t *translator) noteFlags() {
 			t.note(flag.Place, "the flag %.60s has no effect: all scripts get the same APIs", flag.Text)
 		}
 	}
-	if date := t.date(); date != "" && date < standardSince {
-		t.note(t.config.Get("compatibility_date").Place,
-			"URL and other APIs follow today's standards, and not Cloudflare's behavior of %.10s", date)
+	date, given := t.date(), t.config.Get("compatibility_date")
+	switch _, err := time.Parse(time.DateOnly, date); {
+	case date == "":
+	case err != nil:
+		t.note(given.Place, "compatibility_date %.40q is not a date, so the wrong changes may apply; write it as YYYY-MM-DD", date)
+	case date < standardSince:
+		t.note(given.Place, "URL and other APIs follow today's standards, and not Cloudflare's behavior of %s", date)
+	case date != given.Text:
+		t.note(given.Place, "compatibility_date %.40q is read as %s", given.Text, date)
 	}
 }

@@ -16,7 +16,7 @@ var (
 	// inherited keys apply to all environments that don't have their own.
 	inherited = strings.Fields(`name main compatibility_date compatibility_flags node_compat route routes workers_dev tsconfig
 		jsx_factory jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs
-		addresses pages_build_output_dir migrations exports wasmatrix`)
+		addresses pages_build_output_dir migrations exports keep_names wasmatrix`)
 	// own keys apply only where they stand.
 	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services hyperdrive ratelimits
 		images durable_objects`)
@@ -29,7 +29,7 @@ var harmless = map[string]string{
 	"they are for editors, or for wrangler itself":    `$schema dev send_metrics dependencies_instrumentation`,
 	"a deploy creates no previews":                    `preview_urls previews`,
 	"nodes always keep logs, metrics and source maps": `observability upload_source_maps`,
-	"the code stays the same": `minify keep_names no_bundle preserve_file_names base_dir type
+	"the code stays the same": `minify no_bundle preserve_file_names base_dir type
 		webpack_config`,
 	"they only describe what is reported as lacking": `python_modules cloudchamber`,
 	"build tools write them about their own procedure": `configPath userConfigPath topLevelName definedEnvironments

@@ -101,6 +101,7 @@ type Bundle struct {
 	Define, Alias                     map[string]string
 	TSConfig, JSXFactory, JSXFragment string
 	Rules                             []Rule
+	DropNames                         bool // keep_names is false
 }
 
 // Rule says how files are imported.
@@ -234,6 +235,7 @@ func (t *translator) readScript(main *tree.Node) {
 	t.Bundle = Bundle{
 		Define: t.pairs(t.config.Get("define")), Alias: t.pairs(t.config.Get("alias")), TSConfig: t.text(t.config.Get("tsconfig")),
 		JSXFactory: t.text(t.config.Get("jsx_factory")), JSXFragment: t.text(t.config.Get("jsx_fragment")),
+		DropNames: isFalse(t.config.Get("keep_names")),
 	}
 	for _, rule := range t.list(t.config.Get("rules")) {
 		t.table(rule, "type", "globs", "fallthrough")

@@ -92,7 +92,7 @@ var translations = []struct {
 		alias = {a = "./b"}
 		rules = [{type = "Text", globs = ["**/*.md"], fallthrough = true}]
 		build = {command = "make", watch_dir = ["src", "lib/"]}`, Options{}, []string{
-		"bundle {map[DEBUG:false] map[a:./b]    [{Text [**/*.md]}]}", `worker node true, cron ""`, "worker build: make",
+		"bundle {map[DEBUG:false] map[a:./b]    [{Text [**/*.md]}] false}", `worker node true, cron ""`, "worker build: make",
 		"worker watch: src lib",
 	}},
 	{"variables", `{"name": "shop", "main": "a.js", "secrets": {"required": ["KEY", "GIVEN"]},
@@ -173,6 +173,10 @@ var translations = []struct {
 		"note w.toml:3:1: workers_dev is false, but the app keeps its route / for all hosts; a deploy with --without worker ends that",
 	}},
 	{"node by date", start + `compatibility_date = "2026-08-04"`, Options{}, []string{`worker node true, cron ""`}},
+	{"date with slashes", start + `compatibility_date = "2026/1/15"`, Options{},
+		[]string{"!node true", `note w.toml:3:1: compatibility_date "2026/1/15" is read as 2026-01-15`}},
+	{"no date", start + `compatibility_date = "today"`, Options{},
+		[]string{`note w.toml:3:1: compatibility_date "today" is not a date, so the wrong changes may apply; write it as YYYY-MM-DD`}},
 	{"no node", start + "compatibility_date = '2026-08-04'\ncompatibility_flags = ['no_nodejs_compat']", Options{},
 		[]string{"!node true", "!note"}},
 	{"without effect", start + "cache.enabled = true\nlogpush = false\ncompatibility_flags = ['url_original']", Options{}, []string{
@@ -205,6 +209,14 @@ func TestWorkersBecomeApps(t *testing.T) {
 			if absent, ok := strings.CutPrefix(want, "!"); ok && strings.Contains(all, absent) || !ok && !slices.Contains(lines, want) {
 				t.Errorf("%s: want %s in:\n%s", c.name, want, all)
 			}
+		}
+	}
+}
+
+func TestNamesAreKeptUnlessTheFileSaysOtherwise(t *testing.T) {
+	for line, want := range map[string]bool{"": false, "keep_names = true": false, "keep_names = false": true} {
+		if got, err := translate(start+line, Options{}); err != nil || got.Bundle.DropNames != want {
+			t.Errorf("%q: got %+v, %v", line, got, err)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func (a *Source) translate() error {
 	for name, settings := range w.Scripts {
 		options := jsbuild.Options{
 			Dir: a.dir, Define: w.Bundle.Define, Alias: w.Bundle.Alias, TSConfig: w.Bundle.TSConfig,
-			JSXFactory: w.Bundle.JSXFactory, JSXFragment: w.Bundle.JSXFragment, Settings: settings,
+			JSXFactory: w.Bundle.JSXFactory, JSXFragment: w.Bundle.JSXFragment, DropNames: w.Bundle.DropNames, Settings: settings,
 		}
 		for _, rule := range w.Bundle.Rules {
 			options.Rules = append(options.Rules, jsbuild.Rule(rule))

@@ -36,6 +36,8 @@ type Options struct {
 	TSConfig string
 	// JSXFactory and JSXFragment replace React.createElement and React.Fragment.
 	JSXFactory, JSXFragment string
+	// DropNames omits the calls of a helper that give renamed functions and classes their names back.
+	DropNames bool
 	// Rules choose the files that are imported as text or bytes. They come before the default ones.
 	Rules []Rule
 	// Development sets process.env.NODE_ENV to development instead of production.
@@ -195,7 +197,7 @@ func (b *bundler) esbuildOptions() api.BuildOptions {
 		Loader: map[string]api.Loader{".js": api.LoaderJSX, ".mjs": api.LoaderJSX, ".cjs": api.LoaderJSX},
 		Define: define, Alias: b.Alias, Tsconfig: b.TSConfig, JSXFactory: b.JSXFactory, JSXFragment: b.JSXFragment,
 		// Each guest has the text of all functions in its memory. Names stay, for stack traces.
-		MinifyWhitespace: true, LegalComments: api.LegalCommentsNone, KeepNames: true,
+		MinifyWhitespace: true, LegalComments: api.LegalCommentsNone, KeepNames: !b.DropNames,
 		Sourcemap: api.SourceMapExternal, SourcesContent: api.SourcesContentExclude,
 		Plugins: []api.Plugin{
 			{Name: "packages", Setup: b.setUpPackages}, {Name: "files", Setup: b.setUpFiles}, {Name: "built-ins", Setup: b.setUpBuiltIns},
