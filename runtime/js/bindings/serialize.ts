@@ -15,6 +15,7 @@ const views: Record<string, new (buffer: ArrayBuffer) => object> = {
   Uint16Array,
   Int32Array,
   Uint32Array,
+  Float16Array: Reflect.get(globalThis, 'Float16Array'),
   Float32Array,
   Float64Array,
   BigInt64Array,
@@ -25,8 +26,8 @@ const errors: Record<string, ErrorConstructor> = { EvalError, RangeError, Refere
 
 const boxes = [Boolean, Number, String, BigInt];
 
-/** The named members and the holes of an array, or the cause of an error. */
-type Addition = [ref: number, members: [string, unknown][], holes: number[]];
+/** The named members of an array or an error, and the holes of an array. */
+type Addition = [ref: number, members: [name: string, value: unknown, enumerable: boolean][], holes: number[]];
 
 /** Reports whether a value is itself in the text. */
 export function isLiteral(value: unknown): boolean {
@@ -47,18 +48,33 @@ function isIrregular(array: unknown[]): boolean {
   return Object.values(array).length !== array.length || array.includes(undefined);
 }
 
-function encodeAddition(ref: number, value: unknown[] | Error, encode: (value: unknown) => unknown): Addition {
-  if (!Array.isArray(value)) return [ref, [['cause', encode(value.cause)]], []];
+function encodeAddition(value: unknown[] | Error, seen: Map<unknown, number>, encode: (value: unknown) => unknown): Addition {
+  const ref = seen.get(value)!;
+  if (!Array.isArray(value)) return [ref, encodeDetails(value, seen, encode), []];
   const holes = [];
   for (let n = 0; n < value.length; n++) if (!(n in value)) holes.push(n);
   const names = Object.keys(value).slice(value.length - holes.length);
-  return [ref, names.map((name) => [name, encode(Reflect.get(value, name))]), holes];
+  return [ref, names.map((name) => [name, encode(Reflect.get(value, name)), true]), holes];
+}
+
+/** Leaves out the members that can't be cloned, as the error matters more. */
+function encodeDetails(error: Error, seen: Map<unknown, number>, encode: (value: unknown) => unknown): Addition[1] {
+  const members: Addition[1] = [];
+  for (const [name, { value, enumerable, get }] of Object.entries(Object.getOwnPropertyDescriptors(error))) {
+    const count = seen.size;
+    try {
+      if (name !== 'stack' && name !== 'message' && !get) members.push([name, encode(value), enumerable!]);
+    } catch (failure) {
+      if ((failure as Error).name !== 'DataCloneError') throw failure;
+      for (const [part, ref] of seen) if (ref >= count) seen.delete(part);
+    }
+  }
+  return members;
 }
 
 function decodeAddition(owner: object, [, members, holes]: Addition, decode: (value: unknown) => unknown): void {
-  const enumerable = Array.isArray(owner);
   for (const hole of holes) Reflect.deleteProperty(owner, hole);
-  for (const [name, member] of members)
+  for (const [name, member, enumerable] of members)
     Object.defineProperty(owner, name, { value: decode(member), writable: true, enumerable, configurable: true });
 }
 
@@ -92,7 +108,7 @@ export function serialize(root: unknown, special?: (value: object) => unknown[] 
     if (value instanceof Date) return ['Date', encode(value.getTime())];
     if (value instanceof RegExp) return ['RegExp', [value.source, value.flags]];
     if (value instanceof Error) {
-      if (Object.hasOwn(value, 'cause')) incomplete.push(value);
+      incomplete.push(value);
       return ['Error', [value.name, value.message, value.stack, ...(value instanceof DOMException ? [true] : [])]];
     }
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
@@ -104,7 +120,8 @@ export function serialize(root: unknown, special?: (value: object) => unknown[] 
   const encoded = encode(root) as [string, unknown, Addition[]?];
   // The list grows while its members are encoded.
   for (let n = 0; n < incomplete.length; n++) {
-    const addition = encodeAddition(seen.get(incomplete[n])!, incomplete[n], encode);
+    if (!seen.has(incomplete[n])) continue;
+    const addition = encodeAddition(incomplete[n], seen, encode);
     if (addition[1].length + addition[2].length === 0) continue;
     encoded[2] ??= [];
     encoded[2].push(addition);

@@ -10,6 +10,8 @@ async function each(list, f) {
 const steps = (...list) => each(list, (f) => f());
 
 export const inside = {
+  _user: () => ({ home: { city: 'London' } }),
+
   keys: (s) =>
     steps(
       () => s.get('a'),

@@ -44,6 +44,8 @@ export const outside = {
 
   members: (stub) => Promise.all([() => stub.nope(), () => stub.log, () => stub.env, () => stub.alarm(), () => stub.notes].map(tried)),
 
+  pipelining: async (stub) => [await kind(() => stub.echo().nope), await stub.run('_user').home.city],
+
   async order(stub) {
     const sizes = Array.from({ length: 50 }, (_, n) => (n % 7 === 0 ? 100_000 : 0));
     const places = await Promise.all(sizes.map((size, n) => stub.note(n, 'x'.repeat(size))));

@@ -27,6 +27,12 @@ test('stored values keep all their parts', () => {
   assert.deepEqual([Object.keys(got.error), got.boxed.valueOf(), got.aborted.name], [[], 1n, 'AbortError']);
 });
 
+test('a stored error keeps the members that can be cloned', () => {
+  const error = Object.assign(new Error('a'), { name: 'Own', client: [new Error('b'), user, () => {}], code: 7, users: [user, user] });
+  const got = deserialize(serialize(error));
+  assert.deepEqual({ ...got }, { name: 'Own', code: 7, users: [user, user] });
+});
+
 test('values have the format of version 0.4, apart from the additions at the end', () => {
   const [shared, old] = [{}, '["Array",[["Array",[["undefined"]]],["Object",[]],["ref",2]]]'];
   assert.deepEqual(deserialize(old), [[undefined], {}, {}]);
