@@ -3,6 +3,7 @@
 export * from './extended';
 
 import './names';
+import './process/globals';
 import { loadModule } from './core/modules';
 
 // The node calls these, like those of core/entry.ts.

@@ -5,7 +5,6 @@ export * from './main';
 import './node/callsites';
 import { offerKind } from './bindings/kinds';
 import { offerModule } from './core/modules';
-import { isProcess } from './core/run';
 
 type Exports = Record<string, (...args: unknown[]) => unknown>;
 declare function require(path: string): Exports;
@@ -55,8 +54,6 @@ offerKind('hyperdrive', (_, name) => require('./net/hyperdrive').hyperdrive(name
 offerKind('ratelimit', (target) => require('./bindings/ratelimit').rateLimiter(target));
 offerKind('entrypoint', (target) => objects().entrypoint!(target));
 offerKind('absent', (target, name) => require('./bindings/absent').absent(target, name));
-
-if (isProcess) require('./process/globals');
 
 // The node calls these, like those of core/entry.ts.
 export const takeObjectEvent = (event: unknown): unknown => objects().takeEvent!(event);

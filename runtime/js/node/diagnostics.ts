@@ -1,4 +1,4 @@
-// node:diagnostics_channel. The built-in modules publish nothing.
+// node:diagnostics_channel. Of the built-in modules, only node:http publishes.
 
 import type { Callback } from '../core/context';
 import { report } from '../core/errors';
