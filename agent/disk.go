@@ -170,6 +170,7 @@ func (d *disk) connect(database string) (volume.Run, func()) {
 	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
 		g := d.guest.GrantOf(capability.TypeSQL)
 		st.ReadOnly = g.GetCapabilityId() != capability.TypeSQL || !slices.Contains(g.GetPermissions(), capability.SQLWrite)
+		st.ReadOnly = st.ReadOnly && !st.OfNode // the node records that a reader uses a file
 		return runOn(d.forCatalog, number, database)(ctx, st)
 	}, done
 }

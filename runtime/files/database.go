@@ -30,8 +30,11 @@ type Databases interface {
 	Import(path string, content io.Reader, change func() error) error
 	// Move renames and removes files. Their connections keep their content.
 	Move(moves []Move, change func() error) error
-	// Truncate removes a file. Its connections fail until the path has a database again.
-	Truncate(path string, change func() error) error
+	// Truncate removes a file. Its connections fail until the path has a database again. With keep,
+	// a restart before that finds the old database.
+	Truncate(path string, keep bool, change func() error) error
+	// Awaited reports whether connections wait for the new content of a truncated file.
+	Awaited(path string) bool
 	// Replaced notes that a file has taken the place of another database.
 	Replaced(path string)
 }
@@ -48,6 +51,9 @@ type database struct {
 	name    string
 	version int64
 	unread  map[*node]bool // descriptors without a copy
+	// lacksLog is set if it was loaded from a file in WAL mode alone. loaded is its version then.
+	lacksLog bool
+	loaded   int64
 
 	// Of a descriptor.
 	file          *node
@@ -269,9 +275,9 @@ func (f *FS) closed(n *node) {
 	if n.database != nil || n.kind != Regular || n.open > 0 || n.links == 0 || len(f.vacated) == 0 {
 		return
 	}
-	defer f.waiting()() // the guest may have ended, and then its hooks must not run
 	for _, name := range slices.Clone(f.vacated) {
-		if at, err := f.findDatabase(name); err == nil && at.node == n && (n.overwritten || n.stored == 0) {
+		at, err := f.findDatabase(name)
+		if err == nil && at.node == n && (n.overwritten || n.stored == 0 || strings.HasSuffix(name, walEnding)) {
 			f.replace(name)
 		}
 	}
@@ -284,7 +290,7 @@ func (f *FS) truncateDatabase(n *node) error {
 		return f.refuse(ErrBusy, "the file of a removed database can't be changed")
 	}
 	return f.explained("overwrite", d.path, func() error {
-		return f.disk.Databases.Truncate(d.path, func() error {
+		return f.disk.Databases.Truncate(d.path, !f.lasts(d.dir), func() error {
 			delete(f.databases, n)
 			f.vacate(d.path)
 			if n.database, n.data, n.overwritten = nil, (content{}), true; f.lasts(d.dir) {
@@ -317,12 +323,14 @@ func (f *FS) removeDatabase(at location) error {
 func (f *FS) rename(from, to location, relink func() error) error {
 	var replaced *node
 	if to.node != nil && to.node.database != nil && from.node.kind != Directory {
-		// Outside of the volume, only a database outlasts the process.
-		if replaced = to.node; from.node.stored == 0 && f.isSQLite(from.node) {
-			if err := f.explained("replace", replaced.database.path, func() error { return f.importFile(from) }); err != nil {
-				return err
-			}
-		}
+		replaced = to.node
+	}
+	wasPlain := from.node.database == nil
+	if err := f.importSuccessor(from, to); err != nil {
+		return err
+	}
+	if d := from.node.database; d != nil && wasPlain { // the next file at its old path replaces nothing
+		defer f.occupy(d.path)
 	}
 	paths, err := f.pathsAfter(from, to)
 	switch {
@@ -409,40 +417,5 @@ func (f *FS) moveDatabases(removed *node, paths map[*node]string, change func() 
 			}
 			return nil
 		})
-	})
-}
-
-// mostVacated limits the paths that are watched. At others, a file waits until it is opened.
-const mostVacated = 16
-
-// vacate watches a path for the successor of its database.
-func (f *FS) vacate(name string) {
-	if !slices.Contains(f.vacated, name) {
-		f.vacated = append(f.vacated[max(0, len(f.vacated)+1-mostVacated):], name)
-	}
-}
-
-// replace lets the file at a vacated path take the place of the database, if it is complete. So
-// commands, migrations and open connections needn't wait until the program opens it.
-func (f *FS) replace(name string) {
-	at, err := f.findDatabase(name)
-	if err != nil || at.node == nil {
-		return
-	}
-	if n := at.node; n.database == nil && (n.open > 0 || !f.isComplete(at)) {
-		if n.overwritten && n.stored == 0 {
-			f.noteLoss(at.dir, at.name)
-		}
-		return
-	}
-	f.vacated = slices.DeleteFunc(f.vacated, func(other string) bool { return other == name })
-	_ = f.explained("load", name, func() error { // the file stays, and opening it tries again
-		if at.node.database == nil {
-			if err := f.importFile(at); err != nil {
-				return err
-			}
-		}
-		f.disk.Databases.Replaced(at.node.database.path)
-		return nil
 	})
 }

@@ -32,6 +32,15 @@ func (h *File) Close() {
 	h.fs.closed(h.node)
 }
 
+// Abandon is like Close for a guest that has ended, whose hooks must not run.
+func (h *File) Abandon() {
+	defer h.fs.waiting()()
+	if h.node.data.size == 0 { // the guest may have been about to write
+		h.node.overwritten = false
+	}
+	h.Close()
+}
+
 // Info describes the file.
 func (h *File) Info() Info {
 	h.follow()

@@ -40,10 +40,11 @@ func (f *FS) isSQLite(n *node) bool {
 	return err == nil && bytes.HasPrefix(head, []byte(sqliteMagic))
 }
 
-// isComplete reports whether a plain file has all pages of a database, and no log can follow it.
-func (f *FS) isComplete(at location) bool {
+// isComplete reports whether a plain file has all pages of a database. One in WAL mode counts only
+// if it is urgent, because its log may follow.
+func (f *FS) isComplete(at location, urgent bool) bool {
 	head, err := f.head(at.node)
-	return err == nil && f.isSQLite(at.node) && head[walModeAt] != inWAL &&
+	return err == nil && f.isSQLite(at.node) && (urgent || head[walModeAt] != inWAL) &&
 		pageSizeIn(head)*int64(binary.BigEndian.Uint32(head[pagesAt:])) == at.node.data.size
 }
 
@@ -64,6 +65,7 @@ func (f *FS) importFile(at location) error {
 		if err := f.show(at, name); err != nil {
 			return err
 		}
+		at.node.database.lacksLog = content.inWAL && len(content.newer) == 0
 		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
 			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
 				_ = f.remove(at.dir, side, n) // only hiding a packed file can fail
@@ -73,7 +75,7 @@ func (f *FS) importFile(at location) error {
 	})
 }
 
-func (f *FS) readSQLite(at location) (io.Reader, error) {
+func (f *FS) readSQLite(at location) (*pageReader, error) {
 	head, err := f.head(at.node)
 	if err != nil {
 		return nil, err
@@ -91,7 +93,7 @@ func (f *FS) readSQLite(at location) (io.Reader, error) {
 	case bytes.HasPrefix(journal, []byte(journalMagic)):
 		return nil, fmt.Errorf("%w: its -journal file has an unfinished transaction; open both with sqlite3 first", ErrBusy)
 	}
-	r.size = at.node.data.size
+	r.size, r.inWAL = at.node.data.size, head[walModeAt] == inWAL
 	return r, r.readLog()
 }
 
@@ -100,6 +102,7 @@ type pageReader struct {
 	fs                 *FS
 	file, log          *node
 	pageSize, size, at int64
+	inWAL              bool
 	newer              map[uint32]int64 // offsets in the log, by the number of their page
 }
 

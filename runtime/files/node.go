@@ -31,7 +31,7 @@ type node struct {
 	database *database // nil for other files
 	pins     int32     // how many volumes a directory contains
 
-	overwritten bool // it was a database, whose connections wait for its new content
+	overwritten bool // it was a database
 }
 
 type times struct{ accessed, modified, changed int64 }

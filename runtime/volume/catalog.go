@@ -50,6 +50,12 @@ type Catalog struct {
 	littered  bool    // this process may have databases to delete
 	renewed   time.Time
 	truncated map[string]func(database string) // attach the connections to overwritten files
+	// hidden has the databases of overwritten files that keep their stored path for now.
+	hidden map[string]string
+	// spent has the versions at which this run has removed or copied databases. Later commits come
+	// from programs that know the name, and must be kept.
+	spent    map[string]int64
+	claiming bool // the node writes to the catalog, even for a process that may only read
 }
 
 // entry is the database at a path.
@@ -65,6 +71,8 @@ type entry struct {
 //   - states: the process that has last moved a database, whether that may delete it once it has no
 //     path, and whether nobody has opened it since. A database without a row is never deleted.
 //   - former: the database that a path had.
+//   - homes: the path that a name has had, or NULL for several. Other processes may remember that,
+//     so no new file at another path gets the name.
 //   - applied: the last update of each process.
 //   - lease: the process that may change paths.
 const catalogSchema = `
@@ -72,6 +80,7 @@ CREATE TABLE IF NOT EXISTS databases (name TEXT NOT NULL UNIQUE COLLATE NOCASE, 
 CREATE TABLE IF NOT EXISTS states (ending TEXT PRIMARY KEY, process TEXT NOT NULL, disposable INTEGER NOT NULL,
   moved INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS former (path TEXT NOT NULL UNIQUE, ending TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS homes (ending TEXT PRIMARY KEY COLLATE NOCASE, path TEXT) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS applied (process TEXT PRIMARY KEY, id TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS lease (one INTEGER PRIMARY KEY, process TEXT NOT NULL, until INTEGER NOT NULL);
 `
@@ -82,6 +91,7 @@ const oneRun = "run "
 // OpenCatalog reads the catalog of an app. A writer of the volume must then call [Catalog.Tidy].
 func OpenCatalog(ctx context.Context, cfg CatalogConfig) (*Catalog, error) {
 	c := &Catalog{cfg: cfg, life: ctx, known: map[string]entry{}, truncated: map[string]func(string){}}
+	c.hidden, c.spent = map[string]string{}, map[string]int64{}
 	if c.owner = "process " + c.ending(cfg.Process); cfg.Process == "" {
 		c.owner = oneRun + time.Now().UTC().Format(time.DateOnly) + " " + newID()
 	}
@@ -94,28 +104,43 @@ func OpenCatalog(ctx context.Context, cfg CatalogConfig) (*Catalog, error) {
 
 func (c *Catalog) ending(database string) string { return strings.TrimPrefix(database, c.cfg.App) }
 
+// connect returns a connection to the catalog.
+func (c *Catalog) connect() (Run, func()) {
+	run, done := c.cfg.Connect(capability.CatalogOf(c.cfg.App))
+	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
+		st.OfNode = c.claiming
+		return run(ctx, st)
+	}, done
+}
+
 // query runs a statement in the catalog.
 func (c *Catalog) query(text string, args ...any) ([][]capability.Value, error) {
-	run, done := c.cfg.Connect(capability.CatalogOf(c.cfg.App))
+	run, done := c.connect()
 	defer done()
 	return run.rows(c.life, text, args...)
 }
 
 // transact runs a function in a transaction of the catalog.
 func (c *Catalog) transact(do func(Run) error) error {
-	run, done := c.cfg.Connect(capability.CatalogOf(c.cfg.App))
+	run, done := c.connect()
 	defer done()
 	err := run.within(c.life, "BEGIN IMMEDIATE;"+catalogSchema, func() error { return do(run) })
 	c.extended = c.extended || err == nil
 	return err
 }
 
+// findTables reports whether the catalog exists, and notes its format.
+func (c *Catalog) findTables() (bool, error) {
+	tables, err := c.query("SELECT 1 FROM sqlite_schema WHERE name IN ('databases', 'states')")
+	c.extended = c.extended || len(tables) > 1
+	return len(tables) > 0, err
+}
+
 // read adds the files that aren't known yet.
 func (c *Catalog) read() error {
 	const page = 5000
-	tables, err := c.query("SELECT 1 FROM sqlite_schema WHERE name IN ('databases', 'states')")
-	c.extended = c.extended || len(tables) > 1
-	for after, n, more := "", 0, len(tables) > 0; more && n < capability.ClusterDatabases; n += page {
+	exists, err := c.findTables()
+	for after, n, more := "", 0, exists; more && n < capability.ClusterDatabases; n += page {
 		var rows [][]capability.Value
 		rows, err = c.query("SELECT path, name FROM databases WHERE path > ? ORDER BY path LIMIT ?", after, page)
 		for _, r := range rows {
@@ -123,7 +148,7 @@ func (c *Catalog) read() error {
 			if !strings.HasPrefix(name+".", c.cfg.App+".") {
 				return fmt.Errorf("it names %.80q, which belongs to another app", name)
 			}
-			if after = string(r[0].Bytes); c.Name(after) == "" {
+			if after = string(r[0].Bytes); c.Name(after) == "" && c.hidden[after] == "" {
 				c.known[after] = entry{name: name}
 			}
 		}
@@ -166,6 +191,9 @@ func (c *Catalog) create(file string) (err error) {
 			return err
 		}
 	}
+	if c.hidden[file] != "" {
+		return c.Import(file, strings.NewReader(""), func() error { return nil })
+	}
 	e := entry{temporary: files.IsTemporary(file)}
 	if e.name, err = c.add(file, !e.temporary); err == nil {
 		c.known[file] = e
@@ -191,6 +219,7 @@ const freeNames = `WITH names (rank, name) AS (
   UNION ALL SELECT 2, ?4 || ?6 UNION ALL SELECT 3, ?4 || '.' || (SELECT max(rowid) FROM databases) || ?6
   UNION ALL SELECT 4, ?4 || '.' || ?5 || ?6)
 SELECT name FROM names WHERE name NOT NULL AND NOT EXISTS (SELECT 1 FROM databases d WHERE d.name = names.name)
+  AND (rank = 0 OR NOT EXISTS (SELECT 1 FROM homes WHERE ending = substr(names.name, length(?2) + 1) AND path IS NOT ?1))
   AND NOT EXISTS (SELECT 1 FROM former WHERE path != ?1 AND ?2 || ending = names.name) ORDER BY rank`
 
 // add adds a database that is named after a file. With its path, that may be a database that exists
@@ -267,6 +296,9 @@ func (c *Catalog) number(database, query string) (int64, error) {
 func (c *Catalog) Copy(file string, to io.Writer) error {
 	if c.Name(file) == "" {
 		return files.ErrNotExist
+	}
+	if err := c.refresh(file); err != nil {
+		return err
 	}
 	return c.copy(c.Name(file), to)
 }

@@ -258,7 +258,8 @@ func TestStopAtAnyCommitLeavesEachDatabaseWhole(t *testing.T) {
 				if _, rest, ok := strings.Cut(got, "a.db="); ok {
 					r.equal(r.command(p.app, words), strings.Fields(rest)[0])
 				}
-				r.equal(r.command(p.app+".catalog", "SELECT name FROM databases WHERE path IS NULL AND name LIKE '%.db'"), "")
+				r.equal(r.command(p.app+".catalog", `SELECT name FROM databases JOIN states ON name LIKE '%' || ending
+					WHERE path IS NULL AND ending != '' AND disposable`), "")
 				p.kill()
 			}
 		})

@@ -82,6 +82,11 @@ func (c *Catalog) Move(moves []files.Move, change func() error) error {
 			}
 			u.Steps = append(u.Steps, step{Ending: c.ending(c.Name(m.From)), From: c.stored(m.From), To: lasting(m.To)})
 		}
+		if moves[0].To == "" && c.Name(moves[0].From) == c.cfg.App {
+			if err := c.spend(c.cfg.App); err != nil {
+				return err
+			}
+		}
 		first, err := c.stateOf(c.Name(moves[0].From))
 		if err != nil {
 			return err
@@ -107,7 +112,7 @@ func (c *Catalog) Move(moves []files.Move, change func() error) error {
 var errBusy = fmt.Errorf("%w: a connection is in a statement or a transaction", files.ErrBusy)
 
 // Truncate implements [files.Databases].
-func (c *Catalog) Truncate(file string, change func() error) error {
+func (c *Catalog) Truncate(file string, keep bool, change func() error) error {
 	if err := c.finish(); err != nil {
 		return err
 	}
@@ -120,7 +125,12 @@ func (c *Catalog) Truncate(file string, change func() error) error {
 	if attach == nil {
 		return errBusy
 	}
-	err := c.Move([]files.Move{{From: file}}, change)
+	var err error
+	if keep && !c.known[file].temporary {
+		err = c.alone(func() error { return c.hide(file, change) })
+	} else {
+		err = c.Move([]files.Move{{From: file}}, change)
+	}
 	if c.Name(file) != "" {
 		attach(name)
 	} else if open {
@@ -128,6 +138,26 @@ func (c *Catalog) Truncate(file string, change func() error) error {
 	}
 	return err
 }
+
+// hide removes a file for this run only. The update that stores its successor completes that.
+func (c *Catalog) hide(file string, change func() error) error {
+	name := c.Name(file)
+	_, err := c.check(&update{Steps: []step{{Ending: c.ending(name), From: file}}})
+	if err == nil {
+		err = c.spend(name)
+	}
+	if err == nil {
+		err = change()
+	}
+	if err == nil {
+		c.hidden[file] = name
+		delete(c.known, file)
+	}
+	return err
+}
+
+// Awaited implements [files.Databases].
+func (c *Catalog) Awaited(file string) bool { return c.truncated[file] != nil }
 
 var errCommand = fmt.Errorf("%w: only an SQLite file can replace it", files.ErrBusy)
 
@@ -147,7 +177,7 @@ func (c *Catalog) alone(do func() error) error {
 		if err := c.sweep(); err != nil {
 			c.cfg.Explain("can't delete the databases of removed files yet: %s", err)
 		}
-		_, _ = c.query("DELETE FROM lease WHERE process = ?", c.owner) // it also ends by itself
+		c.endLease()
 	}
 	return err
 }
@@ -170,6 +200,10 @@ func (c *Catalog) takeLease() error {
 			return err
 		}
 	}
+}
+
+func (c *Catalog) endLease() {
+	_, _ = c.query("DELETE FROM lease WHERE process = ?", c.owner) // it also ends by itself
 }
 
 // keepLease renews the lease if that is due. One that has expired is good unless another process
@@ -199,6 +233,11 @@ const (
 )
 
 var applySteps = []string{
+	`INSERT INTO homes SELECT ending, old FROM steps WHERE old NOT NULL
+  ON CONFLICT DO UPDATE SET path = NULL WHERE path != excluded.path`,
+	// If another process has opened the file, its name doesn't return to an earlier path.
+	`DELETE FROM former WHERE ending IN (SELECT ending FROM steps JOIN states USING (ending)
+  WHERE old NOT NULL AND state IS NULL AND NOT moved AND process != ?1 ->> 'process')`,
 	`INSERT INTO former SELECT old, ending FROM steps LEFT JOIN states USING (ending)
   WHERE old NOT NULL AND state IS NULL AND moved IS NOT 1 ON CONFLICT DO UPDATE SET ending = excluded.ending WHERE ending != ''`,
 	`REPLACE INTO states SELECT ending, ?1 ->> 'process', coalesce(state ->> 'disposable', disposable, 0),
@@ -232,6 +271,12 @@ func (c *Catalog) check(u *update) (string, error) {
 // commit stores an update together with a change of the file system. remember applies the update
 // to the known files.
 func (c *Catalog) commit(u *update, change func() error, remember func()) error {
+	steps := u.Steps
+	for _, s := range steps {
+		if name := c.hidden[s.To]; name != "" {
+			u.Steps = append([]step{{Ending: c.ending(name), From: s.To}}, u.Steps...)
+		}
+	}
 	note, err := c.check(u)
 	if err != nil {
 		return err
@@ -244,6 +289,9 @@ func (c *Catalog) commit(u *update, change func() error, remember func()) error 
 	if err != nil {
 		return err
 	}
+	for _, s := range steps {
+		delete(c.hidden, s.To)
+	}
 	remember()
 	c.pending = u
 	if err = c.finish(); err != nil && c.volume != nil { // it lasts as any rename in the volume does
@@ -254,7 +302,20 @@ func (c *Catalog) commit(u *update, change func() error, remember func()) error 
 }
 
 // finish stores the pending update, if there is one. No file is opened or moved before that.
+// If connections wait for the update, finish waits out an outage: the program may never make
+// another call that would attach them.
 func (c *Catalog) finish() error {
+	final := []capability.Status{capability.InvalidRequest, capability.PermissionDenied, capability.Exhausted}
+	for {
+		err := c.storePending()
+		if err == nil || c.pending.then == nil && len(c.truncated) == 0 || errors.Is(err, files.ErrNoSpace) ||
+			slices.Contains(final, capability.FromError(err).Status) || !retry.Pause(c.life, gatherFor) {
+			return err
+		}
+	}
+}
+
+func (c *Catalog) storePending() error {
 	u, v := c.pending, c.volume
 	if u == nil {
 		return nil

@@ -25,7 +25,8 @@ func (c *Catalog) Import(file string, content io.Reader, change func() error) er
 		return files.ErrPlainFile
 	}
 	return c.alone(func() error {
-		if rows, err := c.query("SELECT 1 FROM databases WHERE path = ?", file); err != nil || len(rows) > 0 {
+		rows, err := c.query("SELECT 1 FROM databases WHERE path = ? AND name != ?", file, c.hidden[file])
+		if err != nil || len(rows) > 0 {
 			return cmp.Or[error](err, files.ErrPlainFile)
 		}
 		name, err := c.add(file, false)
@@ -79,6 +80,7 @@ var errOldLeader = capability.Errorf(capability.Unavailable,
 	"the leader of the databases has version 0.4, which can't load or delete one for a process; upgrade all voters")
 
 // load replaces a database by what a function writes. If that is nothing, it deletes the database.
+// It fails if the database has changed since it was spent, or changes during the call.
 func (c *Catalog) load(database string, write func(io.Writer) error) error {
 	run, done := c.cfg.Connect(database)
 	defer done()
@@ -86,10 +88,55 @@ func (c *Catalog) load(database string, write func(io.Writer) error) error {
 	if err := l.send([]byte{}); err != nil {
 		return err
 	}
+	if changed, err := c.changed(database); err != nil || changed {
+		return cmp.Or(err, errWritten)
+	}
 	if err := write(l); err != nil {
 		return err
 	}
-	return l.send(nil)
+	err := l.send(nil)
+	if err == nil {
+		delete(c.spent, database)
+	}
+	return err
+}
+
+// spend notes that nobody needs the present content of a database under its name.
+func (c *Catalog) spend(database string) error {
+	version, err := c.version(database)
+	if err == nil {
+		c.spent[database] = version
+	}
+	return err
+}
+
+// changed reports whether a database has had a commit since it was spent.
+func (c *Catalog) changed(database string) (bool, error) {
+	before, ok := c.spent[database]
+	if !ok {
+		return false, nil
+	}
+	now, err := c.version(database)
+	return now != before, err
+}
+
+// keepIfWritten reports whether a database without a path may have rows that its file never had.
+// It then makes sure that they are never deleted. Jobs, migrations and commands use the app's own
+// database at any time, so only the run that has spent that one can tell.
+func (c *Catalog) keepIfWritten(database string) (bool, error) {
+	changed, err := c.changed(database)
+	if _, spent := c.spent[database]; err != nil || !changed && (spent || database != c.cfg.App) {
+		return false, err
+	}
+	size, err := c.size(database)
+	if size > 0 {
+		_, err = c.query("UPDATE states SET disposable = 0 WHERE ending = ? AND "+
+			"EXISTS (SELECT 1 FROM databases WHERE name = ? AND path IS NULL)", c.ending(database), database)
+	}
+	if err == nil {
+		delete(c.spent, database)
+	}
+	return size > 0, err
 }
 
 // stateOf returns the state of a database, which is zero if version 0.4 has added it.
@@ -112,24 +159,96 @@ func (c *Catalog) openFirst(file string) error {
 	if files.IsTemporary(c.stored(file)) {
 		c.cfg.Explain("%s lasts until the program removes it, because version 0.4 has created it", file)
 	}
+	if err := c.refresh(file); err != nil {
+		return err
+	}
 	c.Replaced(file)
 	if err := c.finish(); err != nil {
 		return err
 	}
-	e := c.known[file]
-	if c.extended {
-		s, err := c.stateOf(e.name)
-		if c.owns(s) && (s.Moved || s.process != c.owner) {
-			_, err = c.query("UPDATE states SET moved = 0, process = ? WHERE ending = ?", c.owner, c.ending(e.name))
-		}
-		if err != nil && capability.FromError(err).Status != capability.PermissionDenied { // a process may only read
-			return err
-		}
+	if err := c.claim(file); err != nil {
+		return err
 	}
+	e := c.known[file]
 	e.opened = true
 	c.known[file] = e
 	c.attach(file)
 	return nil
+}
+
+// refresh looks up the database of a file again, because another process may have changed it.
+func (c *Catalog) refresh(file string) error {
+	e := c.known[file]
+	if e.temporary || e.opened || c.pending != nil {
+		return nil
+	}
+	if !c.extended {
+		if _, err := c.findTables(); !c.extended {
+			return err
+		}
+	}
+	rows, err := c.query("SELECT name FROM databases WHERE path = ? AND name || '.' GLOB ? || '.*'", file, c.cfg.App)
+	if len(rows) == 0 {
+		return cmp.Or(err, errOutdated)
+	}
+	c.known[file] = entry{name: string(rows[0][0].Bytes)}
+	return nil
+}
+
+// rivals are the rows that could give the file ?1 another name, or its database ?2 another path.
+const rivals = " FROM former WHERE (path = ?1) != (ending = ?2)"
+
+// claim records that the program uses a file. A process can lead only its own connections to
+// another database. So once a second process opens the file, the file keeps its name for good.
+func (c *Catalog) claim(file string) error {
+	if !c.extended {
+		return nil
+	}
+	s, err := c.stateOf(c.Name(file))
+	if err != nil {
+		return err
+	}
+	ending := c.ending(c.Name(file))
+	rows, err := c.query("SELECT 1"+rivals+" LIMIT 1", file, ending)
+	if err != nil {
+		return err
+	}
+	c.claiming = true
+	defer func() { c.claiming = false }()
+	if len(rows) > 0 {
+		// If the file has not got the name that its path had, others go on writing to that database.
+		_, err = c.query("UPDATE states SET disposable = 0 WHERE moved AND ending IN (SELECT ending"+rivals+" AND path = ?1)",
+			file, ending)
+	}
+	switch {
+	case err != nil:
+	case s.process != c.owner && (len(rows) > 0 || s.Moved):
+		err = c.share(file)
+	case c.owns(s) && (s.Moved || s.process != c.owner):
+		_, err = c.query("UPDATE states SET moved = 0, process = ? WHERE ending = ?", c.owner, ending)
+	case s.process != c.owner: // a takeover may have ended just before
+		err = c.refresh(file)
+	}
+	return err
+}
+
+// share keeps a file that another process has moved from changing its name.
+func (c *Catalog) share(file string) error {
+	if err := c.takeLease(); err != nil {
+		return err
+	}
+	defer c.endLease()
+	if err := c.refresh(file); err != nil {
+		return err
+	}
+	return c.transact(func(run Run) error {
+		ending := c.ending(c.Name(file))
+		_, err := run.rows(c.life, "DELETE"+rivals, file, ending)
+		if err == nil {
+			_, err = run.rows(c.life, "UPDATE states SET moved = 0 WHERE ending = ?", ending)
+		}
+		return err
+	})
 }
 
 // Replaced implements [files.Databases]. After a failure, the file works under its present name.
@@ -217,9 +336,19 @@ func (c *Catalog) moveAside(name, former string) error {
 			file = other
 		}
 	}
-	s, err := c.stateOf(name)
-	if open, _ := c.cfg.Guest.Uses(name); err != nil || file == "" && s.Disposable && !open {
+	version, err := c.version(name)
+	if err == nil && file == "" {
+		_, err = c.keepIfWritten(name)
+	}
+	if err != nil {
 		return err
+	}
+	s, err := c.stateOf(name)
+	if open, _ := c.cfg.Guest.Uses(name); err != nil {
+		return err
+	} else if file == "" && s.Disposable && !open {
+		c.spent[name] = version
+		return nil
 	}
 	aside, err := c.add(cmp.Or(file, former), false)
 	if err == nil {
@@ -269,14 +398,15 @@ func (c *Catalog) duplicate(from, to string) error {
 	if err == nil {
 		err = c.load(to, func(w io.Writer) error { return c.copy(from, w) })
 	}
-	if err != nil || from == c.cfg.App { // queues write to it at any time, and stay with the name
+	if err != nil {
 		return err
 	}
 	after, err := c.version(from)
-	if err == nil && after != before {
-		return errWritten
+	if err != nil || after != before {
+		return cmp.Or(err, errWritten)
 	}
-	return err
+	c.spent[from] = before
+	return nil
 }
 
 // abandoned matches the owners that have started over a week ago, and never start again.
@@ -309,8 +439,12 @@ func (c *Catalog) unused() (names []string, _ error) {
 func (c *Catalog) sweep() error {
 	names, err := c.unused()
 	for _, name := range names {
-		if err := c.load(name, func(io.Writer) error { return nil }); err != nil {
-			return fmt.Errorf("delete %s: %w", name, err)
+		if failed := c.load(name, func(io.Writer) error { return nil }); failed != nil {
+			if kept, err := c.keepIfWritten(name); err != nil || !kept {
+				return fmt.Errorf("delete %s: %w", name, failed)
+			}
+			c.cfg.Explain("a database without a file has new rows, which stay until `wasmatrix sql --delete %s`", name)
+			continue
 		}
 		_, err := c.query("DELETE FROM databases WHERE name = ? AND path IS NULL; DELETE FROM states WHERE ending = ?",
 			name, c.ending(name))

@@ -15,10 +15,13 @@ import (
 type incoming struct {
 	*pages.Changes
 
-	epoch uint64 // of the database when the first part arrived
+	epoch, transactions uint64 // of the database when the first part arrived
 }
 
-var errLoadOrder = capability.Errorf(capability.InvalidRequest, "the parts of the file are not in order")
+var (
+	errLoadOrder = capability.Errorf(capability.InvalidRequest, "the parts of the file are not in order")
+	errLoadLate  = capability.Errorf(capability.Conflict, "another program has written to the database during the copy")
+)
 
 // load runs [capability.LoadFile].
 func (c *Conn) load(ctx context.Context, s capability.Statement) (err error) {
@@ -37,7 +40,10 @@ func (c *Conn) load(ctx context.Context, s capability.Statement) (err error) {
 	at, part, ends := args[0].Int, args[1].Bytes, args[1].Kind == capability.Null
 	if at == 0 && !ends {
 		c.dropIncoming()
-		c.incoming = &incoming{pages.NewChanges(nil, c.db.seat.State.dir), c.db.file.State().Epoch}
+		c.incoming = &incoming{pages.NewChanges(nil, c.db.seat.State.dir), c.db.file.State().Epoch, c.db.tip().transactions}
+		if err := c.db.newest().wait(ctx); err != nil { // the caller can then read all that it will replace
+			return err
+		}
 	}
 	switch {
 	case c.incoming == nil || c.incoming.Size() != at:
@@ -59,18 +65,19 @@ func (c *Conn) commitIncoming(ctx context.Context) (err error) {
 		if _, err := file.WriteAt([]byte{1, 1}, fileVersions); err != nil {
 			return err
 		}
-		began := time.Now()
-		err := sqlite.Check(ctx, file, d.seat.State.dir)
-		if c.computed += time.Since(began); err != nil {
-			return cmp.Or[error](ctx.Err(), capability.Errorf(capability.InvalidRequest, "the file is damaged: %w", err))
+		if err := c.checkIncoming(ctx); err != nil {
+			return err
 		}
 	}
 	if err := d.takeTurn(ctx, adminClaim); err != nil {
 		return err
 	}
-	if d.file.State().Epoch != file.epoch { // a delayed attempt must not undo what has followed its repetition
+	switch {
+	case d.file.State().Epoch != file.epoch: // a delayed attempt must not undo what has followed its repetition
 		err = errReplaced
-	} else if file.Size() > 0 {
+	case d.tip().transactions != file.transactions:
+		err = errLoadLate
+	case file.Size() > 0:
 		err = d.mayCreate(c.txn.limits)
 	}
 	if err = cmp.Or(err, c.txn.checkFence()); err != nil || file.Size() == 0 && d.tip().size == 0 {
@@ -81,6 +88,31 @@ func (c *Conn) commitIncoming(ctx context.Context) (err error) {
 	c.incoming = nil
 	_, err = d.replaceInTurn(ctx, &Replacement{Owner: c.txn.limits.Owner}, file.Changes)
 	return err
+}
+
+// checkIncoming may take twelve times the provider's timeout, and a second for each mebibyte.
+func (c *Conn) checkIncoming(ctx context.Context) error {
+	began, mebibytes := time.Now(), c.incoming.Size()>>20
+	limit := 12*c.txn.limits.Patience + time.Duration(mebibytes)*time.Second
+	within, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := sqlite.CheckWithin(within, c.incoming, c.db.pool.dir, c.db.pool.budget, checking{&c.txn})
+	switch c.computed += time.Since(began); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case within.Err() != nil:
+		return capability.Errorf(capability.Exhausted, "checking the file takes over %s; load it with `wasmatrix volume put`", limit)
+	case err == nil, capability.FromError(err).Status == capability.Exhausted:
+		return err
+	}
+	return capability.Errorf(capability.InvalidRequest, "the file is damaged: %w", err)
+}
+
+// checking limits the check of a file, which never uses the reserve of the disks.
+type checking struct{ *transaction }
+
+func (c checking) Spill(size int64) error {
+	return cmp.Or(spillQuota(size, c.limits.Quota), c.conn.group.maySpill(size))
 }
 
 func (c *Conn) dropIncoming() {

@@ -14,7 +14,20 @@ import (
 // functions or modules of the program that has written it. Tables that need functions or modules
 // aren't checked.
 func Check(ctx context.Context, file pages.Reader, dir string) error {
-	c, err := Open(ctx, readOnly{file}, dir, NewBudget(NewCores(1)))
+	return CheckWithin(ctx, file, dir, NewBudget(NewCores(1)), readOnly{})
+}
+
+// Limiter is the part of a [Source] that limits a statement.
+type Limiter interface {
+	Spill(size int64) error
+	App() string
+	Patience() time.Duration
+}
+
+// CheckWithin is [Check] for a guest's file. The check runs SQL from the file's schema, so it needs
+// the limits of a statement.
+func CheckWithin(ctx context.Context, file pages.Reader, dir string, budget *Budget, l Limiter) error {
+	c, err := Open(ctx, limited{readOnly{file}, l}, dir, budget)
 	if err != nil {
 		return err
 	}
@@ -71,3 +84,14 @@ func (readOnly) Spill(int64) error             { return nil }
 func (readOnly) App() string                   { return "" }
 func (readOnly) Patience() time.Duration       { return 0 }
 func (readOnly) Done()                         {}
+
+// limited is the source for a guest's file that doesn't change.
+type limited struct {
+	readOnly
+
+	by Limiter
+}
+
+func (l limited) Spill(size int64) error  { return l.by.Spill(size) }
+func (l limited) App() string             { return l.by.App() }
+func (l limited) Patience() time.Duration { return l.by.Patience() }

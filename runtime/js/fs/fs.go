@@ -47,7 +47,7 @@ const firstDescriptor = 3
 // Close closes all files.
 func (all *descriptors) Close() {
 	for _, f := range all.All {
-		f.Close()
+		f.Abandon()
 	}
 }
 

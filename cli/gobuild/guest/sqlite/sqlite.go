@@ -65,6 +65,17 @@ func (d Driver) Open(name string) (*Conn, error) {
 	if err := c.prepare(context.Background()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	if Locate == nil || c.path == "" {
+		return c, nil
+	}
+	// The node knows a connection from its first statement on. Until then, another goroutine may have
+	// replaced the file unnoticed.
+	if again, err := addressOf(file, options); err != nil || again != address {
+		if err := c.Close(); err != nil {
+			return nil, err
+		}
+		return d.Open(name)
+	}
 	return c, nil
 }
 
