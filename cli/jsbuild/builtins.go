@@ -242,7 +242,8 @@ func (b *bundler) substitutes(out bundle) (notes []string) {
 	}
 	missing := slices.DeleteFunc(modulesIn(out, standIn), func(module string) bool { return starts[module] != "" })
 	if len(missing) > 0 {
-		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+"; the app or a package loads that, and its functions throw")
+		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+
+			"; the app or a package loads that, and most of its functions throw")
 	}
 	return append(notes, b.starters.notes(out)...)
 }

@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "rewrite the list of Node's tests that f
 const knownFailures = "testdata/node/failures.txt"
 
 var (
-	ofOurModules = regexp.MustCompile(`^test-(diagnostics|dns|fs|https?|net|os|sqlite|tls|zlib)\b.*\.js$`)
+	ofOurModules = regexp.MustCompile(`^test-(buffer|diagnostics|dns|events?|fs|https?|net|os|sqlite|stream\w?|tls|zlib)\b.*\.js$`)
 	// outOfReach matches the tests that need the insides of Node.js, other processes, or a server of a
 	// kind that scripts lack.
 	outOfReach = regexp.MustCompile(`// Flags:|(tls|https)\s*\.\s*(createServer|Server)|readKey|tls-connect|` +

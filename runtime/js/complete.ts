@@ -10,4 +10,4 @@ import { loadModule } from './core/modules';
 export { exitIfDone, startProcess, takeEvents } from './process';
 
 // Programs reach these without an import, so they are completed at once.
-for (const name of ['node:console', 'node:process']) loadModule(name);
+for (const name of ['node:console', 'node:process', 'node:stream']) loadModule(name);

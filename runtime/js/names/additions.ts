@@ -6,9 +6,8 @@ import { loadModule } from '../core/modules';
 import { CloseEvent, MessageEvent } from '../events';
 import { Buffer, wrap } from '../node/buffer';
 import { decode, encode } from '../node/encodings';
-import { abortError, checkInteger, invalidValue } from '../node/errors';
+import { checkInteger, invalidValue } from '../node/errors';
 import { type EventEmitter, initEmitter } from '../node/events';
-import type { Closable } from '../node/stream_base';
 import url from '../node/url';
 
 export type Exports = Record<string, unknown>;
@@ -125,10 +124,7 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
     ...symbols('REPL_MODE_SLOPPY', 'REPL_MODE_STRICT'),
     builtinModules: (loadModule('node:module') as Exports).builtinModules,
   }),
-  stream: () => ({
-    destroy: (stream: Closable, error: unknown = abortError()) => void stream.destroy(error),
-    isDestroyed: (stream?: Closable) => (typeof stream?.on === 'function' ? Boolean(stream.destroyed) : null),
-  }),
+  stream: () => require('./stream').default,
   tls: () => ({ CLIENT_RENEG_LIMIT: 3, CLIENT_RENEG_WINDOW: 600, DEFAULT_ECDH_CURVE: 'auto' }),
   trace_events: () => ({ getEnabledCategories: nothing }),
   url: () => ({

@@ -50,12 +50,25 @@ const histogram = hooks.createHistogram();
 for (const value of [2, 4, 4, 4, 5, 5, 7, 9n]) histogram.record(value);
 show(...['count', 'min', 'max', 'mean', 'stddev'].map((name) => histogram[name]), histogram.percentile(50), histogram.percentile(99));
 
+async function useStreams() {
+  const { Readable, Stream } = require('node:stream');
+  const numbers = () => Readable.from([1, 2, 3]);
+  for (const name of ['find', 'some', 'every']) show(await numbers()[name](async (n) => n > 1), await numbers()[name]((n) => n > 0));
+  show(await numbers().reduce((a, b) => a + b), await numbers().reduce((a, b) => a + b, ''));
+  const [old, disposed] = [new Stream(), numbers()];
+  const wrapped = new Readable({ objectMode: true }).wrap(old);
+  old.emit('data', 'old');
+  old.emit('end');
+  await disposed[Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')]();
+  show(await wrapped.toArray(), disposed.errored.name);
+}
+
 new hooks.PerformanceObserver((list, observer) => {
   show(list.getEntries().map((entry) => entry.name));
   observer.disconnect();
   const delay = hooks.monitorEventLoopDelay({ resolution: 1 });
   show(delay.enable(), delay.enable()); // it must not keep the process alive
-  const poll = () => (delay.count > 0 ? show(delay.max > 0) : setTimeout(poll, 1));
+  const poll = () => (delay.count > 0 ? useStreams() : setTimeout(poll, 1));
   poll();
 }).observe({ entryTypes: ['measure', 'dns'] });
 performance.mark('start');

@@ -1,0 +1,77 @@
+// The further exports of node:stream, and the further methods of its classes.
+
+import type { Callback } from '../core/context';
+import type { AbortSignal } from '../events';
+import { abortError, checkFunction, nodeError } from '../node/errors';
+import { Readable } from '../node/stream';
+import { addAbortSignal, Closable, fail } from '../node/stream_base';
+import { finished } from '../node/stream_finished';
+
+type Options = { signal?: AbortSignal };
+
+/** Returns the first chunk for which a function has the wanted result, in an array. */
+async function search(stream: Readable, f: Callback, wanted: boolean, { signal }: Options = {}): Promise<unknown[]> {
+  checkFunction('fn', f);
+  if (signal) addAbortSignal(signal, stream);
+  for await (const chunk of stream) if (Boolean(await f(chunk, { signal })) === wanted) return [chunk];
+  return [];
+}
+
+Object.assign(Readable.prototype, {
+  async find(this: Readable, f: Callback, options?: Options): Promise<unknown> {
+    return (await search(this, f, true, options))[0];
+  },
+
+  async some(this: Readable, f: Callback, options?: Options): Promise<boolean> {
+    return (await search(this, f, true, options)).length > 0;
+  },
+
+  async every(this: Readable, f: Callback, options?: Options): Promise<boolean> {
+    return (await search(this, f, false, options)).length === 0;
+  },
+
+  async reduce(this: Readable, f: Callback, ...rest: [initial?: unknown, options?: Options]): Promise<unknown> {
+    checkFunction('reducer', f);
+    const [result, signal] = [rest.slice(0, 1), rest[1]?.signal];
+    if (signal) addAbortSignal(signal, this);
+    for await (const chunk of this) result[0] = result.length > 0 ? await f(result[0], chunk, { signal }) : chunk;
+    if (result.length === 0) throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'reduce needs an initial value for an empty stream');
+    return result[0];
+  },
+
+  /** Reads from a stream of the oldest kind, which only emits events. */
+  wrap(this: Readable, old: Record<string, Callback>): Readable {
+    let paused = false;
+    old.on('data', (chunk: unknown) => {
+      if (this.push(chunk)) return;
+      paused = true;
+      old.pause?.();
+    });
+    old.on('end', () => this.push(null));
+    old.on('error', (error: unknown) => fail(this, error));
+    for (const name of ['close', 'destroy']) old.on(name, () => this.destroy());
+    this._read = () => {
+      if (!paused) return;
+      paused = false;
+      old.resume?.();
+    };
+    for (const [name, f] of Object.entries(old))
+      if (typeof f === 'function' && !(name in this)) Reflect.set(this, name, f.bind(old));
+    return this;
+  },
+});
+
+Object.assign(Closable.prototype, {
+  [Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')](this: Closable): Promise<void> {
+    const reason = (this._readableState?.endEmitted ?? this._writableState?.finished) ? null : abortError();
+    this.destroy(reason);
+    return new Promise((resolve, reject) =>
+      finished(this, {}, (error) => (error && error !== reason ? reject(error) : resolve())),
+    );
+  },
+});
+
+export default {
+  destroy: (stream: Closable, error: unknown = abortError()) => void stream.destroy(error),
+  isDestroyed: (stream?: Closable) => (typeof stream?.on === 'function' ? Boolean(stream.destroyed) : null),
+};
