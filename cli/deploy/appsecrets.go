@@ -15,8 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// appSecret is a secret of a Spin or Workers app. It can get its value with the deploy, unlike the
-// secrets of an app file. Later deploys may leave the value out.
+// appSecret is a secret of a Spin or Workers app, or of the setting app-secrets. It can get its
+// value with the deploy. Later deploys may leave the value out.
 type appSecret struct {
 	name     string
 	value    string // to store; "" if the cluster must have the secret already
@@ -36,7 +36,7 @@ func (a *Source) absentSecrets(ctx context.Context, c *client.Client) ([]appSecr
 	}), err
 }
 
-// CheckOwnSecrets returns an error if secrets of a Spin or Workers app have no value, with the name
+// CheckOwnSecrets returns an error if some of the app's own secrets have no value, with the name
 // of one of them.
 func (a *Source) CheckOwnSecrets(ctx context.Context, c *client.Client) (lacks string, err error) {
 	absent, err := a.absentSecrets(ctx, c)

@@ -39,6 +39,7 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		}
 		r.noteRenamedApp(c)
 	}
+	all = append(all, r.source.unusedDotEnv(c.StringSlice("env-file"))...)
 	if names := r.source.overridden; len(names) > 0 {
 		all = append(all, caution{"the environment overrides these variables of --env-file; unset them to use the file: " +
 			strings.Join(names, ", "), asked})

@@ -26,7 +26,7 @@ type planned struct {
 	Steps      []string `json:"steps"`
 	// What the user may not want, such as access to the data of another app.
 	Cautions []string `json:"cautions,omitempty"`
-	// Only Spin and Workers apps have these, because their files don't show them: the permissions by
+	// Only Spin and Workers apps, and deploys that bring secrets, have these: the permissions by
 	// component and provider, and the names of the secrets that would be stored.
 	Grants  map[string]map[string][]string `json:"grants,omitempty"`
 	Secrets []string                       `json:"secrets,omitempty"`
@@ -59,7 +59,7 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())
 	}
-	if r.source.IsTranslated() {
+	if r.source.IsTranslated() || len(r.source.givenSecrets()) > 0 {
 		p.addGrants(r)
 	}
 	noteRenamedComponents(c, next)

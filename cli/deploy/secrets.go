@@ -16,8 +16,7 @@ import (
 // CheckSecrets returns an error that names all secrets that an app needs and the cluster lacks. It
 // reads no module, so it can come before the builds.
 func CheckSecrets(ctx context.Context, c *client.Client, a *Source) error {
-	if a.IsTranslated() {
-		_, err := a.CheckOwnSecrets(ctx, c)
+	if _, err := a.CheckOwnSecrets(ctx, c); err != nil || a.IsTranslated() {
 		return err
 	}
 	var specs []*pb.InstanceSpec
@@ -41,7 +40,8 @@ func CheckSecrets(ctx context.Context, c *client.Client, a *Source) error {
 		return err
 	}
 	exists := func(name string) bool { // Resolve reports an invalid name, with its place
-		return !fact.ValidName(name) || slices.ContainsFunc(stored, func(s *pb.SecretStatus) bool { return s.GetName() == name })
+		return !fact.ValidName(name) || a.OwnsSecret(name) ||
+			slices.ContainsFunc(stored, func(s *pb.SecretStatus) bool { return s.GetName() == name })
 	}
 	for _, spec := range specs {
 		for _, variable := range slices.Sorted(maps.Keys(spec.GetSecrets())) {

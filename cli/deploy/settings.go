@@ -37,6 +37,10 @@ func Settings() []appfile.Setting {
 			Help: "a .wasm file, a .js or .ts file, a directory with a Go program, an OCI image, or the hash of a module in the cluster",
 		},
 		{Name: "args", Kind: appfile.Arguments, Help: "arguments for the guest"},
+		{
+			Name: "app-secrets", Kind: appfile.List,
+			Help: "variables that the guest needs from the secrets APP.VARIABLE; deploy --env-file stores their values",
+		},
 		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component, for deploy --build and dev"},
 		{Name: "build-tags", Kind: appfile.List, Help: "build tags for a Go program, in addition to those of GOFLAGS"},
 		{Name: "mkdir", Kind: appfile.List, Help: "absolute paths of directories that exist when the guest starts"},

@@ -51,6 +51,7 @@ type Source struct {
 	fromFiles  map[string]string // the variables of --env-file
 	ambiguous  map[string]string // those that dotenv reads in another way, with our own reading
 	overridden []string          // those of them that have another value in the environment
+	inserted   []string          // the variables whose values the app file has taken
 	secrets    []appSecret
 	worker     *worker           // nil unless it is a Workers app
 	spin       *spin.Translation // nil unless it is a Spin app
@@ -98,6 +99,8 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	parse := appfile.ParseEnv
 	if isWrangler(path, text) {
 		parse = a.parseDotEnv
+	} else if hasAppSecrets.Match(text) {
+		parse = a.parseProjectEnv
 	}
 	set, err := a.readVariables(c, parse)
 	if err != nil {
@@ -116,9 +119,16 @@ func Read(c *cli.Context, path string) (*Source, error) {
 			Settings: Settings(), Similar: usage.Similar, Boolean: flags.Boolean,
 			Lookup: func(name string) (string, bool) {
 				delete(set, name)
-				return a.Variable(name)
+				value, ok := a.Variable(name)
+				if ok {
+					a.inserted = append(a.inserted, name)
+				}
+				return value, ok
 			},
 		})
+		if err == nil {
+			err = a.declareAppSecrets(c, set)
+		}
 	}
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)

@@ -24,9 +24,14 @@ import (
 // reference matches what wrangler replaces with other variables in .env files.
 var reference = regexp.MustCompile(`\$[{A-Za-z_]`)
 
-// parseDotEnv reads a file with the variables of a Worker. It notes the values that other commands
-// would read in another way, because a password that is cut at a # fails much later.
+// parseDotEnv reads a file with the variables of a Worker.
 func (a *Source) parseDotEnv(name string, text []byte) (map[string]string, error) {
+	return a.parseEnvOf("wrangler", "wrangler dev", name, text)
+}
+
+// parseEnvOf reads a file for a tool with dotenv's syntax. It notes the values that other commands
+// would read in another way, because a password that is cut at a # fails much later.
+func (a *Source) parseEnvOf(tool, expander, name string, text []byte) (map[string]string, error) {
 	all, skipped, err := wrangler.ParseDotEnv(name, text)
 	if len(skipped) > 0 && len(all) == 0 {
 		return nil, appfile.Problems{{Place: skipped[0], Message: `write KEY=VALUE, KEY="VALUE" or a # comment`}}
@@ -38,11 +43,11 @@ func (a *Source) parseDotEnv(name string, text []byte) (map[string]string, error
 		delete(a.ambiguous, variable) // a later file wins
 		if value, ok := ours[variable]; ok && value != all[variable] {
 			a.ambiguous[variable] = value
-			a.notef(`%s: to wrangler, # begins a comment, and only \n and \r are escapes; single quotes keep the value of %s as it is`,
-				name, variable)
+			a.notef(`%s: to %s, # begins a comment, and only \n and \r are escapes; single quotes keep the value of %s as it is`,
+				name, tool, variable)
 		}
 		if strings.HasPrefix(filepath.Base(name), ".env") && reference.MatchString(all[variable]) {
-			a.notef("%s: the $ in %s is plain text here, but `wrangler dev` would insert a variable", name, variable)
+			a.notef("%s: the $ in %s is plain text here, but `%s` would insert a variable", name, variable, expander)
 		}
 	}
 	return all, err
@@ -118,16 +123,21 @@ func (a *Source) declareSecrets(given map[string]string) error {
 	if len(a.Scripts) == 0 {
 		return nil
 	}
-	var report appfile.Report
 	places := maps.Clone(a.worker.Secrets)
 	for variable := range given {
 		if _, required := places[variable]; !required {
 			places[variable] = appfile.Place{File: "--env-file"}
 		}
 	}
+	return a.addSecrets(places, given, "add it to an --env-file")
+}
+
+// addSecrets gives the app a secret APP.VARIABLE for each variable that has a place.
+func (a *Source) addSecrets(places map[string]appfile.Place, given map[string]string, advice string) error {
+	var report appfile.Report
 	for _, variable := range slices.Sorted(maps.Keys(places)) {
 		s := appSecret{name: a.App + "." + variable, value: given[variable], variable: variable, place: places[variable]}
-		if s.advice = "add it to an --env-file"; !fact.ValidName(s.name) {
+		if s.advice = advice; !fact.ValidName(s.name) {
 			report.Reject(s.place, "%.80s can't be the name of a secret; want up to 64 letters, digits, dots, dashes or underscores, "+
 				"with a letter or digit at the end", s.name)
 		} else if err := fact.ValidateSecret(s.name, s.value); s.value != "" && err != nil {

@@ -220,8 +220,7 @@ func (d *devApp) deploy(ctx context.Context) error {
 
 // setSecrets gives each secret the value of the variable in which guests get it.
 func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) (err error) {
-	if d.app.IsTranslated() { // its deploy stores the values
-		d.lacks, err = d.app.CheckOwnSecrets(ctx, d.client)
+	if d.lacks, err = d.app.CheckOwnSecrets(ctx, d.client); err != nil || d.app.IsTranslated() {
 		return err
 	}
 	variables := map[string]string{} // by secret
@@ -235,6 +234,7 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) (er
 			variables[name] = name
 		}
 	}
+	maps.DeleteFunc(variables, func(name, _ string) bool { return d.app.OwnsSecret(name) }) // the deploy stores these
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		value, _ := d.app.Variable(variables[name])
 		if value != "" {

@@ -1,0 +1,155 @@
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+)
+
+// hasAppSecrets matches an app file with that setting. The setting decides the syntax of
+// --env-file, whose variables are needed before the app file can be parsed.
+var hasAppSecrets = regexp.MustCompile(`(?m)(^|^[^#\n]*[{,])\s*["']?app-secrets["']?\s*:`)
+
+// declareAppSecrets turns the variables of app-secrets into secrets that the deploy may store. The
+// environment alone gives no values, or a shell's HOST or USER would replace a stored one.
+func (a *Source) declareAppSecrets(c *cli.Context, unusedSet map[string]string) (err error) {
+	places := map[string]appfile.Place{}
+	for n, component := range a.Components {
+		own, secret := component.Get("app-secrets"), component.Get("secret")
+		if len(own.Words) == 0 {
+			continue
+		}
+		others := assignedBy(component)
+		for _, variable := range own.Words {
+			switch {
+			case strings.Contains(variable, "="):
+				return appfile.Problems{{Place: own.Place, Message: "app-secrets takes only names; pass the values with --env-file"}}
+			case slices.Contains(others, variable):
+				return appfile.Problems{{Place: own.Place, Message: variable + " is also in env or secret; remove one of them"}}
+			}
+			places[variable] = own.Place
+			secret.Words = append(slices.Clip(secret.Words), variable+"="+a.App+"."+variable)
+		}
+		rest := slices.DeleteFunc(slices.Clone(component.Values), func(v appfile.Value) bool { return v.Setting == "secret" })
+		a.Components[n].Values = slices.Concat(rest, []appfile.Value{secret})
+	}
+	given := map[string]string{}
+	if len(places) > 0 && c.Command.Name == "dev" && !c.IsSet("env-file") {
+		a.Inputs = append(a.Inputs, a.Local(".env"))
+		if given, err = parseEnvFiles(existing(a.dir, ".env"), a.parseProjectEnv); err != nil {
+			return err
+		}
+	}
+	for variable := range places {
+		delete(unusedSet, variable)
+		_, inFile := a.fromFiles[variable]
+		if _, isSet := a.Variables[variable]; isSet || inFile {
+			given[variable], _ = a.Variable(variable)
+		}
+	}
+	return a.addSecrets(places, given, "pass it with `--env-file .env` or another file")
+}
+
+func (a *Source) parseProjectEnv(name string, text []byte) (map[string]string, error) {
+	return a.parseEnvOf("dotenv", "dotenv-expand", name, text)
+}
+
+// assignedBy returns the variables in a component's env and secret.
+func assignedBy(c appfile.Component) (names []string) {
+	for _, word := range slices.Concat(c.Get("env").Words, flags.SplitCommas(c.Get("secret").Words)) {
+		name, _, _ := strings.Cut(word, "=")
+		names = append(names, name)
+	}
+	return names
+}
+
+// OwnsSecret reports whether the deploy itself stores and checks a secret.
+func (a *Source) OwnsSecret(name string) bool {
+	return slices.ContainsFunc(a.secrets, func(s appSecret) bool { return s.name == name })
+}
+
+// unusedDotEnv names the .env files that a program would read outside of a cluster. Without their
+// variables, it may run without its password.
+func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
+	if a.IsTranslated() {
+		return nil
+	}
+	used, severity := slices.Clone(a.inserted), noted
+	var paths, mounted []string
+	for _, c := range a.Components {
+		used = append(used, assignedBy(c)...)
+		if c.Text("module") != "" {
+			paths = append(paths, existing(a.Local(cmp.Or(c.Text("project"), ".")), ".env", ".env.production")...)
+		}
+		if c.Text("project") != "" || len(a.secrets) > 0 {
+			severity = asked
+		}
+		for _, given := range c.Get("files").Words {
+			dir := a.Local(spec.ParseDirectory(given).Dir)
+			mounted = slices.Concat(mounted, []string{dir}, existing(dir, ".env", ".env.production"))
+		}
+	}
+	check := func(file string, variables map[string]string) {
+		lost := slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool {
+			return variables[name] == "" || slices.Contains(used, name)
+		})
+		if used = append(used, lost...); len(lost) > 0 {
+			all = append(all, caution{fmt.Sprintf("the app runs without these variables of %s: %s; list them in `app-secrets` "+
+				"and deploy with --env-file, or set them in `env`", file, strings.Join(lost, ", ")), severity})
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		if isAmong(path, mounted) {
+			continue
+		}
+		variables, err := peekAtDotEnv(path)
+		if err != nil {
+			all = append(all, caution{fmt.Sprintf("the app may lack variables of %s: %s", path, err), noted})
+		}
+		if check(path, variables); len(a.secrets) > 0 && len(envFiles) == 0 && !a.isDev() {
+			all = append(all, caution{fmt.Sprintf("%s isn't used, so the secrets keep their values; "+
+				"to store its values, add --env-file %[1]s", path), noted})
+		}
+	}
+	if severity == asked {
+		check("--env-file", a.fromFiles)
+	}
+	return all
+}
+
+// peekAtDotEnv reads a file that the user hasn't named. It skips a pipe, with which password
+// managers provide such files, because reading one may block.
+func peekAtDotEnv(path string) (map[string]string, error) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil, err
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	variables, _, err := wrangler.ParseDotEnv(path, bytes.ToValidUTF8(text, []byte("?")))
+	return variables, err
+}
+
+// isAmong reports whether one of some paths names the same file as another.
+func isAmong(path string, others []string) bool {
+	info, err := os.Stat(path)
+	return err == nil && slices.ContainsFunc(others, func(other string) bool {
+		otherInfo, err := os.Stat(other)
+		return err == nil && os.SameFile(info, otherInfo)
+	})
+}

@@ -1,0 +1,61 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/urfave/cli/v2"
+)
+
+func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
+	t.Setenv("PIN", "")
+	_ = os.Unsetenv("PIN")
+	t.Setenv("ONLY_IN_SHELL", "x")
+	for _, tc := range []struct{ settings, command, want string }{
+		{"app-secrets: PIN", "deploy --env-file .env", `PIN=shop.PIN shop.PIN="1 2" []`},
+		{"app-secrets: PIN, secret: {A: b}", "dev", `A=b PIN=shop.PIN shop.PIN="1 2"`},
+		{"app-secrets: PIN", "deploy --env-file .env --set PIN=3", `shop.PIN="3" []`},
+		{"app-secrets: PIN", "deploy", `shop.PIN="" [{.env isn't used`},
+		{"app-secrets: PIN", "deploy --env-file other", `shop.PIN="" [{the app runs without these variables of --env-file: KEY;`},
+		{"app-secrets: ONLY_IN_SHELL", "deploy", `SHELL="" [{the app runs without these variables of .env: PIN;`},
+		{"", "deploy", "without these variables of .env: PIN;"},
+		{"secret: {PIN: pin}", "deploy", "[]"},
+		{`args: ["${PIN:-}"]`, "deploy --set PIN=1", "[]"},
+		{`args: ["${PIN:-}"]`, "deploy", "of .env: PIN;"},
+		{`files: ".env:/.env"`, "deploy", "[]"},
+		{"app-secrets: PIN, env: {PIN: a}", "deploy", "PIN is also in env or secret"},
+		{"app-secrets: PIN=1", "deploy", "takes only names"},
+	} {
+		t.Run(tc.settings+" "+tc.command, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			if err := os.CopyFS(".", fstest.MapFS{
+				".env": {Data: []byte("PIN=`1 2`# as in dotenv\nEMPTY=\n")}, "other": {Data: []byte("KEY=1")},
+				"a.yaml": {Data: []byte("{app: shop, components: {web: {module: m.js, " + tc.settings + "}}}")},
+			}); err != nil {
+				t.Fatal(err)
+			}
+			got, args := "", strings.Fields("wasmatrix "+tc.command)
+			command := &cli.Command{Name: args[1], Flags: VariableFlags(), Action: func(c *cli.Context) error {
+				a, err := Read(c, "a.yaml")
+				if err != nil {
+					return err
+				}
+				got = a.Components[0].Text("secret")
+				for _, s := range a.secrets {
+					got += fmt.Sprintf(" %s=%q ", s.name, s.value)
+				}
+				got += fmt.Sprint(a.unusedDotEnv(c.StringSlice("env-file")))
+				return nil
+			}}
+			if err := (&cli.App{Commands: []*cli.Command{command}}).Run(args); err != nil {
+				got = err.Error()
+			}
+			if !strings.Contains(got, tc.want) {
+				t.Errorf("got %s, want %s", got, tc.want)
+			}
+		})
+	}
+}
