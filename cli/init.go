@@ -31,9 +31,11 @@ func initCommand() *cli.Command {
 			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
-			"In a Go project, or one with a server for Node.js, it writes only the app file,\n" +
+			"In a Go project, or one with a server for Node.js, it writes an app file,\n" +
 			"which runs the program as a process. For Go, it finds the program that serves,\n" +
-			"and takes its arguments, variables, files and volume from the Dockerfile.",
+			"and takes its arguments, variables, files and volume from the Dockerfile. For\n" +
+			"Node.js, it follows the scripts build and start, and lists the variables of .env\n" +
+			"as secrets. Other projects get a template only with --template.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
@@ -64,8 +66,13 @@ func initApp(c *cli.Context) error {
 	if c.String("program")+c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir)) {
 		return usage.Errorf(c, "--program and --dockerfile need a directory with a go.mod, and no --template")
 	}
-	if !c.IsSet("template") && scaffold.IsProject(dir) {
-		return adoptProject(c, dir)
+	if !c.IsSet("template") {
+		if scaffold.IsProject(dir) {
+			return adoptProject(c, dir)
+		}
+		if err := scaffold.CheckUnused(dir); err != nil {
+			return err
+		}
 	}
 	ctx, release := exit.UntilEnded(c.Context)
 	defer release()
@@ -106,6 +113,16 @@ func adoptProject(c *cli.Context, dir string) error {
 	}
 	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. It runs %s.\nCheck its arguments and grants, and run `wasmatrix dev`.\n",
 		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app.App, output.Clean(runs))
+	deploy, copyData := app.Commands()
+	if len(app.Builds)+len(app.EnvFiles)+len(copyData) > 0 {
+		fmt.Fprintf(c.App.Writer, "\nTo deploy it, run this in its directory:\n\n    %s\n", output.Clean(deploy))
+	}
+	if len(copyData) > 0 {
+		fmt.Fprint(c.App.Writer, "\nThe app starts without its uploads and databases. To copy them in, then run:\n\n")
+	}
+	for _, command := range copyData {
+		fmt.Fprintf(c.App.Writer, "    %s\n", output.Clean(command))
+	}
 	for _, note := range app.Notes {
 		user.Note("%s", note)
 	}

@@ -5,7 +5,8 @@
 // app's name replaces {{app}}, and the suffix .embed is removed. A file go.mod needs that suffix,
 // or its directory could not be embedded.
 //
-// For an existing project, [Adopt] writes only the app file, from the source and the Dockerfile.
+// For an existing project, [Adopt] writes the app file: for Go from the source and the Dockerfile,
+// and for Node.js from the scripts of package.json and from .env.
 //
 // The package builds nothing. The tests in e2e create, test, run and deploy each template.
 package scaffold

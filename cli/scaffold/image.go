@@ -25,6 +25,8 @@ var (
 	// unreadFile matches the files that are for people, git or a shell.
 	unreadFile   = regexp.MustCompile(`(^|/)(\.git|LICENSE[^/]*|[^/]*\.sh|[^/.]*entrypoint)$`)
 	settingsFile = regexp.MustCompile(`^[\w./-]+\.(ya?ml|toml|json|ini|conf|cfg)$`)
+	// readDirectories are the usual names for pages, templates and migrations.
+	readDirectories = strings.Fields("public static assets views templates locales migrations drizzle")
 	// usualPorts are those for HTTP, the most likely one first.
 	usualPorts = []int{8080, 80, 3000, 8000}
 )

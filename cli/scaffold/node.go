@@ -1,7 +1,12 @@
 package scaffold
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -10,48 +15,247 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
+
+// projectDir is where a process sees its project.
+const projectDir = "/app"
 
 var (
 	runsScript = regexp.MustCompile(`\b(node|nodemon|tsx|ts-node)\s[^&|;]*`)
 	isServer   = regexp.MustCompile(`\.listen\(|"(express|koa|fastify|@hapi/hapi|@hono/node-server|@nestjs/core|socket\.io)"`)
-	// readDirectories are the usual names for pages, templates and migrations.
-	readDirectories = strings.Fields("public static assets views templates locales migrations drizzle")
 )
 
-// readNodeProject returns nil unless a directory has a package that starts a server.
-func readNodeProject(dir string) *project {
-	m, err := jsbuild.ReadManifest(dir)
-	if workers, _ := fs.Glob(os.DirFS(dir), "wrangler.*"); err != nil || workers != nil { // the pattern is valid
+// manifest is a package.json.
+type manifest struct {
+	jsbuild.Manifest
+
+	DevDependencies map[string]string `json:"devDependencies"`
+	PackageManager  string            `json:"packageManager"`
+	Bin             any               `json:"bin"` // a path, or paths by command
+}
+
+// nodeProject finds out how a package is built and started.
+type nodeProject struct {
+	project
+
+	dir      string
+	manifest manifest
+	followed int // how many scripts were read
+}
+
+// isNodeProject reports whether a directory has a package that is no Worker or Spin app.
+func isNodeProject(dir string) bool {
+	n := &nodeProject{dir: dir}
+	return n.has("package.json") && !slices.ContainsFunc(appFiles, n.has)
+}
+
+// hasNodeServer reports whether a directory has a package that is more than a front end.
+func hasNodeServer(dir string) bool {
+	n, err := openNodeProject(dir)
+	return err == nil && isNodeProject(dir) && n.guessServer() != ""
+}
+
+func openNodeProject(dir string) (*nodeProject, error) {
+	n := &nodeProject{dir: dir}
+	err := n.readJSON("package.json", &n.manifest)
+	for name := range n.manifest.Dependencies {
+		n.imports.WriteString(strconv.Quote(name))
+	}
+	return n, err
+}
+
+func readNodeProject(dir string) (*project, error) {
+	n, err := openNodeProject(dir)
+	if err != nil {
+		return nil, invalid("%s", err)
+	}
+	n.guestDir = projectDir
+	if n.manifest.Scripts["build"] != "" {
+		n.Builds = []string{n.packageManager() + " run build"}
+	}
+	if err := n.followStart(); err != nil {
+		if n.Module = n.guessServer(); n.Module == "" || errors.Is(err, errNotInstalled) {
+			return nil, invalid("%s: %s. Nothing was created", filepath.Join(dir, "package.json"), err)
+		}
+		if !errors.Is(err, errNoStart) {
+			n.notef("%s is a guess: %s", n.Module, err)
+		}
+	}
+	if err := cmp.Or(n.takeDotEnv(), n.findData()); err != nil {
+		return nil, invalid("%s", err)
+	}
+	if outside := n.outsidePackage(); outside != "" {
+		n.useBundle(outside)
+	} else if len(n.manifest.Dependencies) > 0 && !n.has("node_modules") {
+		n.notef("run `%s install` before the deploy", n.packageManager())
+	}
+	if n.uses(svelteAdapter) && n.env["ORIGIN"] == "" && !slices.Contains(n.secrets, "ORIGIN") {
+		n.notef("without HTTPS, SvelteKit refuses forms unless the variable ORIGIN has the app's URL")
+	}
+	return &n.project, nil
+}
+
+const svelteAdapter = "@sveltejs/adapter-node"
+
+var (
+	errNoStart = errors.New("found no server; add a script such as \"start\": \"node server.js\", " +
+		"or see docs/sites.md for a site without a server")
+	errNotInstalled = errors.New("install the project's packages first, in its own directory")
+)
+
+// followStart takes the server from the start script's last command, and the steps and builds from
+// the commands before it.
+func (n *nodeProject) followStart() error {
+	scripts := only([]string{"start:prod", "start:production", "start"}, func(s string) bool { return n.manifest.Scripts[s] != "" })
+	if n.uses(svelteAdapter) && (len(scripts) == 0 || strings.HasPrefix(n.manifest.Scripts[scripts[0]], "vite")) {
+		n.Module = "build/index.js"
 		return nil
 	}
-	p := &project{}
-	for name := range m.Dependencies {
-		p.imports.WriteString(strconv.Quote(name))
+	if len(scripts) == 0 {
+		return errNoStart
 	}
-	started := strings.Fields(runsScript.FindString(m.Scripts["dev"]) + " " + runsScript.FindString(m.Scripts["start"]))
-	slices.Reverse(started) // options come before the file
-	for _, name := range append(started, m.Main, "server", "src/server", "index", "src/index", "app", "src/main") {
-		for _, ending := range []string{"", ".js", ".mjs", ".ts"} {
-			entry := path.Clean(name + ending)
-			source, err := os.ReadFile(filepath.Join(dir, entry))
-			if err == nil && jsbuild.Is(filepath.Join(dir, entry)) && isServer.MatchString(string(source)+p.imports.String()) {
-				p.Module, p.files = entry, directoriesBeside(dir, entry)
-				return p
+	all, err := n.expandScript(dockerfile.Command{Dir: projectDir, Env: map[string]string{"PORT": defaultPort}}, scripts[0], nil)
+	if err != nil || len(all) == 0 {
+		return cmp.Or(err, errNoStart)
+	}
+	before, last := all[:len(all)-1], all[len(all)-1]
+	before = slices.DeleteFunc(before, n.takeBuild)
+	server, err := n.programOf(last)
+	if err != nil {
+		return fmt.Errorf("can't follow `%s` in the script %s: %w", shellLine(last.Args), scripts[0], err)
+	}
+	n.Module, n.args, n.env = server.module, server.args, server.env
+	for _, c := range before {
+		if c.Args[0] == "mkdir" && dockerfile.Known(c.Args...) && dockerfile.Known(c.Dir) {
+			_, dirs := cutOptions(c.Args[1:], "-m")
+			for _, dir := range dirs {
+				if !path.IsAbs(dir) {
+					dir = path.Join(c.Dir, dir)
+				}
+				n.mkdir = append(n.mkdir, dir)
 			}
+		} else if step, err := n.programOf(c); errors.Is(err, errNotInstalled) {
+			return fmt.Errorf("can't find %s: %w", c.Args[0], err)
+		} else if err != nil {
+			n.notef("`%s` of the script %s is left out: %s", shellLine(c.Args), scripts[0], err)
+		} else {
+			n.steps = append(n.steps, step)
+			n.notef("`%s` runs once for each release, and not at each start", shellLine(c.Args))
 		}
 	}
 	return nil
 }
 
-func directoriesBeside(dir, entry string) (found []string) {
-	for _, parent := range slices.Compact([]string{".", path.Dir(entry)}) {
-		for _, name := range readDirectories {
-			if info, err := os.Stat(filepath.Join(dir, parent, name)); err == nil && info.IsDir() {
-				found = append(found, path.Join(parent, name)+":"+path.Join("/", parent, name))
-			}
+// guessServer returns a file that looks like a server, or "".
+func (n *nodeProject) guessServer() string {
+	m := n.manifest
+	started := strings.Fields(runsScript.FindString(m.Scripts["dev"]) + " " + runsScript.FindString(m.Scripts["start"]))
+	slices.Reverse(started) // options come before the file
+	for _, name := range append(started, m.Main, "server", "src/server", "index", "src/index", "app", "src/main") {
+		entry := n.sourceFile(name)
+		if source, err := os.ReadFile(n.local(entry)); err == nil && isServer.MatchString(string(source)+n.imports.String()) {
+			return entry
 		}
 	}
-	return found
+	return ""
+}
+
+// sourceFile returns the script that a path with or without its extension names, or "".
+func (n *nodeProject) sourceFile(name string) string {
+	for _, ending := range []string{"", ".js", ".mjs", ".ts"} {
+		if entry := path.Clean(name + ending); n.has(entry) && jsbuild.Is(n.local(entry)) {
+			return entry
+		}
+	}
+	return ""
+}
+
+// entry returns the file that `node NAME` runs, also if the build has yet to create it.
+func (n *nodeProject) entry(name string) (string, error) {
+	if name = path.Clean(strings.TrimPrefix(name, projectDir+"/")); !filepath.IsLocal(name) {
+		return "", fmt.Errorf("%s is outside of the project", name)
+	}
+	if file := n.sourceFile(name); file != "" {
+		return file, nil
+	}
+	var m manifest
+	if n.readJSON(path.Join(name, "package.json"), &m) == nil {
+		name = path.Join(name, m.Main)
+	}
+	switch file := cmp.Or(n.sourceFile(name), n.sourceFile(name+"/index")); {
+	case file != "":
+		return file, nil
+	case strings.HasPrefix(name, "node_modules/") && !n.has("node_modules"):
+		return "", errNotInstalled
+	case len(n.Builds) == 0:
+		return "", fmt.Errorf("%s is no file with JavaScript, and there is no script build that could create it", name)
+	case jsbuild.Is(n.local(name)):
+		return name, nil
+	case strings.Contains(name, "/"):
+		return name + ".js", nil
+	}
+	return path.Join(name, "index.js"), nil
+}
+
+// binary returns the file of a command that a dependency provides. It doesn't follow the links in
+// node_modules/.bin, because pnpm and Windows have shell scripts there.
+func (n *nodeProject) binary(command string) (string, error) {
+	packages := slices.AppendSeq(slices.Collect(maps.Keys(n.manifest.Dependencies)), maps.Keys(n.manifest.DevDependencies))
+	slices.Sort(packages)
+	for _, name := range packages {
+		var m manifest
+		if err := n.readJSON(path.Join("node_modules", name, "package.json"), &m); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+		files, ok := m.Bin.(map[string]any)
+		if !ok {
+			files = map[string]any{path.Base(name): m.Bin}
+		}
+		if file, ok := files[command].(string); ok {
+			return n.entry(path.Join("node_modules", name, file))
+		}
+	}
+	if n.uses(command) && !n.has("node_modules/"+command) || n.uses(command+"-cli") && !n.has("node_modules/"+command+"-cli") {
+		return "", errNotInstalled
+	}
+	return "", fmt.Errorf("no installed dependency has the command %s; a guest can run only `node FILE` and such commands", command)
+}
+
+func (n *nodeProject) packageManager() string {
+	switch name, _, _ := strings.Cut(n.manifest.PackageManager, "@"); {
+	case slices.Contains(packageManagers, name):
+		return name
+	case n.has("pnpm-lock.yaml"):
+		return "pnpm"
+	case n.has("yarn.lock"):
+		return "yarn"
+	}
+	return "npm"
+}
+
+func (n *nodeProject) uses(name string) bool {
+	return n.manifest.Dependencies[name]+n.manifest.DevDependencies[name] != ""
+}
+
+func (n *nodeProject) local(name string) string { return filepath.Join(n.dir, name) }
+
+func (n *nodeProject) has(name string) bool {
+	_, err := os.Stat(n.local(name))
+	return err == nil
+}
+
+// readJSON skips fields of an unexpected type, as npm does.
+func (n *nodeProject) readJSON(name string, into any) error {
+	text, err := textfile.Read(n.local(name))
+	if err != nil {
+		return err
+	}
+	err = json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), into)
+	if _, skipped := errors.AsType[*json.UnmarshalTypeError](err); err != nil && !skipped {
+		return fmt.Errorf("read %s: %w", n.local(name), err)
+	}
+	return nil
 }

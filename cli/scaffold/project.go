@@ -15,8 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// IsProject reports whether a directory has a module of Go, or a server for Node.js.
-func IsProject(dir string) bool { return IsGoProject(dir) || readNodeProject(dir) != nil }
+// IsProject reports whether a directory has a module of Go, or a package for Node.js.
+func IsProject(dir string) bool { return IsGoProject(dir) || isNodeProject(dir) }
 
 // IsGoProject reports whether a directory has a module of Go, at its top or beside a front end.
 func IsGoProject(dir string) bool {
@@ -24,7 +24,7 @@ func IsGoProject(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, name, "go.mod"))
 		return err == nil
 	}
-	return isModule(".") || slices.ContainsFunc([]string{"backend", "server", "api", "src"}, isModule) && readNodeProject(dir) == nil
+	return isModule(".") || slices.ContainsFunc([]string{"backend", "server", "api", "src"}, isModule) && !hasNodeServer(dir)
 }
 
 // project is what the source of a program suggests.
@@ -37,6 +37,10 @@ type project struct {
 	mkdir      []string
 	volume     string // "" stands for /
 	imports    strings.Builder
+
+	steps   []program // they run before the server
+	secrets []string  // names of variables
+	ignored []string  // the lines of .wasmatrixignore
 }
 
 // servers has the usual ports for the imports of some clients.
@@ -65,6 +69,11 @@ type Adopted struct {
 	Dockerfile  string // "" if none was read
 	// Notes say what the user should check. The app file has them as comments.
 	Notes []string
+	// Builds are shell commands. EnvFiles have the values of the secrets, and Data are the uploads and
+	// databases that exist. Both are relative to the project.
+	Builds, EnvFiles, Data []string
+
+	guestDir string // where the process sees the project; "" if it sees only chosen files
 }
 
 // Adopt writes the app file for such a project.
@@ -77,14 +86,27 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 			return nil, invalid("%s already has %s; for a new app, give a new directory", dir, name)
 		}
 	}
-	p := readNodeProject(dir)
-	if p == nil || IsGoProject(dir) {
-		if p, err = readGoProject(dir, choices); err != nil {
-			return nil, err
-		}
+	var p *project
+	if isNodeProject(dir) && !IsGoProject(dir) {
+		p, err = readNodeProject(dir)
+	} else {
+		p, err = readGoProject(dir, choices)
+	}
+	if err != nil {
+		return nil, err
 	}
 	p.App = appName(filepath.Base(dir))
 	var made creation
+	if len(p.ignored) > 0 {
+		switch err := made.write(filepath.Join(dir, ignoreFile), []byte(strings.Join(p.ignored, "\n")+"\n")); {
+		case errors.Is(err, os.ErrExist):
+			p.notef("check that %s has these lines: %s", ignoreFile, strings.Join(p.ignored, " "))
+		case err != nil:
+			return nil, errors.Join(err, made.undo())
+		default:
+			p.notef("%s keeps these files out of deploys: %s", ignoreFile, strings.Join(p.ignored, " "))
+		}
+	}
 	if err := made.write(filepath.Join(dir, "wasmatrix.yaml"), []byte(p.appFile())); err != nil {
 		return nil, errors.Join(err, made.undo())
 	}
@@ -92,20 +114,43 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 }
 
 func (p *project) notef(format string, args ...any) {
-	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+	if note := fmt.Sprintf(format, args...); !slices.Contains(p.Notes, note) {
+		p.Notes = append(p.Notes, note)
+	}
 }
 
 func (p *project) appFile() (text string) {
-	for _, note := range p.Notes {
+	_, copyData := p.Commands()
+	if len(copyData) > 0 {
+		copyData = slices.Insert(copyData, 0, "after the first deploy, copy the existing data in:")
+	}
+	for _, note := range slices.Concat(p.Notes, copyData) {
 		text += "# " + strings.Join(strings.FieldsFunc(strings.ToValidUTF8(note, "?"), isUnprintable), " ") + "\n"
 	}
 	text += fmt.Sprintf("app: %q\nprivate-subjects: true\ncomponents:\n  web:\n    module: %s\n", p.App, quoted(p.Module))
-	text += list("build-tags", p.tags) + list("args", p.args)
-	if len(p.env) > 0 {
+	if len(p.Builds) > 0 {
+		text += fmt.Sprintf("    build: %q\n", strings.Join(p.Builds, " && "))
+	}
+	text += list("build-tags", p.tags) + p.settings(p.args, p.env, "http: /")
+	for n, step := range p.steps {
+		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
+		text += p.settings(step.args, step.env, "release-step: true")
+	}
+	return text
+}
+
+// settings returns the rest of a component. The role is the line that makes it a server or a step.
+func (p *project) settings(args []string, env map[string]string, role string) string {
+	text := list("args", args)
+	if len(env) > 0 {
 		text += "    env:\n"
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.env)) {
-		text += fmt.Sprintf("      %s: %s\n", scalar(name), quoted(p.env[name]))
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		text += fmt.Sprintf("      %s: %s\n", scalar(name), quoted(env[name]))
+	}
+	text += list("app-secrets", only(p.secrets, func(name string) bool { return env[name] == "" }))
+	if p.guestDir != "" {
+		text += "    project: . # the process sees these files in " + p.guestDir + "\n"
 	}
 	if len(p.files) > 0 {
 		text += "    files: # the module has only code; these are the files that it reads\n"
@@ -113,13 +158,17 @@ func (p *project) appFile() (text string) {
 	for _, mount := range p.files {
 		text += "      - " + quoted(mount) + "\n"
 	}
-	text += list("mkdir", p.mkdir) + "    process: true # it runs once, all the time, with all requests\n"
+	text += list("mkdir", p.mkdir) + "    process: true"
+	if strings.HasPrefix(role, "http") {
+		text += " # it runs once, all the time, with all requests"
+	}
+	text += "\n"
 	if p.volume == "" {
 		text += "    volume: / # all files last, except for /tmp\n"
 	} else {
 		text += "    volume: " + scalar(p.volume) + " # only the files in this directory last\n"
 	}
-	text += `    http: /
+	text += "    " + role + `
     capability:
       sql: [sql:read, sql:write] # its SQLite files are replicated databases
       http: [http:request] # to public hosts; add http:domain:HOST to allow only some

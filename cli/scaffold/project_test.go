@@ -38,13 +38,13 @@ func TestNodeProjectGetsAnAppFileForItsServer(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	const manifest = `{"scripts": {"start": "node -r ./setup.js src/www"}, "dependencies": {"express": "5", "pg": "8"}}`
 	if err := os.CopyFS(dir, fstest.MapFS{
-		"package.json": {Data: []byte("\ufeff" + manifest)}, "setup.js": {}, "src/www.js": {}, "src/views/a.ejs": {}, "public/a": {},
+		"package.json": {Data: []byte("\ufeff" + manifest)}, "setup.js": {}, "src/www.js": {},
 	}); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Adopt(dir, Choices{})
 	text, _ := os.ReadFile(filepath.Join(dir, "wasmatrix.yaml"))
-	for _, want := range []string{`module: "src/www.js"`, "process: true", "public", "src/views", "tcp:connect:HOST:5432"} {
+	for _, want := range []string{`module: "src/www.js"`, "process: true", "--require ./setup.js", "tcp:connect:HOST:5432"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the file lacks %s: %v\n%s", want, err, text)
 		}

@@ -1,0 +1,33 @@
+package scaffold
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+)
+
+// projectFile matches the names of manifests and of source code.
+var projectFile = regexp.MustCompile(`^((package|composer|deno)\.jsonc?|(Cargo|pyproject)\.toml|requirements\.txt|` +
+	`CMakeLists\.txt|pom\.xml|go\.(mod|work)|(Gem|Pip|Proc|Docker)file)$|` +
+	`^[^.].*\.([cm]?[jt]sx?|vue|svelte|html|go|rs|py|rb|php|java|kts?|gradle|` +
+	`scala|sbt|clj|[cf]s(proj)?|sln|c|cc|cpp|zig|swift|dart|exs?|erl|gleam|hs|cabal|ml|lua|pl|nim|cr|jl|R|wasm)$`)
+
+// CheckUnused returns an error if a directory has a project, into which the default template must
+// not be written. It leaves directories with an app file to [Template.Create].
+func CheckUnused(dir string) error {
+	for _, pattern := range []string{"*", "[^.]*/*"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		if slices.ContainsFunc(names, func(name string) bool { return name == "wasmatrix.yaml" || slices.Contains(appFiles, name) }) {
+			return nil
+		}
+		for _, name := range names {
+			if projectFile.MatchString(path.Base(name)) {
+				return invalid("found %s, but no Go module or server for Node.js, so nothing was created; run init in the server's "+
+					"directory, or write wasmatrix.yaml as docs/apps.md shows; for a new app, name a new directory or a --template", name)
+			}
+		}
+	}
+	return nil
+}

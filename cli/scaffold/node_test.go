@@ -1,0 +1,120 @@
+package scaffold
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/wasmatrix/wasmatrix/cli/database"
+)
+
+// adoptFiles returns the error, or what init writes and advises, with single spaces.
+func adoptFiles(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir, tree := filepath.Join(t.TempDir(), "shop"), fstest.MapFS{}
+	for name, text := range files {
+		tree[path.Join("shop", name)] = &fstest.MapFile{Data: []byte(text)}
+	}
+	if err := os.CopyFS(filepath.Dir(dir), tree); err != nil {
+		t.Fatal(err)
+	}
+	if !IsProject(dir) {
+		return fmt.Sprint(CheckUnused(dir))
+	}
+	app, err := Adopt(dir, Choices{})
+	if err != nil {
+		return err.Error()
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "wasmatrix.yaml"))
+	ignored, _ := os.ReadFile(filepath.Join(dir, ignoreFile))
+	deploy, _ := app.Commands()
+	return strings.Join(strings.Fields(fmt.Sprintf("%s %s ignored: %s data: %s", text, deploy, ignored, app.Data)), " ")
+}
+
+func wantInOrder(t *testing.T, got, want string) {
+	t.Helper()
+	rest, found := got, false
+	for part := range strings.SplitSeq(want, " … ") {
+		if _, rest, found = strings.Cut(rest, part); !found {
+			t.Fatalf("missing %s in\n%s", part, got)
+		}
+	}
+}
+
+func TestInitFollowsTheStartScript(t *testing.T) {
+	for start, want := range map[string]string{
+		"node ./bin/www":                      `module: "bin/www" build: "npm run build" … project: . … deploy --build`,
+		"node build":                          `module: "build/index.js"`,
+		"node dist/main":                      `module: "dist/main.js"`,
+		"nest start":                          `module: "dist/main.js"`,
+		"node .":                              `module: "web.js"`,
+		"nodemon -w src web":                  `module: "web.js"`,
+		"fastify start -p $PORT web.js":       `module: "node_modules/fastify-cli/cli.js" … args: [start, -p, "8080", web.js]`,
+		"A=1 cross-env B='x y' node web -r":   `args: [-r] env: A: "1" B: "x y"`,
+		"npm run serve -- --b":                `args: [--a, --b] … step-1: module: "bin/www"`,
+		"run-s build serve":                   `module: "web.js" build: "npm run build" args`,
+		"npx knex migrate:latest && node web": `step-1: module: "node_modules/knex/cli.js" args: ["migrate:latest"] … release-step`,
+		"tsc -p x && mkdir -p a && node web":  `build: "npm run build && npx --no-install tsc -p x" … mkdir: [/app/a]`,
+		"node -r dotenv/config -r ./a web":    `NODE_OPTIONS: "--require ./a"`,
+		"node --expose-gc web":                "--expose-gc of node is left out",
+		"node --env-file vars web":            "app-secrets: [KEY] … --env-file vars ignored: vars",
+		"KEY=$KEY dotenv -e vars -- node web": "reads $KEY … app-secrets: [KEY]",
+		"node --env-file=none web":            "provide that file",
+		"sh start.sh x":                       `args: [x] env: A: "1"`,
+		"node bin/www & node web":             "`node bin/www` of the script start is left out",
+		"sequelize db:migrate && node web":    "install the project's packages first",
+		"next start":                          "docs/frameworks.md … Nothing was created",
+		"cd api && npm start":                 "run init there",
+		"npm start":                           "without an end",
+		"node 'web":                           "read the script",
+		"":                                    "found no server",
+	} {
+		t.Run(start, func(t *testing.T) {
+			wantInOrder(t, adoptFiles(t, map[string]string{
+				"package.json": fmt.Sprintf(`{"main": "web.js", "dependencies": {"knex": "3", "fastify-cli": "7", "sequelize-cli": "6"},
+					"scripts": {"start": %q, "build": "tsc", "preserve": "./bin/www", "serve": "node web --a"}}`, start),
+				"web.js": "", "bin/www": "#!/usr/bin/env node", "vars": "KEY=1", "start.sh": "set -e\nexport A=1\nexec node web \"$@\"",
+				"node_modules/knex/package.json": `{"bin": "cli.js"}`, "node_modules/knex/cli.js": "",
+				"node_modules/fastify-cli/package.json": `{"bin": {"fastify": "cli.js"}}`, "node_modules/fastify-cli/cli.js": "",
+			}), want)
+		})
+	}
+}
+
+func TestSvelteKitNeedsNoStartScript(t *testing.T) {
+	wantInOrder(t, adoptFiles(t, map[string]string{
+		"package.json":   `{"scripts": {"build": "vite build"}, "devDependencies": {"@sveltejs/adapter-node": "5"}}`,
+		"pnpm-lock.yaml": "",
+	}), `module: "build/index.js" build: "pnpm run build"`)
+}
+
+func TestMemberOfAWorkspaceIsABundle(t *testing.T) {
+	wantInOrder(t, adoptFiles(t, map[string]string{
+		"package.json": `{"dependencies": {"express": "5"}}`, "../node_modules/express/index.js": "",
+		"server.js": "", "views/a.ejs": "", "a.db": database.SQLiteMagic,
+	}), `./a.db /a.db … module: "server.js" files: … "views:/views"`)
+}
+
+func TestSecretsAndDataStayOutOfTheDeploy(t *testing.T) {
+	got := adoptFiles(t, map[string]string{
+		"package.json": `{"scripts": {"start": "MODE=a node web"}}`, "web.js": "", ".env": "PIN=sesame\nMODE=sesame\nNONE=",
+		".gitignore": "/storage/\ndb.json", "storage/a.js": "", "db.json": "", "data/countries.csv": "", "public/uploads/a.png": "",
+		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": database.SQLiteMagic, "test/a.db": database.SQLiteMagic,
+	})
+	wantInOrder(t, got, `unset: NONE … changes data, … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env `+
+		`ignored: db.json public/uploads/* storage/* uploads/* data: [db/main db.json public/uploads storage]`)
+	if strings.Contains(got, "sesame") {
+		t.Errorf("a value is in %s", got)
+	}
+}
+
+func TestOtherProjectsGetNoTemplate(t *testing.T) {
+	for _, name := range strings.Fields("Cargo.toml app.py Gemfile index.html server.js src/A.java api/package.json package.json") {
+		wantInOrder(t, adoptFiles(t, map[string]string{name: ""}), name)
+	}
+	wantInOrder(t, adoptFiles(t, map[string]string{"README.md": "", "LICENSE": "", ".github/a.js": ""}), "<nil>")
+}

@@ -1,0 +1,300 @@
+package scaffold
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+)
+
+const (
+	// maxFollowed ends scripts that start each other in a circle.
+	maxFollowed = 64
+	// defaultPort is the PORT of a guest.
+	defaultPort = "8080"
+	// nodeOptions are the options of node and its stand-ins that take the next word as their value.
+	nodeOptions = "-r --require --import --loader --experimental-loader --env-file --env-file-if-exists -C --conditions --title " +
+		"--watch-path --disable-warning --unhandled-rejections --dns-result-order --max-http-header-size -P --project --tsconfig"
+	nodemonOptions = "-w --watch -e --ext -i --ignore -d --delay --config --signal -x --exec"
+)
+
+var (
+	packageManagers = strings.Fields("npm pnpm yarn bun")
+	// runners start a file, as node does.
+	runners = strings.Fields("node nodejs nodemon node-dev tsx ts-node ts-node-esm ts-node-dev")
+	// frontEnds have servers that need compilers or child processes.
+	frontEnds = strings.Fields("next nuxt nuxi vite astro ng react-scripts vue-cli-service gatsby parcel webpack webpack-dev-server")
+	// spawners do their work in child processes.
+	spawners = strings.Fields("concurrently run-p npm-run-all pm2 pm2-runtime forever turbo nx lerna prisma electron")
+
+	buildScript = regexp.MustCompile(`^(build|compile)\b|:build$`)
+	buildTool   = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|sass|postcss|tailwindcss|` +
+		`(nest|vite|next|nuxt|astro|ng|parcel) build|prisma generate)( |$)`)
+	// builtInHook matches the modules for --require whose job the deploy does.
+	builtInHook   = regexp.MustCompile(`^(dotenv|ts-node|tsx|tsconfig-paths|source-map-support|esbuild-register|@swc-node)(/|$)`)
+	shellVariable = regexp.MustCompile(`\$\{?([A-Za-z_]\w*)`)
+	plainWord     = regexp.MustCompile(`^[\w./:=@,+-]+$`)
+)
+
+// program is a command as a guest runs it.
+type program struct {
+	module string
+	args   []string
+	env    map[string]string
+}
+
+// expandScript returns the commands of a script of the package, after those of its pre script.
+func (n *nodeProject) expandScript(from dockerfile.Command, name string, args []string) ([]dockerfile.Command, error) {
+	before, err := n.expandText(from, n.manifest.Scripts["pre"+name], nil)
+	if err != nil {
+		return nil, err
+	}
+	if n.manifest.Scripts["post"+name] != "" {
+		n.notef("the script post%s is left out", name)
+	}
+	own, err := n.expandText(from, n.manifest.Scripts[name]+" "+shellLine(args), nil)
+	return append(before, own...), err
+}
+
+func (n *nodeProject) expandText(from dockerfile.Command, text string, params []string) (all []dockerfile.Command, _ error) {
+	if n.followed++; n.followed > maxFollowed {
+		return nil, errors.New("the scripts start each other without an end")
+	}
+	commands, err := from.Commands(text, params)
+	if err != nil {
+		return nil, fmt.Errorf("read the script `%.80s`: %w", text, err)
+	}
+	for _, m := range shellVariable.FindAllStringSubmatch(text, -1) {
+		if from.Env[m[1]] == "" && m[1] != "PWD" {
+			n.notef("a script reads $%s, and init doesn't take it from your shell: check args and env", m[1])
+		}
+	}
+	for _, c := range commands {
+		some, err := n.expand(c)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
+// expand replaces a command that only starts others with those commands.
+func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error) {
+	if strings.Contains(c.Args[0], "node_modules/.bin/") {
+		c.Args[0] = path.Base(c.Args[0])
+	}
+	name, args := c.Args[0], c.Args[1:]
+	options, rest := cutOptions(args, "")
+	switch script, params := n.scriptOf(c); {
+	case c.Dir != projectDir || buildScript.MatchString(script):
+	case script != "":
+		return n.expandScript(c, script, params)
+	case name == "cross-env", name == "npx":
+		return n.expandText(c, "env "+shellLine(args), nil)
+	case slices.Contains(packageManagers, name) && len(rest) > 1 && rest[0] == "exec":
+		return n.expandText(c, "env "+shellLine(rest[1:]), nil)
+	case (name == "yarn" || name == "pnpm") && len(args) > 0 && n.has("node_modules/.bin/"+args[0]):
+		return n.expandText(c, shellLine(args), nil)
+	case name == "dotenv", name == "env-cmd", name == "dotenvx":
+		options, rest = cutOptions(without("run", args), "-e -f --file --env-file -v")
+		for _, o := range options {
+			if o.name == "-v" {
+				rest = slices.Insert(rest, 0, o.value)
+			} else if o.value != "" {
+				n.EnvFiles = slices.Insert(n.EnvFiles, 0, o.value) // their first file wins
+			}
+		}
+		return n.expandText(c, "env "+shellLine(rest), nil)
+	case (name == "run-s" || name == "npm-run-all") && !strings.Contains(" "+shellLine(args), " -"):
+		return n.expandText(c, "npm run "+strings.Join(args, " && npm run "), nil)
+	case (name == "sh" || name == "bash") && len(rest) > 0:
+		if slices.Contains(options, option{name: "-c"}) {
+			return n.expandText(c, rest[0], rest[min(2, len(rest)):])
+		}
+		return n.expandFile(c, rest)
+	case strings.HasSuffix(name, ".sh"):
+		return n.expandFile(c, c.Args)
+	}
+	return []dockerfile.Command{c}, nil
+}
+
+func (n *nodeProject) expandFile(from dockerfile.Command, args []string) ([]dockerfile.Command, error) {
+	text, err := textfile.Read(n.local(args[0]))
+	if err != nil {
+		return nil, err
+	}
+	return n.expandText(from, string(text), args[1:])
+}
+
+// scriptOf returns the script of the package that a command runs, or "".
+func (n *nodeProject) scriptOf(c dockerfile.Command) (name string, args []string) {
+	if !slices.Contains(packageManagers, c.Args[0]) && !strings.HasPrefix(shellLine(c.Args), "node --run ") {
+		return "", nil
+	}
+	args = c.Args[1:]
+	for len(args) > 0 && slices.Contains([]string{"run", "run-script", "--run", "-s", "--silent"}, args[0]) {
+		args = args[1:]
+	}
+	if len(args) == 0 || n.manifest.Scripts[args[0]] == "" {
+		return "", nil
+	}
+	name, args = args[0], without("--silent", without("-s", args[1:]))
+	if c.Args[0] == "npm" && len(args) > 0 && args[0] != "--" && strings.HasPrefix(args[0], "-") { // such as --workspace
+		return "", nil
+	}
+	return name, without("--", args)
+}
+
+// takeBuild reports whether a command belongs on the user's machine, and adds it to the build.
+func (n *nodeProject) takeBuild(c dockerfile.Command) bool {
+	line := shellLine(c.Args)
+	switch script, _ := n.scriptOf(c); {
+	case c.Dir != projectDir || c.Conditional || !dockerfile.Known(line):
+		return false
+	case script == "build", line == n.manifest.Scripts["build"]:
+		return true
+	case buildTool.MatchString(line):
+		line = "npx --no-install " + line
+	case script == "":
+		return false
+	}
+	env := n.variablesOf(c)
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		line = name + "=" + shellLine([]string{env[name]}) + " " + line
+	}
+	n.Builds = append(n.Builds, line)
+	return true
+}
+
+// programOf returns how a guest runs a command, or an error that says why it can't.
+func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
+	name := c.Args[0]
+	p = program{args: c.Args[1:], env: n.variablesOf(c)}
+	options, _ := cutOptions(strings.Fields(p.env["NODE_OPTIONS"]), nodeOptions)
+	switch {
+	case c.Conditional || !dockerfile.Known(c.Args...):
+		err = errors.New("it depends on other commands, or runs beside them; start the server with a plain `node FILE`")
+	case c.Dir != projectDir:
+		err = errors.New("it runs in another directory; run init there")
+	case slices.Contains(frontEnds, name):
+		err = errors.New("this server doesn't run in a guest; docs/frameworks.md and docs/sites.md say how to deploy its build")
+	case slices.Contains(spawners, name):
+		err = errors.New("a guest can't start other programs; use `node FILE`, or run the command on your machine")
+	case name == "nest":
+		if len(n.Builds) == 0 {
+			n.Builds = []string{"npx --no-install nest build"}
+		}
+		p.module, p.args = cmp.Or(n.sourceFile("dist/main"), n.sourceFile("dist/src/main"), "dist/main.js"), nil
+	case slices.Contains(runners, name):
+		var more []option
+		more, err = n.takeFile(&p, name)
+		options = append(options, more...)
+	case strings.Contains(name, "/"):
+		p.module, err = n.entry(name)
+	default:
+		p.module, err = n.binary(name)
+	}
+	if err == nil {
+		n.takeOptions(p.env, options)
+	}
+	return p, err
+}
+
+// takeFile moves the file from the arguments of a runner to the module, and returns the options.
+func (n *nodeProject) takeFile(p *program, runner string) (options []option, err error) {
+	options, rest := cutOptions(p.args, nodeOptions)
+	switch runner {
+	case "tsx":
+		options, rest = cutOptions(without("watch", p.args), nodeOptions)
+	case "nodemon":
+		if options, rest = cutOptions(p.args, nodeOptions+" "+nodemonOptions); len(rest) == 0 {
+			rest = []string{"."}
+		}
+		options = only(options, func(o option) bool { return !slices.Contains(strings.Fields(nodemonOptions), o.name) })
+	}
+	if len(rest) == 0 || slices.ContainsFunc(options, func(o option) bool { return o.name == "-e" || o.name == "--eval" }) {
+		return nil, errors.New("it names no file; put its code into one")
+	}
+	if p.args = rest[1:]; strings.Contains(rest[0], "node_modules/.bin/") {
+		p.module, err = n.binary(path.Base(rest[0]))
+	} else {
+		p.module, err = n.entry(rest[0])
+	}
+	return options, err
+}
+
+// takeOptions keeps those options of node in NODE_OPTIONS that a guest follows.
+func (n *nodeProject) takeOptions(env map[string]string, options []option) {
+	var kept []string
+	for _, o := range options {
+		switch loads := o.name == "-r" || o.name == "--require" || o.name == "--import"; {
+		case strings.HasPrefix(o.name, "--env-file"):
+			if o.name == "--env-file" || n.has(o.value) {
+				n.EnvFiles = append(n.EnvFiles, o.value)
+			}
+		case builtInHook.MatchString(o.value), o.name == "--enable-source-maps":
+		case !loads || strings.Contains(o.value, " "):
+			n.notef("the option %s of node is left out", o.name)
+		case o.name == "--import":
+			kept = append(kept, "--import", o.value)
+		default:
+			kept = append(kept, "--require", o.value)
+		}
+	}
+	if delete(env, "NODE_OPTIONS"); kept != nil {
+		env["NODE_OPTIONS"] = strings.Join(kept, " ")
+	}
+}
+
+// variablesOf leaves out empty variables, so that PIN=$PIN doesn't hide the PIN of .env.
+func (n *nodeProject) variablesOf(c dockerfile.Command) map[string]string {
+	env := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
+		if value := c.Env[name]; !dockerfile.Known(value) {
+			n.notef("a script computes the variable %s: add it to env or app-secrets", name)
+		} else if value != "" && (name != "PORT" || value != defaultPort) {
+			env[name] = value
+		}
+	}
+	return env
+}
+
+type option struct{ name, value string }
+
+// cutOptions splits arguments before the first operand. withValue lists the options that take one.
+func cutOptions(args []string, withValue string) (options []option, rest []string) {
+	for len(args) > 0 && strings.HasPrefix(args[0], "-") && args[0] != "--" {
+		name, value, joined := strings.Cut(args[0], "=")
+		if args = args[1:]; !joined && len(args) > 0 && slices.Contains(strings.Fields(withValue), name) {
+			value, args = args[0], args[1:]
+		}
+		options = append(options, option{name, value})
+	}
+	return options, without("--", args)
+}
+
+// without removes a word from the start of some arguments.
+func without(word string, args []string) []string {
+	if len(args) > 0 && args[0] == word {
+		return args[1:]
+	}
+	return args
+}
+
+func shellLine(args []string) string {
+	words := slices.Clone(args)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
