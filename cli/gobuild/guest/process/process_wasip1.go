@@ -20,6 +20,9 @@ import (
 // settle is how long a listener on another port than PORT waits for more listeners.
 const settle = 50 * time.Millisecond
 
+// mostNamed limits the notes about ports, since a program may keep opening new ones.
+const mostNamed = 8
+
 var (
 	mu        sync.Mutex
 	listeners []*listener // the first one gets the requests
@@ -57,6 +60,11 @@ func Accepts(port int, give func(net.Conn) bool) {
 	switch first := listeners[0].port; network.Rank(first) {
 	case network.Chosen:
 		wasmprocess.Listen()
+		for _, l := range listeners[:min(len(listeners), mostNamed)] {
+			if network.Rank(l.port) == network.Other {
+				remark.Once("only the program itself can reach its port %s; requests go to PORT, which is %s", l.port, first)
+			}
+		}
 	case network.Other:
 		if len(listeners) > 1 && listeners[1].port != first && network.Rank(listeners[1].port) == network.Other {
 			remark.Once("the program has several servers, and the one on port %s gets the requests; set PORT to choose another", first)
