@@ -6,11 +6,9 @@ import { extraRoots, SecureContext } from '../net/context';
 import { ownServer } from '../net/ports';
 import { connect, lackingOption, type Socket } from '../net/socket';
 import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
-import { joinAddress } from '../net/wire';
-import type { NodeError } from '../node/errors';
 import { EventEmitter, initEmitter } from '../node/events';
 import type { ClientRequest } from './client';
-import { gateway, SecureGateway } from './gateway';
+import { gateway, mayConnect, SecureGateway } from './gateway';
 
 export interface AgentOptions extends SecureOptions {
   keepAlive?: boolean;
@@ -109,22 +107,13 @@ function needsSocket(options: AgentOptions): boolean {
 
 /** Reports whether a request has other settings of TLS than the node's shared connections. */
 function needsHandshake(options: AgentOptions): boolean {
-  const { host, port, servername, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
+  const { host, servername, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
   if (secureContext || checkServerIdentity || socket || trustsAll(options)) return true;
   if (servername && servername.toLowerCase() !== host?.toLowerCase()) return true;
   if (protocols?.length && !protocols.includes('http/1.1')) return true;
   if (Object.values(new SecureContext(options).context).some(Boolean)) return true;
   // Extra roots only add trust, so an app without the grant tcp still reaches public servers.
-  return extraRoots() !== '' && mayConnect(joinAddress(host!, port!));
-}
-
-function mayConnect(address: string): boolean {
-  try {
-    node.netClose(node.netConnect(address));
-    return true;
-  } catch (error) {
-    return (error as NodeError).code !== 'EACCES'; // the real attempt reports other errors
-  }
+  return extraRoots() !== '' && mayConnect(options);
 }
 
 /** Returns the name in the header Host, which the certificate must have. An IP address is no name. */

@@ -1,5 +1,7 @@
 // A socket for one request, which the node sends with the capability http.
 
+import { host as node } from '../core/host';
+import { nextTick } from '../core/ticks';
 import { AbortController } from '../events';
 import { exchange } from '../http/fetch';
 import { headerValue } from '../http/headers';
@@ -7,7 +9,7 @@ import { streamOf } from '../http/payload';
 import { Socket, type Target } from '../net/socket';
 import { type SecureOptions, TLSSocket } from '../net/tls';
 import { type Chunk, callBack, joinAddress, joined, type Received, type Wire } from '../net/wire';
-import { nodeError } from '../node/errors';
+import { type NodeError, nodeError } from '../node/errors';
 import type { Done } from '../node/stream_base';
 import { FixedLengthStream, IdentityTransformStream, type ReadableStream } from '../streams';
 import { chunked, type Head, type Listener, Parser } from './parser';
@@ -28,7 +30,10 @@ class Gateway implements Wire, Listener {
   #upload: { write(chunk: Uint8Array): Promise<void>; close(): Promise<void> } | undefined;
   #uploading: Promise<void>[] = [];
 
-  constructor(private readonly origin: string) {}
+  constructor(
+    private readonly origin: string,
+    private readonly beforeSending?: () => void,
+  ) {}
 
   head(head: Head): void {
     const body =
@@ -53,6 +58,8 @@ class Gateway implements Wire, Listener {
   /** Yields the bytes of the response, whose body lasts until their end. */
   async *#respond(): AsyncGenerator<Uint8Array, null> {
     const [{ method, url, headers }, content] = await this.#request.promise;
+    this.beforeSending?.();
+    if (this.#aborter.signal.aborted) return null;
     const list = headers.map((text, n) => (n % 2 === 0 ? text.toLowerCase() : text));
     if (list.some((text, n) => n % 2 === 0 && text === 'expect')) yield joined(['HTTP/1.1 100 Continue\r\n\r\n']);
     const named = headerValue(list, 'host');
@@ -88,9 +95,9 @@ class Gateway implements Wire, Listener {
 }
 
 /** Opens a socket without a connection or a handshake of its own. */
-function open(socket: Socket, protocol: string, { host, port }: Target): Socket {
+function open(socket: Socket, protocol: string, { host, port }: Target, beforeSending?: () => void): Socket {
   const address = joinAddress(host!, port!);
-  Socket.prototype._open.call(socket, new Gateway(`${protocol}//${address}`), '127.0.0.1:0', address);
+  Socket.prototype._open.call(socket, new Gateway(`${protocol}//${address}`, beforeSending), '127.0.0.1:0', address);
   return socket;
 }
 
@@ -98,8 +105,18 @@ export function gateway(target: Target): Socket {
   return open(new Socket(), 'http:', target);
 }
 
+/** Reports whether the grant tcp allows a server. */
+export function mayConnect({ host, port }: Target): boolean {
+  try {
+    node.netClose(node.netConnect(joinAddress(host!, port!)));
+    return true;
+  } catch (error) {
+    return (error as NodeError).code !== 'EACCES'; // the real attempt reports other errors
+  }
+}
+
 function noHandshake(): Error {
-  const advice = "use checkServerIdentity, or listen for secureConnect during the request's event socket";
+  const advice = "grant tcp for the server, and listen for secureConnect during the request's event socket";
   return nodeError(
     Error,
     'ERR_TLS_INVALID_STATE',
@@ -111,25 +128,38 @@ function noHandshake(): Error {
 export class SecureGateway extends TLSSocket {
   #shared = true;
   #reads = false;
+  #awaited = false; // a listener waits for the handshake of a shared connection
 
   constructor(options: SecureOptions) {
     super(undefined, options);
     this.authorized = true;
-    open(this, 'https:', options).on('newListener', (event) => {
+    open(this, 'https:', options, () => this.#announce()).on('newListener', (event) => {
       if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
     });
   }
 
   #connectDirectly(options: SecureOptions): void {
     if (!this.#shared || this.destroyed || this.bytesRead > 0) return;
-    if (this.bytesWritten > 0) {
-      this.destroy(noHandshake());
+    if (this.bytesWritten > 0 || !mayConnect(options)) {
+      this.#awaited = true;
+      nextTick(() => this.#announce());
       return;
     }
     this.#shared = this.authorized = false;
     this._handle?.close();
     this.connect(options);
     if (this.#reads) this._read();
+  }
+
+  /** A listener that only takes the time is content with this. One that asks for the certificate ends the request. */
+  #announce(): void {
+    if (!this.#awaited) return;
+    this.#awaited = false;
+    try {
+      for (const event of ['secure', 'secureConnect']) this.emit(event);
+    } catch (error) {
+      this.destroy(error as Error);
+    }
   }
 
   override _read(): void {

@@ -45,7 +45,8 @@ test('the handshake follows the options', async ({ SECURE, ROOTS: ca }) => {
 test('a pin is checked before the request is sent', async ({ SECURE, WEB, ROOTS: ca }) => {
   const pin = (s) => s.on('secureConnect', () => s.destroy(new Error(`key of ${s.getPeerCertificate().pubkey.length}`)));
   has(await ask(`https://${SECURE}/secret`, { ca, headers }, pin), 'key of 44');
-  has(await ask(`https://${WEB}`, {}, pin), 'EACCES connect');
+  has(await ask(`https://${WEB}`, {}, pin), 'grant tcp');
+  has(await ask(`https://${WEB}`, {}, (s) => s.on('secureConnect', Date.now)), 'fetch GET');
   has(await ask(`https://${WEB}`, {}, (s) => queueMicrotask(() => pin(s))), 'ERR_TLS_INVALID_STATE');
 });
 
