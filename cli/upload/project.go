@@ -3,6 +3,7 @@ package upload
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,15 +78,16 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 func split(all []projectFile) (parts [][]projectFile) {
 	const most, overhead = MaxModule * 3 / 4, 2 << 10
 	var size int64
-	for _, f := range all {
+	start := 0
+	for n, f := range all {
 		cost := int64(overhead)
 		if f.mode.IsRegular() {
 			cost += f.size
 		}
 		if size += cost; size > most || parts == nil {
-			parts, size = append(parts, nil), cost
+			parts, size, start = append(parts, nil), cost, n
 		}
-		parts[len(parts)-1] = append(parts[len(parts)-1], f)
+		parts[len(parts)-1] = all[start : n+1]
 	}
 	return parts
 }
@@ -162,11 +164,14 @@ func stateOf(part []projectFile) string {
 	if info, err := os.Stat(program); err == nil {
 		fmt.Fprintln(sum, info.Size(), info.ModTime().UnixNano())
 	}
+	var line []byte
 	for _, f := range part {
 		if f.mode.IsDir() && path.Base(f.name) == "node_modules" { // builds create temporary files there
 			continue
 		}
-		fmt.Fprintln(sum, f.name, f.size, f.modified)
+		line = binary.AppendVarint(binary.AppendVarint(line[:0], f.size), f.modified)
+		line = append(append(line, f.name...), 0)
+		sum.Write(line)
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }

@@ -7,8 +7,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
@@ -98,26 +101,56 @@ func (p *project) walk(dir string, above int, inPackages bool) error {
 	if err != nil {
 		return err
 	}
+	if dir == "node_modules" || dir == "node_modules/.pnpm" {
+		return p.addPackages(dir, all, above)
+	}
 	for _, info := range all {
-		name, isPackage := path.Join(dir, info.Name()), inPackages || info.Name() == "node_modules"
-		if p.neverTravels(name, info) {
-			continue
+		if err := p.add(dir, info, above, inPackages); err != nil {
+			return err
 		}
-		rule := p.lastRule(name, above, isPackage)
-		kept := rule < 0 || p.rules[rule].keeps
-		switch file := (projectFile{name, info.Size(), info.ModTime().UnixNano(), info.Mode()}); {
-		case !kept:
-		case isPackage:
-			p.packages = append(p.packages, file)
-		case info.Mode().IsRegular() && isDatabase(p.local(name)):
-			p.databases = append(p.databases, name)
-		default:
-			p.own = append(p.own, file)
-		}
-		if info.IsDir() && (kept || slices.ContainsFunc(p.rules[rule:], func(r ignoreRule) bool { return r.keeps })) {
-			if err := p.walk(name, rule, isPackage); err != nil && (kept || !errors.Is(err, fs.ErrPermission)) {
-				return err
-			}
+	}
+	return nil
+}
+
+// addPackages adds packages concurrently. Listing them takes most of the time of a small change.
+func (p *project) addPackages(dir string, all []fs.FileInfo, above int) error {
+	found := make([][]projectFile, len(all))
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for n, info := range all {
+		group.Go(func() error {
+			one := *p
+			one.packages = nil
+			err := one.add(dir, info, above, true)
+			found[n] = one.packages
+			return err
+		})
+	}
+	err := group.Wait()
+	p.packages = slices.Concat(slices.Insert(found, 0, p.packages)...)
+	return err
+}
+
+// add adds a file or a whole directory, unless it is left out.
+func (p *project) add(dir string, info fs.FileInfo, above int, inPackages bool) error {
+	name, isPackage := strings.TrimPrefix(dir+"/"+info.Name(), "/"), inPackages || info.Name() == "node_modules"
+	if p.neverTravels(name, info) {
+		return nil
+	}
+	rule := p.lastRule(name, above, isPackage)
+	kept := rule < 0 || p.rules[rule].keeps
+	switch file := (projectFile{name, info.Size(), info.ModTime().UnixNano(), info.Mode()}); {
+	case !kept:
+	case isPackage:
+		p.packages = append(p.packages, file)
+	case info.Mode().IsRegular() && isDatabase(p.local(name)):
+		p.databases = append(p.databases, name)
+	default:
+		p.own = append(p.own, file)
+	}
+	if info.IsDir() && (kept || slices.ContainsFunc(p.rules[rule:], func(r ignoreRule) bool { return r.keeps })) {
+		if err := p.walk(name, rule, isPackage); err != nil && (kept || !errors.Is(err, fs.ErrPermission)) {
+			return err
 		}
 	}
 	return nil

@@ -97,3 +97,10 @@ func TestOlderNodeRefusesAProject(t *testing.T) {
 		t.Errorf("the reason is %q", reason)
 	}
 }
+
+func TestLargeProjectIsSplitIntoPartsThatFit(t *testing.T) {
+	all := []projectFile{{name: "a", size: MaxModule / 2}, {name: "b"}, {name: "c", size: MaxModule / 2}}
+	if parts := split(all); len(parts) != 2 || !slices.Equal(slices.Concat(parts...), all) {
+		t.Errorf("got %v", parts)
+	}
+}
