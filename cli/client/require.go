@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -17,6 +18,8 @@ import (
 func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) error {
 	var feature, plural string
 	switch {
+	case slices.ContainsFunc(specs, placement.HasProject):
+		feature, plural = placement.Projects, "the setting project"
 	case slices.ContainsFunc(specs, fact.PausesProcess):
 		feature, plural = fact.Exec, "release steps with a volume"
 	case slices.ContainsFunc(specs, fact.NeedsObjects):

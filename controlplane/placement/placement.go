@@ -252,7 +252,7 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "private subjects"
 	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
 		return "processes"
-	case hasProject(spec) && !slices.Contains(c.Capabilities, Projects):
+	case HasProject(spec) && !slices.Contains(c.Capabilities, Projects):
 		return "the setting project"
 	case spec.GetActsFor() != "" && !slices.Contains(c.Capabilities, fact.Exec):
 		return "exec and release steps with a volume"
