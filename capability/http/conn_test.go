@@ -105,11 +105,17 @@ func TestOwnConnectionReachesOnlyWhatARequestWould(t *testing.T) {
 
 func TestEachRequestOnAnOwnConnectionIsChecked(t *testing.T) {
 	t.Parallel()
-	s := serve(t, echoPath)
+	// With HTTP/1, Go closes a connection if its writer is 50 ms late.
+	s := serveBy(t, echoPath, func(s *httptest.Server) { s.EnableHTTP2 = true; s.StartTLS() })
 	url := strings.Replace(s.URL, "127.0.0.1", "localhost", 1)
-	hosts := []string{strings.TrimPrefix(url, "http://"), s.Listener.Addr().String()}
+	hosts := []string{strings.TrimPrefix(url, "https://"), s.Listener.Addr().String()}
 	p := newProcess(t, Config{MaxBody: 5}, hosts...)
-	conn := p.dial(url)
+	dial := func() string {
+		conn := p.dial(url)
+		p.succeeds("(handshake)", url, onConn, conn, "Verifier", "guest", "Protocol", "h2")
+		return conn
+	}
+	conn := dial()
 	p.succeeds("GET", url, onConn, conn)
 	p.succeeds("GET", url, onConn, conn)
 	if p.counted != 2 || s.connections.Load() != 1 {
@@ -119,7 +125,7 @@ func TestEachRequestOnAnOwnConnectionIsChecked(t *testing.T) {
 	p.fails(capability.InvalidRequest, "Upgrade", "GET", url, onConn, conn, "Upgrade", "redis")
 	p.fails(capability.PermissionDenied, "another site", "GET", url, onConn, conn, "Host", "other.invalid")
 	p.fails(capability.InvalidRequest, "another server", "GET", s.URL, onConn, conn)
-	p.fails(capability.Exhausted, "", "GET", url+"/too-long", onConn, p.dial(url))
+	p.fails(capability.Exhausted, "", "GET", url+"/too-long", onConn, dial())
 	newProcess(t, Config{}, hosts...).fails(capability.Conflict, "closed", "GET", url, onConn, conn)
 	p.SetGrants(grantsFor())
 	p.fails(capability.PermissionDenied, "this host's", "GET", url, onConn, conn)

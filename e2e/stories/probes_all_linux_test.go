@@ -31,12 +31,15 @@ func TestProcessAnswersAsOnLinux(t *testing.T) {
 	must(t, err)
 	servers, roots := startProbeServers(t)
 	c := product.Precompiled(t, "run", "--process", source).FormOn(t, []rig.Host{{Env: []string{roots}}})
-	servers["PROBE_CLOSED"] = c.Address(2) + ":3001"
+	servers["PROBE_CLOSED"] = c.Address(2) + ":23001"
 	env, grants := []string{"TZ=Asia/Tokyo"}, map[string][]string{"sql": {"sql:read", "sql:write"}, "http": {"http:request"}}
 	for name, address := range servers {
 		env = append(env, name+"="+address)
 		grants["http"], grants["tcp"] = append(grants["http"], "http:domain:"+address), append(grants["tcp"], "tcp:connect:"+address)
 	}
+	ungranted := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(ungranted.Close)
+	env = append(env, "PROBE_UNGRANTED="+strings.Replace(ungranted.Listener.Addr().String(), "127.0.0.1", "localhost", 1))
 	packed := filepath.Dir(write(t, t.TempDir(), "page.txt", "packed"))
 	grants["http"] = append(grants["http"], "http:domain:"+strings.Replace(servers["PROBE_TLS"], "127.0.0.1", "localhost", 1))
 	app, err := json.Marshal(map[string]any{"app": "probes", "components": map[string]any{"web": map[string]any{
@@ -46,7 +49,7 @@ func TestProcessAnswersAsOnLinux(t *testing.T) {
 	must(t, err)
 	run(t, c.Any(), "deploy", write(t, t.TempDir(), "wasmatrix.yaml", string(app)))
 	serves(t, c.Any(), "/probes", "200 ")
-	native := startNatively(t, source, c.Address(2)+":3000", append(env, roots, "PROBE_FILES="+packed))
+	native := startNatively(t, source, c.Address(2)+":23000", append(env, roots, "PROBE_FILES="+packed))
 
 	client := &http.Client{Timeout: patience}
 	var probes map[string]struct{ Why, Here, Log string }

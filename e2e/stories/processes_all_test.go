@@ -232,11 +232,16 @@ func (s *processStory) isReplaced() {
 
 func (s *processStory) restartsItself() {
 	t := s.t
-	s.answers("/sync", "kept", "200 synced")
-	answer(http.Get(ingress(s.node) + "/restart?v=again")) // Exec may cut it off
+	serves(t, s.node, "/sync?v=kept", "200 synced")
+	rig.Wait(t, "the version after Exec", patience, func() error { // a slow election restarts the first version
+		err := contains(answer(http.Get(ingress(s.node))), "200 again")
+		if err != nil {
+			answer(http.Get(ingress(s.node) + "/restart?v=again")) // Exec may cut it off
+		}
+		return err
+	})
 	prints(t, s.node, "the process restarts itself", "logs", "shop")
-	s.answers("/", "", "200 again")
-	s.answers("/files/synced", "", "200 kept")
+	serves(t, s.node, "/files/synced", "200 kept")
 }
 
 func (s *processStory) survives() {

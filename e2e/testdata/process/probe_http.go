@@ -113,7 +113,9 @@ func init() {
 	})
 	same("https-over-tcp", func() string { return received(getWithTLS(secureURL, &tls.Config{KeyLogWriter: io.Discard})) })
 	differs("https-without-tcp", probe{Why: "it is an error", Here: "TLSClientConfig.KeyLogWriter needs the capability tcp"},
-		func() string { return received(getWithTLS("https://localhost:1", &tls.Config{KeyLogWriter: io.Discard})) })
+		func() string {
+			return received(getWithTLS("https://"+os.Getenv("PROBE_UNGRANTED"), &tls.Config{KeyLogWriter: io.Discard}))
+		})
 	differs("https-protocol", probe{Why: "only the name differs: the server gets HTTP/2", Here: "HTTP/1.1"},
 		func() string { return must(http.Head(secureURL)).Proto })
 }
