@@ -206,7 +206,7 @@ func (d *disk) close() {
 	defer d.own.Close()
 	defer d.forCatalog.Close()
 	if d.Volume != nil {
-		if err := d.volume.Flush(context.Background()); err != nil {
+		if err := d.volume.Flush(context.Background(), d.tables(checking)); err != nil {
 			d.unsaved = true
 			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
 		}

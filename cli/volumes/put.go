@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// stopsWithin is longer than a process takes to stop. One that has died never says that it has.
+	// stopsWithin is longer than a process that stops is silent. One that has died stays silent.
 	stopsWithin = 25*time.Second + volume.StoreWithin
 	// reserveEvery is how often the reservation is renewed.
 	reserveEvery = 500 * time.Millisecond
@@ -202,10 +202,13 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
 	writer, run := volume.NewWriter(), d.tables(ctx)
 	d.client.IO.Remark("%s stops until this is done", d.spec.GetName())
-	left, err := reserve(ctx, writer, run)
-	for began := time.Now(); err == nil && !left && time.Since(began) < stopsWithin; {
+	beats, err := reserve(ctx, writer, run)
+	for heard := time.Now(); err == nil && beats > 0 && time.Since(heard) < stopsWithin; {
 		<-time.After(reserveEvery)
-		left, err = reserve(ctx, writer, run)
+		before := beats
+		if beats, err = reserve(ctx, writer, run); beats != before {
+			heard = time.Now()
+		}
 	}
 	if err != nil {
 		return err
@@ -236,12 +239,12 @@ func (d *disk) alone(ctx context.Context, change func(context.Context) error) (e
 }
 
 // reserve is like [volume.Writer.Reserve], but outwaits the long transactions of a busy writer.
-func reserve(ctx context.Context, writer volume.Writer, run volume.Run) (left bool, err error) {
+func reserve(ctx context.Context, writer volume.Writer, run volume.Run) (beats int64, err error) {
 	for began := time.Now(); ; {
-		left, err = writer.Reserve(ctx, run)
+		beats, err = writer.Reserve(ctx, run)
 		if err == nil || rpc.CodeOf(err) != rpc.Code(capability.Conflict.String()) || time.Since(began) > stopsWithin ||
 			!retry.Pause(ctx, reserveEvery) {
-			return left, err
+			return beats, err
 		}
 	}
 }

@@ -31,9 +31,11 @@ func TestFlushLastsWhileItMakesProgress(t *testing.T) {
 			}
 			v.changed++
 			v.wake <- struct{}{}
+			beats := 0
+			count := func(context.Context, capability.Statement) (r capability.Result, _ error) { beats++; return r, nil }
 			go func() { _ = v.Run(t.Context()) }()
-			if err := v.Flush(t.Context()); !errors.Is(err, want) {
-				t.Errorf("with %s for a statement, got %v, want %v", perStatement, err, want)
+			if err := v.Flush(t.Context(), count); !errors.Is(err, want) || beats == 0 {
+				t.Errorf("with %s for a statement, got %v after %d heartbeats, want %v", perStatement, err, beats, want)
 			}
 		})
 	}

@@ -202,8 +202,8 @@ func TestOnlyTheLastWriterWrites(t *testing.T) {
 	ctx, old := t.Context(), r.start()
 	r.must(write(old.File, "data/a", 0, []byte("kept")), old.volume.SyncClosed(ctx))
 	want, command := r.tree(old.File, "data"), NewWriter()
-	if left, err := command.Reserve(ctx, r.tables()); left || err != nil {
-		t.Fatalf("the process runs, but the reservation returned %v, %v", left, err)
+	if beats, err := command.Reserve(ctx, r.tables()); beats == 0 || err != nil {
+		t.Fatalf("the process runs, but the reservation returned %v, %v", beats, err)
 	}
 	r.refuses(old.volume.cfg.Writer.Check(ctx, r.tables(), 1), ErrReserved)
 	r.refuses(NewWriter().Take(ctx, r.tables()), ErrReserved)

@@ -69,18 +69,21 @@ func (w Writer) Check(ctx context.Context, run Run, batch int64) error {
 	return nil
 }
 
-// Reserve asks the process to stop, or renews that. It reports whether the last writer has left.
-func (w Writer) Reserve(ctx context.Context, run Run) (left bool, _ error) {
+// Reserve asks the process to stop, or renews that. It returns a count of the last writer's
+// heartbeats, or 0 if that writer has left.
+func (w Writer) Reserve(ctx context.Context, run Run) (beats int64, _ error) {
 	err := run.within(ctx, "BEGIN IMMEDIATE;"+schema, func() error {
 		rows, err := run.rows(ctx, "UPDATE writer SET reserved = unixepoch() + ?2, reserved_by = ?1 WHERE "+unreserved+
 			" RETURNING open", int(w), reservedFor)
 		if err == nil && len(rows) == 0 {
 			return ErrReserved
 		}
-		left = err == nil && rows[0][0].Int == 0
+		if err == nil {
+			beats = rows[0][0].Int
+		}
 		return err
 	})
-	return left, err
+	return beats, err
 }
 
 // Leave says that the writer has ended, and so has its reservation.
