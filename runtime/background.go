@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tetratelabs/wazero/api"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
-// A process never waits in a call. The call gets a copy of its arguments and runs in the
+// A process hardly waits in a call. The call gets a copy of its arguments and runs in the
 // background, and the guest takes the result after an event. Each connection, request and blob has
 // a host of its own for that. So every host still makes one call at a time.
 
@@ -66,6 +67,7 @@ type resource struct {
 	cancel context.CancelFunc // of the call that has opened it; may be nil
 	busy   *call              // until the guest has finished it
 	closed bool
+	quick  bool // it is in a transaction, and its last statement took less than quickCall
 }
 
 // call is a call in the background. Its worker has it until done is set.
@@ -85,7 +87,10 @@ type call struct {
 	charged int64 // the part of held in the node's budget
 
 	question atomic.Pointer[question]
+	awaited  atomic.Bool // the guest is about to look at done, and needs no event
 	done     atomic.Bool
+	ended    chan struct{} // closed after done is set; nil unless the call seems quick
+	took     time.Duration
 	value    int64
 	err      error
 }
@@ -160,6 +165,9 @@ func (b *backgroundCalls) begin(f hostFunction, layout string) (err error) {
 		if err := b.addHandle(c); err != nil {
 			return err
 		}
+	}
+	if c.seemsQuick() {
+		c.ended = make(chan struct{})
 	}
 	c.ctx, c.cancel = context.WithCancel(b.life)
 	b.held.Add(c.held)
@@ -254,15 +262,21 @@ func (b *backgroundCalls) copyArguments(c *call, layout string) error {
 // work runs calls until there are enough idle workers.
 func (b *backgroundCalls) work(c *call) {
 	for ; c != nil; b.spare.Add(-1) {
+		began := time.Now()
 		c.value, c.err = b.main.engine.guarded(c.ctx, c.hostFunction, &c.on.host)
+		c.took = time.Since(began)
 		size := int64(len(c.on.result))
 		if c.held += size; b.held.Add(size) > maxHeld && size > keptSQL {
 			c.on.result, c.err = nil, errHeld.AfterCommit("this one has run, but its result is lost")
 		}
 		b.main.work.charges.buffers.Add(chargeFor(c.on.result))
 		c.charged += chargeFor(c.on.result)
-		c.done.Store(true)
-		b.main.spec.Process.Post(live.Finished, c.number)
+		if c.done.Store(true); !c.awaited.Load() {
+			b.main.spec.Process.Post(live.Finished, c.number)
+		}
+		if c.ended != nil {
+			close(c.ended)
+		}
 		if c = nil; b.spare.Add(1) <= spareWorkers {
 			c = <-b.next
 		}
@@ -296,7 +310,7 @@ func callFinish(_ context.Context, h *host) (int64, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case c.done.Load():
+	case c.done.Load() || c.doneSoon():
 		return h.process.finish(c)
 	case c.question.Load() == nil:
 		return pending, nil
@@ -330,6 +344,7 @@ func (b *backgroundCalls) finish(c *call) (int64, error) {
 		closeIn(b.handles, c.first)
 	case c.name == "sql_run":
 		h.sql.note(c.first, len(r.sql.transactions) > 0)
+		r.quick = len(r.sql.transactions) > 0 && c.took < quickCall
 	}
 	return c.value, c.err
 }

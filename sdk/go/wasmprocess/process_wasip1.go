@@ -101,7 +101,11 @@ func signal(to chan<- struct{}) {
 
 // await implements [abi.Await].
 func await(cancel <-chan struct{}, answer func([]byte) []byte) int32 {
-	number, woken := uint32(abi.ResultNumber()), make(chan struct{}, 1)
+	number := uint32(abi.ResultNumber())
+	if value := callFinish(number); value != abi.Pending && value != abi.Asking {
+		return value
+	}
+	woken := make(chan struct{}, 1)
 	calls[number] = woken
 	for {
 		abi.Calling.Unlock()
