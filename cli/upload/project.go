@@ -39,13 +39,13 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the project: %w", err)
 	}
-	own := split(p.own)
+	own, replaced := split(p.own), p.replacedEnvFiles(req.Spec)
 	parts := slices.Concat(own, split(p.packages))
 	isEntry := func(f projectFile) bool { return f.name == p.entry }
 	switch {
 	case !slices.ContainsFunc(p.own, isEntry) && !slices.ContainsFunc(p.packages, isEntry):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the module %s is left out of the project: check %s", p.entry, projectIgnoreFile)
-	case 2*len(parts)+len(req.Directories) > fact.MaxMounts:
+	case 2*len(parts)+min(len(replaced), 1)+len(req.Directories) > fact.MaxMounts:
 		return nil, rpc.Errorf(rpc.ResourceExhausted, "the project is too large, with %s: run `npm prune --omit=dev`, "+
 			"or list what the app doesn't need in %s", p.summary(), projectIgnoreFile)
 	}
@@ -53,15 +53,19 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if len(p.databases) > 0 {
 		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process", someOf(p.databases))
 	}
+	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !hasVariables(name) }); len(names) > 0 {
+		fmt.Fprintf(c.IO.Err, "it has no content of these env files: %s\n", output.Clean(strings.Join(names, ", ")))
+	}
 	for n, part := range parts {
-		state := stateOf(part)
 		for _, where := range []string{jsbuild.ProjectPath, jsbuild.TranslationsPath} {
+			sources := part
 			pack := func() (*File, error) { return p.packFiles(c, part) }
 			if where == jsbuild.TranslationsPath {
-				pack = func() (*File, error) { return p.packTranslations(c, part) }
+				sources = slices.DeleteFunc(slices.Clone(part), func(f projectFile) bool { return covers(req.Directories, f.name) })
+				pack = func() (*File, error) { return p.packTranslations(c, sources) }
 			}
 			if n >= len(own) {
-				pack = remembering(fmt.Sprint(p.dir, n, where), state, pack)
+				pack = remembering(fmt.Sprint(p.dir, n, where), stateOf(sources), pack)
 			}
 			file, err := pack()
 			if err != nil {
@@ -71,7 +75,28 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 			req.Spec.Files = append(req.Spec.Files, &pb.FileMount{Path: where, FilesHash: file.Hash})
 		}
 	}
+	if len(replaced) > 0 { // process.loadEnvFile throws without its file
+		file, err := packEmpty(c, replaced)
+		if err != nil {
+			return packed, err
+		}
+		file.Shown, packed = "the project", append(packed, file)
+		req.Spec.Files = append(req.Spec.Files, &pb.FileMount{Path: jsbuild.ProjectPath, FilesHash: file.Hash})
+	}
 	return packed, nil
+}
+
+// covers reports whether a mount replaces a file of the project. Such a file must have no
+// translation, which would run in place of the mounted file.
+func covers(mounts []spec.Directory, name string) bool {
+	return slices.ContainsFunc(mounts, func(d spec.Directory) bool {
+		below, ok := strings.CutPrefix(jsbuild.ProjectPath+"/"+name, strings.TrimSuffix(path.Clean(d.Path), "/")+"/")
+		if !ok || d.Name != "" || d.Empty != nil {
+			return ok && below == d.Name
+		}
+		_, err := os.Lstat(filepath.Join(d.Dir, below))
+		return err == nil
+	})
 }
 
 // split divides files into parts that each fit into a module, and whose translations do.

@@ -5,15 +5,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // projectIgnoreFile lists what is left out of a project, after .dockerignore and in its format.
@@ -24,12 +21,14 @@ type project struct {
 	dir   string // absolute and without links
 	entry string // the module, relative to dir
 
-	rules       ignoreRules
-	dockerRules int // how many of the first rules come from .dockerignore
-	private     []fs.FileInfo
+	rules, dockerRules projectRules
+	built              string       // the directory that a Dockerfile would create, or ""
+	builtRules         projectRules // they replace dockerRules there
+	private            []fs.FileInfo
 
 	own, packages []projectFile // outside and inside of node_modules
 	databases     []string      // they are left out
+	withheld      []string      // own files and links that never travel
 }
 
 // projectFile is a file, a directory or a symbolic link.
@@ -48,20 +47,30 @@ func readProject(dir, module string, private []string) (_ *project, err error) {
 	if module, err = realPath(module); err != nil {
 		return nil, err
 	}
-	p.entry = filepath.ToSlash(strings.TrimPrefix(module, p.dir+string(filepath.Separator)))
+	p.entry = p.relative(module)
 	for _, name := range private {
 		if info, err := os.Stat(name); err == nil {
 			p.private = append(p.private, info)
 		}
 	}
-	if err := p.readRules(".dockerignore"); err != nil {
+	if p.dockerRules, err = readRules(p.local(".dockerignore")); err != nil {
 		return nil, err
 	}
-	p.dockerRules = len(p.rules)
-	if err := p.readRules(projectIgnoreFile); err != nil {
+	if p.rules, err = readRules(p.local(projectIgnoreFile)); err != nil {
 		return nil, err
 	}
-	return p, p.walk("", -1, false)
+	p.built, p.builtRules = p.dockerRules.forBuild(p.entry)
+	if err := p.walk("", true, false); err != nil {
+		return nil, err
+	}
+	for _, name := range p.withheld { // the secrets of a link are in its target
+		if target, err := realPath(p.local(name)); err == nil && target != p.local(name) {
+			target = p.relative(target)
+			isTarget := func(f projectFile) bool { return isWithin(f.name, target) }
+			p.own, p.packages = slices.DeleteFunc(p.own, isTarget), slices.DeleteFunc(p.packages, isTarget)
+		}
+	}
+	return p, nil
 }
 
 func realPath(name string) (string, error) {
@@ -72,40 +81,26 @@ func realPath(name string) (string, error) {
 	return filepath.EvalSymlinks(name)
 }
 
-// readRules adds the rules of a file. Unlike those of Git, all of Docker's begin at the top.
-func (p *project) readRules(name string) error {
-	text, err := textfile.Read(p.local(name))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	lines := strings.Split(string(text), "\n")
-	for n, line := range lines {
-		if pattern, keeps := strings.CutPrefix(strings.TrimSpace(line), "!"); pattern != "" && line[0] != '#' {
-			pattern = strings.ReplaceAll(strings.TrimSpace(pattern), "**.", "**/*.")
-			if lines[n] = path.Clean("/" + pattern); keeps {
-				lines[n] = "!" + lines[n]
-			}
-		}
-	}
-	rules, err := parseIgnored(p.local(name), strings.Join(lines, "\n"))
-	p.rules = append(p.rules, rules...)
-	return err
+func (p *project) relative(local string) string {
+	return filepath.ToSlash(strings.TrimPrefix(local, p.dir+string(filepath.Separator)))
 }
 
 func (p *project) local(name string) string { return filepath.Join(p.dir, filepath.FromSlash(name)) }
 
-// walk adds the files in a directory. above is the last rule that matches the directory or one
-// above it, or -1.
-func (p *project) walk(dir string, above int, inPackages bool) error {
+// walk adds the files in a directory. inDocker is the result of dockerKeeps for the directory.
+func (p *project) walk(dir string, inDocker, inPackages bool) error {
 	all, err := readDirectory(p.local(dir))
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(all, func(info fs.FileInfo) bool { return info.Name() == "dev-join-token" }) {
+		return nil // `wasmatrix dev` keeps a node's keys and secrets here
+	}
 	if dir == "node_modules" || dir == "node_modules/.pnpm" {
-		return p.addPackages(dir, all, above)
+		return p.addPackages(dir, all, inDocker)
 	}
 	for _, info := range all {
-		if err := p.add(dir, info, above, inPackages); err != nil {
+		if err := p.add(dir, info, inDocker, inPackages); err != nil {
 			return err
 		}
 	}
@@ -113,7 +108,7 @@ func (p *project) walk(dir string, above int, inPackages bool) error {
 }
 
 // addPackages adds packages concurrently. Listing them takes most of the time of a small change.
-func (p *project) addPackages(dir string, all []fs.FileInfo, above int) error {
+func (p *project) addPackages(dir string, all []fs.FileInfo, inDocker bool) error {
 	found := make([][]projectFile, len(all))
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
@@ -121,7 +116,7 @@ func (p *project) addPackages(dir string, all []fs.FileInfo, above int) error {
 		group.Go(func() error {
 			one := *p
 			one.packages = nil
-			err := one.add(dir, info, above, true)
+			err := one.add(dir, info, inDocker, true)
 			found[n] = one.packages
 			return err
 		})
@@ -132,13 +127,18 @@ func (p *project) addPackages(dir string, all []fs.FileInfo, above int) error {
 }
 
 // add adds a file or a whole directory, unless it is left out.
-func (p *project) add(dir string, info fs.FileInfo, above int, inPackages bool) error {
+func (p *project) add(dir string, info fs.FileInfo, inDocker, inPackages bool) error {
 	name, isPackage := strings.TrimPrefix(dir+"/"+info.Name(), "/"), inPackages || info.Name() == "node_modules"
 	if p.neverTravels(name, info) {
+		if !isPackage && !info.IsDir() {
+			p.withheld = append(p.withheld, name)
+		}
 		return nil
 	}
-	rule := p.lastRule(name, above, isPackage)
-	kept := rule < 0 || p.rules[rule].keeps
+	if !isPackage { // a Dockerfile installs the packages by itself
+		inDocker = p.dockerKeeps(name)
+	}
+	kept := p.rules.keep(name, inDocker)
 	switch file := (projectFile{name, info.Size(), info.ModTime().UnixNano(), info.Mode()}); {
 	case !kept:
 	case isPackage:
@@ -148,8 +148,8 @@ func (p *project) add(dir string, info fs.FileInfo, above int, inPackages bool) 
 	default:
 		p.own = append(p.own, file)
 	}
-	if info.IsDir() && (kept || slices.ContainsFunc(p.rules[rule:], func(r ignoreRule) bool { return r.keeps })) {
-		if err := p.walk(name, rule, isPackage); err != nil && (kept || !errors.Is(err, fs.ErrPermission)) {
+	if info.IsDir() && (kept || p.hasExceptions()) {
+		if err := p.walk(name, inDocker, isPackage); err != nil && (kept || !errors.Is(err, fs.ErrPermission)) {
 			return err
 		}
 	}
@@ -172,28 +172,30 @@ func readDirectory(dir string) ([]fs.FileInfo, error) {
 func (p *project) neverTravels(name string, info fs.FileInfo) bool {
 	base := strings.ToLower(info.Name())
 	switch base {
-	case ".git", ".env", ".envrc", ".dev.vars", ".npmrc", ".wasmatrix", "wasmatrix.yaml", "wasmatrix.yml":
+	case ".git", ".env", ".npmrc", ".yarnrc", ".yarnrc.yml", ".netrc", ".wasmatrix", "wasmatrix.yaml", "wasmatrix.yml":
 		return true
 	}
-	return strings.HasPrefix(base, ".env.") || strings.HasSuffix(base, ".env") && !info.IsDir() ||
+	return strings.HasPrefix(base, ".env.") || IsEnvFile(base) && !info.IsDir() ||
+		strings.HasPrefix(base, ".envrc") || strings.HasPrefix(base, ".dev.vars") ||
 		strings.HasSuffix(name, "node_modules/.cache") || strings.HasSuffix(name, "node_modules/.vite") ||
 		info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 ||
 		slices.ContainsFunc(p.private, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
 }
 
-// lastRule returns the rule that decides about a file, or -1. A Dockerfile installs the packages
-// and builds the module by itself, so Docker's rules don't apply to these.
-func (p *project) lastRule(name string, above int, isPackage bool) int {
-	first := above + 1
-	if isPackage || strings.HasPrefix(p.entry+"/", name+"/") {
-		first = max(first, p.dockerRules)
+// dockerKeeps reports whether .dockerignore lets an own file travel. A Dockerfile builds the module
+// by itself, so the rules against its result don't apply.
+func (p *project) dockerKeeps(name string) bool {
+	rules := p.dockerRules
+	if isWithin(name, p.built) {
+		rules = p.builtRules
 	}
-	for n := len(p.rules) - 1; n >= first; n-- {
-		if p.rules[n].paths.MatchString(name) {
-			return n
-		}
-	}
-	return above
+	return isWithin(p.entry, name) || rules.keep(name, true)
+}
+
+// hasExceptions reports whether a rule may keep a file in a directory that is left out.
+func (p *project) hasExceptions() bool {
+	keeps := func(r projectRule) bool { return r.keeps }
+	return slices.ContainsFunc(p.rules, keeps) || slices.ContainsFunc(p.dockerRules, keeps)
 }
 
 // isDatabase reports whether a file belongs to SQLite. It would hide the process's own database.

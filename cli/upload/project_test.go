@@ -58,6 +58,12 @@ func TestProjectTravelsWithoutSecretsDataAndIgnoredFiles(t *testing.T) {
 	writeTo(t, req, ".dockerignore", ".*ignore\nnode_modules\n**/dist\ndist/key\n*.md\n**/*.log\r\n./docs/\n!docs/api.md\n!.env")
 	writeTo(t, req, projectIgnoreFile, "uploads/*\nnode_modules/big")
 	req.Private = []string{filepath.Join(req.Project, "vars")}
+	wantPacked(t, req, want)
+}
+
+// wantPacked compares the names of all packed files, and checks that none has the secret sesame.
+func wantPacked(t *testing.T, req *spec.Request, want string) {
+	t.Helper()
 	var got []string
 	for _, file := range mustPack(t, req) {
 		image, err := files.Open(file, file.Size)
@@ -65,10 +71,56 @@ func TestProjectTravelsWithoutSecretsDataAndIgnoredFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = slices.AppendSeq(got, image.Names())
+		if text, err := os.ReadFile(file.Name()); err != nil || strings.Contains(string(text), "sesame") {
+			t.Errorf("a secret may be in %s: %v", got, err)
+		}
 	}
 	if strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestOnlyBuildsAndPackagesEscapeDockersRules(t *testing.T) {
+	for _, c := range []struct{ rules, module, kept, dropped string }{
+		{"* !package.json !src/*.js", "src/index.js", "package.json src/index.js src/node_modules/a", "src/key src/b/c.js"},
+		{"dist/* !dist/.gitkeep **/*.map", "dist/main.js", "dist/a/b.js dist/main.js", "dist/a.map"},
+		{"dist/**", "dist/src/a.js", "dist/main.js dist/src/a.js", ""},
+		{"* !*/src", "api/out/a.js", "api/out/a.js api/out/b.js api/src/a", "api/key web/node_modules/a"},
+		{"secret**.json **/**.pem", "dist/main.js", "dist/main.js", "secret.json secrets.json key.pem a/key.pem"},
+	} {
+		req := newProject(t)
+		req.Module = filepath.Join(req.Project, c.module)
+		writeTo(t, req, c.kept+" "+c.dropped, "")
+		writeTo(t, req, ".dockerignore", strings.ReplaceAll(".dockerignore "+c.rules, " ", "\n"))
+		wantPacked(t, req, c.kept)
+	}
+}
+
+func TestSecretsStayBehindUnderOtherNames(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, `a/live .env~ .env-prod .env_backup a.env.bak .dev.vars.production .yarnrc.yml
+		state/n/dev-join-token state/n/a/key`, "PIN=sesame")
+	writeTo(t, req, "prod.env.js", "")
+	if err := os.Symlink("../a/live", filepath.Join(req.Project, "dist", ".env")); err != nil {
+		t.Fatal(err)
+	}
+	wantPacked(t, req, "dist/main.js prod.env.js")
+}
+
+func TestEnvFileIsEmptyIfTheGuestGetsItsVariables(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, ".env .env.example config/a.env vars", "PIN=sesame\nMODE=a\nNONE=")
+	writeTo(t, req, ".env.local", "PIN=sesame\nLOST=1")
+	req.Private = []string{filepath.Join(req.Project, "vars")}
+	req.Spec.Secrets, req.Spec.Env = map[string]string{"PIN": "pin"}, map[string]string{"MODE": ""}
+	wantPacked(t, req, "dist/main.js .env config/a.env vars")
+}
+
+func TestReplacedSourceHasNoTranslation(t *testing.T) {
+	req, other := newProject(t), newProject(t)
+	writeTo(t, req, "a.js b.js dist/main.js", "export {}")
+	req.Directories = []spec.Directory{{Dir: other.Module, Path: "/app", Name: "a.js"}, {Dir: other.Project, Path: "/app"}}
+	wantPacked(t, req, "a.js b.js dist/main.js app/b.js a.js dist/main.js")
 }
 
 func TestUnchangedPackagesAreOnlyPackedForANodeThatLacksThem(t *testing.T) {

@@ -1,0 +1,98 @@
+package upload
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+var (
+	envName     = regexp.MustCompile(`^#?\.env[^a-z]|\.env([~#]|\.(bak|backup|old|orig|save|swp|local))?$`)
+	exampleName = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist|schema)($|[._-])`)
+)
+
+// IsEnvFile reports whether a path has a name like .env. No project is deployed with such a file.
+func IsEnvFile(name string) bool {
+	base := strings.ToLower(path.Base(name))
+	return strings.Contains(base, ".env") && envName.MatchString(base)
+}
+
+func hasVariables(name string) bool {
+	return IsEnvFile(name) && !exampleName.MatchString(path.Base(name))
+}
+
+// EnvFiles returns the relative paths of a project's env files, except for examples and those of
+// packages. A directory that can't be read counts as empty; packing reports it.
+func EnvFiles(dir string) (names []string) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, _ error) error { // it returns no error
+		switch {
+		case entry == nil:
+		case entry.IsDir() && slices.Contains([]string{"node_modules", ".git", ".wasmatrix"}, entry.Name()):
+			return fs.SkipDir
+		case !entry.IsDir() && hasVariables(name):
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names
+}
+
+// PeekAtEnvFile reads a file that the user hasn't named. It skips a pipe, with which password
+// managers provide such files, because reading one may block.
+func PeekAtEnvFile(name string) (map[string]string, error) {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return nil, err
+	}
+	text, err := textfile.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	variables, _, err := wrangler.ParseDotEnv(name, bytes.ToValidUTF8(text, []byte("?")))
+	return variables, err
+}
+
+// replacedEnvFiles returns the withheld files of which a guest gets all variables.
+func (p *project) replacedEnvFiles(guest *pb.InstanceSpec) []string {
+	if len(guest.GetEnv())+len(guest.GetSecrets()) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool {
+		variables, err := PeekAtEnvFile(p.local(name))
+		for variable, value := range variables {
+			if _, isSet := guest.GetEnv()[variable]; !isSet && value != "" && guest.GetSecrets()[variable] == "" {
+				return true
+			}
+		}
+		return err != nil || !hasVariables(name) && (len(variables) == 0 || IsEnvFile(name))
+	})
+}
+
+// packEmpty packs files without content.
+func packEmpty(c *client.Client, names []string) (*File, error) {
+	dir, err := os.MkdirTemp("", "wasmatrix-files-*")
+	if err != nil {
+		return nil, fmt.Errorf("pack the project: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // it has been packed
+	for _, name := range names {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600)); err != nil {
+			return nil, fmt.Errorf("pack the project: %w", err)
+		}
+	}
+	file, _, err := packDirectory(c, dir, files.Packing{Timeless: true})
+	return file, err
+}

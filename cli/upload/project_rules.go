@@ -1,0 +1,105 @@
+package upload
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/moby/patternmatcher"
+
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+)
+
+// projectRules are the lines of a file in the format of .dockerignore.
+type projectRules []projectRule
+
+type projectRule struct {
+	pattern string
+	keeps   bool
+	matcher *patternmatcher.PatternMatcher
+	literal string // each matching path contains it, which is much faster to check
+}
+
+// starsInName matches the ** of **/**.pem. For Docker, it stands only for directories there, so
+// key.pem would be sent against the author's intent.
+var starsInName = regexp.MustCompile(`\*\*([^/*])`)
+
+var firstLiteral = regexp.MustCompile(`^[*?/]*([\w.-]*)`)
+
+// readRules returns no rules if the file doesn't exist.
+func readRules(file string) (all projectRules, _ error) {
+	text, err := textfile.Read(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for n, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+		pattern, keeps := strings.CutPrefix(strings.TrimSpace(line), "!")
+		if pattern == "" || line[0] == '#' {
+			continue
+		}
+		if pattern = strings.TrimPrefix(path.Clean(strings.TrimSpace(pattern)), "/"); !keeps {
+			pattern = starsInName.ReplaceAllString(pattern, "**/*$1")
+		}
+		matcher, err := patternmatcher.New([]string{pattern})
+		if err == nil { // the first match compiles the pattern, so later ones can run concurrently
+			_, err = matcher.MatchesOrParentMatches("a")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: the pattern is invalid; [ and ] enclose characters, such as [a-z]", file, n+1)
+		}
+		all = append(all, projectRule{pattern, keeps, matcher, firstLiteral.FindStringSubmatch(pattern)[1]})
+	}
+	return all, nil
+}
+
+// keep reports whether the last rule that matches a path keeps it.
+func (all projectRules) keep(name string, byDefault bool) bool {
+	for _, rule := range slices.Backward(all) {
+		if rule.matches(name) {
+			return rule.keeps
+		}
+	}
+	return byDefault
+}
+
+// forBuild returns the directory that a Dockerfile would create with a module, or "", and the rules
+// that still apply there. It is the highest one of which Docker gets no sources.
+func (all projectRules) forBuild(module string) (dir string, rest projectRules) {
+	if all.keep(module, true) {
+		return "", nil
+	}
+	names := strings.Split(module, "/")
+	for _, name := range names[:len(names)-1] {
+		dir = path.Join(dir, name)
+		anyFile := dir + "/\x00" // only wildcards match it
+		if !all.keep(anyFile, true) && !slices.ContainsFunc(all, func(r projectRule) bool { return r.keepsSourcesIn(dir) }) {
+			return dir, slices.DeleteFunc(slices.Clone(all), func(r projectRule) bool { return r.matches(anyFile) })
+		}
+	}
+	return "", nil
+}
+
+func (r projectRule) matches(name string) bool {
+	if !strings.Contains(name, r.literal) {
+		return false
+	}
+	matches, _ := r.matcher.MatchesOrParentMatches(name) // readRules has checked the pattern
+	return matches
+}
+
+// keepsSourcesIn reports whether a rule picks files of a directory, other than such as .gitkeep.
+func (r projectRule) keepsSourcesIn(dir string) bool {
+	names, depth := strings.Split(r.pattern, "/"), strings.Count(dir, "/")+1
+	if !r.keeps || len(names) <= depth || names[depth-1] == "**" || strings.HasPrefix(names[depth], ".") {
+		return false
+	}
+	matches, _ := path.Match(path.Join(names[:depth]...), dir) // readRules has checked the pattern
+	return matches
+}
+
+// isWithin reports whether a path is another one, or below it.
+func isWithin(name, top string) bool { return strings.HasPrefix(name+"/", top+"/") }
