@@ -33,7 +33,8 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
 		left, leftErr := r.leftBehind(ctx, c)
-		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.changedVolumes(), all)
+		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.changedVolumes(),
+			r.changedProjects(), all)
 		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // a deploy must work while the databases don't
 			all = append(all, caution{"it is unknown whose data the app gets or leaves: " + err.Error(), asked})
 		}

@@ -1,11 +1,11 @@
 package deploy
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,15 +13,17 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
-	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
-	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
 
 // hasAppSecrets matches an app file with that setting. The setting decides the syntax of
 // --env-file, whose variables are needed before the app file can be parsed.
 var hasAppSecrets = regexp.MustCompile(`(?m)(^|^[^#\n]*[{,])\s*["']?app-secrets["']?\s*:`)
+
+// notForProduction matches the env files of tests and development, and old copies.
+var notForProduction = regexp.MustCompile(`(^|[/._-])(tests?|fixtures|examples|dev|development|bak|backup|old)($|[/._-])|~$`)
 
 // declareAppSecrets turns the variables of app-secrets into secrets that the deploy may store. The
 // environment alone gives no values, or a shell's HOST or USER would replace a stored one.
@@ -88,21 +90,30 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 		return nil
 	}
 	used, severity := slices.Clone(a.inserted), noted
-	var paths, mounted []string
+	var paths, others, minor, mounted []string
 	for _, c := range a.Components {
 		used = append(used, assignedBy(c)...)
 		if c.Text("module") != "" {
 			paths = append(paths, existing(a.Local(cmp.Or(c.Text("project"), ".")), ".env", ".env.production")...)
+		}
+		if dir := a.Local(c.Text("project")); c.Text("project") != "" {
+			for _, name := range upload.EnvFiles(dir) {
+				if notForProduction.MatchString(name) {
+					minor = append(minor, filepath.Join(dir, name))
+				} else {
+					others = append(others, filepath.Join(dir, name))
+				}
+			}
 		}
 		if c.Text("project") != "" || len(a.secrets) > 0 {
 			severity = asked
 		}
 		for _, given := range c.Get("files").Words {
 			dir := a.Local(spec.ParseDirectory(given).Dir)
-			mounted = slices.Concat(mounted, []string{dir}, existing(dir, ".env", ".env.production"))
+			mounted = slices.Concat(mounted, []string{dir}, existing(dir, upload.EnvFiles(dir)...))
 		}
 	}
-	check := func(file string, variables map[string]string) {
+	check := func(file string, variables map[string]string, severity level) {
 		lost := slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool {
 			return variables[name] == "" || slices.Contains(used, name)
 		})
@@ -111,38 +122,30 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 				"and deploy with --env-file, or set them in `env`", file, strings.Join(lost, ", ")), severity})
 		}
 	}
-	slices.Sort(paths)
-	for _, path := range slices.Compact(paths) {
-		if isAmong(path, mounted) {
+	seen := map[string]bool{}
+	for _, path := range slices.Concat(paths, others, minor) {
+		if seen[path] || isAmong(path, mounted) {
 			continue
 		}
-		variables, err := peekAtDotEnv(path)
+		seen[path] = true
+		variables, err := upload.PeekAtEnvFile(path)
 		if err != nil {
 			all = append(all, caution{fmt.Sprintf("the app may lack variables of %s: %s", path, err), noted})
 		}
-		if check(path, variables); len(a.secrets) > 0 && len(envFiles) == 0 && !a.isDev() {
+		if slices.Contains(minor, path) && !isAmong(path, envFiles) {
+			check(path, variables, noted)
+		} else {
+			check(path, variables, severity)
+		}
+		if slices.Contains(paths, path) && len(a.secrets) > 0 && len(envFiles) == 0 && !a.isDev() {
 			all = append(all, caution{fmt.Sprintf("%s isn't used, so the secrets keep their values; "+
 				"to store its values, add --env-file %[1]s", path), noted})
 		}
 	}
 	if severity == asked {
-		check("--env-file", a.fromFiles)
+		check("--env-file", a.fromFiles, severity)
 	}
 	return all
-}
-
-// peekAtDotEnv reads a file that the user hasn't named. It skips a pipe, with which password
-// managers provide such files, because reading one may block.
-func peekAtDotEnv(path string) (map[string]string, error) {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil, err
-	}
-	text, err := textfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	variables, _, err := wrangler.ParseDotEnv(path, bytes.ToValidUTF8(text, []byte("?")))
-	return variables, err
 }
 
 // isAmong reports whether one of some paths names the same file as another.

@@ -22,6 +22,8 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 		{"app-secrets: PIN", "deploy --env-file other", `shop.PIN="" [{the app runs without these variables of --env-file: KEY;`},
 		{"app-secrets: ONLY_IN_SHELL", "deploy", `SHELL="" [{the app runs without these variables of .env: PIN;`},
 		{"", "deploy", "without these variables of .env: PIN;"},
+		{"project: ., secret: {PIN: pin}", "deploy", "[{the app runs without these variables of server/a.env: DB;"},
+		{"project: ., secret: {PIN: pin, DB: db}", "deploy", "[]"},
 		{"secret: {PIN: pin}", "deploy", "[]"},
 		{`args: ["${PIN:-}"]`, "deploy --set PIN=1", "[]"},
 		{`args: ["${PIN:-}"]`, "deploy", "of .env: PIN;"},
@@ -33,6 +35,7 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 			t.Chdir(t.TempDir())
 			if err := os.CopyFS(".", fstest.MapFS{
 				".env": {Data: []byte("PIN=`1 2`# as in dotenv\nEMPTY=\n")}, "other": {Data: []byte("KEY=1")},
+				"server/a.env": {Data: []byte("DB=1")}, ".env.example": {Data: []byte("A=1")}, "node_modules/.env": {Data: []byte("A=1")},
 				"a.yaml": {Data: []byte("{app: shop, components: {web: {module: m.js, " + tc.settings + "}}}")},
 			}); err != nil {
 				t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -130,6 +131,29 @@ func (r *Resolved) changedVolumes() (all []caution) {
 			all = append(all, caution{fmt.Sprintf("the files of %s move from %s to %s, but its SQLite files keep their paths; "+
 				"`wasmatrix volume get` and `put` move those", name, was, paths[c.GetName()]), asked})
 		}
+	}
+	return all
+}
+
+// changedProjects names the processes with data whose working directory changes.
+func (r *Resolved) changedProjects() (all []caution) {
+	specs := map[string]*pb.InstanceSpec{}
+	for _, c := range r.Components {
+		specs[c.GetName()] = c.GetSpec()
+	}
+	for _, c := range r.deployed().GetComponents() {
+		was, next := c.GetSpec(), specs[c.GetName()]
+		hasData := fact.OwnVolume(was) != "" ||
+			slices.ContainsFunc(was.GetGrants(), func(g *pb.Grant) bool { return isOfType(g, "sql") })
+		if !hasData || !was.GetProcess() || !next.GetProcess() || placement.HasProject(was) == placement.HasProject(next) {
+			continue
+		}
+		change := "with `project`, a path such as ./db.sqlite means /app/db.sqlite instead of /db.sqlite"
+		if placement.HasProject(was) {
+			change = "without `project`, a path such as ./db.sqlite means /db.sqlite instead of /app/db.sqlite"
+		}
+		all = append(all, caution{fmt.Sprintf("%s may start without its data: %s; give the program the old paths, "+
+			"or copy the data with `wasmatrix volume get` and `put`", was.GetName(), change), required})
 	}
 	return all
 }
