@@ -124,7 +124,7 @@ func (n *nodeProject) followStart() error {
 	before, last := all[:len(all)-1], all[len(all)-1]
 	before = slices.DeleteFunc(before, n.takeBuild)
 	server, err := n.programOf(last)
-	if err != nil {
+	if n.EnvFiles = server.envFiles; err != nil {
 		return fmt.Errorf("can't follow `%s` in the script %s: %w", shellLine(last.Args), scripts[0], err)
 	}
 	n.Module, n.args, n.env = server.module, server.args, server.env

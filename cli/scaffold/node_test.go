@@ -106,7 +106,7 @@ func TestSecretsAndDataStayOutOfTheDeploy(t *testing.T) {
 		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": database.SQLiteMagic, "test/a.db": database.SQLiteMagic,
 	})
 	wantInOrder(t, got, `unset: NONE … changes data, … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env `+
-		`ignored: db.json public/uploads/* storage/* uploads/* data: [db/main db.json public/uploads storage]`)
+		`ignored: db.json public/uploads/* storage/* uploads/* … data: [db/main db.json public/uploads storage]`)
 	if strings.Contains(got, "sesame") {
 		t.Errorf("a value is in %s", got)
 	}
@@ -117,4 +117,30 @@ func TestOtherProjectsGetNoTemplate(t *testing.T) {
 		wantInOrder(t, adoptFiles(t, map[string]string{name: ""}), name)
 	}
 	wantInOrder(t, adoptFiles(t, map[string]string{"README.md": "", "LICENSE": "", ".github/a.js": ""}), "<nil>")
+}
+
+func TestFreshCloneGetsRulesForItsData(t *testing.T) {
+	wantInOrder(t, adoptFiles(t, map[string]string{
+		"package.json": `{"scripts": {"start": "node web"}}`, "web.js": "", "storage/seed.json": "",
+		".gitignore": "# a.log\nnode_modules\ndist\ndb.json\n/data/\nuploads/*\nlogs\n*.log\nstorage/*.json\n!storage/seed.json\n!\n",
+	}), "ignored: db.json data/* uploads/* logs/* *.log storage/*.json !storage/seed.json data: []")
+}
+
+func TestDirectoriesOfUploadsExistInTheGuest(t *testing.T) {
+	wantInOrder(t, adoptFiles(t, map[string]string{
+		"package.json": `{"scripts": {"start": "node web"}}`, "web.js": "",
+		"uploads/avatars/x64/.gitkeep": "", "uploads/2026/a.png": "",
+	}), "mkdir: [/app/uploads/avatars, /app/uploads/avatars/x64] … ignored: uploads/* data:")
+}
+
+func TestServerGetsOnlyItsOwnEnvFiles(t *testing.T) {
+	for _, start := range []string{
+		"node --env-file=.env.admin step && node --env-file=.env web", "dotenv -e .env.admin -- npm run step && node web",
+	} {
+		wantInOrder(t, adoptFiles(t, map[string]string{
+			"package.json": fmt.Sprintf(`{"scripts": {"start": %q, "step": "node step"}}`, start), "web.js": "", "step.js": "",
+			".env": "DB=user\nA=1", ".env.admin": "DB=admin\nA=1\nROOT=1", "config/config.env": "PIN=1",
+		}), `secret set shop.step-1.DB … config/config.env isn't deployed … app-secrets: [A, DB] … "step.js" app-secrets: [A] … `+
+			"secret: DB: shop.step-1.DB ROOT: shop.step-1.ROOT wasmatrix deploy --env-file .env ignored:")
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
@@ -24,6 +25,7 @@ var (
 	// uploadsName matches what is data unless it has code, and dataName what may also be source.
 	uploadsName = regexp.MustCompile(`(^|[_-])(uploads?|attachments)$`)
 	dataName    = regexp.MustCompile(`^(\.?data|storage|files|media|sessions|(db|data|database)\.json)$`)
+	logName     = regexp.MustCompile(`^logs?$|\.log$`)
 	codeName    = regexp.MustCompile(`\.([cm]?[jt]sx?|svelte|vue|ejs|pug|hbs|njk|html)$`)
 	// withoutData matches the directories of tools, tests and builds.
 	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nx)|tests?|__tests__|fixtures)$`)
@@ -40,26 +42,13 @@ func (n *nodeProject) takeDotEnv() error {
 	if examples := only([]string{".env.example", ".env.sample", ".example.env"}, n.has); len(n.EnvFiles) == 0 && len(examples) > 0 {
 		n.notef("there is %s, but no .env: list the variables that the app needs in app-secrets", examples[0])
 	}
-	all := map[string]string{}
 	n.EnvFiles = slices.Compact(n.EnvFiles)
-	for _, name := range n.EnvFiles {
-		if filepath.IsLocal(name) {
-			if base := path.Base(name); !strings.HasPrefix(base, ".env.") && path.Ext(base) != ".env" {
-				n.ignored = append(n.ignored, literalPattern(name))
-			}
-			name = n.local(name)
-		} else if !filepath.IsAbs(name) {
-			name = n.local(name)
-		}
-		text, err := textfile.Read(name)
-		if err != nil {
-			return invalid("read the app's variables: %s; provide that file, and run init again", err)
-		}
-		some, _, err := wrangler.ParseDotEnv(name, text) // the deploy names skipped lines
-		if err != nil {
-			return err
-		}
-		maps.Copy(all, some)
+	all, err := n.readEnvFiles(n.EnvFiles)
+	if err != nil {
+		return err
+	}
+	if err := n.takeOtherEnvFiles(all); err != nil {
+		return err
 	}
 	var empty []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -81,6 +70,64 @@ func (n *nodeProject) takeDotEnv() error {
 	return nil
 }
 
+// takeOtherEnvFiles gives the steps their own secrets where their files differ from the server's
+// variables, and names the files that no command mentions.
+func (n *nodeProject) takeOtherEnvFiles(server map[string]string) error {
+	known := slices.Clone(n.EnvFiles)
+	for i, step := range n.steps {
+		own, err := n.readEnvFiles(step.envFiles)
+		if err != nil {
+			return err
+		}
+		known = append(known, step.envFiles...)
+		for _, name := range slices.Sorted(maps.Keys(own)) {
+			if own[name] != "" && own[name] != server[name] && step.env[name] == "" {
+				n.steps[i].ownSecrets = append(n.steps[i].ownSecrets, name)
+				n.notef("before the deploy, store %s of %s with `wasmatrix secret set %s`",
+					name, strings.Join(step.envFiles, " or "), stepSecret(appName(filepath.Base(n.dir)), i, name))
+			}
+		}
+	}
+	for _, name := range upload.EnvFiles(n.dir) {
+		if !slices.ContainsFunc(known, func(other string) bool { return path.Clean(other) == name }) {
+			n.notef("%s isn't deployed: if the app reads it, list its variables in app-secrets, and add --env-file %[1]s", name)
+		}
+	}
+	return nil
+}
+
+// readEnvFiles returns the variables of some files. Later files win.
+func (n *nodeProject) readEnvFiles(names []string) (map[string]string, error) {
+	all := map[string]string{}
+	for _, name := range names {
+		if !filepath.IsAbs(name) {
+			name = n.local(name)
+		}
+		text, err := textfile.Read(name)
+		if err != nil {
+			return nil, invalid("read the app's variables: %s; provide that file, and run init again", err)
+		}
+		some, _, err := wrangler.ParseDotEnv(name, text) // the deploy names skipped lines
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, some)
+	}
+	return all, nil
+}
+
+func (n *nodeProject) ignoreEnvFile(name string) {
+	if filepath.IsLocal(name) && !upload.IsEnvFile(name) {
+		n.ignore(literalPattern(name))
+	}
+}
+
+func (n *nodeProject) ignore(rule string) {
+	if !slices.Contains(n.ignored, rule) {
+		n.ignored = append(n.ignored, rule)
+	}
+}
+
 // findData lists what the app has written so far. Such files belong in the volume: as a part of the
 // deploy, the app could neither change nor delete them.
 func (n *nodeProject) findData() error {
@@ -92,7 +139,7 @@ func (n *nodeProject) findData() error {
 	for line := range strings.Lines(string(text)) {
 		untracked[strings.Trim(line, "/* \r\n")] = true
 	}
-	return fs.WalkDir(os.DirFS(n.dir), ".", func(name string, entry fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(n.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		base := path.Base(name)
 		switch uploads := uploadsName.MatchString(base); {
 		case err != nil:
@@ -107,16 +154,75 @@ func (n *nodeProject) findData() error {
 				n.Data = append(n.Data, name)
 			}
 			if entry.IsDir() {
-				n.ignored = append(n.ignored, literalPattern(name)+"/*")
+				n.ignore(literalPattern(name) + "/*")
+				n.keepDirectories(name)
 				return fs.SkipDir
 			}
-			n.ignored = append(n.ignored, literalPattern(name))
+			n.ignore(literalPattern(name))
 		case name == base && n.holds(name, func(file string) bool { return !isSQLite(n.local(file)) }):
 			n.notef("deployed files are read-only: if the app changes %s, list it in %s, and copy it with `wasmatrix volume put`",
 				name, ignoreFile)
 		}
 		return nil
 	})
+	for line := range strings.Lines(string(text)) {
+		n.ignoreFutureData(strings.TrimSpace(line))
+	}
+	return err
+}
+
+// ignoreFutureData takes over a line of .gitignore that names data or logs. A fresh clone has none,
+// but after a local run they would be deployed, and hide those of the volume.
+func (n *nodeProject) ignoreFutureData(line string) {
+	line, keeps := strings.CutPrefix(line, "!")
+	line = strings.TrimSuffix(strings.TrimPrefix(line, "**/"), "/")
+	name := strings.TrimPrefix(strings.TrimSuffix(strings.TrimSuffix(line, "/*"), "/**"), "/")
+	isData := func(s string) bool {
+		return uploadsName.MatchString(s) || dataName.MatchString(s) || logName.MatchString(s)
+	}
+	top, _, _ := strings.Cut(name, "/")
+	switch base := path.Base(name); {
+	case strings.HasPrefix(line, "#"), top == "dist", top == "build", withoutData.MatchString(top):
+	case keeps:
+		info, err := os.Stat(n.local(name))
+		isBelow := func(rule string) bool { return path.Dir(rule) != "." && strings.HasPrefix(name, path.Dir(rule)+"/") }
+		if err == nil && !info.IsDir() && base[0] != '.' && slices.ContainsFunc(n.ignored, isBelow) {
+			n.ignore("!" + name)
+		}
+	case isData(base):
+		places := []string{"."}
+		if !strings.Contains(line, "/") && !strings.HasSuffix(name, ".log") { // ** would also match in packages and builds
+			places = only([]string{".", "public", "static", "src", "server"}, n.has)
+		}
+		for _, place := range places {
+			if file := path.Join(place, name); path.Ext(file) == ".json" || path.Ext(file) == ".log" {
+				n.ignore(file)
+			} else if !n.holds(file, codeName.MatchString) && !slices.Contains(n.ignored, file+"/*") {
+				n.ignore(file + "/*")
+				n.keepDirectories(file)
+			}
+		}
+	case isData(top) && !codeName.MatchString(base): // such as data/*.json
+		n.ignore(strings.TrimPrefix(line, "/"))
+	}
+}
+
+// keepDirectories creates the directories below an ignored one in the guest. The app can't remove
+// them, so it skips names with digits, such as ids and dates, unless Git keeps them.
+func (n *nodeProject) keepDirectories(dir string) {
+	const most = 32
+	entries, _ := os.ReadDir(n.local(dir)) // a fresh clone may lack it
+	for _, entry := range entries {
+		switch name := dir + "/" + entry.Name(); {
+		case !entry.IsDir():
+		case strings.ContainsAny(entry.Name(), "0123456789.") && !n.has(name+"/.gitkeep") && !n.has(name+"/.gitignore"):
+		case len(n.mkdir) >= most:
+			n.notef("the data has more directories than mkdir lists: add those that the app expects")
+		default:
+			n.mkdir = append(n.mkdir, projectDir+"/"+name)
+			n.keepDirectories(name)
+		}
+	}
 }
 
 // holds reports whether a path is or contains a readable file that matches.

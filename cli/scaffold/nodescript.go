@@ -19,6 +19,9 @@ const (
 	maxFollowed = 64
 	// defaultPort is the PORT of a guest.
 	defaultPort = "8080"
+	// envFilesVariable passes the files of a wrapper such as dotenv to the commands that it starts,
+	// one on each line.
+	envFilesVariable = "WASMATRIX_ENV_FILES"
 	// nodeOptions are the options of node and its stand-ins that take the next word as their value.
 	nodeOptions = "-r --require --import --loader --experimental-loader --env-file --env-file-if-exists -C --conditions --title " +
 		"--watch-path --disable-warning --unhandled-rejections --dns-result-order --max-http-header-size -P --project --tsconfig"
@@ -48,6 +51,9 @@ type program struct {
 	module string
 	args   []string
 	env    map[string]string
+
+	envFiles   []string // later ones win
+	ownSecrets []string // the variables of a step whose values the server must not get
 }
 
 // expandScript returns the commands of a script of the package, after those of its pre script.
@@ -109,7 +115,10 @@ func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error)
 			if o.name == "-v" {
 				rest = slices.Insert(rest, 0, o.value)
 			} else if o.value != "" {
-				n.EnvFiles = slices.Insert(n.EnvFiles, 0, o.value) // their first file wins
+				n.ignoreEnvFile(o.value)
+				env := map[string]string{}
+				maps.Copy(env, c.Env)
+				c.Env, env[envFilesVariable] = env, o.value+"\n"+env[envFilesVariable] // their first file wins
 			}
 		}
 		return n.expandText(c, "env "+shellLine(rest), nil)
@@ -203,8 +212,9 @@ func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
 		p.module, err = n.binary(name)
 	}
 	if err == nil {
-		n.takeOptions(p.env, options)
+		p.envFiles = n.takeOptions(p.env, options)
 	}
+	p.envFiles = append(p.envFiles, strings.FieldsFunc(c.Env[envFilesVariable], func(r rune) bool { return r == '\n' })...)
 	return p, err
 }
 
@@ -231,14 +241,16 @@ func (n *nodeProject) takeFile(p *program, runner string) (options []option, err
 	return options, err
 }
 
-// takeOptions keeps those options of node in NODE_OPTIONS that a guest follows.
-func (n *nodeProject) takeOptions(env map[string]string, options []option) {
+// takeOptions keeps those options of node in NODE_OPTIONS that a guest follows, and returns the
+// files of --env-file.
+func (n *nodeProject) takeOptions(env map[string]string, options []option) (envFiles []string) {
 	var kept []string
 	for _, o := range options {
 		switch loads := o.name == "-r" || o.name == "--require" || o.name == "--import"; {
 		case strings.HasPrefix(o.name, "--env-file"):
 			if o.name == "--env-file" || n.has(o.value) {
-				n.EnvFiles = append(n.EnvFiles, o.value)
+				n.ignoreEnvFile(o.value)
+				envFiles = append(envFiles, o.value)
 			}
 		case builtInHook.MatchString(o.value), o.name == "--enable-source-maps":
 		case !loads || strings.Contains(o.value, " "):
@@ -252,6 +264,7 @@ func (n *nodeProject) takeOptions(env map[string]string, options []option) {
 	if delete(env, "NODE_OPTIONS"); kept != nil {
 		env["NODE_OPTIONS"] = strings.Join(kept, " ")
 	}
+	return envFiles
 }
 
 // variablesOf leaves out empty variables, so that PIN=$PIN doesn't hide the PIN of .env.
@@ -260,7 +273,7 @@ func (n *nodeProject) variablesOf(c dockerfile.Command) map[string]string {
 	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
 		if value := c.Env[name]; !dockerfile.Known(value) {
 			n.notef("a script computes the variable %s: add it to env or app-secrets", name)
-		} else if value != "" && (name != "PORT" || value != defaultPort) {
+		} else if value != "" && name != envFilesVariable && (name != "PORT" || value != defaultPort) {
 			env[name] = value
 		}
 	}

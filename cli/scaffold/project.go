@@ -131,24 +131,36 @@ func (p *project) appFile() (text string) {
 	if len(p.Builds) > 0 {
 		text += fmt.Sprintf("    build: %q\n", strings.Join(p.Builds, " && "))
 	}
-	text += list("build-tags", p.tags) + p.settings(p.args, p.env, "http: /")
+	text += list("build-tags", p.tags) + p.settings(program{args: p.args, env: p.env}, "http: /")
 	for n, step := range p.steps {
 		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
-		text += p.settings(step.args, step.env, "release-step: true")
+		text += p.settings(step, "release-step: true")
+		if len(step.ownSecrets) > 0 {
+			text += "    secret:\n"
+		}
+		for _, name := range step.ownSecrets {
+			text += fmt.Sprintf("      %s: %s\n", scalar(name), scalar(stepSecret(p.App, n, name)))
+		}
 	}
 	return text
 }
 
+func stepSecret(app string, index int, variable string) string {
+	return fmt.Sprintf("%s.step-%d.%s", app, index+1, variable)
+}
+
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
-func (p *project) settings(args []string, env map[string]string, role string) string {
-	text := list("args", args)
+func (p *project) settings(of program, role string) string {
+	text, env := list("args", of.args), of.env
 	if len(env) > 0 {
 		text += "    env:\n"
 	}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		text += fmt.Sprintf("      %s: %s\n", scalar(name), quoted(env[name]))
 	}
-	text += list("app-secrets", only(p.secrets, func(name string) bool { return env[name] == "" }))
+	text += list("app-secrets", only(p.secrets, func(name string) bool {
+		return env[name] == "" && !slices.Contains(of.ownSecrets, name)
+	}))
 	if p.guestDir != "" {
 		text += "    project: . # the process sees these files in " + p.guestDir + "\n"
 	}
