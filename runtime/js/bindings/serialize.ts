@@ -45,27 +45,40 @@ function encodeElements(array: unknown[], encode: (value: unknown) => unknown): 
 
 /** Reports whether an array may have holes or named members. Object.keys would make a string of each index. */
 function isIrregular(array: unknown[]): boolean {
-  return Object.values(array).length !== array.length || array.includes(undefined);
+  try {
+    return Object.values(array).length !== array.length || array.includes(undefined);
+  } catch {
+    return true; // a getter has thrown, and will be called again
+  }
 }
 
 function encodeAddition(value: unknown[] | Error, seen: Map<unknown, number>, encode: (value: unknown) => unknown): Addition {
   const ref = seen.get(value)!;
-  if (!Array.isArray(value)) return [ref, encodeDetails(value, seen, encode), []];
+  if (!Array.isArray(value)) {
+    const all = Object.getOwnPropertyDescriptors<object>(value);
+    const names = Object.keys(all).filter((name) => name !== 'stack' && name !== 'message' && !all[name].get);
+    return [ref, encodeDetails(value, names, seen, encode), []];
+  }
   const holes = [];
   for (let n = 0; n < value.length; n++) if (!(n in value)) holes.push(n);
   const names = Object.keys(value).slice(value.length - holes.length);
-  return [ref, names.map((name) => [name, encode(Reflect.get(value, name)), true]), holes];
+  return [ref, encodeDetails(value, names, seen, encode), holes];
 }
 
-/** Leaves out the members that can't be cloned, as the error matters more. */
-function encodeDetails(error: Error, seen: Map<unknown, number>, encode: (value: unknown) => unknown): Addition[1] {
+/** Leaves out the members that can't be read or cloned, as their owner matters more. */
+function encodeDetails(
+  owner: object,
+  names: string[],
+  seen: Map<unknown, number>,
+  encode: (value: unknown) => unknown,
+): Addition[1] {
   const members: Addition[1] = [];
-  for (const [name, { value, enumerable, get }] of Object.entries(Object.getOwnPropertyDescriptors(error))) {
+  for (const name of names) {
     const count = seen.size;
     try {
-      if (name !== 'stack' && name !== 'message' && !get) members.push([name, encode(value), enumerable!]);
+      members.push([name, encode(Reflect.get(owner, name)), Object.prototype.propertyIsEnumerable.call(owner, name)]);
     } catch (failure) {
-      if ((failure as Error).name !== 'DataCloneError') throw failure;
+      if (failure === null || (failure as Error)?.name === 'InternalError') throw failure; // the engine is out of memory
       for (const [part, ref] of seen) if (ref >= count) seen.delete(part);
     }
   }

@@ -39,3 +39,11 @@ test('values have the format of version 0.4, apart from the additions at the end
   assert.equal(serialize([[undefined], shared, shared]), old);
   assert.ok(serialize([Object.assign([undefined], { more: {} }), shared, shared]).startsWith(old.slice(0, -1)));
 });
+
+test("members of arrays and errors that can't be cloned are left out", () => {
+  const broken = (owner) => Object.defineProperty(owner, 'lazy', { enumerable: true, get: () => JSON.parse('{') });
+  const rows = broken(Object.assign([1], { toJSON() {}, pending: Promise.resolve(), users: [user, user] }));
+  assert.deepEqual({ ...deserialize(serialize(rows)) }, { 0: 1, users: [user, user] });
+  const error = Object.assign(new Error('a'), { response: broken({}), code: 7 });
+  assert.deepEqual({ ...deserialize(serialize(error)) }, { code: 7 });
+});
