@@ -3,6 +3,7 @@
 package names_test
 
 import (
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 )
 
 // The other tests read recorded files, so their results don't depend on the installed Node.js.
-func TestRecordedFilesAgreeWithNode(t *testing.T) {
+func TestLargeRecordedFilesAgreeWithNode(t *testing.T) {
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("it depends on the minor version of Node.js; run `make large`")
+	}
 	t.Parallel()
 	node := func(args ...string) string {
 		output, err := exec.CommandContext(t.Context(), "node", args...).Output()
