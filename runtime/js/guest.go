@@ -170,7 +170,9 @@ func (l *loop) loadLibrary() error {
 		if err != nil {
 			return err
 		}
+		e.Unrecorded = true // RegExp.$1 belongs to the app
 		code := e.Compile(libraryFile, source, false)
+		e.Unrecorded = false
 		if code.Threw() {
 			return l.caughtInLibrary()
 		}

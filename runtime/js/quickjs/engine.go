@@ -19,6 +19,9 @@ var le = binary.LittleEndian
 // Engine is the engine in one guest. Its methods panic with the error if the guest traps or is
 // interrupted. Those that return a [Value] give it to the caller, who frees it.
 type Engine struct {
+	// Unrecorded hides the patterns that are compiled meanwhile from [Engine.KeepLastMatch].
+	Unrecorded bool
+
 	module api.Module
 	memory api.Memory
 	ctx    context.Context //nolint:containedctx // of the current run
@@ -57,13 +60,14 @@ const (
 	scratchesAt
 	randomAt // the address of Math.random's state
 	rootAt
-	dueAt       // the size of the heap above which a collection is due
-	mayRetryAt  // see [retryAllocations]
-	keptAt      // see [keepCaptured]
-	carrierAt   // see [Engine.Carry]; zero if there is none
-	lastMatchAt // see [Engine.KeepLastMatch]; zero if there is no array
-	matchedAt   // the result of exec, while it is put into that array
-	argumentsAt // two values, for the functions that [Module] adds
+	dueAt        // the size of the heap above which a collection is due
+	mayRetryAt   // see [retryAllocations]
+	keptAt       // see [keepCaptured]
+	carrierAt    // see [Engine.Carry]; zero if there is none
+	lastMatchAt  // see [Engine.KeepLastMatch]; zero if there is no array
+	matchedAt    // the result of exec, while it is put into that array
+	matchFlagsAt // the flags of the pattern that has run last
+	argumentsAt  // two values, for the functions that [Module] adds
 	_
 	carriedAt // three values, likewise
 

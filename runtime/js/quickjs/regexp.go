@@ -10,6 +10,9 @@ const (
 	jumpBytes, saveBytes                = 5, 2
 )
 
+// flagUnrecorded is a bit of the flags that the engine doesn't use. See [Engine.Unrecorded].
+const flagUnrecorded = 1 << 15
+
 // mostFlags is far more than the letters that valid flags have.
 const mostFlags = 64
 
@@ -55,6 +58,9 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	if sets {
 		le.PutUint16(code, le.Uint16(code)|flagSets)
 	}
+	if e.Unrecorded {
+		le.PutUint16(code, le.Uint16(code)|flagUnrecorded)
+	}
 	// The engine would try /^a/ at each place. Parsers match such patterns against the rest of
 	// their input, which would take quadratic time.
 	if le.Uint16(code)&(flagMultiline|flagSticky) == 0 && isAnchored(code, headerBytes+searchBytes) {
@@ -63,7 +69,7 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	return compiled
 }
 
-// KeepLastMatch takes an array with one element, which each successful match replaces.
+// KeepLastMatch takes an array in which each successful match puts its result and its RegExp.
 func (e *Engine) KeepLastMatch(array Value) {
 	le.PutUint64(e.view(lastMatchAt, valueBytes), uint64(array))
 }
@@ -71,12 +77,17 @@ func (e *Engine) KeepLastMatch(array Value) {
 // recordMatches wraps exec, which the other methods call. A replacement in JavaScript would slow
 // all of them down.
 func recordMatches(m *editor) {
+	m.prepend("lre_exec", store(matchFlagsAt, access(opLoad16, 0, local(1))))
 	m.wrap("js_regexp_exec", func(original code, _ byte) []code {
 		context, result, tag := local(0), loadValue(matchedAt), load(matchedAt+4)
-		keep := m.call("JS_SetPropertyUint32", context, loadValue(lastMatchAt), constant(0), m.call("JS_DupValue", context, result))
+		keep := func(n int, v code) code {
+			return apply(opDrop,
+				m.call("JS_SetPropertyUint32", context, loadValue(lastMatchAt), constant(n), m.call("JS_DupValue", context, v)))
+		}
+		counts := []code{equals(tag, tagObject), not(apply(opAnd, load(matchFlagsAt), constant(flagUnrecorded)))}
 		return []code{
 			when(load(lastMatchAt),
-				storeValue(matchedAt, original), when(equals(tag, tagObject), apply(opDrop, keep)), apply(opReturn, result)),
+				storeValue(matchedAt, original), whenAll(counts, keep(0, result), keep(1, local(1))), apply(opReturn, result)),
 			original,
 		}
 	})

@@ -53,3 +53,13 @@ test('RegExp has the parts of the last successful match', () => {
   }
   assert.equal('ab'.replace(/(b)/, () => RegExp.$1.toUpperCase()), 'aB');
 });
+
+test('neither the library nor a change of the result affects the last match', () => {
+  const pattern = /(\w)(\d)/g;
+  pattern.lastIndex = 2;
+  pattern.exec('a1 b2 c3').shift();
+  new Blob([], { type: 'text/plain' });
+  new Headers({ name: ' value ' });
+  new Request('http://a.test/', { method: 'REPORT' });
+  assert.deepEqual([RegExp.$1, RegExp.$2, RegExp.lastMatch, pattern.lastIndex], ['b', '2', 'b2', 5]);
+});

@@ -7,6 +7,8 @@ log(Intl.DateTimeFormat().resolvedOptions().timeZone, date.toLocaleString('de', 
 for (const text of ['2026-07-01', '2026-07-01T09:00', '2026-07-01 09:00:00.5', '2026-07-01T09:00-03:00', '2026/07/01',
   'July 1, 2026 9:00 PM', 'Jul 1 2026 09:00 EST', 'Wed, 01 Jul 2026 09:00:00 +0100', `${date}`, date.toUTCString(), 'never'])
   log(text, new Date(text), Date.parse(text));
+/(.+) (.+)/.test('2026-07-01 kept');
+if (new Date(RegExp.$1) && RegExp.$2 !== 'kept') log('Date has replaced the last match');
 class Later extends Date {}
 log(new Later(2026, 0) instanceof Later, date.constructor === Date, new Date(date), new Date(['2026/07/01']), `${new Date(NaN)}`);
 log(new Date(date).setMonth(0), new Date(date).setHours(0, 0, 0, 0), new Date(NaN).setFullYear(2026), new Date(NaN).getHours());
