@@ -52,6 +52,24 @@ func (s *Session) Records(ctx context.Context, resolver *net.Resolver, kind, nam
 	return records, s.observed(ctx, TypeTCP, "lookup", TypeTCP, began, err)
 }
 
+// ReachOf returns how far the grant tcp or http reaches for a server, and whether it allows the
+// server at all. It uses no provider, and records no refusal.
+func (s *Session) ReachOf(providerType, host, port string) (Reach, bool) {
+	right, err := s.rights.Load().Of(providerType, providerType)
+	if err != nil {
+		return 0, false
+	}
+	if providerType == TypeHTTP {
+		reach, err := right.Host(host, port)
+		return reach, err == nil
+	}
+	all := s.allLinks()
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	to, err := all.serverLocked(right, host, port)
+	return to.Reach, err == nil
+}
+
 // mayDial reports whether TCP connections may go to some port of a host.
 func (r *Rights) mayDial(host string) bool {
 	right, err := r.Of(TypeTCP, TypeTCP)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-sourcemap/sourcemap"
 
@@ -27,6 +28,7 @@ type App struct {
 	columns func() *columns
 
 	streaks native.Streaks
+	warned  atomic.Uint64
 }
 
 // Open returns the app in a module.

@@ -26,6 +26,7 @@ export interface Host {
 
 /** See script.Settings. */
 export interface Settings {
+  project?: boolean;
   modules?: string[];
   node?: boolean;
   nodeTimers?: boolean;

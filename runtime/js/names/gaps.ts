@@ -54,7 +54,7 @@ export const unset: Names = {
   module: 'findPackageJSON stripTypeScriptTypes',
   process: 'execve finalization getActiveResourcesInfo initgroups report setegid seteuid setgid setgroups setuid',
   timers: 'active enroll unenroll',
-  tls: 'DEFAULT_CIPHERS getCACertificates rootCertificates setDefaultCACertificates',
+  tls: 'getCACertificates rootCertificates setDefaultCACertificates',
   util: 'getCallSite getCallSites getSystemErrorMap getSystemErrorMessage',
   v8: 'GCProfiler promiseHooks',
 };

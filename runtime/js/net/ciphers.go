@@ -34,19 +34,11 @@ func (o *tlsOptions) restrict(config *tls.Config) error {
 		return nil
 	}
 	rules := strings.FieldsFunc(o.Ciphers, func(r rune) bool { return strings.ContainsRune(":, @", r) })
-	namesNewer := slices.ContainsFunc(rules, func(rule string) bool { return strings.HasPrefix(rule, "TLS_") })
-	var older, newer []uint16 // of TLS 1.2 and 1.3
 	for _, suite := range tls.CipherSuites() {
-		if slices.Contains(suite.SupportedVersions, tls.VersionTLS12) {
-			if selects(rules, namesOf(suite.Name)) {
-				older = append(older, suite.ID)
-			}
-		} else if !namesNewer || slices.Contains(rules, suite.Name) {
-			newer = append(newer, suite.ID)
+		// Go always offers all suites of TLS 1.3.
+		if slices.Contains(suite.SupportedVersions, tls.VersionTLS13) || selects(rules, namesOf(suite.Name)) {
+			config.CipherSuites = append(config.CipherSuites, suite.ID)
 		}
-	}
-	if config.CipherSuites = slices.Concat(older, newer); len(config.CipherSuites) == 0 {
-		return native.TypeError("wasmatrix has none of the ciphers %.100q: add one with ECDHE and AES-GCM", o.Ciphers)
 	}
 	return nil
 }

@@ -1,9 +1,10 @@
-// The settings of TLS. Each one that restricts a connection takes effect, or is an error.
+// The settings of TLS. Each one that restricts a connection takes effect, or causes an error or a warning.
 
 import { loadModule } from '../core/modules';
 import { Buffer } from '../node/buffer';
 import { nodeError } from '../node/errors';
 import process from '../node/process';
+import { ignores } from './grants';
 import type { Security } from './wire';
 
 export interface ContextOptions {
@@ -18,8 +19,11 @@ export interface ContextOptions {
   ecdhCurve?: string;
 }
 
+/** It selects all ciphers of the node. */
+const allCiphers = 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256:HIGH:!aNULL';
+
 /** Apps change these through node:tls. */
-export const defaults = { DEFAULT_MIN_VERSION: 'TLSv1.2', DEFAULT_MAX_VERSION: 'TLSv1.3' };
+export const defaults = { DEFAULT_MIN_VERSION: 'TLSv1.2', DEFAULT_MAX_VERSION: 'TLSv1.3', DEFAULT_CIPHERS: allCiphers };
 
 const lacking = ['pfx', 'crl', 'sigalgs', 'pskCallback', 'requestOCSP', 'clientCertEngine', 'privateKeyEngine'];
 const versions = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3'];
@@ -31,10 +35,12 @@ export class SecureContext {
   readonly context: Partial<Security>;
 
   constructor(options: ContextOptions = {}) {
-    const name = lacking.find((one) => Reflect.get(options, one));
+    const name = lacking.find((one) => Reflect.get(options, one) && !ignores(one));
     const advice = name === 'pfx' ? 'give cert and key in PEM' : 'remove it';
     if (name) throw nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', `wasmatrix lacks the option ${name} of TLS; ${advice}`);
-    const { ca, cert, key, ciphers, ecdhCurve } = options;
+    const { ca, cert, key, ecdhCurve } = options;
+    const list = options.ciphers || defaults.DEFAULT_CIPHERS;
+    const ciphers = list === allCiphers ? '' : list;
     const only = onlyVersion(options);
     const curves = ecdhCurve === 'auto' ? '' : ecdhCurve;
     this.context = { roots: pem(ca), cert: pem(cert), key: pem(key), minVersion: only, maxVersion: only, ciphers, curves };
@@ -48,9 +54,19 @@ function pem(given: unknown): string {
     .join('\n');
 }
 
+/** Returns the name of the option that limits the versions. */
+export function versionOption({ secureProtocol, maxVersion, secureOptions = 0 }: ContextOptions): string {
+  if (secureProtocol) return 'secureProtocol';
+  if (Object.values(offBits).some((bit) => secureOptions & bit)) return 'secureOptions';
+  return (maxVersion || defaults.DEFAULT_MAX_VERSION) === 'TLSv1.3' ? 'minVersion' : 'maxVersion';
+}
+
 /** Returns undefined if the options allow both of the node's versions. */
-function onlyVersion({ minVersion, maxVersion, secureProtocol, secureOptions = 0 }: ContextOptions): string | undefined {
-  const wrong = (text: string): Error => nodeError(TypeError, 'ERR_TLS_INVALID_PROTOCOL_VERSION', text);
+function onlyVersion(options: ContextOptions): string | undefined {
+  const { minVersion, maxVersion, secureProtocol, secureOptions = 0 } = options;
+  const wrong = (text: string): undefined => {
+    if (!ignores(versionOption(options), text)) throw nodeError(TypeError, 'ERR_TLS_INVALID_PROTOCOL_VERSION', text);
+  };
   const method = secureProtocol?.replace(/(_client)?_method$/, '').replace('_', '.');
   const fixed = method === 'TLS' || method === 'SSLv23' ? undefined : method;
   const [least, most] = [
@@ -58,9 +74,9 @@ function onlyVersion({ minVersion, maxVersion, secureProtocol, secureOptions = 0
     fixed || maxVersion || defaults.DEFAULT_MAX_VERSION,
   ];
   for (const one of [least, most])
-    if (!versions.includes(one)) throw wrong(`${one} is not a version of TLS: use TLSv1.2 or TLSv1.3`);
+    if (!versions.includes(one)) return wrong(`${one} is not a version of TLS: use TLSv1.2 or TLSv1.3`);
   const allowed = Object.keys(offBits).filter((one) => one >= least && one <= most && !(secureOptions & offBits[one]));
-  if (allowed.length === 0) throw wrong('wasmatrix has only TLSv1.2 and TLSv1.3: allow one of them');
+  if (allowed.length === 0) return wrong('wasmatrix has only TLSv1.2 and TLSv1.3: allow one of them');
   return allowed.length === 1 ? allowed[0] : undefined;
 }
 

@@ -12,6 +12,7 @@ import { addAbortSignal, type Done, type Options } from '../node/stream_base';
 import { initDuplex } from '../node/stream_duplex';
 import { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
+import { ignores } from './grants';
 import { freePort, ownServer } from './ports';
 import { type Chunk, Connection, callBack, joinAddress, Pipe, splitAddress, systemError, type Wire } from './wire';
 
@@ -26,10 +27,10 @@ export interface Target extends Options {
   blockList?: unknown;
 }
 
-/** Returns the name of an option that the node's connections can't follow, if there is one. */
-export function lackingOption({ localAddress, localPort, blockList }: Target): string | undefined {
-  if (localAddress && localAddress !== '0.0.0.0' && localAddress !== '::') return 'localAddress';
-  return localPort ? 'localPort' : blockList ? 'blockList' : undefined;
+/** Returns the name of an option that makes a connection fail, because the node can't follow it. */
+export function lackingOption(target: Target): string | undefined {
+  const isSet = (value: unknown): unknown => value && value !== '0.0.0.0' && value !== '::';
+  return ['localAddress', 'localPort', 'blockList'].find((name) => isSet(Reflect.get(target, name)) && !ignores(name));
 }
 
 /** Returns the options and the callback of connect or listen, whose arguments have many forms. */

@@ -93,10 +93,6 @@ func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		if config.CipherSuites != nil && !slices.Contains(config.CipherSuites, state.CipherSuite) {
-			return native.Coded("EPROTO", "the server chose %s, because wasmatrix offers all ciphers of TLS 1.3: add it to ciphers",
-				tls.CipherSuiteName(state.CipherSuite))
-		}
 		if err := o.verify(state.PeerCertificates, roots); err != nil {
 			*distrust = &tls.CertificateVerificationError{Err: err}
 		}

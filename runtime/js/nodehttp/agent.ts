@@ -2,13 +2,15 @@
 
 import type { Callback } from '../core/context';
 import { host as node } from '../core/host';
-import { extraRoots, SecureContext } from '../net/context';
+import { extraRoots, SecureContext, versionOption } from '../net/context';
+import { ignores, mayConnect } from '../net/grants';
 import { ownServer } from '../net/ports';
 import { connect, lackingOption, type Socket } from '../net/socket';
 import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
+import { joinAddress } from '../net/wire';
 import { EventEmitter, initEmitter } from '../node/events';
 import type { ClientRequest } from './client';
-import { gateway, mayConnect, SecureGateway } from './gateway';
+import { gateway, SecureGateway } from './gateway';
 
 export interface AgentOptions extends SecureOptions {
   keepAlive?: boolean;
@@ -16,6 +18,8 @@ export interface AgentOptions extends SecureOptions {
   socketPath?: string;
   /** The request asks for another protocol. */
   switches?: boolean;
+  /** The name in the header Host. */
+  siteName?: string;
 }
 
 export class Agent extends EventEmitter {
@@ -41,7 +45,8 @@ export class Agent extends EventEmitter {
 
   addRequest(request: ClientRequest, given: AgentOptions): void {
     const options = { ...given, ...this.options, path: given.socketPath };
-    options.servername ??= serverNameOf(request);
+    options.siteName = serverNameOf(request);
+    options.servername ??= options.siteName;
     const name = this.getName(options);
     const begin = (): void => this.createSocket(request, options, (error, socket) => request.onSocket(socket, error));
     if ((this.sockets[name]?.length ?? 0) < this.maxSockets) begin();
@@ -78,7 +83,12 @@ export class SecureAgent extends Agent {
   }
 
   override createConnection(options: AgentOptions): Socket {
-    return needsSocket(options) || needsHandshake(options) ? connectTLS(options) : new SecureGateway(options);
+    if (needsSocket(options)) return connectTLS(options);
+    const own = ownSettings(options);
+    // Extra roots only add trust, so an app without the grant tcp still reaches public servers.
+    if ((own.length > 0 || extraRoots()) && mayConnect(options)) return connectTLS(options);
+    const reason = `it needs the grant tcp:connect:${joinAddress(options.host!, options.port!)}`;
+    return own.every((name) => ignores(name, reason)) ? new SecureGateway(options, own.includes('Host')) : connectTLS(options);
   }
 }
 
@@ -105,15 +115,25 @@ function needsSocket(options: AgentOptions): boolean {
   return Boolean(path || switches || lookup || lackingOption(options) || ownServer(host!, Number(port)));
 }
 
-/** Reports whether a request has other settings of TLS than the node's shared connections. */
-function needsHandshake(options: AgentOptions): boolean {
-  const { host, servername, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
-  if (secureContext || checkServerIdentity || socket || trustsAll(options)) return true;
-  if (servername && servername.toLowerCase() !== host?.toLowerCase()) return true;
-  if (protocols?.length && !protocols.includes('http/1.1')) return true;
-  if (Object.values(new SecureContext(options).context).some(Boolean)) return true;
-  // Extra roots only add trust, so an app without the grant tcp still reaches public servers.
-  return extraRoots() !== '' && mayConnect(options);
+/** Returns the options that the node's shared connections can't follow. Those that are never ignored come first. */
+function ownSettings(options: AgentOptions): string[] {
+  const { host, servername, siteName, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
+  if (secureContext) return ['secureContext'];
+  const { roots, cert, key, ciphers, curves, minVersion } = new SecureContext(options).context;
+  const differs: Record<string, unknown> = {
+    ca: roots,
+    cert,
+    checkServerIdentity,
+    socket,
+    rejectUnauthorized: trustsAll(options),
+    key,
+    ciphers,
+    ecdhCurve: curves,
+    [versionOption(options)]: minVersion,
+    [servername === siteName ? 'Host' : 'servername']: servername && servername.toLowerCase() !== host?.toLowerCase(),
+    ALPNProtocols: protocols?.length && !protocols.includes('http/1.1'),
+  };
+  return Object.keys(differs).filter((name) => differs[name]);
 }
 
 /** Returns the name in the header Host, which the certificate must have. An IP address is no name. */

@@ -1,15 +1,15 @@
 // A socket for one request, which the node sends with the capability http.
 
-import { host as node } from '../core/host';
 import { nextTick } from '../core/ticks';
 import { AbortController } from '../events';
 import { exchange } from '../http/fetch';
 import { headerValue } from '../http/headers';
 import { streamOf } from '../http/payload';
+import { ignores, mayConnect, mayName } from '../net/grants';
 import { Socket, type Target } from '../net/socket';
 import { type SecureOptions, TLSSocket } from '../net/tls';
 import { type Chunk, callBack, joinAddress, joined, type Received, type Wire } from '../net/wire';
-import { type NodeError, nodeError } from '../node/errors';
+import { nodeError } from '../node/errors';
 import type { Done } from '../node/stream_base';
 import { FixedLengthStream, IdentityTransformStream, type ReadableStream } from '../streams';
 import { chunked, type Head, type Listener, Parser } from './parser';
@@ -31,7 +31,9 @@ class Gateway implements Wire, Listener {
   #uploading: Promise<void>[] = [];
 
   constructor(
-    private readonly origin: string,
+    private readonly protocol: string,
+    private readonly target: Target,
+    private readonly ignoresHost = false,
     private readonly beforeSending?: () => void,
   ) {}
 
@@ -62,10 +64,10 @@ class Gateway implements Wire, Listener {
     if (this.#aborter.signal.aborted) return null;
     const list = headers.map((text, n) => (n % 2 === 0 ? text.toLowerCase() : text));
     if (list.some((text, n) => n % 2 === 0 && text === 'expect')) yield joined(['HTTP/1.1 100 Continue\r\n\r\n']);
-    const named = headerValue(list, 'host');
-    const site = named && !this.origin.includes(`//${named}:`) && !this.origin.endsWith(`//${named}`) ? named : undefined;
+    const origin = `${this.protocol}//${joinAddress(this.target.host!, this.target.port!)}`;
+    const site = this.#site(origin, headerValue(list, 'host') ?? '');
     try {
-      const hop = { method: method!, url: this.origin + url, list, content, signal: this.#aborter.signal };
+      const hop = { method: method!, url: origin + url, list, content, signal: this.#aborter.signal };
       const [status, text, received, body] = await exchange({ ...hop, component: undefined, undecoded: true, site });
       const lines = received.map((part, n) => (n % 2 === 0 ? `${part}: ` : `${part}\r\n`)).join('');
       yield joined([`HTTP/1.1 ${status} ${text}\r\n${lines}\r\n`]);
@@ -76,6 +78,13 @@ class Gateway implements Wire, Listener {
       const { message } = error as Error;
       throw Object.assign(new Error(message), { code: codes.find(([pattern]) => pattern.test(message))?.[1] ?? 'ECONNRESET' });
     }
+  }
+
+  /** Returns the header Host, or undefined for that of the origin. */
+  #site(origin: string, named: string): string | undefined {
+    if (!named || this.ignoresHost || origin.includes(`//${named}:`) || origin.endsWith(`//${named}`)) return undefined;
+    if (mayName(named, this.protocol, this.target)) return named;
+    return ignores('Host', `it needs the grant http:domain:${named}`) ? undefined : named;
   }
 
   read(done: Received): void {
@@ -95,28 +104,18 @@ class Gateway implements Wire, Listener {
 }
 
 /** Opens a socket without a connection or a handshake of its own. */
-function open(socket: Socket, protocol: string, { host, port }: Target, beforeSending?: () => void): Socket {
-  const address = joinAddress(host!, port!);
-  Socket.prototype._open.call(socket, new Gateway(`${protocol}//${address}`, beforeSending), '127.0.0.1:0', address);
+function open(socket: Socket, { host, port }: Target, wire: Gateway): Socket {
+  Socket.prototype._open.call(socket, wire, '127.0.0.1:0', joinAddress(host!, port!));
   return socket;
 }
 
 export function gateway(target: Target): Socket {
-  return open(new Socket(), 'http:', target);
+  return open(new Socket(), target, new Gateway('http:', target));
 }
 
-/** Reports whether the grant tcp allows a server. */
-export function mayConnect({ host, port }: Target): boolean {
-  try {
-    node.netClose(node.netConnect(joinAddress(host!, port!)));
-    return true;
-  } catch (error) {
-    return (error as NodeError).code !== 'EACCES'; // the real attempt reports other errors
-  }
-}
-
-function noHandshake(): Error {
-  const advice = "grant tcp for the server, and listen for secureConnect during the request's event socket";
+function noHandshake({ host, port }: Target): Error {
+  const grant = `tcp:connect:${joinAddress(host!, port!)}`;
+  const advice = `grant ${grant}, and listen for secureConnect during the request's event socket`;
   return nodeError(
     Error,
     'ERR_TLS_INVALID_STATE',
@@ -130,10 +129,11 @@ export class SecureGateway extends TLSSocket {
   #reads = false;
   #awaited = false; // a listener waits for the handshake of a shared connection
 
-  constructor(options: SecureOptions) {
+  constructor(options: SecureOptions, ignoresHost: boolean) {
     super(undefined, options);
     this.authorized = true;
-    open(this, 'https:', options, () => this.#announce()).on('newListener', (event) => {
+    this.#offerCertificate(undefined);
+    open(this, options, new Gateway('https:', options, ignoresHost, () => this.#announce(options))).on('newListener', (event) => {
       if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
     });
   }
@@ -142,33 +142,40 @@ export class SecureGateway extends TLSSocket {
     if (!this.#shared || this.destroyed || this.bytesRead > 0) return;
     if (this.bytesWritten > 0 || !mayConnect(options)) {
       this.#awaited = true;
-      nextTick(() => this.#announce());
+      nextTick(() => this.#announce(options));
       return;
     }
     this.#shared = this.authorized = false;
+    this.#offerCertificate(super.getPeerCertificate);
     this._handle?.close();
     this.connect(options);
     if (this.#reads) this._read();
   }
 
   /** A listener that only takes the time is content with this. One that asks for the certificate ends the request. */
-  #announce(): void {
+  #announce(target: Target): void {
     if (!this.#awaited) return;
     this.#awaited = false;
+    this.#offerCertificate(() => {
+      const error = noHandshake(target);
+      this.destroy(error); // the listener may be async, or catch the error
+      throw error;
+    });
     try {
       for (const event of ['secure', 'secureConnect']) this.emit(event);
     } catch (error) {
       this.destroy(error as Error);
     }
+    this.#offerCertificate(undefined);
+  }
+
+  /** Apps that merely report the certificate test whether the method exists. */
+  #offerCertificate(getPeerCertificate: (() => object) | undefined): void {
+    Object.assign(this, { getPeerCertificate });
   }
 
   override _read(): void {
     this.#reads = true;
     super._read();
-  }
-
-  override getPeerCertificate(): object {
-    if (this.#shared) throw noHandshake();
-    return super.getPeerCertificate();
   }
 }

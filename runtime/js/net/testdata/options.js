@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
+import tls from 'node:tls';
 
 /** Returns the body, or the error as text. */
 const ask = (url, options = {}, onSocket = () => {}) =>
@@ -48,6 +49,25 @@ test('a pin is checked before the request is sent', async ({ SECURE, WEB, ROOTS:
   has(await ask(`https://${WEB}`, {}, pin), 'grant tcp');
   has(await ask(`https://${WEB}`, {}, (s) => s.on('secureConnect', Date.now)), 'fetch GET');
   has(await ask(`https://${WEB}`, {}, (s) => queueMicrotask(() => pin(s))), 'ERR_TLS_INVALID_STATE');
+});
+
+test("a pin that can't be checked fails although its listener catches the error", async ({ WEB }) => {
+  const check = async (s) => s.getPeerCertificate?.();
+  has(await ask(`https://${WEB}`, {}, (s) => s.on('secureConnect', () => check(s).catch(() => {}))), `grant tcp:connect:${WEB}`);
+});
+
+test('a shared connection has no certificate to report', async ({ WEB }) => {
+  for (const event of ['secureConnect', 'close']) {
+    let socket;
+    await ask(`https://${WEB}`, {}, (s) => (socket = s.on(event, Date.now)));
+    assert.equal(socket.getPeerCertificate, undefined);
+  }
+});
+
+test('ciphers restricts only TLS 1.2', async ({ NEWER, SECURE, WEB, ROOTS: ca }) => {
+  assert.equal(await ask(`https://${NEWER}`, { ca, headers, ciphers: 'TLS_AES_256_GCM_SHA384' }), 'db.test');
+  assert.equal(await ask(`https://${SECURE}`, { ca, headers, ciphers: `${tls.DEFAULT_CIPHERS}:!SHA1` }), 'db.test');
+  has(await ask(`https://${WEB}`, { ciphers: tls.DEFAULT_CIPHERS }), 'fetch GET');
 });
 
 test('a request goes on after it has left the shared connections', async ({ SECURE }) => {
