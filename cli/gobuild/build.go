@@ -154,6 +154,9 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 	}
 	a := attempt{tool: tool, program: p, kind: kind, ports: ports{stubs: kind == Process, system: map[string]int{}}, preempts: true}
 	a.ports.tags = tool.tags
+	if kind == Process {
+		a.ports.useInotify(p)
+	}
 	unported := map[string]string{} // the errors of each package with its own files
 	for {
 		files := drivers.clone()

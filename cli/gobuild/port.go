@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
 )
 
 // Many packages have files for a list of systems that lacks WASI. If such a package fails, it gets
@@ -25,9 +27,31 @@ var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints 
 
 // ports holds what a build changes in packages that don't compile for WASI.
 type ports struct {
-	stubs  bool           // see stubs.go
-	system map[string]int // by import path: the index of its system, plus 1
-	tags   []string
+	stubs   bool           // see stubs.go
+	system  map[string]int // by import path: the index of its system, plus 1
+	tags    []string
+	inotify bool // see useInotify
+}
+
+// fsnotifyPaths are the import paths of fsnotify. Its files for WASI only return errors.
+var fsnotifyPaths = []string{"github.com/fsnotify/fsnotify", "gopkg.in/fsnotify.v1", "gopkg.in/fsnotify/fsnotify.v1"}
+
+// useInotify gives fsnotify its files for Linux. Only a process has the calls that they make.
+func (ps *ports) useInotify(p *program) {
+	ps.inotify = true
+	for _, name := range fsnotifyPaths {
+		pkg := p.find(name)
+		if pkg == nil || pkg.Module == nil {
+			continue
+		}
+		ps.system[name] = slices.Index(systems, linux) + 1
+		if helpers := name + "/internal"; slices.Contains(ps.filesFor(pkg, linux).Imports, helpers) {
+			ps.system[helpers] = ps.system[name]
+			p.add(&program{packages: []*listed{
+				{ImportPath: helpers, Name: "internal", Dir: filepath.Join(pkg.Dir, "internal"), Module: pkg.Module},
+			}})
+		}
+	}
 }
 
 // next chooses what to try after the errors of some packages. It reports false if one of them has
@@ -117,7 +141,7 @@ func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
 			case !slices.Contains(wanted, file):
 				files[filepath.Join(dir, file)] = ""
 			case !slices.Contains(had, file):
-				source, err := os.ReadFile(filepath.Join(pkg.Dir, file))
+				source, err := ps.read(pkg, file)
 				if err != nil {
 					return err
 				}
@@ -126,6 +150,14 @@ func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
 		}
 	}
 	return nil
+}
+
+// read returns a file of another system, or our replacement for it.
+func (ps *ports) read(pkg *listed, file string) ([]byte, error) {
+	if ps.inotify && file == "inotify_poller.go" && slices.Contains(fsnotifyPaths, pkg.ImportPath) {
+		return fs.ReadFile(guest.Source, "_linux/fsnotify/"+file)
+	}
+	return os.ReadFile(filepath.Join(pkg.Dir, file))
 }
 
 func withoutConstraints(source string) string {

@@ -3,6 +3,7 @@ package syscall
 import (
 	"runtime"
 	"sync"
+	"unsafe"
 )
 
 // description is an open file, device or end of a pipe. Sockets and standard streams have none.
@@ -14,9 +15,9 @@ type description struct {
 }
 
 var (
-	// kernel guards all descriptions, pipes, locks and mappings.
+	// kernel guards all descriptions, pipes, locks, mappings and watches.
 	kernel sync.Mutex
-	// kernelChanged wakes the goroutines that wait for a lock or a pipe.
+	// kernelChanged wakes the goroutines that wait for a lock, a pipe or an event.
 	kernelChanged = sync.NewCond(&kernel)
 	descriptions  = map[int]*description{}
 )
@@ -69,6 +70,8 @@ func openat(dir int32, path *byte, length size, flags int, perm uint32) (fd int,
 	if flags&O_CREAT == 0 {
 		fd, err = wasiOpenat(dir, path, length, flags, perm)
 	} else if fd, err = wasiOpenat(dir, path, length, flags|O_EXCL, perm); err == nil {
+		flags &^= O_TRUNC // a new file has nothing to cut
+		reportCreation(int(dir), unsafe.String(path, length))
 		if err = WasmatrixCreated(fd, "", perm); err != nil {
 			wasiClose(fd)
 		}
@@ -81,6 +84,7 @@ func openat(dir int32, path *byte, length size, flags int, perm uint32) (fd int,
 	d := &description{fd: fd, flags: flags}
 	if descriptions[fd] = d; flags&O_TRUNC != 0 {
 		d.mappings().cut(0)
+		d.reportWrite()
 	}
 	return fd, nil
 }
@@ -92,8 +96,10 @@ func Close(fd int) error {
 		delete(descriptions, fd)
 		if d.releaseLocks(); d.device != nil {
 			d.device.pipe.changed()
+			d.device.watcher.close()
 			return nil
 		}
+		d.reportClose()
 	}
 	return wasiClose(fd)
 }
@@ -176,6 +182,9 @@ func (d *description) writeFile(b []byte, at int64) (n int, err error) {
 		n, err = writeToNode(d.fd, b, at)
 		mapped.write(b[:n], from)
 	}
+	if n > 0 {
+		d.reportWrite()
+	}
 	return n, err
 }
 
@@ -196,6 +205,7 @@ func Ftruncate(fd int, size int64) error {
 	}
 	if err == nil {
 		mapped.cut(size)
+		d.reportWrite()
 	}
 	return err
 }
@@ -212,10 +222,24 @@ func Seek(fd int, offset int64, whence int) (int64, error) {
 
 func SetNonblock(fd int, nonblocking bool) error {
 	if d := ownDescription(fd); d != nil {
+		kernel.Lock()
+		defer kernel.Unlock()
 		d.nonblocking = nonblocking
+		kernelChanged.Broadcast()
 		return nil
 	}
 	return wasiSetNonblock(fd, nonblocking)
+}
+
+// fd_fdstat_get_flags tells os.NewFile whether to poll a descriptor.
+func fd_fdstat_get_flags(fd int) (uint32, error) {
+	switch d := ownDescription(fd); {
+	case d == nil:
+		return wasiFd_fdstat_get_flags(fd)
+	case d.nonblocking:
+		return FDFLAG_NONBLOCK, nil
+	}
+	return 0, nil
 }
 
 func Fsync(fd int) error {

@@ -5,11 +5,12 @@ import (
 	"unsafe"
 )
 
-// device is a file in /dev, or a pipe. The node knows neither.
+// device is a file in /dev, a pipe, or an instance of inotify. The node knows none of them.
 type device struct {
 	read, write func([]byte) (int, error)
 	stream      bool        // it has no positions
 	pipe        *pipeBuffer // may be nil
+	watcher     *watcher    // may be nil
 }
 
 var devices = map[string]*device{}

@@ -50,7 +50,7 @@ func WasmatrixComplete(st *Stat_t) {
 }
 
 func Mkdir(path string, perm uint32) error {
-	if err := wasiMkdir(path, perm); err != nil {
+	if err := WasmatrixCreate(workingDirectory, path, func() error { return wasiMkdir(path, perm) }); err != nil {
 		return err
 	}
 	dir, rest := resolve(path)
@@ -79,21 +79,27 @@ func Chmod(path string, mode uint32) error {
 		return err
 	}
 	dir, rest := resolve(path)
-	return WasmatrixChmod(dir, rest, mode)
+	return WasmatrixChanged(dir, rest, true, WasmatrixChmod(dir, rest, mode))
 }
 
 func Fchmod(fd int, mode uint32) error {
 	if err := wasiFchmod(fd, mode); err != nil || fd <= Stderr || ownDescription(fd) != nil {
 		return err // loggers set the mode of their file, which may be /dev/stdout
 	}
-	return WasmatrixChmod(fd, "", mode)
+	return WasmatrixChanged(fd, "", true, WasmatrixChmod(fd, "", mode))
 }
 
-func Chown(path string, uid, gid int) error { return WasmatrixChown(Stat(path, new(Stat_t)), uid, gid) }
-func Lchown(path string, uid, gid int) error {
-	return WasmatrixChown(Lstat(path, new(Stat_t)), uid, gid)
+func Chown(path string, uid, gid int) error {
+	return WasmatrixChanged(workingDirectory, path, true, WasmatrixChown(Stat(path, new(Stat_t)), uid, gid))
 }
-func Fchown(fd, uid, gid int) error { return WasmatrixChown(Fstat(fd, new(Stat_t)), uid, gid) }
+
+func Lchown(path string, uid, gid int) error {
+	return WasmatrixChanged(workingDirectory, path, false, WasmatrixChown(Lstat(path, new(Stat_t)), uid, gid))
+}
+
+func Fchown(fd, uid, gid int) error {
+	return WasmatrixChanged(fd, "", true, WasmatrixChown(Fstat(fd, new(Stat_t)), uid, gid))
+}
 
 // WasmatrixChown answers as Linux does to a user who isn't root. missing is the error of Stat.
 func WasmatrixChown(missing error, uid, gid int) error {

@@ -68,3 +68,11 @@ func Statfs(path string, st *Statfs_t) error {
 func Fstatfs(fd int, st *Statfs_t) error {
 	return syscall.Fstatfs(fd, (*syscall.Statfs_t)(unsafe.Pointer(st)))
 }
+
+func InotifyInit() (int, error)                        { return syscall.InotifyInit() }
+func InotifyInit1(flags int) (int, error)              { return syscall.InotifyInit1(flags) }
+func InotifyRmWatch(fd int, watch uint32) (int, error) { return syscall.InotifyRmWatch(fd, watch) }
+
+func InotifyAddWatch(fd int, path string, mask uint32) (int, error) {
+	return syscall.InotifyAddWatch(fd, path, mask)
+}
