@@ -121,7 +121,7 @@ func (g guest) want(err, want error) {
 
 func TestGuestChangesItsPrivateCopy(t *testing.T) {
 	image := pack(t, map[string]string{"etc/motd": "hello", "etc/hosts": "local", "lib/a/b": "deep", "link": "->etc/motd"})
-	one, two := newGuest(t, mib, Mount{"/", image}), newGuest(t, mib, Mount{"/", image})
+	one, two := newGuest(t, mib, Mount{Path: "/", Image: image}), newGuest(t, mib, Mount{Path: "/", Image: image})
 	if got := one.names("."); got != "etc lib link tmp" {
 		t.Errorf("the root has %s", got)
 	}

@@ -130,7 +130,7 @@ func TestGuestsLeaveSpaceOnTheDisk(t *testing.T) {
 }
 
 func TestPathsStayInside(t *testing.T) {
-	g := newGuest(t, mib, Mount{"/", pack(t, map[string]string{
+	g := newGuest(t, mib, Mount{Path: "/", Image: pack(t, map[string]string{
 		"secret": "s", "dir/file": "f", "dir/up": "->../secret", "dir/absolute": "->/secret", "dir/far": "->../../../../etc/passwd",
 		"outside": "->/etc/passwd", "loop": "->loop",
 	})})

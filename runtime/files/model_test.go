@@ -251,7 +251,7 @@ func TestFilesBehaveLikeLinux(t *testing.T) {
 
 		w.toPack = false
 		image := packDir(t, dir)
-		f := New(Config{Limit: 4 * mib, Dir: t.TempDir(), Mounts: []Mount{{"/", image}}})
+		f := New(Config{Limit: 4 * mib, Dir: t.TempDir(), Mounts: []Mount{{Path: "/", Image: image}}})
 		w.guest = f.Root()
 		_ = w.guest.RemoveDirectory("tmp")
 		for range rapid.IntRange(1, 60).Draw(rt, "steps") {

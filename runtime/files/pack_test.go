@@ -100,7 +100,7 @@ func FuzzOpen(f *testing.F) {
 		if err != nil {
 			return
 		}
-		fs := New(Config{Mounts: []Mount{{"/", image}}, Limit: mib, Dir: t.TempDir()})
+		fs := New(Config{Mounts: []Mount{{Path: "/", Image: image}}, Limit: mib, Dir: t.TempDir()})
 		var walk func(dir *File)
 		walk = func(dir *File) {
 			err := dir.List(0, func(e Entry) bool {
