@@ -81,14 +81,19 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 			return nil, rpc.Errorf(rpc.InvalidRequest, "open the data of the process: %v", err)
 		}
 	}
+	report := func(err error) {
+		if work.Err() == nil { // a command may close its disk, and open it again
+			lost(err)
+		}
+	}
 	if d.volume != nil {
 		d.Volume = d.volume
-		d.parts.Go(func() { lost(d.volume.Run(work)) })
+		d.parts.Go(func() { report(d.volume.Run(work)) })
 		d.parts.Go(func() { d.volume.RunLoaders(work) })
 		d.parts.Go(func() { d.volume.Tidy(work, d.tables(collecting), history.Kept) })
 	}
 	if d.writer != 0 {
-		d.parts.Go(func() { lost(d.watch(work)) })
+		d.parts.Go(func() { report(d.watch(work)) })
 	}
 	d.tidy(ctx)
 	return d, nil

@@ -32,6 +32,10 @@ func (s *Server) AssignCapability(ctx context.Context, req *pb.AssignCapabilityR
 			release.NoteGiven(r, i, grants, l.rollouts.apps.records)
 		})
 	}
+	if err == nil && l.rollouts.apps.history(i.GetSpec().GetApp()).Active().GetCause() == release.Restart {
+		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has the permission, but a restart in progress may drop it; "+
+			"grant it again when the restart has ended", i.GetInstanceId())
+	}
 	return &pb.AssignCapabilityResponse{Instance: i}, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
@@ -89,7 +90,7 @@ type call struct {
 	question atomic.Pointer[question]
 	awaited  atomic.Bool // the guest is about to look at done, and needs no event
 	done     atomic.Bool
-	ended    chan struct{} // closed after done is set; nil unless the call seems quick
+	news     chan struct{} // has a value after done or question is set; nil unless the call seems quick
 	took     time.Duration
 	value    int64
 	err      error
@@ -167,7 +168,7 @@ func (b *backgroundCalls) begin(f hostFunction, layout string) (err error) {
 		}
 	}
 	if c.seemsQuick() {
-		c.ended = make(chan struct{})
+		c.news = make(chan struct{}, 1)
 	}
 	c.ctx, c.cancel = context.WithCancel(b.life)
 	b.held.Add(c.held)
@@ -274,9 +275,7 @@ func (b *backgroundCalls) work(c *call) {
 		if c.done.Store(true); !c.awaited.Load() {
 			b.main.spec.Process.Post(live.Finished, c.number)
 		}
-		if c.ended != nil {
-			close(c.ended)
-		}
+		wake.Up(c.news)
 		if c = nil; b.spare.Add(1) <= spareWorkers {
 			c = <-b.next
 		}
@@ -287,6 +286,7 @@ func (b *backgroundCalls) work(c *call) {
 func (r *resource) ask(ctx context.Context, values capability.Values) (capability.Values, error) {
 	q := &question{values, make(chan capability.Values, 1)}
 	r.busy.question.Store(q)
+	wake.Up(r.busy.news)
 	r.spec.Process.Post(live.Finished, r.busy.number)
 	select {
 	case answer := <-q.answer:

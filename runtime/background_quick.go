@@ -29,7 +29,7 @@ func (c *call) seemsQuick() bool {
 
 // doneSoon waits once for a quick statement, and reports whether the call is done.
 func (c *call) doneSoon() bool {
-	if c.ended == nil || !c.on.quick {
+	if c.news == nil || !c.on.quick {
 		return false
 	}
 	c.on.quick = false
@@ -37,7 +37,7 @@ func (c *call) doneSoon() bool {
 	limit := time.NewTimer(quickWait)
 	defer limit.Stop()
 	select {
-	case <-c.ended:
+	case <-c.news:
 	case <-limit.C:
 	}
 	c.awaited.Store(false)

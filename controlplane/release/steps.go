@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -29,6 +30,13 @@ func StepStart(r *pb.Release, step *pb.Step, records Records) rollout.Start {
 	spec.UpdateId = r.GetReleaseId()
 	if fact.PausesProcess(spec) {
 		actFor(spec, r, records)
+	}
+	at := slices.IndexFunc(r.GetSteps(), func(s *pb.Step) bool { return s.GetComponent() == step.GetComponent() })
+	earlier := r.GetSteps()[:max(0, at)]
+	if spec.GetRunTimeout().AsDuration() == 0 && slices.ContainsFunc(earlier, func(s *pb.Step) bool {
+		return fact.PausesProcess(componentOf(r, s.GetComponent()).GetSpec())
+	}) { // the old process may still be paused
+		spec.RunTimeout = durationpb.New(fact.ExecTimeout)
 	}
 	return rollout.Start{ID: step.GetInstanceId(), Spec: spec}
 }

@@ -18,7 +18,10 @@ func (v *Volume) Flush(ctx context.Context, run Run) error {
 	defer stop()
 	beating.Go(func() {
 		for retry.Pause(ctx, StoreWithin/6) { // the next one makes up for a failure
-			_, _ = run.rows(ctx, "UPDATE writer SET open = open + 1 WHERE number = ?1 AND open", int(v.cfg.Writer))
+			if v.writing.TryLock() { // the leader rolls a slow transaction back for a waiting writer
+				_, _ = run.rows(ctx, "UPDATE writer SET open = open + 1 WHERE number = ?1 AND open", int(v.cfg.Writer))
+				v.writing.Unlock()
+			}
 		}
 	})
 	return stall.Do(ctx, StoreWithin, func(ctx context.Context) error {

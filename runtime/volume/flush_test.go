@@ -14,11 +14,16 @@ import (
 )
 
 func TestFlushLastsWhileItMakesProgress(t *testing.T) {
-	for perStatement, want := range map[time.Duration]error{StoreWithin / 2: nil, 2 * StoreWithin: context.DeadlineExceeded} {
+	for _, c := range []struct {
+		statements int
+		each       time.Duration
+		want       error
+		beats      bool // never during a transaction
+	}{{10, StoreWithin/2 + time.Millisecond, nil, false}, {1, 2 * StoreWithin, context.DeadlineExceeded, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			leader := func(ctx context.Context, st capability.Statement) (r capability.Result, _ error) {
 				if strings.HasPrefix(st.Text, "INSERT") {
-					retry.Pause(ctx, perStatement)
+					retry.Pause(ctx, c.each)
 				}
 				return r, nil
 			}
@@ -26,7 +31,7 @@ func TestFlushLastsWhileItMakesProgress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for n := range 10 * rowsAtOnce {
+			for n := range c.statements * rowsAtOnce {
 				v.unstored.names[name{text: strconv.Itoa(n)}] = 0
 			}
 			v.changed++
@@ -34,8 +39,8 @@ func TestFlushLastsWhileItMakesProgress(t *testing.T) {
 			beats := 0
 			count := func(context.Context, capability.Statement) (r capability.Result, _ error) { beats++; return r, nil }
 			go func() { _ = v.Run(t.Context()) }()
-			if err := v.Flush(t.Context(), count); !errors.Is(err, want) || beats == 0 {
-				t.Errorf("with %s for a statement, got %v after %d heartbeats, want %v", perStatement, err, beats, want)
+			if err := v.Flush(t.Context(), count); !errors.Is(err, c.want) || beats > 0 != c.beats {
+				t.Errorf("%+v: got %v after %d heartbeats", c, err, beats)
 			}
 		})
 	}

@@ -242,6 +242,8 @@ func (v *Volume) store(ctx context.Context, b *batch) error {
 	if len(b.rows) <= rowsAtOnce {
 		return write()
 	}
+	v.writing.Lock()
+	defer v.writing.Unlock()
 	return v.cfg.Write.within(ctx, "BEGIN IMMEDIATE", write)
 }
 

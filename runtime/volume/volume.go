@@ -50,6 +50,7 @@ type Volume struct {
 	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
 
 	together sync.Mutex // taken before mu
+	writing  sync.Mutex // held during the transaction of a batch
 	note     uint64     // the file with the catalog's update, or 0; see rename.go
 
 	mu       sync.Mutex // guards the fields below, and all files
