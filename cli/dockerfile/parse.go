@@ -130,7 +130,7 @@ func (v variables) substitute(text string) string {
 			out.WriteString(p)
 		case quote == "" && (p == `"` || p == "'"):
 			quote = p
-		case len(p) > 1 && p[0] == '\\' && (quote == "" || strings.Contains(`"$\`, p[1:])):
+		case len(p) > 1 && p[0] == '\\' && (quote == "" || strings.ContainsAny(p[1:2], `"$\`)):
 			out.WriteString(p[1:])
 		case len(p) > 1 && p[0] == '$':
 			out.WriteString(v.valueOf(p))

@@ -241,7 +241,7 @@ func HasGoFiles(dir string) bool {
 func Sources(dir string) string {
 	dir, _ = filepath.Abs(dir) // if there is no working directory, the build says so
 	for root := dir; ; root = filepath.Dir(root) {
-		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil { //nolint:gosec // the user's own project
 			return root
 		}
 		if root == filepath.Dir(root) {

@@ -51,6 +51,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 	return strings.Join(strings.Fields(got), " ")
 }
 
+//nolint:dupword // scripts and their output
 func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 	t.Parallel()
 	const code = "const code = (f) => { try { return f() } catch (e) { return e.code ?? e.name } };"

@@ -31,7 +31,7 @@ func TestFlushLastsWhileItMakesProgress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for n := range c.statements * rowsAtOnce {
+			for n := range c.statements*rowsAtOnce - 1 { // one row names the batch
 				v.unstored.names[name{text: strconv.Itoa(n)}] = 0
 			}
 			v.changed++

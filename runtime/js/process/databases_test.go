@@ -27,6 +27,7 @@ func TestDatabasesAreCopiedAndRenamedLikeFiles(t *testing.T) {
 			fs.rmSync('/old', { recursive: true });
 			console.log(words(restored), words(new DatabaseSync('/backup', { readOnly: true })));`,
 	})
+	//nolint:dupword // the rows of several databases
 	if want := "output file already exists\nfalse\nsaved saved,later saved,later\nsaved,later saved\n"; output != want {
 		t.Errorf("got %q, want %q", output, want)
 	}

@@ -55,7 +55,8 @@ func configure(options url.Values, s *sqlite.Settings) error {
 
 // useLayout writes and reads times in a layout of package time.
 func useLayout(s *sqlite.Settings, layout string) {
-	inUTC := strings.HasPrefix(time.DateTime+".000", strings.Replace(layout, "T", " ", 1)) // SQLite's own formats mean UTC
+	longest := time.DateTime + ".000"
+	inUTC := strings.HasPrefix(longest, strings.Replace(layout, "T", " ", 1)) // SQLite's own formats mean UTC
 	s.WriteTime = func(t time.Time) driver.Value {
 		if inUTC {
 			t = t.UTC()
