@@ -63,24 +63,24 @@ func (d *devCluster) add(ctx context.Context) error {
 
 func (d *devCluster) start(ctx context.Context) error {
 	number := len(d.nodes) + 1
-	ports, err := devPorts(number == 1)
+	ingress, err := holdIngressPort(number == 1)
 	if err != nil {
+		return err
+	}
+	ports, err := devPorts(number == 1)
+	if err = errors.Join(err, ingress.Close()); err != nil {
 		return err
 	}
 	total, err := agent.HostMemory()
 	if err != nil {
 		return fmt.Errorf("determine the host's memory: %w", err)
 	}
-	ingress, err := devIngressPort(number == 1)
-	if err != nil {
-		return err
-	}
 	ready := make(chan node.Info, 1)
 	name := "dev" + strconv.Itoa(number)
 	cfg := node.Config{
 		NodeName: name, DataDir: filepath.Join(d.dir, name), Bind: "127.0.0.1", JoinToken: &d.token,
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
-		IngressPort: ingress, IngressWrap: d.page.before,
+		IngressPort: ingress.Addr().(*net.TCPAddr).Port, IngressWrap: d.page.before,
 		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
 		Version: d.build.Version, Commit: d.build.Commit, KeepLogs: logbook.DefaultKeep,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },
@@ -227,20 +227,15 @@ func devPorts(usual bool) (ports [5]int, err error) {
 	return ports, fmt.Errorf("no free ports on 127.0.0.1: %w", err)
 }
 
-// devIngressPort returns a free port for HTTP requests to guests: the default one if usual is set
-// and it is free.
-func devIngressPort(usual bool) (int, error) {
-	var l net.Listener
-	err := errors.New("not tried")
+// holdIngressPort takes a port for HTTP requests to guests, so that devPorts can't choose it too.
+// It is the default one if usual is set and that is free.
+func holdIngressPort(usual bool) (net.Listener, error) {
 	if usual {
-		l, err = net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(agent.DefaultIngressPort)))
-	}
-	if err != nil {
-		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			return 0, err
+		if l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(agent.DefaultIngressPort))); err == nil {
+			return l, nil
 		}
 	}
-	return l.Addr().(*net.TCPAddr).Port, l.Close()
+	return net.Listen("tcp", "127.0.0.1:0")
 }
 
 // allFree returns an error if one of the ports is taken. The first one is for gossip, which also
