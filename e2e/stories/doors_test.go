@@ -113,7 +113,7 @@ var doors = []door{
 	{name: "ScheduleService/ClaimRun", who: "agent:own voter"},
 	{name: "ScheduleService/KeepClaim", who: "voter"},
 
-	{name: "NodeAgentService/StartInstance", who: "voter", through: "guests.newPool guests.runProcess guests.tryOutCommand"},
+	{name: "NodeAgentService/StartInstance", who: "voter", through: "guests.newPool guests.runProgram guests.tryOutCommand"},
 	{name: "NodeAgentService/StopInstance", who: "voter"},
 	{name: "NodeAgentService/QueryInstance", who: "voter"},
 	{name: "NodeAgentService/TryInstance", who: "voter"},
