@@ -46,7 +46,7 @@ type nodeProject struct {
 	followed int // how many scripts were read
 }
 
-// isNodeProject reports whether a directory has a package that is no Worker or Spin app.
+// isNodeProject reports whether a directory has a package other than a Worker or a Spin app.
 func isNodeProject(dir string) bool {
 	n := &nodeProject{dir: dir}
 	return n.has("package.json") && !slices.ContainsFunc(appFiles, n.has)

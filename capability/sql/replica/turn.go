@@ -33,7 +33,7 @@ func (c claim) limit() time.Duration {
 	return 2 * c.patience
 }
 
-// step returns how often the writer looks at the one who has the turn.
+// step returns the interval at which a waiting writer checks the current writer.
 func (c claim) step() time.Duration {
 	step := c.patience / 4
 	if c.busyTimeout != nil {
