@@ -43,12 +43,15 @@ func (Calls) Request(user *pb.User, message any) error {
 		return apps.checkDatabase(req.(database))
 	case *pb.RestoreDatabaseRequest:
 		return cmp.Or(apps.checkDatabase(req), apps.Check("the database", cmp.Or(req.GetTarget(), req.GetDatabase())),
-			apps.Check("the app", cmp.Or(req.GetOwner(), req.GetDatabase())))
+			apps.Check("the app", cmp.Or(req.GetOwner(), req.GetDatabase())),
+			apps.Check("the app", cmp.Or(req.GetApp(), req.GetDatabase())))
 	case *pb.CompareDatabasesRequest:
 		if req.GetApp() == "" {
 			return apps.checkDatabase(req)
 		}
 		return apps.Check("the app", req.GetApp())
+	case *pb.SetStoreNamesRequest, *pb.GetStoreNamesRequest:
+		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
 	case *pb.RestoreBucketsRequest:
 		return cmp.Or(apps.Check("the app", req.GetApp()), apps.Check("the app", req.GetTarget()))
 	case *pb.UseDatabaseRequest, *pb.LoadDatabaseRequest:

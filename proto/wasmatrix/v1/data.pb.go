@@ -1419,7 +1419,10 @@ type RestoreDatabaseRequest struct {
 	// same response.
 	CallId []byte `protobuf:"bytes,6,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
 	// The owner of another target, if that is created. See Database.
-	Owner         string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The call is one of many for the databases of this app, which share one pass over the history.
+	App           string        `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
+	Fence         *RestoreFence `protobuf:"bytes,9,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1503,6 +1506,341 @@ func (x *RestoreDatabaseRequest) GetOwner() string {
 	return ""
 }
 
+func (x *RestoreDatabaseRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *RestoreDatabaseRequest) GetFence() *RestoreFence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
+// RestoreFence names the restore or clone for which a call changes data. The call changes nothing
+// once that has ended, or has passed to another leader. An earlier version ignores it.
+type RestoreFence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The app whose data changes.
+	App       string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	RestoreId string `protobuf:"bytes,2,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
+	// The term of the leader that makes the call.
+	Term          uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreFence) Reset() {
+	*x = RestoreFence{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreFence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreFence) ProtoMessage() {}
+
+func (x *RestoreFence) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreFence.ProtoReflect.Descriptor instead.
+func (*RestoreFence) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RestoreFence) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *RestoreFence) GetRestoreId() string {
+	if x != nil {
+		return x.RestoreId
+	}
+	return ""
+}
+
+func (x *RestoreFence) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+type CheckRestoreFenceRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fence         *RestoreFence          `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRestoreFenceRequest) Reset() {
+	*x = CheckRestoreFenceRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRestoreFenceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRestoreFenceRequest) ProtoMessage() {}
+
+func (x *CheckRestoreFenceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRestoreFenceRequest.ProtoReflect.Descriptor instead.
+func (*CheckRestoreFenceRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CheckRestoreFenceRequest) GetFence() *RestoreFence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
+type CheckRestoreFenceResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRestoreFenceResponse) Reset() {
+	*x = CheckRestoreFenceResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRestoreFenceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRestoreFenceResponse) ProtoMessage() {}
+
+func (x *CheckRestoreFenceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRestoreFenceResponse.ProtoReflect.Descriptor instead.
+func (*CheckRestoreFenceResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
+}
+
+type SetStoreNamesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	App   string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// As the stores of Provenance. Without any, the record is deleted.
+	Stores        map[string]string `protobuf:"bytes,2,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStoreNamesRequest) Reset() {
+	*x = SetStoreNamesRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStoreNamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStoreNamesRequest) ProtoMessage() {}
+
+func (x *SetStoreNamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStoreNamesRequest.ProtoReflect.Descriptor instead.
+func (*SetStoreNamesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SetStoreNamesRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *SetStoreNamesRequest) GetStores() map[string]string {
+	if x != nil {
+		return x.Stores
+	}
+	return nil
+}
+
+type SetStoreNamesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStoreNamesResponse) Reset() {
+	*x = SetStoreNamesResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStoreNamesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStoreNamesResponse) ProtoMessage() {}
+
+func (x *SetStoreNamesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStoreNamesResponse.ProtoReflect.Descriptor instead.
+func (*SetStoreNamesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
+}
+
+type GetStoreNamesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetStoreNamesRequest) Reset() {
+	*x = GetStoreNamesRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetStoreNamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetStoreNamesRequest) ProtoMessage() {}
+
+func (x *GetStoreNamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetStoreNamesRequest.ProtoReflect.Descriptor instead.
+func (*GetStoreNamesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *GetStoreNamesRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+type GetStoreNamesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stores        map[string]string      `protobuf:"bytes,1,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetStoreNamesResponse) Reset() {
+	*x = GetStoreNamesResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetStoreNamesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetStoreNamesResponse) ProtoMessage() {}
+
+func (x *GetStoreNamesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetStoreNamesResponse.ProtoReflect.Descriptor instead.
+func (*GetStoreNamesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *GetStoreNamesResponse) GetStores() map[string]string {
+	if x != nil {
+		return x.Stores
+	}
+	return nil
+}
+
 type RestoreDatabaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Nothing was changed, because the target exists and replace wasn't set.
@@ -1517,7 +1855,7 @@ type RestoreDatabaseResponse struct {
 
 func (x *RestoreDatabaseResponse) Reset() {
 	*x = RestoreDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1867,7 @@ func (x *RestoreDatabaseResponse) String() string {
 func (*RestoreDatabaseResponse) ProtoMessage() {}
 
 func (x *RestoreDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1880,7 @@ func (x *RestoreDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*RestoreDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RestoreDatabaseResponse) GetKept() bool {
@@ -1574,14 +1912,17 @@ type CompareDatabasesRequest struct {
 	ProviderId string `protobuf:"bytes,2,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	Database   string `protobuf:"bytes,3,opt,name=database,proto3" json:"database,omitempty"`
 	// Not set for the present.
-	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
+	At *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
+	// Also look into the first databases that have changed, or without a time into the first of all.
+	// That may take some seconds. An earlier version ignores it.
+	Details       bool `protobuf:"varint,5,opt,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CompareDatabasesRequest) Reset() {
 	*x = CompareDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1934,7 @@ func (x *CompareDatabasesRequest) String() string {
 func (*CompareDatabasesRequest) ProtoMessage() {}
 
 func (x *CompareDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1947,7 @@ func (x *CompareDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*CompareDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CompareDatabasesRequest) GetApp() string {
@@ -1637,6 +1978,13 @@ func (x *CompareDatabasesRequest) GetAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *CompareDatabasesRequest) GetDetails() bool {
+	if x != nil {
+		return x.Details
+	}
+	return false
+}
+
 type CompareDatabasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those that exist now or existed then, sorted by provider and name.
@@ -1649,7 +1997,7 @@ type CompareDatabasesResponse struct {
 
 func (x *CompareDatabasesResponse) Reset() {
 	*x = CompareDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +2009,7 @@ func (x *CompareDatabasesResponse) String() string {
 func (*CompareDatabasesResponse) ProtoMessage() {}
 
 func (x *CompareDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +2022,7 @@ func (x *CompareDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*CompareDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CompareDatabasesResponse) GetDatabases() []*DatabaseComparison {
@@ -1693,19 +2041,30 @@ func (x *CompareDatabasesResponse) GetNow() *timestamppb.Timestamp {
 
 // DatabaseComparison describes a database now and at an earlier time.
 type DatabaseComparison struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Now           *DatabaseSummary       `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
-	Then          *DatabaseSummary       `protobuf:"bytes,4,opt,name=then,proto3" json:"then,omitempty"`
-	Changed       bool                   `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Now        *DatabaseSummary       `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
+	Then       *DatabaseSummary       `protobuf:"bytes,4,opt,name=then,proto3" json:"then,omitempty"`
+	Changed    bool                   `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
+	// The migrations that it has now, and didn't have then.
+	UndoneMigrations []string `protobuf:"bytes,6,rep,name=undone_migrations,json=undoneMigrations,proto3" json:"undone_migrations,omitempty"`
+	// The fields below are the details. The names in them are any text that an app has chosen.
+	//
+	// The name of the object, or the path of the SQLite file, that the database holds; empty for others.
+	Label string `protobuf:"bytes,7,opt,name=label,proto3" json:"label,omitempty"`
+	// The first tables, beginning with those whose counts differ, and how many others there are.
+	Tables     []*TableComparison `protobuf:"bytes,8,rep,name=tables,proto3" json:"tables,omitempty"`
+	MoreTables uint32             `protobuf:"varint,9,opt,name=more_tables,json=moreTables,proto3" json:"more_tables,omitempty"`
+	// Only for the database of a volume, instead of tables.
+	Files         *NameChanges `protobuf:"bytes,10,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DatabaseComparison) Reset() {
 	*x = DatabaseComparison{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +2076,7 @@ func (x *DatabaseComparison) String() string {
 func (*DatabaseComparison) ProtoMessage() {}
 
 func (x *DatabaseComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +2089,7 @@ func (x *DatabaseComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseComparison.ProtoReflect.Descriptor instead.
 func (*DatabaseComparison) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DatabaseComparison) GetProviderId() string {
@@ -1768,12 +2127,288 @@ func (x *DatabaseComparison) GetChanged() bool {
 	return false
 }
 
+func (x *DatabaseComparison) GetUndoneMigrations() []string {
+	if x != nil {
+		return x.UndoneMigrations
+	}
+	return nil
+}
+
+func (x *DatabaseComparison) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *DatabaseComparison) GetTables() []*TableComparison {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+func (x *DatabaseComparison) GetMoreTables() uint32 {
+	if x != nil {
+		return x.MoreTables
+	}
+	return 0
+}
+
+func (x *DatabaseComparison) GetFiles() *NameChanges {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// TableComparison describes a table now and at an earlier time.
+type TableComparison struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Not set if the table doesn't exist at that time.
+	Now           *RowCount `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`
+	Then          *RowCount `protobuf:"bytes,3,opt,name=then,proto3" json:"then,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableComparison) Reset() {
+	*x = TableComparison{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableComparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableComparison) ProtoMessage() {}
+
+func (x *TableComparison) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableComparison.ProtoReflect.Descriptor instead.
+func (*TableComparison) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *TableComparison) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TableComparison) GetNow() *RowCount {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *TableComparison) GetThen() *RowCount {
+	if x != nil {
+		return x.Then
+	}
+	return nil
+}
+
+// RowCount is the number of rows in a table.
+type RowCount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rows  uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	// Counting has stopped early, so there may be more.
+	AtLeast       bool `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowCount) Reset() {
+	*x = RowCount{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowCount) ProtoMessage() {}
+
+func (x *RowCount) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowCount.ProtoReflect.Descriptor instead.
+func (*RowCount) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *RowCount) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *RowCount) GetAtLeast() bool {
+	if x != nil {
+		return x.AtLeast
+	}
+	return false
+}
+
+// NameChanges says which files, blobs or keys a restore changes.
+type NameChanges struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those that only existed then, those that differ, and those that only exist now.
+	Returned *NameList `protobuf:"bytes,1,opt,name=returned,proto3" json:"returned,omitempty"`
+	Replaced *NameList `protobuf:"bytes,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	Deleted  *NameList `protobuf:"bytes,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// There were too many to compare them all, so more may change.
+	Incomplete    bool `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameChanges) Reset() {
+	*x = NameChanges{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameChanges) ProtoMessage() {}
+
+func (x *NameChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameChanges.ProtoReflect.Descriptor instead.
+func (*NameChanges) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *NameChanges) GetReturned() *NameList {
+	if x != nil {
+		return x.Returned
+	}
+	return nil
+}
+
+func (x *NameChanges) GetReplaced() *NameList {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+func (x *NameChanges) GetDeleted() *NameList {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *NameChanges) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// NameList has the first of some names, in byte order. Long names are cut.
+type NameList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	First []string               `protobuf:"bytes,1,rep,name=first,proto3" json:"first,omitempty"`
+	// The number of all.
+	Count         uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameList) Reset() {
+	*x = NameList{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameList) ProtoMessage() {}
+
+func (x *NameList) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameList.ProtoReflect.Descriptor instead.
+func (*NameList) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *NameList) GetFirst() []string {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *NameList) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // DatabaseSummary describes the content of a database.
 type DatabaseSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 if it doesn't exist.
 	SizeBytes uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// These are only set for the database that is asked for, or that has the name of the app.
+	// These are not set for the databases of objects and volumes, nor for more than a hundred others.
 	Migrations []string `protobuf:"bytes,2,rep,name=migrations,proto3" json:"migrations,omitempty"`
 	// How many jobs wait or run.
 	Jobs          uint64 `protobuf:"varint,3,opt,name=jobs,proto3" json:"jobs,omitempty"`
@@ -1783,7 +2418,7 @@ type DatabaseSummary struct {
 
 func (x *DatabaseSummary) Reset() {
 	*x = DatabaseSummary{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +2430,7 @@ func (x *DatabaseSummary) String() string {
 func (*DatabaseSummary) ProtoMessage() {}
 
 func (x *DatabaseSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +2443,7 @@ func (x *DatabaseSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseSummary.ProtoReflect.Descriptor instead.
 func (*DatabaseSummary) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DatabaseSummary) GetSizeBytes() uint64 {
@@ -1842,14 +2477,15 @@ type RestoreBucketsRequest struct {
 	At    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	Clear bool                   `protobuf:"varint,4,opt,name=clear,proto3" json:"clear,omitempty"`
 	// Change nothing, but return the same response, and the errors that can be foreseen.
-	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun        bool          `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Fence         *RestoreFence `protobuf:"bytes,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreBucketsRequest) Reset() {
 	*x = RestoreBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +2497,7 @@ func (x *RestoreBucketsRequest) String() string {
 func (*RestoreBucketsRequest) ProtoMessage() {}
 
 func (x *RestoreBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +2510,7 @@ func (x *RestoreBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBucketsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RestoreBucketsRequest) GetApp() string {
@@ -1912,6 +2548,13 @@ func (x *RestoreBucketsRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *RestoreBucketsRequest) GetFence() *RestoreFence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
 type RestoreBucketsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With the names that they have in the first app.
@@ -1924,7 +2567,7 @@ type RestoreBucketsResponse struct {
 
 func (x *RestoreBucketsResponse) Reset() {
 	*x = RestoreBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2579,7 @@ func (x *RestoreBucketsResponse) String() string {
 func (*RestoreBucketsResponse) ProtoMessage() {}
 
 func (x *RestoreBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2592,7 @@ func (x *RestoreBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBucketsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RestoreBucketsResponse) GetBuckets() []*BucketChange {
@@ -1978,14 +2621,16 @@ type BucketChange struct {
 	Written uint64 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"`
 	Deleted uint64 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The size of what is deleted or replaced.
-	DroppedBytes  uint64 `protobuf:"varint,7,opt,name=dropped_bytes,json=droppedBytes,proto3" json:"dropped_bytes,omitempty"`
+	DroppedBytes uint64 `protobuf:"varint,7,opt,name=dropped_bytes,json=droppedBytes,proto3" json:"dropped_bytes,omitempty"`
+	// Only in a dry run, for the first buckets that change. A volume has the names in its database.
+	Names         *NameChanges `protobuf:"bytes,8,opt,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2642,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2655,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BucketChange) GetProviderId() string {
@@ -2062,17 +2707,25 @@ func (x *BucketChange) GetDroppedBytes() uint64 {
 	return 0
 }
 
+func (x *BucketChange) GetNames() *NameChanges {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 type DeleteDatabaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	Database      string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
+	Fence         *RestoreFence          `protobuf:"bytes,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteDatabaseRequest) Reset() {
 	*x = DeleteDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2737,7 @@ func (x *DeleteDatabaseRequest) String() string {
 func (*DeleteDatabaseRequest) ProtoMessage() {}
 
 func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2750,7 @@ func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteDatabaseRequest) GetProviderId() string {
@@ -2114,6 +2767,13 @@ func (x *DeleteDatabaseRequest) GetDatabase() string {
 	return ""
 }
 
+func (x *DeleteDatabaseRequest) GetFence() *RestoreFence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
 type DeleteDatabaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in RestoreDatabaseResponse.
@@ -2124,7 +2784,7 @@ type DeleteDatabaseResponse struct {
 
 func (x *DeleteDatabaseResponse) Reset() {
 	*x = DeleteDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2796,7 @@ func (x *DeleteDatabaseResponse) String() string {
 func (*DeleteDatabaseResponse) ProtoMessage() {}
 
 func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2809,7 @@ func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
@@ -2170,7 +2830,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2842,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2855,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Bucket) GetProviderId() string {
@@ -2226,7 +2886,7 @@ type KeyBucket struct {
 
 func (x *KeyBucket) Reset() {
 	*x = KeyBucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2898,7 @@ func (x *KeyBucket) String() string {
 func (*KeyBucket) ProtoMessage() {}
 
 func (x *KeyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2911,7 @@ func (x *KeyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyBucket.ProtoReflect.Descriptor instead.
 func (*KeyBucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyBucket) GetProviderId() string {
@@ -2290,7 +2950,7 @@ type ListKeyBucketsRequest struct {
 
 func (x *ListKeyBucketsRequest) Reset() {
 	*x = ListKeyBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2962,7 @@ func (x *ListKeyBucketsRequest) String() string {
 func (*ListKeyBucketsRequest) ProtoMessage() {}
 
 func (x *ListKeyBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2975,7 @@ func (x *ListKeyBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyBucketsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
 }
 
 type ListKeyBucketsResponse struct {
@@ -2328,7 +2988,7 @@ type ListKeyBucketsResponse struct {
 
 func (x *ListKeyBucketsResponse) Reset() {
 	*x = ListKeyBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +3000,7 @@ func (x *ListKeyBucketsResponse) String() string {
 func (*ListKeyBucketsResponse) ProtoMessage() {}
 
 func (x *ListKeyBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +3013,7 @@ func (x *ListKeyBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyBucketsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListKeyBucketsResponse) GetBuckets() []*KeyBucket {
@@ -2378,7 +3038,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +3050,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +3063,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyRange) GetBucket() *Bucket {
@@ -2447,7 +3107,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +3119,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +3132,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StoredKey) GetKey() string {
@@ -2506,7 +3166,7 @@ type ExportKeysRequest struct {
 
 func (x *ExportKeysRequest) Reset() {
 	*x = ExportKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +3178,7 @@ func (x *ExportKeysRequest) String() string {
 func (*ExportKeysRequest) ProtoMessage() {}
 
 func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +3191,7 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExportKeysRequest) GetAt() *timestamppb.Timestamp {
@@ -2551,7 +3211,7 @@ type ExportKeysResponse struct {
 
 func (x *ExportKeysResponse) Reset() {
 	*x = ExportKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2563,7 +3223,7 @@ func (x *ExportKeysResponse) String() string {
 func (*ExportKeysResponse) ProtoMessage() {}
 
 func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2576,7 +3236,7 @@ func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysResponse.ProtoReflect.Descriptor instead.
 func (*ExportKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExportKeysResponse) GetRange() *KeyRange {
@@ -2595,7 +3255,7 @@ type DumpBlobRequest struct {
 
 func (x *DumpBlobRequest) Reset() {
 	*x = DumpBlobRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +3267,7 @@ func (x *DumpBlobRequest) String() string {
 func (*DumpBlobRequest) ProtoMessage() {}
 
 func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +3280,7 @@ func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobRequest.ProtoReflect.Descriptor instead.
 func (*DumpBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DumpBlobRequest) GetBlob() *BlobInfo {
@@ -2639,7 +3299,7 @@ type DumpBlobResponse struct {
 
 func (x *DumpBlobResponse) Reset() {
 	*x = DumpBlobResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +3311,7 @@ func (x *DumpBlobResponse) String() string {
 func (*DumpBlobResponse) ProtoMessage() {}
 
 func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +3324,7 @@ func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobResponse.ProtoReflect.Descriptor instead.
 func (*DumpBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DumpBlobResponse) GetData() []byte {
@@ -2685,7 +3345,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +3357,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +3370,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -2736,7 +3396,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +3408,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +3421,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -2783,7 +3443,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +3455,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +3468,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -2842,7 +3502,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3514,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3527,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -2886,7 +3546,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2898,7 +3558,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2911,7 +3571,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{43}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -2933,7 +3593,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3605,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3618,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{44}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -2997,7 +3657,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3669,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3682,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{45}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -3300,7 +3960,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"wholeBytes\"_\n" +
 	"\x14LoadDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x123\n" +
-	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xe2\x01\n" +
+	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xa6\x02\n" +
 	"\x16RestoreDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -3309,44 +3969,94 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12\x17\n" +
 	"\acall_id\x18\x06 \x01(\fR\x06callId\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\"\x81\x01\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12\x10\n" +
+	"\x03app\x18\b \x01(\tR\x03app\x120\n" +
+	"\x05fence\x18\t \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\"S\n" +
+	"\fRestoreFence\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1d\n" +
+	"\n" +
+	"restore_id\x18\x02 \x01(\tR\trestoreId\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\"L\n" +
+	"\x18CheckRestoreFenceRequest\x120\n" +
+	"\x05fence\x18\x01 \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\"\x1b\n" +
+	"\x19CheckRestoreFenceResponse\"\xab\x01\n" +
+	"\x14SetStoreNamesRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12F\n" +
+	"\x06stores\x18\x02 \x03(\v2..wasmatrix.v1.SetStoreNamesRequest.StoresEntryR\x06stores\x1a9\n" +
+	"\vStoresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x17\n" +
+	"\x15SetStoreNamesResponse\"(\n" +
+	"\x14GetStoreNamesRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\"\x9b\x01\n" +
+	"\x15GetStoreNamesResponse\x12G\n" +
+	"\x06stores\x18\x01 \x03(\v2/.wasmatrix.v1.GetStoreNamesResponse.StoresEntryR\x06stores\x1a9\n" +
+	"\vStoresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
 	"\x17RestoreDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x123\n" +
-	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\x94\x01\n" +
+	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xae\x01\n" +
 	"\x17CompareDatabasesRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1f\n" +
 	"\vprovider_id\x18\x02 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
 	"\bdatabase\x18\x03 \x01(\tR\bdatabase\x12*\n" +
-	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\x88\x01\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x18\n" +
+	"\adetails\x18\x05 \x01(\bR\adetails\"\x88\x01\n" +
 	"\x18CompareDatabasesResponse\x12>\n" +
 	"\tdatabases\x18\x01 \x03(\v2 .wasmatrix.v1.DatabaseComparisonR\tdatabases\x12,\n" +
-	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xc7\x01\n" +
+	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\x98\x03\n" +
 	"\x12DatabaseComparison\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12/\n" +
 	"\x03now\x18\x03 \x01(\v2\x1d.wasmatrix.v1.DatabaseSummaryR\x03now\x121\n" +
 	"\x04then\x18\x04 \x01(\v2\x1d.wasmatrix.v1.DatabaseSummaryR\x04then\x12\x18\n" +
-	"\achanged\x18\x05 \x01(\bR\achanged\"d\n" +
+	"\achanged\x18\x05 \x01(\bR\achanged\x12+\n" +
+	"\x11undone_migrations\x18\x06 \x03(\tR\x10undoneMigrations\x12\x19\n" +
+	"\x05label\x18\a \x01(\tB\x03\x80\x01\x01R\x05label\x125\n" +
+	"\x06tables\x18\b \x03(\v2\x1d.wasmatrix.v1.TableComparisonR\x06tables\x12\x1f\n" +
+	"\vmore_tables\x18\t \x01(\rR\n" +
+	"moreTables\x12/\n" +
+	"\x05files\x18\n" +
+	" \x01(\v2\x19.wasmatrix.v1.NameChangesR\x05files\"{\n" +
+	"\x0fTableComparison\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
+	"\x03now\x18\x02 \x01(\v2\x16.wasmatrix.v1.RowCountR\x03now\x12*\n" +
+	"\x04then\x18\x03 \x01(\v2\x16.wasmatrix.v1.RowCountR\x04then\"9\n" +
+	"\bRowCount\x12\x12\n" +
+	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x19\n" +
+	"\bat_least\x18\x02 \x01(\bR\aatLeast\"\xc7\x01\n" +
+	"\vNameChanges\x122\n" +
+	"\breturned\x18\x01 \x01(\v2\x16.wasmatrix.v1.NameListR\breturned\x122\n" +
+	"\breplaced\x18\x02 \x01(\v2\x16.wasmatrix.v1.NameListR\breplaced\x120\n" +
+	"\adeleted\x18\x03 \x01(\v2\x16.wasmatrix.v1.NameListR\adeleted\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incomplete\";\n" +
+	"\bNameList\x12\x19\n" +
+	"\x05first\x18\x01 \x03(\tB\x03\x80\x01\x01R\x05first\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"d\n" +
 	"\x0fDatabaseSummary\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x1e\n" +
 	"\n" +
 	"migrations\x18\x02 \x03(\tR\n" +
 	"migrations\x12\x12\n" +
-	"\x04jobs\x18\x03 \x01(\x04R\x04jobs\"\x9c\x01\n" +
+	"\x04jobs\x18\x03 \x01(\x04R\x04jobs\"\xce\x01\n" +
 	"\x15RestoreBucketsRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12*\n" +
 	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05clear\x18\x04 \x01(\bR\x05clear\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"u\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x120\n" +
+	"\x05fence\x18\x06 \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\"u\n" +
 	"\x16RestoreBucketsResponse\x124\n" +
 	"\abuckets\x18\x01 \x03(\v2\x1a.wasmatrix.v1.BucketChangeR\abuckets\x12%\n" +
-	"\x0eundoable_bytes\x18\x02 \x01(\x04R\rundoableBytes\"\xc8\x01\n" +
+	"\x0eundoable_bytes\x18\x02 \x01(\x04R\rundoableBytes\"\xf9\x01\n" +
 	"\fBucketChange\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -3355,11 +4065,13 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x18\n" +
 	"\adeleted\x18\x06 \x01(\x04R\adeleted\x12#\n" +
-	"\rdropped_bytes\x18\a \x01(\x04R\fdroppedBytes\"T\n" +
+	"\rdropped_bytes\x18\a \x01(\x04R\fdroppedBytes\x12/\n" +
+	"\x05names\x18\b \x01(\v2\x19.wasmatrix.v1.NameChangesR\x05names\"\x86\x01\n" +
 	"\x15DeleteDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
-	"\bdatabase\x18\x02 \x01(\tR\bdatabase\"M\n" +
+	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x120\n" +
+	"\x05fence\x18\x03 \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\"M\n" +
 	"\x16DeleteDatabaseResponse\x123\n" +
 	"\aundo_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"=\n" +
 	"\x06Bucket\x12\x1f\n" +
@@ -3425,7 +4137,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xf0\x0f\n" +
+	"\x04part2\xa3\x12\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -3450,7 +4162,10 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
 	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
 	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12b\n" +
-	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03B\xad\x01\n" +
+	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12o\n" +
+	"\x11CheckRestoreFence\x12&.wasmatrix.v1.CheckRestoreFenceRequest\x1a'.wasmatrix.v1.CheckRestoreFenceResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12_\n" +
+	"\rSetStoreNames\x12\".wasmatrix.v1.SetStoreNamesRequest\x1a#.wasmatrix.v1.SetStoreNamesResponse\"\x05\xa2\xbb\x18\x01\x03\x12_\n" +
+	"\rGetStoreNames\x12\".wasmatrix.v1.GetStoreNamesRequest\x1a#.wasmatrix.v1.GetStoreNamesResponse\"\x05\xa2\xbb\x18\x01\x02B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -3465,160 +4180,193 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
-	(*Database)(nil),                 // 0: wasmatrix.v1.Database
-	(*SlowStatement)(nil),            // 1: wasmatrix.v1.SlowStatement
-	(*ListDatabasesRequest)(nil),     // 2: wasmatrix.v1.ListDatabasesRequest
-	(*ListDatabasesResponse)(nil),    // 3: wasmatrix.v1.ListDatabasesResponse
-	(*UseDatabaseRequest)(nil),       // 4: wasmatrix.v1.UseDatabaseRequest
-	(*UseDatabaseResponse)(nil),      // 5: wasmatrix.v1.UseDatabaseResponse
-	(*Migration)(nil),                // 6: wasmatrix.v1.Migration
-	(*MigrationStatement)(nil),       // 7: wasmatrix.v1.MigrationStatement
-	(*PlanMigrationsRequest)(nil),    // 8: wasmatrix.v1.PlanMigrationsRequest
-	(*PlanMigrationsResponse)(nil),   // 9: wasmatrix.v1.PlanMigrationsResponse
-	(*ApplyMigrationRequest)(nil),    // 10: wasmatrix.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),   // 11: wasmatrix.v1.ApplyMigrationResponse
-	(*SettleMigrationsRequest)(nil),  // 12: wasmatrix.v1.SettleMigrationsRequest
-	(*SettleMigrationsResponse)(nil), // 13: wasmatrix.v1.SettleMigrationsResponse
-	(*DumpDatabaseRequest)(nil),      // 14: wasmatrix.v1.DumpDatabaseRequest
-	(*DumpDatabaseResponse)(nil),     // 15: wasmatrix.v1.DumpDatabaseResponse
-	(*LoadDatabaseRequest)(nil),      // 16: wasmatrix.v1.LoadDatabaseRequest
-	(*LoadDatabaseResponse)(nil),     // 17: wasmatrix.v1.LoadDatabaseResponse
-	(*RestoreDatabaseRequest)(nil),   // 18: wasmatrix.v1.RestoreDatabaseRequest
-	(*RestoreDatabaseResponse)(nil),  // 19: wasmatrix.v1.RestoreDatabaseResponse
-	(*CompareDatabasesRequest)(nil),  // 20: wasmatrix.v1.CompareDatabasesRequest
-	(*CompareDatabasesResponse)(nil), // 21: wasmatrix.v1.CompareDatabasesResponse
-	(*DatabaseComparison)(nil),       // 22: wasmatrix.v1.DatabaseComparison
-	(*DatabaseSummary)(nil),          // 23: wasmatrix.v1.DatabaseSummary
-	(*RestoreBucketsRequest)(nil),    // 24: wasmatrix.v1.RestoreBucketsRequest
-	(*RestoreBucketsResponse)(nil),   // 25: wasmatrix.v1.RestoreBucketsResponse
-	(*BucketChange)(nil),             // 26: wasmatrix.v1.BucketChange
-	(*DeleteDatabaseRequest)(nil),    // 27: wasmatrix.v1.DeleteDatabaseRequest
-	(*DeleteDatabaseResponse)(nil),   // 28: wasmatrix.v1.DeleteDatabaseResponse
-	(*Bucket)(nil),                   // 29: wasmatrix.v1.Bucket
-	(*KeyBucket)(nil),                // 30: wasmatrix.v1.KeyBucket
-	(*ListKeyBucketsRequest)(nil),    // 31: wasmatrix.v1.ListKeyBucketsRequest
-	(*ListKeyBucketsResponse)(nil),   // 32: wasmatrix.v1.ListKeyBucketsResponse
-	(*KeyRange)(nil),                 // 33: wasmatrix.v1.KeyRange
-	(*StoredKey)(nil),                // 34: wasmatrix.v1.StoredKey
-	(*ExportKeysRequest)(nil),        // 35: wasmatrix.v1.ExportKeysRequest
-	(*ExportKeysResponse)(nil),       // 36: wasmatrix.v1.ExportKeysResponse
-	(*DumpBlobRequest)(nil),          // 37: wasmatrix.v1.DumpBlobRequest
-	(*DumpBlobResponse)(nil),         // 38: wasmatrix.v1.DumpBlobResponse
-	(*CheckBucketsRequest)(nil),      // 39: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),     // 40: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),       // 41: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),      // 42: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),     // 43: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),    // 44: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),             // 45: wasmatrix.v1.SnapshotPart
-	(*timestamppb.Timestamp)(nil),    // 46: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 47: google.protobuf.Duration
-	(*BlobInfo)(nil),                 // 48: wasmatrix.v1.BlobInfo
-	(*Snapshot)(nil),                 // 49: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                 // 50: wasmatrix.v1.SavedApp
-	(*Module)(nil),                   // 51: wasmatrix.v1.Module
-	(*Omission)(nil),                 // 52: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                // 53: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),        // 54: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),          // 55: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),           // 56: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),        // 57: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),       // 58: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),         // 59: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),          // 60: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),       // 61: wasmatrix.v1.ChangeJobsResponse
+	(*Database)(nil),                  // 0: wasmatrix.v1.Database
+	(*SlowStatement)(nil),             // 1: wasmatrix.v1.SlowStatement
+	(*ListDatabasesRequest)(nil),      // 2: wasmatrix.v1.ListDatabasesRequest
+	(*ListDatabasesResponse)(nil),     // 3: wasmatrix.v1.ListDatabasesResponse
+	(*UseDatabaseRequest)(nil),        // 4: wasmatrix.v1.UseDatabaseRequest
+	(*UseDatabaseResponse)(nil),       // 5: wasmatrix.v1.UseDatabaseResponse
+	(*Migration)(nil),                 // 6: wasmatrix.v1.Migration
+	(*MigrationStatement)(nil),        // 7: wasmatrix.v1.MigrationStatement
+	(*PlanMigrationsRequest)(nil),     // 8: wasmatrix.v1.PlanMigrationsRequest
+	(*PlanMigrationsResponse)(nil),    // 9: wasmatrix.v1.PlanMigrationsResponse
+	(*ApplyMigrationRequest)(nil),     // 10: wasmatrix.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),    // 11: wasmatrix.v1.ApplyMigrationResponse
+	(*SettleMigrationsRequest)(nil),   // 12: wasmatrix.v1.SettleMigrationsRequest
+	(*SettleMigrationsResponse)(nil),  // 13: wasmatrix.v1.SettleMigrationsResponse
+	(*DumpDatabaseRequest)(nil),       // 14: wasmatrix.v1.DumpDatabaseRequest
+	(*DumpDatabaseResponse)(nil),      // 15: wasmatrix.v1.DumpDatabaseResponse
+	(*LoadDatabaseRequest)(nil),       // 16: wasmatrix.v1.LoadDatabaseRequest
+	(*LoadDatabaseResponse)(nil),      // 17: wasmatrix.v1.LoadDatabaseResponse
+	(*RestoreDatabaseRequest)(nil),    // 18: wasmatrix.v1.RestoreDatabaseRequest
+	(*RestoreFence)(nil),              // 19: wasmatrix.v1.RestoreFence
+	(*CheckRestoreFenceRequest)(nil),  // 20: wasmatrix.v1.CheckRestoreFenceRequest
+	(*CheckRestoreFenceResponse)(nil), // 21: wasmatrix.v1.CheckRestoreFenceResponse
+	(*SetStoreNamesRequest)(nil),      // 22: wasmatrix.v1.SetStoreNamesRequest
+	(*SetStoreNamesResponse)(nil),     // 23: wasmatrix.v1.SetStoreNamesResponse
+	(*GetStoreNamesRequest)(nil),      // 24: wasmatrix.v1.GetStoreNamesRequest
+	(*GetStoreNamesResponse)(nil),     // 25: wasmatrix.v1.GetStoreNamesResponse
+	(*RestoreDatabaseResponse)(nil),   // 26: wasmatrix.v1.RestoreDatabaseResponse
+	(*CompareDatabasesRequest)(nil),   // 27: wasmatrix.v1.CompareDatabasesRequest
+	(*CompareDatabasesResponse)(nil),  // 28: wasmatrix.v1.CompareDatabasesResponse
+	(*DatabaseComparison)(nil),        // 29: wasmatrix.v1.DatabaseComparison
+	(*TableComparison)(nil),           // 30: wasmatrix.v1.TableComparison
+	(*RowCount)(nil),                  // 31: wasmatrix.v1.RowCount
+	(*NameChanges)(nil),               // 32: wasmatrix.v1.NameChanges
+	(*NameList)(nil),                  // 33: wasmatrix.v1.NameList
+	(*DatabaseSummary)(nil),           // 34: wasmatrix.v1.DatabaseSummary
+	(*RestoreBucketsRequest)(nil),     // 35: wasmatrix.v1.RestoreBucketsRequest
+	(*RestoreBucketsResponse)(nil),    // 36: wasmatrix.v1.RestoreBucketsResponse
+	(*BucketChange)(nil),              // 37: wasmatrix.v1.BucketChange
+	(*DeleteDatabaseRequest)(nil),     // 38: wasmatrix.v1.DeleteDatabaseRequest
+	(*DeleteDatabaseResponse)(nil),    // 39: wasmatrix.v1.DeleteDatabaseResponse
+	(*Bucket)(nil),                    // 40: wasmatrix.v1.Bucket
+	(*KeyBucket)(nil),                 // 41: wasmatrix.v1.KeyBucket
+	(*ListKeyBucketsRequest)(nil),     // 42: wasmatrix.v1.ListKeyBucketsRequest
+	(*ListKeyBucketsResponse)(nil),    // 43: wasmatrix.v1.ListKeyBucketsResponse
+	(*KeyRange)(nil),                  // 44: wasmatrix.v1.KeyRange
+	(*StoredKey)(nil),                 // 45: wasmatrix.v1.StoredKey
+	(*ExportKeysRequest)(nil),         // 46: wasmatrix.v1.ExportKeysRequest
+	(*ExportKeysResponse)(nil),        // 47: wasmatrix.v1.ExportKeysResponse
+	(*DumpBlobRequest)(nil),           // 48: wasmatrix.v1.DumpBlobRequest
+	(*DumpBlobResponse)(nil),          // 49: wasmatrix.v1.DumpBlobResponse
+	(*CheckBucketsRequest)(nil),       // 50: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),      // 51: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),        // 52: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),       // 53: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),      // 54: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),     // 55: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),              // 56: wasmatrix.v1.SnapshotPart
+	nil,                               // 57: wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	nil,                               // 58: wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	(*timestamppb.Timestamp)(nil),     // 59: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 60: google.protobuf.Duration
+	(*BlobInfo)(nil),                  // 61: wasmatrix.v1.BlobInfo
+	(*Snapshot)(nil),                  // 62: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                  // 63: wasmatrix.v1.SavedApp
+	(*Module)(nil),                    // 64: wasmatrix.v1.Module
+	(*Omission)(nil),                  // 65: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                 // 66: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),         // 67: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),           // 68: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),            // 69: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),         // 70: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),        // 71: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),          // 72: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),           // 73: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),        // 74: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	46, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	46, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	47, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	46, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	59, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	59, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	60, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	59, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	46, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	59, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	46, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	59, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	46, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	46, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	46, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	46, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	46, // 15: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	46, // 16: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
-	22, // 17: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
-	46, // 18: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
-	23, // 19: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
-	23, // 20: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
-	46, // 21: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
-	26, // 22: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
-	46, // 23: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	30, // 24: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
-	29, // 25: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	34, // 26: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	46, // 27: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	46, // 28: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
-	33, // 29: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	48, // 30: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
-	29, // 31: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	29, // 32: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	33, // 33: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	49, // 34: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	33, // 35: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 36: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	50, // 37: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	51, // 38: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	52, // 39: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	53, // 40: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 41: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 42: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 43: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 44: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 45: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 46: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	16, // 47: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 48: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	27, // 49: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	54, // 50: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	55, // 51: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	56, // 52: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	57, // 53: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	35, // 54: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	39, // 55: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	41, // 56: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	43, // 57: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	20, // 58: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
-	24, // 59: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
-	37, // 60: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
-	31, // 61: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
-	3,  // 62: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 63: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 64: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 65: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 66: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 67: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	17, // 68: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	19, // 69: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	28, // 70: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	58, // 71: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	59, // 72: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	60, // 73: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	61, // 74: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	36, // 75: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	40, // 76: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	42, // 77: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	44, // 78: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	21, // 79: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
-	25, // 80: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
-	38, // 81: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
-	32, // 82: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
-	62, // [62:83] is the sub-list for method output_type
-	41, // [41:62] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	59, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	59, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	59, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	59, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	19, // 15: wasmatrix.v1.RestoreDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	19, // 16: wasmatrix.v1.CheckRestoreFenceRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	57, // 17: wasmatrix.v1.SetStoreNamesRequest.stores:type_name -> wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	58, // 18: wasmatrix.v1.GetStoreNamesResponse.stores:type_name -> wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	59, // 19: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	59, // 20: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	29, // 21: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
+	59, // 22: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	34, // 23: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
+	34, // 24: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
+	30, // 25: wasmatrix.v1.DatabaseComparison.tables:type_name -> wasmatrix.v1.TableComparison
+	32, // 26: wasmatrix.v1.DatabaseComparison.files:type_name -> wasmatrix.v1.NameChanges
+	31, // 27: wasmatrix.v1.TableComparison.now:type_name -> wasmatrix.v1.RowCount
+	31, // 28: wasmatrix.v1.TableComparison.then:type_name -> wasmatrix.v1.RowCount
+	33, // 29: wasmatrix.v1.NameChanges.returned:type_name -> wasmatrix.v1.NameList
+	33, // 30: wasmatrix.v1.NameChanges.replaced:type_name -> wasmatrix.v1.NameList
+	33, // 31: wasmatrix.v1.NameChanges.deleted:type_name -> wasmatrix.v1.NameList
+	59, // 32: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	19, // 33: wasmatrix.v1.RestoreBucketsRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	37, // 34: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
+	32, // 35: wasmatrix.v1.BucketChange.names:type_name -> wasmatrix.v1.NameChanges
+	19, // 36: wasmatrix.v1.DeleteDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	59, // 37: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	41, // 38: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
+	40, // 39: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	45, // 40: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	59, // 41: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	59, // 42: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
+	44, // 43: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	61, // 44: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	40, // 45: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	40, // 46: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	44, // 47: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	62, // 48: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	44, // 49: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 50: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	63, // 51: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	64, // 52: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	65, // 53: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	66, // 54: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 55: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 56: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 57: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 58: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 59: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 60: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	16, // 61: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 62: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	38, // 63: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	67, // 64: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	68, // 65: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	69, // 66: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	70, // 67: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	46, // 68: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	50, // 69: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	52, // 70: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	54, // 71: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	27, // 72: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	35, // 73: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	48, // 74: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
+	42, // 75: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
+	20, // 76: wasmatrix.v1.DataService.CheckRestoreFence:input_type -> wasmatrix.v1.CheckRestoreFenceRequest
+	22, // 77: wasmatrix.v1.DataService.SetStoreNames:input_type -> wasmatrix.v1.SetStoreNamesRequest
+	24, // 78: wasmatrix.v1.DataService.GetStoreNames:input_type -> wasmatrix.v1.GetStoreNamesRequest
+	3,  // 79: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 80: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 81: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 82: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 83: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 84: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	17, // 85: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	26, // 86: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	39, // 87: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	71, // 88: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	72, // 89: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	73, // 90: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	74, // 91: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	47, // 92: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	51, // 93: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	53, // 94: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	55, // 95: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	28, // 96: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	36, // 97: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	49, // 98: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
+	43, // 99: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
+	21, // 100: wasmatrix.v1.DataService.CheckRestoreFence:output_type -> wasmatrix.v1.CheckRestoreFenceResponse
+	23, // 101: wasmatrix.v1.DataService.SetStoreNames:output_type -> wasmatrix.v1.SetStoreNamesResponse
+	25, // 102: wasmatrix.v1.DataService.GetStoreNames:output_type -> wasmatrix.v1.GetStoreNamesResponse
+	79, // [79:103] is the sub-list for method output_type
+	55, // [55:79] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -3631,7 +4379,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[45].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[56].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -3648,7 +4396,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

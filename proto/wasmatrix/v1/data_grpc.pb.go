@@ -19,27 +19,30 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	DataService_ListDatabases_FullMethodName    = "/wasmatrix.v1.DataService/ListDatabases"
-	DataService_UseDatabase_FullMethodName      = "/wasmatrix.v1.DataService/UseDatabase"
-	DataService_PlanMigrations_FullMethodName   = "/wasmatrix.v1.DataService/PlanMigrations"
-	DataService_ApplyMigration_FullMethodName   = "/wasmatrix.v1.DataService/ApplyMigration"
-	DataService_SettleMigrations_FullMethodName = "/wasmatrix.v1.DataService/SettleMigrations"
-	DataService_DumpDatabase_FullMethodName     = "/wasmatrix.v1.DataService/DumpDatabase"
-	DataService_LoadDatabase_FullMethodName     = "/wasmatrix.v1.DataService/LoadDatabase"
-	DataService_RestoreDatabase_FullMethodName  = "/wasmatrix.v1.DataService/RestoreDatabase"
-	DataService_DeleteDatabase_FullMethodName   = "/wasmatrix.v1.DataService/DeleteDatabase"
-	DataService_ListQueues_FullMethodName       = "/wasmatrix.v1.DataService/ListQueues"
-	DataService_ListJobs_FullMethodName         = "/wasmatrix.v1.DataService/ListJobs"
-	DataService_SendJob_FullMethodName          = "/wasmatrix.v1.DataService/SendJob"
-	DataService_ChangeJobs_FullMethodName       = "/wasmatrix.v1.DataService/ChangeJobs"
-	DataService_ExportKeys_FullMethodName       = "/wasmatrix.v1.DataService/ExportKeys"
-	DataService_CheckBuckets_FullMethodName     = "/wasmatrix.v1.DataService/CheckBuckets"
-	DataService_RestoreKeys_FullMethodName      = "/wasmatrix.v1.DataService/RestoreKeys"
-	DataService_OpenDatabases_FullMethodName    = "/wasmatrix.v1.DataService/OpenDatabases"
-	DataService_CompareDatabases_FullMethodName = "/wasmatrix.v1.DataService/CompareDatabases"
-	DataService_RestoreBuckets_FullMethodName   = "/wasmatrix.v1.DataService/RestoreBuckets"
-	DataService_DumpBlob_FullMethodName         = "/wasmatrix.v1.DataService/DumpBlob"
-	DataService_ListKeyBuckets_FullMethodName   = "/wasmatrix.v1.DataService/ListKeyBuckets"
+	DataService_ListDatabases_FullMethodName     = "/wasmatrix.v1.DataService/ListDatabases"
+	DataService_UseDatabase_FullMethodName       = "/wasmatrix.v1.DataService/UseDatabase"
+	DataService_PlanMigrations_FullMethodName    = "/wasmatrix.v1.DataService/PlanMigrations"
+	DataService_ApplyMigration_FullMethodName    = "/wasmatrix.v1.DataService/ApplyMigration"
+	DataService_SettleMigrations_FullMethodName  = "/wasmatrix.v1.DataService/SettleMigrations"
+	DataService_DumpDatabase_FullMethodName      = "/wasmatrix.v1.DataService/DumpDatabase"
+	DataService_LoadDatabase_FullMethodName      = "/wasmatrix.v1.DataService/LoadDatabase"
+	DataService_RestoreDatabase_FullMethodName   = "/wasmatrix.v1.DataService/RestoreDatabase"
+	DataService_DeleteDatabase_FullMethodName    = "/wasmatrix.v1.DataService/DeleteDatabase"
+	DataService_ListQueues_FullMethodName        = "/wasmatrix.v1.DataService/ListQueues"
+	DataService_ListJobs_FullMethodName          = "/wasmatrix.v1.DataService/ListJobs"
+	DataService_SendJob_FullMethodName           = "/wasmatrix.v1.DataService/SendJob"
+	DataService_ChangeJobs_FullMethodName        = "/wasmatrix.v1.DataService/ChangeJobs"
+	DataService_ExportKeys_FullMethodName        = "/wasmatrix.v1.DataService/ExportKeys"
+	DataService_CheckBuckets_FullMethodName      = "/wasmatrix.v1.DataService/CheckBuckets"
+	DataService_RestoreKeys_FullMethodName       = "/wasmatrix.v1.DataService/RestoreKeys"
+	DataService_OpenDatabases_FullMethodName     = "/wasmatrix.v1.DataService/OpenDatabases"
+	DataService_CompareDatabases_FullMethodName  = "/wasmatrix.v1.DataService/CompareDatabases"
+	DataService_RestoreBuckets_FullMethodName    = "/wasmatrix.v1.DataService/RestoreBuckets"
+	DataService_DumpBlob_FullMethodName          = "/wasmatrix.v1.DataService/DumpBlob"
+	DataService_ListKeyBuckets_FullMethodName    = "/wasmatrix.v1.DataService/ListKeyBuckets"
+	DataService_CheckRestoreFence_FullMethodName = "/wasmatrix.v1.DataService/CheckRestoreFence"
+	DataService_SetStoreNames_FullMethodName     = "/wasmatrix.v1.DataService/SetStoreNames"
+	DataService_GetStoreNames_FullMethodName     = "/wasmatrix.v1.DataService/GetStoreNames"
 )
 
 // DataServiceClient is the client API for DataService service.
@@ -87,7 +90,8 @@ type DataServiceClient interface {
 	RestoreKeys(ctx context.Context, in *RestoreKeysRequest, opts ...grpc.CallOption) (*RestoreKeysResponse, error)
 	// OpenDatabases describes a provider of databases, and founds the Raft group that it needs.
 	OpenDatabases(ctx context.Context, in *OpenDatabasesRequest, opts ...grpc.CallOption) (*OpenDatabasesResponse, error)
-	// CompareDatabases describes replicated databases now and at an earlier time.
+	// CompareDatabases describes replicated databases now and at an earlier time. The leader of the
+	// databases keeps what it has read of the history for a while, for further calls with that time.
 	CompareDatabases(ctx context.Context, in *CompareDatabasesRequest, opts ...grpc.CallOption) (*CompareDatabasesResponse, error)
 	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
 	// no contents of blobs. It is not one step, and can be repeated.
@@ -96,6 +100,13 @@ type DataServiceClient interface {
 	DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error)
 	// ListKeyBuckets returns the buckets of replicated keys.
 	ListKeyBuckets(ctx context.Context, in *ListKeyBucketsRequest, opts ...grpc.CallOption) (*ListKeyBucketsResponse, error)
+	// CheckRestoreFence returns an error unless a restore may still change data.
+	CheckRestoreFence(ctx context.Context, in *CheckRestoreFenceRequest, opts ...grpc.CallOption) (*CheckRestoreFenceResponse, error)
+	// SetStoreNames keeps the names of a Worker's stores for data that no release describes: that of a
+	// clone, or of a removed app.
+	SetStoreNames(ctx context.Context, in *SetStoreNamesRequest, opts ...grpc.CallOption) (*SetStoreNamesResponse, error)
+	// GetStoreNames returns what SetStoreNames has kept.
+	GetStoreNames(ctx context.Context, in *GetStoreNamesRequest, opts ...grpc.CallOption) (*GetStoreNamesResponse, error)
 }
 
 type dataServiceClient struct {
@@ -349,6 +360,36 @@ func (c *dataServiceClient) ListKeyBuckets(ctx context.Context, in *ListKeyBucke
 	return out, nil
 }
 
+func (c *dataServiceClient) CheckRestoreFence(ctx context.Context, in *CheckRestoreFenceRequest, opts ...grpc.CallOption) (*CheckRestoreFenceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckRestoreFenceResponse)
+	err := c.cc.Invoke(ctx, DataService_CheckRestoreFence_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) SetStoreNames(ctx context.Context, in *SetStoreNamesRequest, opts ...grpc.CallOption) (*SetStoreNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetStoreNamesResponse)
+	err := c.cc.Invoke(ctx, DataService_SetStoreNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) GetStoreNames(ctx context.Context, in *GetStoreNamesRequest, opts ...grpc.CallOption) (*GetStoreNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetStoreNamesResponse)
+	err := c.cc.Invoke(ctx, DataService_GetStoreNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DataServiceServer is the server API for DataService service.
 // All implementations must embed UnimplementedDataServiceServer
 // for forward compatibility.
@@ -394,7 +435,8 @@ type DataServiceServer interface {
 	RestoreKeys(context.Context, *RestoreKeysRequest) (*RestoreKeysResponse, error)
 	// OpenDatabases describes a provider of databases, and founds the Raft group that it needs.
 	OpenDatabases(context.Context, *OpenDatabasesRequest) (*OpenDatabasesResponse, error)
-	// CompareDatabases describes replicated databases now and at an earlier time.
+	// CompareDatabases describes replicated databases now and at an earlier time. The leader of the
+	// databases keeps what it has read of the history for a while, for further calls with that time.
 	CompareDatabases(context.Context, *CompareDatabasesRequest) (*CompareDatabasesResponse, error)
 	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
 	// no contents of blobs. It is not one step, and can be repeated.
@@ -403,6 +445,13 @@ type DataServiceServer interface {
 	DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error
 	// ListKeyBuckets returns the buckets of replicated keys.
 	ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error)
+	// CheckRestoreFence returns an error unless a restore may still change data.
+	CheckRestoreFence(context.Context, *CheckRestoreFenceRequest) (*CheckRestoreFenceResponse, error)
+	// SetStoreNames keeps the names of a Worker's stores for data that no release describes: that of a
+	// clone, or of a removed app.
+	SetStoreNames(context.Context, *SetStoreNamesRequest) (*SetStoreNamesResponse, error)
+	// GetStoreNames returns what SetStoreNames has kept.
+	GetStoreNames(context.Context, *GetStoreNamesRequest) (*GetStoreNamesResponse, error)
 	mustEmbedUnimplementedDataServiceServer()
 }
 
@@ -475,6 +524,15 @@ func (UnimplementedDataServiceServer) DumpBlob(*DumpBlobRequest, grpc.ServerStre
 }
 func (UnimplementedDataServiceServer) ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListKeyBuckets not implemented")
+}
+func (UnimplementedDataServiceServer) CheckRestoreFence(context.Context, *CheckRestoreFenceRequest) (*CheckRestoreFenceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckRestoreFence not implemented")
+}
+func (UnimplementedDataServiceServer) SetStoreNames(context.Context, *SetStoreNamesRequest) (*SetStoreNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetStoreNames not implemented")
+}
+func (UnimplementedDataServiceServer) GetStoreNames(context.Context, *GetStoreNamesRequest) (*GetStoreNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetStoreNames not implemented")
 }
 func (UnimplementedDataServiceServer) mustEmbedUnimplementedDataServiceServer() {}
 func (UnimplementedDataServiceServer) testEmbeddedByValue()                     {}
@@ -832,6 +890,60 @@ func _DataService_ListKeyBuckets_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DataService_CheckRestoreFence_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckRestoreFenceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).CheckRestoreFence(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_CheckRestoreFence_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).CheckRestoreFence(ctx, req.(*CheckRestoreFenceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_SetStoreNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetStoreNamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).SetStoreNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_SetStoreNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).SetStoreNames(ctx, req.(*SetStoreNamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_GetStoreNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetStoreNamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).GetStoreNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_GetStoreNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).GetStoreNames(ctx, req.(*GetStoreNamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DataService_ServiceDesc is the grpc.ServiceDesc for DataService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -902,6 +1014,18 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListKeyBuckets",
 			Handler:    _DataService_ListKeyBuckets_Handler,
+		},
+		{
+			MethodName: "CheckRestoreFence",
+			Handler:    _DataService_CheckRestoreFence_Handler,
+		},
+		{
+			MethodName: "SetStoreNames",
+			Handler:    _DataService_SetStoreNames_Handler,
+		},
+		{
+			MethodName: "GetStoreNames",
+			Handler:    _DataService_GetStoreNames_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
