@@ -16,7 +16,7 @@ import (
 func (f *FSM) Backup() *pb.Metadata {
 	m := f.Metadata()
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
-		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, stagedPrefix) ||
+		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, appRestorePrefix) || strings.HasPrefix(key, stagedPrefix) ||
 			key == settingBootstrap || key == settingBackup || key == settingErasures
 	})
 	return m

@@ -28,8 +28,10 @@ func (Calls) Request(user *pb.User, message any) error {
 	case *pb.StatModuleRequest, *pb.PushModuleRequest, *healthpb.HealthCheckRequest:
 		return nil
 	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
-		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest:
+		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest, *pb.WaitRestoreRequest, *pb.CancelRestoreRequest:
 		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
+	case *pb.StartRestoreRequest:
+		return cmp.Or(apps.Check("the app", req.GetApp()), apps.Check("the app", cmp.Or(req.GetSource(), req.GetApp())))
 	case *pb.StartReleaseRequest:
 		err := apps.Check("the app", req.GetApp())
 		for _, s := range req.GetSecrets() {

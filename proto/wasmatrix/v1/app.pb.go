@@ -277,8 +277,13 @@ type Release struct {
 	PausedAt *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=paused_at,json=pausedAt,proto3" json:"paused_at,omitempty"`
 	// What people have done since it: the components of the instances that they have stopped, by their
 	// ids, and the permissions that they have taken, as in revoked. A repair respects both.
-	Stopped       map[string]string `protobuf:"bytes,26,rep,name=stopped,proto3" json:"stopped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Taken         []string          `protobuf:"bytes,27,rep,name=taken,proto3" json:"taken,omitempty"`
+	Stopped map[string]string `protobuf:"bytes,26,rep,name=stopped,proto3" json:"stopped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Taken   []string          `protobuf:"bytes,27,rep,name=taken,proto3" json:"taken,omitempty"`
+	// For the pause of a restore: the moment that was asked for. For its resume: the same, unless the
+	// restore was undone. The command line of version 0.4 doesn't set it.
+	RestoredTo *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=restored_to,json=restoredTo,proto3" json:"restored_to,omitempty"`
+	// For a resume: it starts the components of the release rollback_to, instead of those that ran.
+	WithRelease   bool `protobuf:"varint,41,opt,name=with_release,json=withRelease,proto3" json:"with_release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +505,20 @@ func (x *Release) GetTaken() []string {
 		return x.Taken
 	}
 	return nil
+}
+
+func (x *Release) GetRestoredTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RestoredTo
+	}
+	return nil
+}
+
+func (x *Release) GetWithRelease() bool {
+	if x != nil {
+		return x.WithRelease
+	}
+	return false
 }
 
 // Provenance is what a deploy records for the next one. The cluster doesn't interpret it.
@@ -2031,7 +2050,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
 	"\tcompleted\x18\x05 \x01(\bR\tcompleted\x12(\n" +
 	"\rmemory_stated\x18\x06 \x01(\bH\x00R\fmemoryStated\x88\x01\x01B\x10\n" +
-	"\x0e_memory_stated\"\xb3\t\n" +
+	"\x0e_memory_stated\"\x93\n" +
+	"\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2070,7 +2090,10 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x05cause\x18\x18 \x01(\x0e2\x1a.wasmatrix.v1.ReleaseCauseR\x05cause\x127\n" +
 	"\tpaused_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\bpausedAt\x12<\n" +
 	"\astopped\x18\x1a \x03(\v2\".wasmatrix.v1.Release.StoppedEntryR\astopped\x12\x14\n" +
-	"\x05taken\x18\x1b \x03(\tR\x05taken\x1a:\n" +
+	"\x05taken\x18\x1b \x03(\tR\x05taken\x12;\n" +
+	"\vrestored_to\x18( \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"restoredTo\x12!\n" +
+	"\fwith_release\x18) \x01(\bR\vwithRelease\x1a:\n" +
 	"\fStoppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
@@ -2302,55 +2325,56 @@ var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
 	31, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
 	27, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	28, // 14: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	34, // 15: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	31, // 16: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	1,  // 17: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	30, // 18: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	2,  // 19: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	3,  // 20: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	2,  // 21: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 22: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 23: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	31, // 24: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 25: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	35, // 26: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	3,  // 27: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 28: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 29: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	36, // 30: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	37, // 31: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 32: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 33: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	38, // 34: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	29, // 35: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	24, // 36: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	31, // 37: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	10, // 38: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	12, // 39: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	14, // 40: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	16, // 41: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	18, // 42: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	20, // 43: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	39, // 44: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	40, // 45: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	22, // 46: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	24, // 47: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	11, // 48: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	13, // 49: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	15, // 50: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	17, // 51: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	19, // 52: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	21, // 53: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	41, // 54: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	42, // 55: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	23, // 56: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	25, // 57: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	48, // [48:58] is the sub-list for method output_type
-	38, // [38:48] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	31, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	28, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
+	34, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	31, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	1,  // 18: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	30, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 20: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	3,  // 21: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	2,  // 22: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 23: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 24: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	31, // 25: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 26: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	35, // 27: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	3,  // 28: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 29: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 30: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	36, // 31: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	37, // 32: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 33: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 34: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	38, // 35: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	29, // 36: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	24, // 37: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	31, // 38: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	10, // 39: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	12, // 40: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	14, // 41: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	16, // 42: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	18, // 43: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	20, // 44: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	39, // 45: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	40, // 46: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	22, // 47: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	24, // 48: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	11, // 49: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	13, // 50: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	15, // 51: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	17, // 52: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	19, // 53: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	21, // 54: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	41, // 55: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	42, // 56: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	23, // 57: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	25, // 58: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	49, // [49:59] is the sub-list for method output_type
+	39, // [39:49] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
