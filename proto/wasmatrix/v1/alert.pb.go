@@ -9,6 +9,7 @@ package wasmatrixv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -35,8 +36,10 @@ type Problem struct {
 	// Empty if it concerns the cluster.
 	App string `protobuf:"bytes,5,opt,name=app,proto3" json:"app,omitempty"`
 	// The path of the status page that says more; may be empty.
-	Link          string                 `protobuf:"bytes,6,opt,name=link,proto3" json:"link,omitempty"`
-	Since         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
+	Link  string                 `protobuf:"bytes,6,opt,name=link,proto3" json:"link,omitempty"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
+	// How long it must last before people are told, if that is longer than for others of its kind.
+	Grace         *durationpb.Duration `protobuf:"bytes,8,opt,name=grace,proto3" json:"grace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,6 +123,13 @@ func (x *Problem) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Problem) GetGrace() *durationpb.Duration {
+	if x != nil {
+		return x.Grace
+	}
+	return nil
+}
+
 // Problems holds the open problems, the worst first.
 type Problems struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -174,8 +184,10 @@ type Alert struct {
 	// Responses have only its scheme and host.
 	Url string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
 	// In responses: why the last message has failed.
-	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	AddedAt       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"`
+	Error   string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	AddedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"`
+	// The URL of the status page in links; empty for that of the node that sends.
+	Page          string `protobuf:"bytes,6,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -243,6 +255,13 @@ func (x *Alert) GetAddedAt() *timestamppb.Timestamp {
 		return x.AddedAt
 	}
 	return nil
+}
+
+func (x *Alert) GetPage() string {
+	if x != nil {
+		return x.Page
+	}
+	return ""
 }
 
 // Alerts is the receivers in the cluster's metadata.
@@ -434,9 +453,11 @@ func (x *AlertState) GetNotices() []*Notice {
 type AddAlertRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Both are derived from the URL if they are empty.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Format        string `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"`
-	Url           string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	Name   string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Format string `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"`
+	Url    string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	// As in Alert.
+	Page          string `protobuf:"bytes,4,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -488,6 +509,13 @@ func (x *AddAlertRequest) GetFormat() string {
 func (x *AddAlertRequest) GetUrl() string {
 	if x != nil {
 		return x.Url
+	}
+	return ""
+}
+
+func (x *AddAlertRequest) GetPage() string {
+	if x != nil {
+		return x.Page
 	}
 	return ""
 }
@@ -876,7 +904,7 @@ var File_wasmatrix_v1_alert_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	"\x18wasmatrix/v1/alert.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\xb9\x01\n" +
+	"\x18wasmatrix/v1/alert.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\xea\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +
@@ -884,15 +912,17 @@ const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x10\n" +
 	"\x03app\x18\x05 \x01(\tR\x03app\x12\x12\n" +
 	"\x04link\x18\x06 \x01(\tR\x04link\x120\n" +
-	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"3\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12/\n" +
+	"\x05grace\x18\b \x01(\v2\x19.google.protobuf.DurationR\x05grace\"3\n" +
 	"\bProblems\x12'\n" +
-	"\x03all\x18\x01 \x03(\v2\x15.wasmatrix.v1.ProblemR\x03all\"\x97\x01\n" +
+	"\x03all\x18\x01 \x03(\v2\x15.wasmatrix.v1.ProblemR\x03all\"\xab\x01\n" +
 	"\x05Alert\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\x12\x15\n" +
 	"\x03url\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03url\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x125\n" +
-	"\badded_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aaddedAt\"I\n" +
+	"\badded_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aaddedAt\x12\x12\n" +
+	"\x04page\x18\x06 \x01(\tR\x04page\"I\n" +
 	"\x06Alerts\x12%\n" +
 	"\x03all\x18\x01 \x03(\v2\x13.wasmatrix.v1.AlertR\x03all\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\"\xb3\x01\n" +
@@ -905,11 +935,12 @@ const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\n" +
 	"AlertState\x12,\n" +
 	"\x06alerts\x18\x01 \x01(\v2\x14.wasmatrix.v1.AlertsR\x06alerts\x12.\n" +
-	"\anotices\x18\x02 \x03(\v2\x14.wasmatrix.v1.NoticeR\anotices\"T\n" +
+	"\anotices\x18\x02 \x03(\v2\x14.wasmatrix.v1.NoticeR\anotices\"h\n" +
 	"\x0fAddAlertRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\x12\x15\n" +
-	"\x03url\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03url\"=\n" +
+	"\x03url\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03url\x12\x12\n" +
+	"\x04page\x18\x04 \x01(\tR\x04page\"=\n" +
 	"\x10AddAlertResponse\x12)\n" +
 	"\x05alert\x18\x01 \x01(\v2\x13.wasmatrix.v1.AlertR\x05alert\"\x13\n" +
 	"\x11ListAlertsRequest\"A\n" +
@@ -968,36 +999,38 @@ var file_wasmatrix_v1_alert_proto_goTypes = []any{
 	(*ShareNoticesRequest)(nil),   // 14: wasmatrix.v1.ShareNoticesRequest
 	(*ShareNoticesResponse)(nil),  // 15: wasmatrix.v1.ShareNoticesResponse
 	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
 }
 var file_wasmatrix_v1_alert_proto_depIdxs = []int32{
 	16, // 0: wasmatrix.v1.Problem.since:type_name -> google.protobuf.Timestamp
-	0,  // 1: wasmatrix.v1.Problems.all:type_name -> wasmatrix.v1.Problem
-	16, // 2: wasmatrix.v1.Alert.added_at:type_name -> google.protobuf.Timestamp
-	2,  // 3: wasmatrix.v1.Alerts.all:type_name -> wasmatrix.v1.Alert
-	0,  // 4: wasmatrix.v1.Notice.problem:type_name -> wasmatrix.v1.Problem
-	16, // 5: wasmatrix.v1.Notice.at:type_name -> google.protobuf.Timestamp
-	3,  // 6: wasmatrix.v1.AlertState.alerts:type_name -> wasmatrix.v1.Alerts
-	4,  // 7: wasmatrix.v1.AlertState.notices:type_name -> wasmatrix.v1.Notice
-	2,  // 8: wasmatrix.v1.AddAlertResponse.alert:type_name -> wasmatrix.v1.Alert
-	2,  // 9: wasmatrix.v1.ListAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
-	2,  // 10: wasmatrix.v1.TestAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
-	5,  // 11: wasmatrix.v1.ShareNoticesRequest.state:type_name -> wasmatrix.v1.AlertState
-	5,  // 12: wasmatrix.v1.ShareNoticesResponse.state:type_name -> wasmatrix.v1.AlertState
-	6,  // 13: wasmatrix.v1.AlertService.AddAlert:input_type -> wasmatrix.v1.AddAlertRequest
-	8,  // 14: wasmatrix.v1.AlertService.ListAlerts:input_type -> wasmatrix.v1.ListAlertsRequest
-	10, // 15: wasmatrix.v1.AlertService.RemoveAlert:input_type -> wasmatrix.v1.RemoveAlertRequest
-	12, // 16: wasmatrix.v1.AlertService.TestAlerts:input_type -> wasmatrix.v1.TestAlertsRequest
-	14, // 17: wasmatrix.v1.AlertService.ShareNotices:input_type -> wasmatrix.v1.ShareNoticesRequest
-	7,  // 18: wasmatrix.v1.AlertService.AddAlert:output_type -> wasmatrix.v1.AddAlertResponse
-	9,  // 19: wasmatrix.v1.AlertService.ListAlerts:output_type -> wasmatrix.v1.ListAlertsResponse
-	11, // 20: wasmatrix.v1.AlertService.RemoveAlert:output_type -> wasmatrix.v1.RemoveAlertResponse
-	13, // 21: wasmatrix.v1.AlertService.TestAlerts:output_type -> wasmatrix.v1.TestAlertsResponse
-	15, // 22: wasmatrix.v1.AlertService.ShareNotices:output_type -> wasmatrix.v1.ShareNoticesResponse
-	18, // [18:23] is the sub-list for method output_type
-	13, // [13:18] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 1: wasmatrix.v1.Problem.grace:type_name -> google.protobuf.Duration
+	0,  // 2: wasmatrix.v1.Problems.all:type_name -> wasmatrix.v1.Problem
+	16, // 3: wasmatrix.v1.Alert.added_at:type_name -> google.protobuf.Timestamp
+	2,  // 4: wasmatrix.v1.Alerts.all:type_name -> wasmatrix.v1.Alert
+	0,  // 5: wasmatrix.v1.Notice.problem:type_name -> wasmatrix.v1.Problem
+	16, // 6: wasmatrix.v1.Notice.at:type_name -> google.protobuf.Timestamp
+	3,  // 7: wasmatrix.v1.AlertState.alerts:type_name -> wasmatrix.v1.Alerts
+	4,  // 8: wasmatrix.v1.AlertState.notices:type_name -> wasmatrix.v1.Notice
+	2,  // 9: wasmatrix.v1.AddAlertResponse.alert:type_name -> wasmatrix.v1.Alert
+	2,  // 10: wasmatrix.v1.ListAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
+	2,  // 11: wasmatrix.v1.TestAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
+	5,  // 12: wasmatrix.v1.ShareNoticesRequest.state:type_name -> wasmatrix.v1.AlertState
+	5,  // 13: wasmatrix.v1.ShareNoticesResponse.state:type_name -> wasmatrix.v1.AlertState
+	6,  // 14: wasmatrix.v1.AlertService.AddAlert:input_type -> wasmatrix.v1.AddAlertRequest
+	8,  // 15: wasmatrix.v1.AlertService.ListAlerts:input_type -> wasmatrix.v1.ListAlertsRequest
+	10, // 16: wasmatrix.v1.AlertService.RemoveAlert:input_type -> wasmatrix.v1.RemoveAlertRequest
+	12, // 17: wasmatrix.v1.AlertService.TestAlerts:input_type -> wasmatrix.v1.TestAlertsRequest
+	14, // 18: wasmatrix.v1.AlertService.ShareNotices:input_type -> wasmatrix.v1.ShareNoticesRequest
+	7,  // 19: wasmatrix.v1.AlertService.AddAlert:output_type -> wasmatrix.v1.AddAlertResponse
+	9,  // 20: wasmatrix.v1.AlertService.ListAlerts:output_type -> wasmatrix.v1.ListAlertsResponse
+	11, // 21: wasmatrix.v1.AlertService.RemoveAlert:output_type -> wasmatrix.v1.RemoveAlertResponse
+	13, // 22: wasmatrix.v1.AlertService.TestAlerts:output_type -> wasmatrix.v1.TestAlertsResponse
+	15, // 23: wasmatrix.v1.AlertService.ShareNotices:output_type -> wasmatrix.v1.ShareNoticesResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_alert_proto_init() }

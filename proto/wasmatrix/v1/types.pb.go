@@ -2481,7 +2481,9 @@ type NodeLoad struct {
 	// Not set by data formats up to 3.
 	Disk *DiskBudget `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
 	// Not set by versions up to 0.4.
-	MemoryBudget  *MemoryBudget `protobuf:"bytes,25,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
+	MemoryBudget *MemoryBudget `protobuf:"bytes,25,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
+	// What counts against the quotas of volumes, by instance id. Not set by versions up to 0.4.
+	VolumeBytes   map[string]uint64 `protobuf:"bytes,26,rep,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2645,6 +2647,13 @@ func (x *NodeLoad) GetDisk() *DiskBudget {
 func (x *NodeLoad) GetMemoryBudget() *MemoryBudget {
 	if x != nil {
 		return x.MemoryBudget
+	}
+	return nil
+}
+
+func (x *NodeLoad) GetVolumeBytes() map[string]uint64 {
+	if x != nil {
+		return x.VolumeBytes
 	}
 	return nil
 }
@@ -3350,7 +3359,9 @@ type DiskBudget struct {
 	Reserve int64 `protobuf:"varint,5,opt,name=reserve,proto3" json:"reserve,omitempty"`
 	Free    int64 `protobuf:"varint,6,opt,name=free,proto3" json:"free,omitempty"`
 	// What the node can't promise for much longer; empty for nothing.
-	Warning       string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
+	// How far back the histories reach that have filled their room, by "databases", "keys" or "blobs".
+	FullHistories map[string]*durationpb.Duration `protobuf:"bytes,8,rep,name=full_histories,json=fullHistories,proto3" json:"full_histories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3432,6 +3443,13 @@ func (x *DiskBudget) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *DiskBudget) GetFullHistories() map[string]*durationpb.Duration {
+	if x != nil {
+		return x.FullHistories
+	}
+	return nil
 }
 
 var File_wasmatrix_v1_types_proto protoreflect.FileDescriptor
@@ -3681,7 +3699,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x12max_cpu_millicores\x18\x03 \x01(\rR\x10maxCpuMillicores\"F\n" +
 	"\fJournalState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xdb\x06\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xe7\a\n" +
 	"\bNodeLoad\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x124\n" +
 	"\x16committed_memory_bytes\x18\x02 \x01(\x04R\x14committedMemoryBytes\x120\n" +
@@ -3702,7 +3720,11 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\x12&\n" +
 	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\x12,\n" +
 	"\x04disk\x18\x12 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\x12?\n" +
-	"\rmemory_budget\x18\x19 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\fmemoryBudget\"\xe7\x01\n" +
+	"\rmemory_budget\x18\x19 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\fmemoryBudget\x12J\n" +
+	"\fvolume_bytes\x18\x1a \x03(\v2'.wasmatrix.v1.NodeLoad.VolumeBytesEntryR\vvolumeBytes\x1a>\n" +
+	"\x10VolumeBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe7\x01\n" +
 	"\rRouteRequests\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
@@ -3780,7 +3802,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +
 	"\tAppsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb0\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe1\x02\n" +
 	"\n" +
 	"DiskBudget\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
@@ -3789,7 +3811,11 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\amodules\x18\x04 \x01(\x03R\amodules\x12\x18\n" +
 	"\areserve\x18\x05 \x01(\x03R\areserve\x12\x12\n" +
 	"\x04free\x18\x06 \x01(\x03R\x04free\x12\x18\n" +
-	"\awarning\x18\a \x01(\tR\awarning*\xfd\x01\n" +
+	"\awarning\x18\a \x01(\tR\awarning\x12R\n" +
+	"\x0efull_histories\x18\b \x03(\v2+.wasmatrix.v1.DiskBudget.FullHistoriesEntryR\rfullHistories\x1a[\n" +
+	"\x12FullHistoriesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01*\xfd\x01\n" +
 	"\x0eInstanceStatus\x12\x1f\n" +
 	"\x1bINSTANCE_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x1b\n" +
@@ -3848,7 +3874,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3893,22 +3919,24 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	nil,                           // 40: wasmatrix.v1.SecretState.FailedVersionsEntry
 	nil,                           // 41: wasmatrix.v1.Event.DetailsEntry
 	nil,                           // 42: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 43: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 44: wasmatrix.v1.Provider.ConstraintsEntry
-	nil,                           // 45: wasmatrix.v1.MemoryBudget.PurposesEntry
-	nil,                           // 46: wasmatrix.v1.MemoryBudget.AppsEntry
-	(*durationpb.Duration)(nil),   // 47: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
+	nil,                           // 43: wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	nil,                           // 44: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 45: wasmatrix.v1.Provider.ConstraintsEntry
+	nil,                           // 46: wasmatrix.v1.MemoryBudget.PurposesEntry
+	nil,                           // 47: wasmatrix.v1.MemoryBudget.AppsEntry
+	nil,                           // 48: wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	(*durationpb.Duration)(nil),   // 49: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 50: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	47, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	49, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
 	34, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
 	35, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	47, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	49, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
@@ -3919,58 +3947,61 @@ var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	9,  // 15: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
 	0,  // 16: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
 	3,  // 17: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	48, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	48, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	48, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	48, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	48, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	50, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	50, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	50, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	50, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	50, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
 	13, // 23: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
 	19, // 24: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	47, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	49, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
 	17, // 26: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
 	16, // 27: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
 	15, // 28: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
 	39, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
 	40, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	48, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	48, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	48, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	48, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	50, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	50, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	50, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	50, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
 	4,  // 35: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
 	7,  // 36: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	47, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	49, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
 	19, // 38: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	48, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	50, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
 	41, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
 	42, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
 	23, // 42: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
 	5,  // 43: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	48, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	47, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	47, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	50, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	49, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	49, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
 	28, // 47: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	47, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	49, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
 	26, // 49: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
 	33, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
 	32, // 51: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	12, // 52: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 53: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	48, // 54: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	47, // 55: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	47, // 56: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	47, // 57: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	33, // 58: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
-	32, // 59: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	43, // 60: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 61: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	44, // 62: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	45, // 63: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
-	46, // 64: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	43, // 52: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	12, // 53: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 54: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	50, // 55: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	49, // 56: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	49, // 57: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	49, // 58: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	33, // 59: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 60: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	44, // 61: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 62: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	45, // 63: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	46, // 64: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
+	47, // 65: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
+	48, // 66: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	49, // 67: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3986,7 +4017,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
