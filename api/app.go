@@ -20,6 +20,8 @@ type App struct {
 	Releases []Release `json:"releases"`
 	// Whether its routes answer with status 503.
 	Maintenance bool `json:"maintenance"`
+	// Set if the app is a preview of another one.
+	Preview *Preview `json:"preview,omitempty"`
 }
 
 // Component is a part of an app.
@@ -85,7 +87,7 @@ type Change struct {
 // FromApp converts an app.
 func FromApp(a *pb.App) App {
 	app := App{Name: a.GetName(), Release: a.GetCurrent(), Components: []Component{}, Releases: []Release{},
-		Maintenance: a.GetMaintenance()}
+		Maintenance: a.GetMaintenance(), Preview: FromPreview(a.GetPreview())}
 	for _, c := range a.GetComponents() {
 		i := FromInstance(&pb.Instance{Spec: c.GetSpec()})
 		one := Component{

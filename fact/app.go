@@ -35,6 +35,9 @@ var appNamePattern = regexp.MustCompile(AppNamePattern)
 // apps.
 const AppData = "app-data"
 
+// Previews is what nodes list if they can confine previews.
+const Previews = "previews"
+
 // Logbook and Alerts are what nodes list if they can search their logs, and report problems.
 const (
 	Logbook = "logbook"

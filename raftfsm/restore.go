@@ -31,7 +31,7 @@ func KeepCurrent(now, saved *pb.Metadata) {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
 			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||
-			strings.HasPrefix(key, stagedPrefix)
+			strings.HasPrefix(key, stagedPrefix) || strings.HasPrefix(key, previewPrefix) // a real app may have its name by now
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

@@ -901,6 +901,8 @@ type App struct {
 	Components []*Component `protobuf:"bytes,3,rep,name=components,proto3" json:"components,omitempty"`
 	// The last releases without their components, newest first.
 	Releases []*Release `protobuf:"bytes,4,rep,name=releases,proto3" json:"releases,omitempty"`
+	// Set if the app is a preview of another one.
+	Preview *Preview `protobuf:"bytes,20,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Its routes answer with status 503.
 	Maintenance   bool `protobuf:"varint,5,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -961,6 +963,13 @@ func (x *App) GetComponents() []*Component {
 func (x *App) GetReleases() []*Release {
 	if x != nil {
 		return x.Releases
+	}
+	return nil
+}
+
+func (x *App) GetPreview() *Preview {
+	if x != nil {
+		return x.Preview
 	}
 	return nil
 }
@@ -2042,7 +2051,7 @@ var File_wasmatrix_v1_app_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
-	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/exec.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xd9\x01\n" +
+	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/exec.proto\x1a\x1awasmatrix/v1/preview.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xd9\x01\n" +
 	"\tComponent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
@@ -2139,14 +2148,15 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
 	"KIND_ADDED\x10\x01\x12\x10\n" +
 	"\fKIND_CHANGED\x10\x02\x12\x10\n" +
-	"\fKIND_REMOVED\x10\x03\"\xc1\x01\n" +
+	"\fKIND_REMOVED\x10\x03\"\xf2\x01\n" +
 	"\x03App\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\rR\acurrent\x127\n" +
 	"\n" +
 	"components\x18\x03 \x03(\v2\x17.wasmatrix.v1.ComponentR\n" +
 	"components\x121\n" +
-	"\breleases\x18\x04 \x03(\v2\x15.wasmatrix.v1.ReleaseR\breleases\x12 \n" +
+	"\breleases\x18\x04 \x03(\v2\x15.wasmatrix.v1.ReleaseR\breleases\x12/\n" +
+	"\apreview\x18\x14 \x01(\v2\x15.wasmatrix.v1.PreviewR\apreview\x12 \n" +
 	"\vmaintenance\x18\x05 \x01(\bR\vmaintenance\"_\n" +
 	"\x12PlanReleaseRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
@@ -2301,14 +2311,15 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(UpdateState)(0),               // 32: wasmatrix.v1.UpdateState
 	(*StartFailure)(nil),           // 33: wasmatrix.v1.StartFailure
 	(*Secret)(nil),                 // 34: wasmatrix.v1.Secret
-	(*SetSecretRequest)(nil),       // 35: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 36: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 37: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 38: wasmatrix.v1.Copy
-	(*StartExecRequest)(nil),       // 39: wasmatrix.v1.StartExecRequest
-	(*ContinueExecRequest)(nil),    // 40: wasmatrix.v1.ContinueExecRequest
-	(*StartExecResponse)(nil),      // 41: wasmatrix.v1.StartExecResponse
-	(*ContinueExecResponse)(nil),   // 42: wasmatrix.v1.ContinueExecResponse
+	(*Preview)(nil),                // 35: wasmatrix.v1.Preview
+	(*SetSecretRequest)(nil),       // 36: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 37: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 38: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 39: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 40: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 41: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 42: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 43: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	30, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
@@ -2333,48 +2344,49 @@ var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	30, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 20: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
 	3,  // 21: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	2,  // 22: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 23: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 24: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	31, // 25: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 26: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	35, // 27: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	3,  // 28: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 29: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 30: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	36, // 31: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	37, // 32: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 33: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 34: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	38, // 35: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	29, // 36: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	24, // 37: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	31, // 38: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	10, // 39: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	12, // 40: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	14, // 41: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	16, // 42: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	18, // 43: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	20, // 44: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	39, // 45: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	40, // 46: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	22, // 47: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	24, // 48: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	11, // 49: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	13, // 50: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	15, // 51: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	17, // 52: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	19, // 53: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	21, // 54: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	41, // 55: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	42, // 56: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	23, // 57: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	25, // 58: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	49, // [49:59] is the sub-list for method output_type
-	39, // [39:49] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	35, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	2,  // 23: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 24: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 25: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	31, // 26: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 27: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	36, // 28: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	3,  // 29: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 30: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 31: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	37, // 32: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	38, // 33: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 34: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 35: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	39, // 36: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	29, // 37: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	24, // 38: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	31, // 39: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	10, // 40: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	12, // 41: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	14, // 42: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	16, // 43: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	18, // 44: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	20, // 45: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	40, // 46: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	41, // 47: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	22, // 48: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	24, // 49: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	11, // 50: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	13, // 51: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	15, // 52: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	17, // 53: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	19, // 54: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	21, // 55: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	42, // 56: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	43, // 57: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	23, // 58: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	25, // 59: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	50, // [50:60] is the sub-list for method output_type
+	40, // [40:50] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -2385,6 +2397,7 @@ func file_wasmatrix_v1_app_proto_init() {
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_control_plane_proto_init()
 	file_wasmatrix_v1_exec_proto_init()
+	file_wasmatrix_v1_preview_proto_init()
 	file_wasmatrix_v1_secret_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()

@@ -26,7 +26,9 @@ type SetRoutesRequest struct {
 	Fence  *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
 	Routes []*Route               `protobuf:"bytes,2,rep,name=routes,proto3" json:"routes,omitempty"`
 	// Grows during a leader's term, so that nodes can ignore a table that arrives late.
-	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The hosts that previews have or had, as PREFIX*.DOMAIN. Only routes with exactly their name serve them.
+	PreviewHosts  []string `protobuf:"bytes,4,rep,name=preview_hosts,json=previewHosts,proto3" json:"preview_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -80,6 +82,13 @@ func (x *SetRoutesRequest) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *SetRoutesRequest) GetPreviewHosts() []string {
+	if x != nil {
+		return x.PreviewHosts
+	}
+	return nil
 }
 
 type SetRoutesResponse struct {
@@ -137,7 +146,9 @@ type Route struct {
 	// It only redirects, so the calls of other apps take another route.
 	Redirects bool `protobuf:"varint,9,opt,name=redirects,proto3" json:"redirects,omitempty"`
 	// Its guests have secrets, which the URLs of its requests may contain.
-	Secrets       bool `protobuf:"varint,10,opt,name=secrets,proto3" json:"secrets,omitempty"`
+	Secrets bool `protobuf:"varint,10,opt,name=secrets,proto3" json:"secrets,omitempty"`
+	// Its app is a preview.
+	Preview       bool `protobuf:"varint,11,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +253,13 @@ func (x *Route) GetSecrets() bool {
 	return false
 }
 
+func (x *Route) GetPreview() bool {
+	if x != nil {
+		return x.Preview
+	}
+	return false
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -316,12 +334,13 @@ var File_wasmatrix_v1_ingress_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x1awasmatrix/v1/ingress.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\"\x84\x01\n" +
+	"\x1awasmatrix/v1/ingress.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\"\xa9\x01\n" +
 	"\x10SetRoutesRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\x13\n" +
-	"\x11SetRoutesResponse\"\x9c\x03\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12#\n" +
+	"\rpreview_hosts\x18\x04 \x03(\tR\fpreviewHosts\"\x13\n" +
+	"\x11SetRoutesResponse\"\xb6\x03\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -334,7 +353,8 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x03app\x18\b \x01(\tR\x03app\x12\x1c\n" +
 	"\tredirects\x18\t \x01(\bR\tredirects\x12\x18\n" +
 	"\asecrets\x18\n" +
-	" \x01(\bR\asecrets\x1a:\n" +
+	" \x01(\bR\asecrets\x12\x18\n" +
+	"\apreview\x18\v \x01(\bR\apreview\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
