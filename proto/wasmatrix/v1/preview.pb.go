@@ -180,8 +180,8 @@ type PreviewRules struct {
 	Permissions []string `protobuf:"bytes,6,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	Providers   []string `protobuf:"bytes,7,rep,name=providers,proto3" json:"providers,omitempty"`
 	Schedules   bool     `protobuf:"varint,8,opt,name=schedules,proto3" json:"schedules,omitempty"`
-	Alarms      bool     `protobuf:"varint,9,opt,name=alarms,proto3" json:"alarms,omitempty"`
-	// A new preview keeps the jobs that wait in production.
+	// A new preview keeps the alarms and the jobs that wait in production.
+	OldAlarms     bool `protobuf:"varint,9,opt,name=old_alarms,json=oldAlarms,proto3" json:"old_alarms,omitempty"`
 	OldJobs       bool `protobuf:"varint,10,opt,name=old_jobs,json=oldJobs,proto3" json:"old_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -273,9 +273,9 @@ func (x *PreviewRules) GetSchedules() bool {
 	return false
 }
 
-func (x *PreviewRules) GetAlarms() bool {
+func (x *PreviewRules) GetOldAlarms() bool {
 	if x != nil {
-		return x.Alarms
+		return x.OldAlarms
 	}
 	return false
 }
@@ -730,7 +730,7 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_CLONING\x10\x01\x12\x0f\n" +
 	"\vSTATE_READY\x10\x02\x12\x12\n" +
-	"\x0eSTATE_REMOVING\x10\x03\"\x9a\x03\n" +
+	"\x0eSTATE_REMOVING\x10\x03\"\xa1\x03\n" +
 	"\fPreviewRules\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x16\n" +
@@ -740,8 +740,9 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\asecrets\x18\x05 \x03(\v2'.wasmatrix.v1.PreviewRules.SecretsEntryR\asecrets\x12 \n" +
 	"\vpermissions\x18\x06 \x03(\tR\vpermissions\x12\x1c\n" +
 	"\tproviders\x18\a \x03(\tR\tproviders\x12\x1c\n" +
-	"\tschedules\x18\b \x01(\bR\tschedules\x12\x16\n" +
-	"\x06alarms\x18\t \x01(\bR\x06alarms\x12\x19\n" +
+	"\tschedules\x18\b \x01(\bR\tschedules\x12\x1d\n" +
+	"\n" +
+	"old_alarms\x18\t \x01(\bR\toldAlarms\x12\x19\n" +
 	"\bold_jobs\x18\n" +
 	" \x01(\bR\aoldJobs\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +

@@ -166,6 +166,7 @@ type Restore struct {
 	// As in the request.
 	Upload        bool `protobuf:"varint,15,opt,name=upload,proto3" json:"upload,omitempty"`
 	WithoutAlarms bool `protobuf:"varint,16,opt,name=without_alarms,json=withoutAlarms,proto3" json:"without_alarms,omitempty"`
+	WithJobs      bool `protobuf:"varint,30,opt,name=with_jobs,json=withJobs,proto3" json:"with_jobs,omitempty"`
 	// The id of the app's newest release when the restore began.
 	AfterReleaseId string `protobuf:"bytes,17,opt,name=after_release_id,json=afterReleaseId,proto3" json:"after_release_id,omitempty"`
 	// It was begun with a token for some apps, and may change only the databases that the token can use.
@@ -316,6 +317,13 @@ func (x *Restore) GetWithoutAlarms() bool {
 	return false
 }
 
+func (x *Restore) GetWithJobs() bool {
+	if x != nil {
+		return x.WithJobs
+	}
+	return false
+}
+
 func (x *Restore) GetAfterReleaseId() string {
 	if x != nil {
 		return x.AfterReleaseId
@@ -352,8 +360,9 @@ type StartRestoreRequest struct {
 	StartedBy string `protobuf:"bytes,9,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
 	// The caller has the data of that moment, and sends it in PHASE_UPLOADING. Only for admins.
 	Upload bool `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`
-	// A clone never has waiting jobs. With this, its objects have no alarms either.
+	// A clone has the alarms of objects and no waiting jobs, unless these are set.
 	WithoutAlarms bool `protobuf:"varint,11,opt,name=without_alarms,json=withoutAlarms,proto3" json:"without_alarms,omitempty"`
+	WithJobs      bool `protobuf:"varint,30,opt,name=with_jobs,json=withJobs,proto3" json:"with_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,6 +470,13 @@ func (x *StartRestoreRequest) GetUpload() bool {
 func (x *StartRestoreRequest) GetWithoutAlarms() bool {
 	if x != nil {
 		return x.WithoutAlarms
+	}
+	return false
+}
+
+func (x *StartRestoreRequest) GetWithJobs() bool {
+	if x != nil {
+		return x.WithJobs
 	}
 	return false
 }
@@ -936,7 +952,7 @@ var File_wasmatrix_v1_restore_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1awasmatrix/v1/restore.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/data.proto\"\x96\a\n" +
+	"\x1awasmatrix/v1/restore.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x17wasmatrix/v1/data.proto\"\xb3\a\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x10\n" +
@@ -957,7 +973,8 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"\aundo_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\x12\x18\n" +
 	"\aattempt\x18\x0e \x01(\x04R\aattempt\x12\x16\n" +
 	"\x06upload\x18\x0f \x01(\bR\x06upload\x12%\n" +
-	"\x0ewithout_alarms\x18\x10 \x01(\bR\rwithoutAlarms\x12(\n" +
+	"\x0ewithout_alarms\x18\x10 \x01(\bR\rwithoutAlarms\x12\x1b\n" +
+	"\twith_jobs\x18\x1e \x01(\bR\bwithJobs\x12(\n" +
 	"\x10after_release_id\x18\x11 \x01(\tR\x0eafterReleaseId\x12\x18\n" +
 	"\alimited\x18\x12 \x01(\bR\alimited\"\x93\x01\n" +
 	"\x05Phase\x12\x15\n" +
@@ -971,7 +988,7 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rOUTCOME_MIXED\x10\x01\x12\x14\n" +
-	"\x10OUTCOME_RESTORED\x10\x02\"\xe2\x02\n" +
+	"\x10OUTCOME_RESTORED\x10\x02\"\xff\x02\n" +
 	"\x13StartRestoreRequest\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x10\n" +
@@ -986,7 +1003,8 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"started_by\x18\t \x01(\tR\tstartedBy\x12\x16\n" +
 	"\x06upload\x18\n" +
 	" \x01(\bR\x06upload\x12%\n" +
-	"\x0ewithout_alarms\x18\v \x01(\bR\rwithoutAlarms\"\x8a\x01\n" +
+	"\x0ewithout_alarms\x18\v \x01(\bR\rwithoutAlarms\x12\x1b\n" +
+	"\twith_jobs\x18\x1e \x01(\bR\bwithJobs\"\x8a\x01\n" +
 	"\x14StartRestoreResponse\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.wasmatrix.v1.RestoreR\arestore\x12-\n" +
 	"\x04plan\x18\x02 \x01(\v2\x19.wasmatrix.v1.RestorePlanR\x04plan\x12\x12\n" +

@@ -661,9 +661,7 @@ type InstanceSpec struct {
 	// The ids of those instances when it started. It prefers their nodes.
 	Beside []string `protobuf:"bytes,58,rep,name=beside,proto3" json:"beside,omitempty"`
 	// The app in production, if the instance belongs to a preview.
-	PreviewOf string `protobuf:"bytes,59,opt,name=preview_of,json=previewOf,proto3" json:"preview_of,omitempty"`
-	// The alarms of its Durable Objects wait.
-	NoAlarms      bool `protobuf:"varint,60,opt,name=no_alarms,json=noAlarms,proto3" json:"no_alarms,omitempty"`
+	PreviewOf     string `protobuf:"bytes,59,opt,name=preview_of,json=previewOf,proto3" json:"preview_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1046,13 +1044,6 @@ func (x *InstanceSpec) GetPreviewOf() string {
 		return x.PreviewOf
 	}
 	return ""
-}
-
-func (x *InstanceSpec) GetNoAlarms() bool {
-	if x != nil {
-		return x.NoAlarms
-	}
-	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3480,7 +3471,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xc6\x11\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa9\x11\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3540,8 +3531,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\bacts_for\x189 \x01(\tR\aactsFor\x12\x16\n" +
 	"\x06beside\x18: \x03(\tR\x06beside\x12\x1d\n" +
 	"\n" +
-	"preview_of\x18; \x01(\tR\tpreviewOf\x12\x1b\n" +
-	"\tno_alarms\x18< \x01(\bR\bnoAlarms\x1a6\n" +
+	"preview_of\x18; \x01(\tR\tpreviewOf\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
