@@ -38,6 +38,7 @@ type output struct {
 	said    map[string]time.Time // by remarkOnce
 	partial [2][]byte            // by stream: the beginning of an incomplete line
 	bucket  bucket
+	lines   logbook.Lines
 	dropped int           // bytes dropped since the last line about it
 	wake    chan struct{} // closed at the next change; nil if nobody waits
 	closed  bool
@@ -82,7 +83,7 @@ func (w writer) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	before := o.ring.last()
-	for rest := p; len(rest) > 0; {
+	for rest, together := p, false; len(rest) > 0; together = true {
 		held := o.partial[w.stream]
 		n := bytes.IndexByte(rest, '\n')
 		whole := n >= 0 && len(held)+n <= longest
@@ -102,7 +103,7 @@ func (w writer) Write(p []byte) (int, error) {
 		case len(rest) == 0:
 			continue // the line may continue
 		}
-		o.keepLocked(now, w.stream, w.request, line)
+		o.keepLocked(now, w.stream, w.request, line, together)
 		o.resetPartialLocked(w.stream)
 		now = now.Add(1) // a page of a search may end between any two lines
 	}
@@ -119,7 +120,7 @@ func (o *output) flush() {
 	defer o.mu.Unlock()
 	for stream, line := range o.partial {
 		if len(line) > 0 {
-			o.keepLocked(now, byte(stream), "", line)
+			o.keepLocked(now, byte(stream), "", line, false)
 			o.partial[stream] = nil
 		}
 	}
@@ -156,7 +157,7 @@ func (o *output) remarkFor(request, format string, args ...any) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.keepLocked(time.Now(), streamAgent, request, fmt.Appendf(nil, format, args...))
+	o.keepLocked(time.Now(), streamAgent, request, fmt.Appendf(nil, format, args...), false)
 	o.wakeLocked()
 }
 
@@ -166,7 +167,7 @@ func (o *output) beginRun(due time.Time) {
 	defer o.mu.Unlock()
 	now := time.Now()
 	o.ring.beginRun(now, due.Unix())
-	o.recordLocked(now, logbook.Remark, logbook.Info, "", runHeading(due.Unix()))
+	o.log.Add(new(o.entryLocked(now, logbook.Remark, logbook.Info, "", runHeading(due.Unix()))))
 	o.wakeLocked()
 }
 
@@ -227,7 +228,8 @@ func (o *output) beforeLast(n uint64, text string) uint64 {
 	return found[max(0, len(found)-int(n))] - 1
 }
 
-func (o *output) keepLocked(now time.Time, stream byte, request string, line []byte) {
+// keepLocked adds a line. together says that it was written in one call with the one before.
+func (o *output) keepLocked(now time.Time, stream byte, request string, line []byte, together bool) {
 	if !o.bucket.take(now, len(line)+entryOverhead, o.limits) {
 		if o.dropped == 0 { // said at once, so that a follower knows why the output stops
 			o.gapLocked(now, "dropping output: the instance writes more than %d bytes per second", o.limits.rate)
@@ -241,30 +243,32 @@ func (o *output) keepLocked(now time.Time, stream byte, request string, line []b
 		line = line[:min(len(line), maxLine(o.limits.bytes))]
 	}
 	o.ring.appendFor(request, now, stream, line)
+	e := o.entryLocked(now, logbook.Stderr, logbook.Warn, request, line)
 	switch {
 	case o.log == nil:
+		return
 	case stream == streamAgent:
-		o.recordLocked(now, logbook.Remark, logbook.Warn, request, line)
+		e.Kind = logbook.Remark
 	case stream == streamStdout:
-		o.recordLocked(now, logbook.Stdout, logbook.LevelOf(line, logbook.Info), request, line)
+		e.Kind, e.Level = logbook.Stdout, logbook.Info
 	case o.script.Load():
-		o.recordLocked(now, logbook.Stderr, logbook.LevelOf(line, logbook.Error), request, line)
-	default:
-		o.recordLocked(now, logbook.Stderr, logbook.LevelOf(line, logbook.Warn), request, line)
+		e.Level = logbook.Error
 	}
+	if stream != streamAgent {
+		o.lines.Classify(&e, together)
+	}
+	o.log.Add(&e)
 }
 
 func (o *output) gapLocked(now time.Time, format string, args ...any) {
 	line := fmt.Appendf(nil, format, args...)
 	o.ring.append(now, streamAgent, line)
-	o.recordLocked(now, logbook.Gap, logbook.Warn, "", line)
+	o.log.Add(new(o.entryLocked(now, logbook.Gap, logbook.Warn, "", line)))
 }
 
-// recordLocked adds the newest line of the ring to the logbook.
-func (o *output) recordLocked(now time.Time, kind pb.LogKind, level pb.LogLevel, request string, line []byte) {
-	o.log.Add(&logbook.Entry{
-		Time: now, Kind: kind, Level: level, Seq: o.ring.last(), RunDue: o.ring.run, RequestID: request, Text: line,
-	})
+// entryLocked returns the newest line of the ring as an entry for the logbook.
+func (o *output) entryLocked(now time.Time, kind pb.LogKind, level pb.LogLevel, request string, line []byte) logbook.Entry {
+	return logbook.Entry{Time: now, Kind: kind, Level: level, Seq: o.ring.last(), RunDue: o.ring.run, RequestID: request, Text: line}
 }
 
 func (o *output) tellDroppedLocked(now time.Time) {

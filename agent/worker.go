@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -228,10 +229,11 @@ func (w *worker) run(t *task, memory wasm.Budget) (e end) {
 	return e
 }
 
-// lastWords keeps the line of standard error that best explains a failure. That is the last one,
-// unless a panic has been followed by its stack.
+// lastWords keeps the message on standard error that best explains a failure, without its stack.
+// That is the last one, or else a panic.
 type lastWords struct {
 	line, kept []byte
+	reader     errtext.Reader
 }
 
 // Write implements [io.Writer].
@@ -246,10 +248,16 @@ func (l *lastWords) Write(p []byte) (int, error) {
 }
 
 func (l *lastWords) endLine() {
-	line := bytes.TrimSpace(l.line)
-	advice := bytes.HasPrefix(line, []byte("note: run with ")) // Rust adds it to the message of a panic
-	if len(line) > 0 && !advice && !bytes.HasPrefix(l.kept, []byte("panic: ")) {
-		l.kept = append(l.kept[:0], line...)
+	part := l.reader.Next(l.line)
+	if errtext.IsTraceback(l.line) { // the line before it may be no error
+		part = errtext.Unrelated
+	}
+	if (part == errtext.Unrelated || part == errtext.Repetition) && !bytes.HasPrefix(l.kept, []byte("panic: ")) {
+		l.reader, part = errtext.Begin(l.line)
+		l.kept = l.kept[:0]
+	}
+	if part == errtext.Message && len(l.kept) < longestHeld {
+		l.kept = errtext.Append(l.kept, l.line)
 	}
 	l.line = l.line[:0]
 }

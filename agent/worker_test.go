@@ -11,9 +11,11 @@ func TestLastWordsExplainAFailure(t *testing.T) {
 		"":                                "",
 		"starting\r\nno such photo\r\n\n": "no such photo",
 		"first\nwithout an end":           "without an end",
-		"log\npanic: boom\n\ngoroutine 1 [running]:\nmain.main()\n\tmain.go:5\n":         "panic: boom",
-		"thread 'main' panicked at a.rs:1:1:\nboom\nnote: run with `RUST_BACKTRACE=1`\n": "boom",
-		strings.Repeat("x", 3*longestHeld) + "\n":                                        strings.Repeat("x", longestHeld),
+		"log\npanic: boom\n\ngoroutine 1 [running]:\nmain.main()\n\tmain.go:5\n":          "panic: boom",
+		"thread 'main' panicked at a.rs:1:1:\nboom\nnote: run with `RUST_BACKTRACE=1`\n":  "thread 'main' panicked at a.rs:1:1: boom",
+		"log\nTraceback (most recent call last):\n  File a\nKeyError: 'a'\n":              "KeyError: 'a'",
+		"\x1b[31mError:\x1b[0m no\n\nCaused by:\n    full\nstack backtrace:\n  0: main\n": "Error: no Caused by: full",
+		strings.Repeat("x", 3*longestHeld) + "\n":                                         strings.Repeat("x", longestHeld),
 	} {
 		var words lastWords
 		for _, b := range []byte(printed) {

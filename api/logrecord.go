@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -65,7 +66,7 @@ func FromLogRecord(r *pb.LogRecord) LogRecord {
 	return shape
 }
 
-// Text returns the line of a record for people, with its status and its error.
+// Text returns the line of a record for people, with its status and its error, and without colors.
 func (r LogRecord) Text() string {
 	text := r.Line
 	if r.Status != 0 {
@@ -74,7 +75,7 @@ func (r LogRecord) Text() string {
 	if r.Error != "" {
 		text += ": " + r.Error
 	}
-	return text
+	return string(errtext.Uncolored([]byte(text)))
 }
 
 // Count says how often a call was made and has failed, or returns "" for one that has succeeded.
@@ -96,27 +97,43 @@ type ErrorGroup struct {
 	Count   uint64     `json:"count"`
 	FirstAt *time.Time `json:"first_at"`
 	// 0 if it is unknown.
-	FirstRelease uint32    `json:"first_release"`
-	Latest       LogRecord `json:"latest"`
+	FirstRelease uint32 `json:"first_release"`
+	// The latest error and its causes on one line, without stacks.
+	Message string `json:"message"`
+	// Its line has all lines of the error.
+	Latest LogRecord `json:"latest"`
 }
+
+// comparedError is how much of an error the record of its request certainly has, in bytes.
+const comparedError = 150
 
 // FromErrorGroups converts groups, without the lines that only repeat the error of their request or
 // job. The result is never nil.
 func FromErrorGroups(groups []*pb.ErrorGroup) []ErrorGroup {
 	all := make([]ErrorGroup, 0, len(groups))
 	for _, g := range groups {
-		line, id := string(g.GetLatest().GetText()), g.GetLatest().GetRequestId()
-		if id != "" && slices.ContainsFunc(groups, func(other *pb.ErrorGroup) bool {
-			return other != g && other.GetLatest().GetRequestId() == id && other.GetCount() == g.GetCount() &&
-				strings.Contains(other.GetLatest().GetDetail().GetError(), strings.TrimPrefix(line, "Uncaught "))
-		}) {
-			continue
-		}
+		latest := FromLogRecord(g.GetLatest())
+		message := string(errtext.Summary([]byte(latest.Text())))
 		all = append(all, ErrorGroup{
-			g.GetId(), g.GetCount(), timeOf(g.GetFirstAt()), g.GetFirstRelease(), FromLogRecord(g.GetLatest()),
+			g.GetId(), g.GetCount(), timeOf(g.GetFirstAt()), g.GetFirstRelease(), message, latest,
 		})
 	}
-	return all
+	repeats := map[string]bool{}
+	for _, line := range all {
+		message, id := strings.TrimPrefix(line.Message, "Uncaught "), line.Latest.RequestID
+		beginning := message[:min(len(message), comparedError)]
+		for n, other := range all {
+			if id == "" || other.ID == line.ID || other.Latest.RequestID != id || other.Count != line.Count ||
+				!strings.Contains(other.Latest.Error, beginning) {
+				continue
+			}
+			repeats[line.ID] = true
+			if before, rest, _ := strings.Cut(other.Message, beginning); strings.HasSuffix(rest, "…") {
+				all[n].Message = before + message // the cause is at its end
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(g ErrorGroup) bool { return repeats[g.ID] })
 }
 
 // SilentNodes names the nodes whose logs a search lacks, or returns "".

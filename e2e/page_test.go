@@ -11,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/browser"
 )
@@ -46,7 +47,7 @@ func TestOpenPageSurvivesLossOfLeaderAndNode(t *testing.T) {
 	output.Wait(`document.querySelectorAll("#log li").length === 2`)
 	lines := browser.Eval[[]string](output, `[...document.querySelectorAll("#log li bdi")].map((line) => line.textContent)`)
 	slices.Sort(lines) // the order of stdout and stderr is undefined
-	if want := []string{`<script>window.harmed = 1</script>`, `␛[31mred \u202e`}; !slices.Equal(lines, want) {
+	if want := []string{`<script>window.harmed = 1</script>`, `red \u202e`}; !slices.Equal(lines, want) {
 		t.Errorf("the output is %q, want %q", lines, want)
 	}
 	if browser.Eval[bool](output, `Boolean(window.harmed)`) {

@@ -86,7 +86,7 @@ func (m *moment) storedLines(q question) (lines []appLine, _ error) {
 	found, err := m.results(q,
 		&pb.SearchLogsRequest{Name: q.Value("name"), Text: q.Value("q"), Kinds: shownKinds["output"], Limit: shownLines})
 	for _, r := range found.Records {
-		line := logLine{r.Seq, r.Time, r.Stream, plain(shortened(r.Line, longestShown))}
+		line := logLine{r.Seq, r.Time, r.Stream, plain(shortened(r.Text(), longestShown))}
 		lines = append(lines, appLine{line, cmp.Or(componentOf(r), "–"), r.InstanceID})
 	}
 	return lines, err

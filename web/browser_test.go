@@ -136,7 +136,7 @@ func TestGuestOutputIsShownAsPlainText(t *testing.T) {
 	lines := browser.Eval[[]string](p, `[...document.querySelectorAll("#log li bdi")].map((line) => line.textContent)`)
 	want := append(
 		append([]string{}, hostileOutput[:5]...),
-		"␛[2J␛[31mred␇␀ end",
+		"␛[2Jred␇␀ end",
 		`\u202egnp.exe\u2066 \u2028 line`,
 		"broken \ufffd bytes",
 	)

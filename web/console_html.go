@@ -58,12 +58,15 @@ func selection(name, label, chosen string, values ...string) g.Node {
 }
 
 // preformatted shows the lines of a text from guests or users.
-func preformatted(text string) g.Node {
+func preformatted(text string) g.Node { return h.Pre(g.Text(plainLines(text))) }
+
+// plainLines is like plain, but keeps line breaks.
+func plainLines(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for n := range lines {
 		lines[n] = plain(lines[n])
 	}
-	return h.Pre(g.Text(strings.Join(lines, "\n")))
+	return strings.Join(lines, "\n")
 }
 
 // prefixForm filters the keys of a bucket.

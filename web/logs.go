@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -46,7 +47,7 @@ func (l logLine) Clock() string {
 
 func lineOf(e *pb.LogEntry) logLine {
 	shape := api.FromLogEntry(e)
-	return logLine{shape.Seq, shape.Time, shape.Stream, plain(string(e.GetLine()))}
+	return logLine{shape.Seq, shape.Time, shape.Stream, plain(string(errtext.Uncolored(e.GetLine())))}
 }
 
 // logShown is the output in a newly rendered page.

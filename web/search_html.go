@@ -70,7 +70,8 @@ func groupTable(r results) g.Node {
 			cell("last", ago(e.Latest.Time)),
 			cell("first", h.Span(ago(e.FirstAt), g.If(e.FirstRelease > 0, mix(", release ", e.FirstRelease)))),
 			cell("component", foreign(componentOf(e.Latest))),
-			cell("error", recordText(r.ref, e.Latest)))
+			cell("error", h.Div(recordText(r.ref, e.Latest, e.Message),
+				g.If(strings.Contains(e.Latest.Line, "\n"), h.Details(h.Summary(g.Text("All lines")), preformatted(e.Latest.Text()))))))
 	}
 	return h.Table(h.Class("records"), rows(r.Groups, row, "count", "last", "first", "component", "error"))
 }
@@ -78,10 +79,10 @@ func groupTable(r results) g.Node {
 func componentOf(r api.LogRecord) string { return r.Name[strings.IndexByte(r.Name, '.')+1:] }
 
 // recordText links to the request of a record, or else to what its component has done before.
-func recordText(app string, r api.LogRecord) g.Node {
-	text := foreignCode(shortened(r.Text(), longestShown))
+func recordText(app string, r api.LogRecord, words string) g.Node {
+	text := g.El("bdi", h.Class("mono"), g.Text(plainLines(shortened(words, longestShown))))
 	switch {
-	case strings.TrimSpace(r.Text()) == "":
+	case strings.TrimSpace(words) == "":
 	case r.RequestID != "":
 		return link(pathOfRequest(app, r.RequestID), text)
 	case r.Level == "error":
@@ -105,7 +106,7 @@ func recordTable(r results) g.Node {
 			cell("component", h.Span(foreign(componentOf(one)), g.If(one.Release > 0, classed("muted", " #", one.Release)))),
 			cell("kind", h.Span(mix(one.Stream, g.If(one.Level != "info", mix(" ", classed("level", one.Level)))))),
 			cell("took", g.If(one.DurationSeconds != nil, g.Text(took(one.DurationSeconds)))),
-			cell("what", recordText(r.ref, one)))
+			cell("what", recordText(r.ref, one, one.Text())))
 	}
 	return h.Table(h.Class("records"), rows(r.Records, row, "time (UTC)", "component", "kind", "took", "what"))
 }

@@ -200,7 +200,7 @@ func printGroups(c *client.Client, all []api.ErrorGroup) error {
 	for _, g := range all {
 		rows = append(rows, []string{
 			fmt.Sprint(g.Count), output.Age(g.Latest.Time, time.Now()), output.Age(g.FirstAt, time.Now()),
-			strings.TrimPrefix(fmt.Sprint(g.FirstRelease), "0"), g.Latest.RequestID, g.Latest.Text(),
+			strings.TrimPrefix(fmt.Sprint(g.FirstRelease), "0"), g.Latest.RequestID, g.Message,
 		})
 	}
 	return output.Table(c.IO.Out, []output.Column{

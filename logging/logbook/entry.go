@@ -45,6 +45,8 @@ type Entry struct {
 	RequestID string
 	Text      []byte
 	Detail    *pb.LogDetail
+
+	continues bool // it is a further line of an error
 }
 
 func (e *Entry) track() trackKind {
@@ -65,6 +67,9 @@ func (e *Entry) append(b, detail []byte) []byte {
 	b = protowire.AppendBytes(protowire.AppendBytes(protowire.AppendString(b, e.RequestID), e.Text), detail)
 	for _, n := range [...]uint64{uint64(e.Took.Microseconds()), e.Seq, uint64(e.RunDue)} {
 		b = binary.AppendUvarint(b, n)
+	}
+	if e.continues { // earlier versions ignore what follows the numbers
+		b = append(b, 1)
 	}
 	binary.LittleEndian.PutUint32(b[from:], uint32(len(b)-from-4))
 	return b
@@ -106,6 +111,22 @@ func (s stored) numbers() (took time.Duration, seq uint64, due int64) {
 		all[n], rest = value, rest[max(size, 0):]
 	}
 	return time.Duration(all[0]) * time.Microsecond, all[1], int64(all[2])
+}
+
+func (s stored) continues() bool {
+	_, _, _, rest := s.fields()
+	for range 3 {
+		_, size := binary.Uvarint(rest)
+		rest = rest[max(size, 0):]
+	}
+	return len(rest) > 0 && rest[0]&1 != 0
+}
+
+// withText returns a copy with another text.
+func (s stored) withText(text []byte) stored {
+	id, _, detail, numbers := s.fields()
+	b := protowire.AppendBytes(bytes.Clone(s[:fixedSize]), id)
+	return append(protowire.AppendBytes(protowire.AppendBytes(b, text), detail), numbers...)
 }
 
 func cutField(b []byte) (field, rest []byte) {

@@ -25,6 +25,7 @@ type filter struct {
 	*pb.SearchLogsRequest
 	since, until int64 // Unix nanoseconds
 	level        pb.LogLevel
+	joins        bool // the lines of an error are one entry
 	matches      func(text []byte) bool
 	// part is in the folded bytes of each entry that has the text. Looking for it in a whole batch is
 	// much faster than comparing the entries.
@@ -40,8 +41,9 @@ func newFilter(req *pb.SearchLogsRequest, keep time.Duration) *filter {
 	if f.since = max(nanos(req.GetSince().AsTime()), nanos(time.Now().Add(-keep))); req.GetUntil() != nil {
 		f.until = nanos(req.GetUntil().AsTime())
 	}
-	if req.GetGroups() || req.GetGroupId() != "" {
+	if f.joins = req.GetGroups() || req.GetGroupId() != ""; f.joins {
 		f.level = Error
+		return f // without a part: the text may be in another batch than the first line
 	}
 	hasCases := func(r rune) bool { return r > unicode.MaxASCII && unicode.SimpleFold(r) != r }
 	for part := range strings.FieldsFuncSeq(req.GetText(), hasCases) {
@@ -72,10 +74,13 @@ func (f *filter) sift(with *buffers, content []byte, isNotable bool) (found []so
 			}
 		}
 		for at, e := range entries(some) {
-			if f.has(e, len(f.part) == 0 || contains(with.lower[at:at+len(e)], f.part, rare)) {
+			if f.joins || f.has(e, len(f.part) == 0 || contains(with.lower[at:at+len(e)], f.part, rare)) {
 				found = append(found, sourced{e, source})
 			}
 		}
+	}
+	if f.joins {
+		return slices.DeleteFunc(joined(found), func(e sourced) bool { return !f.has(e.stored, true) })
 	}
 	return found
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -36,11 +37,11 @@ type group struct {
 	latest  sourced
 }
 
-// shapeOf appends what equal errors have in common: all words without digits.
+// shapeOf appends what equal errors have in common: the words of their messages without digits.
 func shapeOf(shape []byte, e stored) []byte {
 	_, text, _, _ := e.fields()
 	shape = append(shape, e[8:fixedSize]...)
-	for _, rest := range [...][]byte{[]byte(e.detail().GetError()), text} {
+	for _, rest := range [...][]byte{errtext.Uncolored([]byte(e.detail().GetError())), errtext.Summary(text)} {
 		for len(rest) > 0 && len(shape) < longestShape {
 			size := wordLength(rest)
 			for 0 < size && size < len(rest) && rest[size] == '-' { // a part of a UUID may lack digits
@@ -58,7 +59,7 @@ func shapeOf(shape []byte, e stored) []byte {
 func groupID(shape []byte) string { return fmt.Sprintf("%.6x", sha256.Sum256(shape)) }
 
 func (gs *groups) add(source *pb.LogSource, e stored) {
-	// Indented lines and closing brackets continue an error, for example with its stack.
+	// Indented lines and closing brackets continue an error. Earlier versions have not marked them.
 	if _, text, _, _ := e.fields(); e.kind() == Gap || len(text) == 0 || strings.IndexByte(" \t}]", text[0]) >= 0 {
 		return
 	}

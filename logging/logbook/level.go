@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -31,7 +32,8 @@ func LevelOf(line []byte, fallback pb.LogLevel) pb.LogLevel {
 			_, line, _ = bytes.Cut(line, []byte("m"))
 		case len(word) < 2 || word[0] <= '9': // a part of the time
 			line = line[max(1, len(word)):]
-		case bytes.HasSuffix(word, []byte("Error")), bytes.HasSuffix(word, []byte("Exception")):
+		case bytes.HasSuffix(word, []byte("Error")), bytes.HasSuffix(word, []byte("Exception")),
+			errtext.IsRustPanic(line), bytes.HasPrefix(line, []byte("http: panic serving ")):
 			return Error
 		default:
 			return cmp.Or(levelNamed(word), fallback)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/errtext"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
@@ -151,7 +152,7 @@ func (l *loop) tendProcess() error {
 
 // failure cuts a reason, because nobody counts the time that the node spends on it.
 func failure(reason string) error {
-	return &ScriptError{strings.Clone(reason[:min(len(reason), longestFailure)])}
+	return &ScriptError{string(errtext.Uncolored([]byte(reason[:min(len(reason), longestFailure)])))}
 }
 
 // close ends the operations that are left, and the state of the host's functions.

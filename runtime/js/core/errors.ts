@@ -19,6 +19,15 @@ export function describe(thrown: unknown, depth = 0): string {
   }
 }
 
+/** Returns the messages in such a text on one line, without the stacks. */
+export function summarize(text: string): string {
+  return text
+    .split('\n', 500)
+    .filter((line) => line.trim() !== '' && !line.startsWith('    at '))
+    .map((line) => line.trim())
+    .join(' ');
+}
+
 interface CallSite {
   getFileName(): string | null;
   getFunctionName(): string | null;

@@ -1,7 +1,7 @@
 // A run handles one request, job or schedule. It lasts until the handler and everything that was
 // given to waitUntil have ended.
 
-import { describe } from './errors';
+import { describe, summarize } from './errors';
 import { host } from './host';
 
 /** The exports of the app's module. They are empty until it has loaded. listeners can replace the default one. */
@@ -50,7 +50,7 @@ export function waitUntil(promise: unknown): void {
     (error: unknown) => {
       const text = `a promise of waitUntil was rejected: ${describe(error)}`;
       host.print(2, text);
-      if (run.trigger !== 'fetch' && run.trigger !== 'object') run.failure ??= text.split('\n', 1)[0]; // a response doesn't wait for it
+      if (run.trigger !== 'fetch' && run.trigger !== 'object') run.failure ??= summarize(text); // a response doesn't wait for it
       settle(run);
     },
   );
@@ -123,7 +123,7 @@ export function begin(trigger: Trigger): void {
   const fail = (error: unknown): void => {
     const text = describe(error);
     host.print(2, `Uncaught ${text}`);
-    run.failure = text.split('\n', 1)[0];
+    run.failure = summarize(text);
     settle(run);
   };
   try {

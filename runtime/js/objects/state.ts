@@ -1,6 +1,6 @@
 // What the constructor of an object gets.
 
-import { describe, report } from '../core/errors';
+import { describe, report, summarize } from '../core/errors';
 import { ExecutionContext } from '../core/run';
 import type { WebSocket } from '../websocket/socket';
 import { host } from './host';
@@ -22,7 +22,7 @@ export class WebSocketRequestResponsePair {
 /** Resets the object, whose state in memory may be incomplete. */
 export function resetFor(error: unknown): never {
   report(error);
-  return host.objectAbort(describe(error).split('\n', 1)[0]!);
+  return host.objectAbort(summarize(describe(error)));
 }
 
 export class DurableObjectState extends ExecutionContext {

@@ -2,7 +2,7 @@
 
 import { type Callback, carry } from '../core/context';
 import { deferTicks, nextTick } from '../core/ticks';
-import { describe, listeners, report } from '../core/errors';
+import { describe, listeners, report, summarize } from '../core/errors';
 import { host } from '../core/host';
 import { hasTimers, startTimer } from '../core/timers';
 import fs from '../fs';
@@ -52,7 +52,7 @@ function exit(code?: number | string): never {
 function crash(error: unknown): never {
   const text = describe(error);
   host.print(2, `Uncaught ${text}`);
-  if (text.includes('\n')) host.print(2, `the process has failed: ${text.split('\n', 1)[0]}`); // a deploy shows the last line
+  if (text.includes('\n')) host.print(2, `the process has failed: ${summarize(text)}`); // a deploy shows the last line
   return exit(1);
 }
 
