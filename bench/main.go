@@ -91,6 +91,7 @@ var figures = []figure{
 	{"backup/inserts", backupInserts},
 	{"backup/restore", backupRestore},
 	{"backup/clone", cloneApp},
+	{"backup/objects", restoreObjects},
 	{"backup/history", historyOfKeys},
 	{neighbors + "/transaction", besideLargeTransaction},
 	{neighbors + "/clients", besideManyClients},

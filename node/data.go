@@ -99,19 +99,19 @@ func (d databases) Load(
 }
 
 // Delete implements [data.Databases].
-func (d databases) Delete(ctx context.Context, providerID, name string) (*pb.DeleteDatabaseResponse, error) {
-	undo, err := d.Group.Delete(ctx, providerID, name)
+func (d databases) Delete(ctx context.Context, providerID, name string, check func() error) (*pb.DeleteDatabaseResponse, error) {
+	undo, err := d.Group.Delete(ctx, providerID, name, check)
 	return &pb.DeleteDatabaseResponse{UndoAt: undoAt(undo)}, err
 }
 
 // Restore implements [data.Databases].
 func (d databases) Restore(
-	ctx context.Context, req *pb.RestoreDatabaseRequest, quota int64,
+	ctx context.Context, req *pb.RestoreDatabaseRequest, quota int64, check func() error,
 ) (*pb.RestoreDatabaseResponse, error) {
 	r := sqlreplica.Restore{
 		Provider: req.GetProviderId(), Name: req.GetDatabase(), At: req.GetAt().AsTime(), Target: req.GetTarget(), Quota: quota,
 	}
-	r.Keep, r.Owner = !req.GetReplace(), req.GetOwner()
+	r.Keep, r.Owner, r.App, r.Check = !req.GetReplace(), req.GetOwner(), req.GetApp(), check
 	copy(r.ID[:], req.GetCallId())
 	done, err := d.Group.Restore(ctx, r)
 	return &pb.RestoreDatabaseResponse{Kept: done.Kept, SizeBytes: uint64(done.Size), UndoAt: undoAt(done.Undo)}, err

@@ -18,6 +18,7 @@ import (
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -70,9 +71,16 @@ type bucketRestore struct {
 
 	writes, links []keys.Key
 	bytes         int // of both
+	named         int // buckets whose changes have names
 }
 
 func (s *Service) restoreBuckets(ctx context.Context, req *pb.RestoreBucketsRequest) ([]*pb.BucketChange, error) {
+	if !req.GetDryRun() {
+		if !s.bucketTurns.Take(ctx, req.GetTarget(), 1) {
+			return nil, ctx.Err()
+		}
+		defer s.bucketTurns.Give(req.GetTarget(), 1)
+	}
 	view, err := s.cfg.History.View(ctx)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.NoLeader, "read the keys: %w", err)
@@ -85,7 +93,8 @@ func (s *Service) restoreBuckets(ctx context.Context, req *pb.RestoreBucketsRequ
 	if req.GetClear() {
 		err = view.Select(wanted, func(k keys.Key) error { k.Revision = 0; return r.add(ctx, k, true) })
 	} else if err = s.checkPast(req.GetAt().AsTime()); err == nil {
-		err = view.At(ctx, req.GetAt().AsTime(), wanted, func(k keys.Key, changed bool) error { return r.add(ctx, k, changed) })
+		err = view.At(ctx, req.GetAt().AsTime(), req.GetApp(), wanted,
+			func(k keys.Key, changed bool) error { return r.add(ctx, k, changed) })
 	}
 	if err == nil {
 		err = r.flush(ctx)
@@ -128,6 +137,7 @@ func (r *bucketRestore) add(ctx context.Context, k keys.Key, changed bool) (err 
 	c.DroppedBytes += uint64(now.GetSizeBytes())
 	if !c.GetBlobs() || !capability.IsVolume(c.GetProviderId(), k.Bucket) {
 		r.growth[k.Provider] += k.Counted()
+		r.addName(c, k.Name, now != nil, then != nil)
 	}
 	switch k.Value = bytes.Clone(k.Value); {
 	case then == nil:
@@ -142,6 +152,18 @@ func (r *bucketRestore) add(ctx context.Context, k keys.Key, changed bool) (err 
 		return nil
 	}
 	return r.flush(ctx)
+}
+
+// namedBuckets is for how many buckets a dry run returns names.
+const namedBuckets = 50
+
+func (r *bucketRestore) addName(to *pb.BucketChange, name string, now, then bool) {
+	if to.GetNames() == nil && r.req.GetDryRun() && r.named < namedBuckets {
+		to.Names, r.named = &pb.NameChanges{}, r.named+1
+	}
+	if to.GetNames() != nil {
+		inspect.AddName(to.GetNames(), name, now, then)
+	}
 }
 
 // visible returns the blob that a key names, or the size of another key. It returns nil if guests
@@ -159,6 +181,11 @@ func visible(k keys.Key) (info *pb.BlobInfo, err error) {
 
 func (r *bucketRestore) flush(ctx context.Context) error {
 	writes, links := r.writes, r.links
+	if !r.req.GetDryRun() && len(writes)+len(links) > 0 {
+		if err := r.checkFence(ctx, r.req.GetFence()); err != nil {
+			return err
+		}
+	}
 	if r.writes, r.links, r.bytes = nil, nil, 0; len(links) > 0 {
 		if err := r.cfg.History.Link(ctx, links, r.req.GetDryRun()); err != nil {
 			return err

@@ -226,7 +226,10 @@ func (s *Service) DeleteDatabase(ctx context.Context, req *pb.DeleteDatabaseRequ
 	resp := &pb.DeleteDatabaseResponse{}
 	err := s.serve(ctx, s.databases, work{
 		here: func() error {
-			switch deleted, err := s.cfg.Databases.Delete(ctx, req.GetProviderId(), req.GetDatabase()); {
+			check := func() error { return s.checkFence(ctx, req.GetFence()) }
+			switch deleted, err := s.cfg.Databases.Delete(ctx, req.GetProviderId(), req.GetDatabase(), check); {
+			case err == nil && req.GetFence() != nil: // the leader reports the restore of an app
+				resp = deleted
 			case err == nil:
 				resp = deleted
 				s.cfg.Log.WarnContext(ctx, "an operator deleted a database", "provider", req.GetProviderId(), "database", req.GetDatabase())

@@ -1,14 +1,10 @@
 package data
 
 import (
-	"cmp"
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -56,8 +52,8 @@ func (s *Service) restore(ctx context.Context, req *pb.RestoreDatabaseRequest) (
 	if err != nil {
 		return nil, err
 	}
-	resp, err := s.cfg.Databases.Restore(ctx, req, quota)
-	if err == nil && !resp.GetKept() {
+	resp, err := s.cfg.Databases.Restore(ctx, req, quota, func() error { return s.checkFence(ctx, req.GetFence()) })
+	if err == nil && !resp.GetKept() && req.GetFence() == nil { // the leader reports the restore of an app
 		s.cfg.Log.WarnContext(ctx, "an operator restored a database", "provider", req.GetProviderId(), "database", req.GetTarget(),
 			"taken_at", at)
 	}
@@ -70,33 +66,4 @@ func (s *Service) checkPast(at time.Time) error {
 			at.Format(time.RFC3339), now.Format(time.RFC3339), s.cfg.NodeName)
 	}
 	return nil
-}
-
-// CompareDatabases implements the RPC.
-func (s *Service) CompareDatabases(ctx context.Context, req *pb.CompareDatabasesRequest) (*pb.CompareDatabasesResponse, error) {
-	var at time.Time
-	if req.GetAt() != nil {
-		at = req.GetAt().AsTime()
-	}
-	resp := &pb.CompareDatabasesResponse{Now: timestamppb.New(s.cfg.Databases.Time())}
-	wanted := func(providerID, name, owner string) bool {
-		if req.GetApp() == "" {
-			return providerID == req.GetProviderId() && name == req.GetDatabase()
-		}
-		return owner == req.GetApp() || fact.NamedAfter(req.GetApp(), name)
-	}
-	err := s.serve(ctx, s.databases, work{
-		here: func() (err error) {
-			if err = s.checkPast(at); err == nil {
-				resp.Databases, err = s.cfg.Databases.Compare(ctx, at, cmp.Or(req.GetApp(), req.GetDatabase()), wanted)
-			}
-			return err
-		},
-		unfounded: nothing,
-		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
-			resp, err = next.CompareDatabases(ctx, req)
-			return err
-		},
-	})
-	return resp, err
 }

@@ -6,13 +6,16 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -52,6 +55,8 @@ type Control interface {
 	FoundReplicas(ctx context.Context, providerType string) error
 	// ProviderSettings returns the settings of a provider, which must have this type.
 	ProviderSettings(id, providerType string) (capability.Settings, error)
+	// CheckRestoreFence returns an error unless a restore may still change data.
+	CheckRestoreFence(ctx context.Context, fence *pb.RestoreFence) error
 }
 
 // Group is a Raft group.
@@ -84,13 +89,14 @@ type Databases interface {
 	DumpAt(ctx context.Context, of *pb.DumpDatabaseRequest, use func(file io.Reader, size int64) error) error
 	// Load may return without reading the file.
 	Load(ctx context.Context, first *pb.LoadDatabaseRequest, from io.Reader, quota int64) (*pb.LoadDatabaseResponse, error)
-	Delete(ctx context.Context, providerID, name string) (*pb.DeleteDatabaseResponse, error)
-	Compare(
-		ctx context.Context, at time.Time, name string, wanted func(providerID, name, owner string) bool,
-	) ([]*pb.DatabaseComparison, error)
+	// Delete and Restore call check while no other writer can commit, and stop at its error.
+	Delete(ctx context.Context, providerID, name string, check func() error) (*pb.DeleteDatabaseResponse, error)
+	Compare(ctx context.Context, req *pb.CompareDatabasesRequest) (*replica.Comparison, error)
 	// Time returns the time by the clock of the history.
 	Time() time.Time
-	Restore(ctx context.Context, req *pb.RestoreDatabaseRequest, quota int64) (*pb.RestoreDatabaseResponse, error)
+	Restore(
+		ctx context.Context, req *pb.RestoreDatabaseRequest, quota int64, check func() error,
+	) (*pb.RestoreDatabaseResponse, error)
 }
 
 // Service serves DataService on one node.
@@ -99,6 +105,7 @@ type Service struct {
 
 	cfg             Config
 	keys, databases group
+	bucketTurns     *share.Pool // one call at a time restores the buckets of an app
 }
 
 // group is one of the two Raft groups.
@@ -113,7 +120,8 @@ type group struct {
 func New(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, keys: group{cfg.Keys, capability.TypeKV, "replicated keys"},
-		databases: group{cfg.Databases, capability.TypeSQL, "databases"},
+		databases:   group{cfg.Databases, capability.TypeSQL, "databases"},
+		bucketTurns: share.NewPool(share.Limits{Size: math.MaxInt, PerApp: 1}),
 	}
 }
 

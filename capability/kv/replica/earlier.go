@@ -51,7 +51,12 @@ func (v *View) Changes(ctx context.Context, after Mark, each func(Key) error) er
 
 // At calls each for the keys of some buckets as they were at a time: first for those that have
 // changed since, and then for the others, in order. A key that came later has the revision 0.
-func (v *View) At(ctx context.Context, t time.Time, wanted func(history.Key) bool, each func(k Key, changed bool) error) error {
+//
+// Calls for the same app and time read the history only once, so they must want the same buckets.
+// app is empty for a call that isn't repeated.
+func (v *View) At(
+	ctx context.Context, t time.Time, app string, wanted func(history.Key) bool, each func(k Key, changed bool) error,
+) error {
 	after, err := v.history.EntryAt(ctx, t, v.index)
 	if errors.Is(err, history.ErrHole) {
 		_ = v.fill(ctx) // a hole that remains is reported below
@@ -59,17 +64,22 @@ func (v *View) At(ctx context.Context, t time.Time, wanted func(history.Key) boo
 	}
 	var bucket history.Key
 	changed := map[string]bool{}
-	if err == nil {
-		err = v.history.Each(ctx, history.Range{After: after, Last: v.index}, func(c *pb.DatabaseChange) error {
-			k, err := keyBefore(c)
-			if !wanted(k.In()) || changed[string(k.path())] {
-				return nil
-			}
-			if changed[string(k.path())], bucket = true, k.In(); err != nil {
-				return err
-			}
-			return each(k, true)
-		})
+	first := func(c *pb.DatabaseChange) (bool, error) {
+		k, err := keyBefore(c)
+		if !wanted(k.In()) || changed[string(k.path())] {
+			return false, nil
+		}
+		if changed[string(k.path())], bucket = true, k.In(); err != nil {
+			return false, err
+		}
+		return true, each(k, true)
+	}
+	switch since := (history.Range{After: after, Last: v.index}); {
+	case err != nil:
+	case app != "":
+		err = v.history.EachNeeded(ctx, app, since, first)
+	default:
+		err = v.history.Each(ctx, since, func(c *pb.DatabaseChange) error { _, err := first(c); return err })
 	}
 	if errors.Is(err, history.ErrHole) {
 		return capability.Errorf(capability.InvalidRequest,
@@ -96,7 +106,7 @@ func (v *View) AllAt(ctx context.Context, t time.Time, each func(Key) error) err
 		}
 		return err
 	}
-	err := v.At(ctx, t, func(history.Key) bool { return true }, func(k Key, changed bool) error {
+	err := v.At(ctx, t, "", func(history.Key) bool { return true }, func(k Key, changed bool) error {
 		if !changed {
 			return cmp.Or(upTo(&k), each(k))
 		}

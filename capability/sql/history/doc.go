@@ -10,6 +10,8 @@
 // its entries again after a restart. A segment that is missing or damaged is a hole, which another
 // replica can fill.
 //
+// The restore of an app reads the log once: a [Rewind] gathers the deltas of all its databases.
+//
 // The replicated keys have a Log, too. A [Key] is a bucket there, and a delta is what a key was
 // before a write.
 //

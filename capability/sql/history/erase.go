@@ -38,7 +38,9 @@ func (l *Log) Erase(ctx context.Context, all []Erasure, single bool) error {
 		l.sealLocked(l.draft.about.GetLast())
 	}
 	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *segment) bool { return s.GetOldest() > l.erased })
+	l.forgetLocked(anyExtract)
 	l.mu.Unlock()
+	defer l.forget(anyExtract) // those that were made meanwhile
 	for _, s := range slices.Backward(segments) {
 		if err := errors.Join(ctx.Err(), l.rewrite(s, e.edit)); err != nil {
 			l.mu.Lock()

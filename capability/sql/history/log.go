@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
@@ -37,6 +38,8 @@ type Config struct {
 type Log struct {
 	cfg Config
 
+	bytesRead atomic.Int64
+
 	syncing sync.Mutex // held during Sync, around mu
 	erasing sync.Mutex // held during Erase, around mu
 
@@ -48,6 +51,7 @@ type Log struct {
 	closed   bool
 	erased   int64  // the erasures up to this time are carried out
 	edits    uint64 // see [Log.Edits]
+	extracts []*extract
 }
 
 // Open opens the history of a replica that will apply the entries after one. No entry up to that
@@ -196,6 +200,7 @@ func (l *Log) Tidy(now time.Time) {
 	if about := l.draft.about; now.Sub(time.Unix(0, about.GetSince())) > Kept/100 { // so that a segment's changes expire together
 		l.sealLocked(about.GetLast())
 	}
+	l.forgetLocked(func(e *extract) bool { return e.users == 0 && (now.Sub(e.usedAt) > extractKept || !e.fitsLocked()) })
 	expired := 0
 	for at, s := range l.segments {
 		if age := now.Sub(time.Unix(0, s.GetNewest())); age > Kept {
@@ -261,6 +266,9 @@ func (l *Log) Usage() (used, room int64) {
 	return l.bytes, l.cfg.Room(l.bytes)
 }
 
+// BytesRead returns how much of its files the log has read.
+func (l *Log) BytesRead() int64 { return l.bytesRead.Load() }
+
 // UnsavedRoom returns how large the changes may become that a backup still needs.
 func (l *Log) UnsavedRoom() int64 {
 	l.mu.Lock()
@@ -274,4 +282,5 @@ func (l *Log) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
+	l.forgetLocked(anyExtract)
 }

@@ -55,6 +55,7 @@ func (l *Log) read(s *segment) (records, error) {
 	)
 	path := l.path(s.HistorySegment)
 	raw, err := os.ReadFile(path)
+	l.bytesRead.Add(int64(len(raw)))
 	if err == nil {
 		about, all, err = decodeSegment(raw)
 	}

@@ -34,7 +34,7 @@ type replayed struct {
 // NewReplay returns a replay for the databases that wanted reports, or for all if that is nil. dir
 // is for a temporary file, which becomes as large as they are.
 func NewReplay(dir string, wanted func(Key) bool) *Replay {
-	return &Replay{wanted: wanted, space: &workspace{dir: dir}, databases: map[Key]*replayed{}}
+	return &Replay{wanted: wanted, space: &workspace{dir: dir, cached: cachedBlocks}, databases: map[Key]*replayed{}}
 }
 
 // Apply applies the next pack. It skips the commits that a database has already. A database stays

@@ -16,36 +16,27 @@ type State struct {
 	Index   uint64
 	Sum     uint64
 	Owner   string
+	// Changed is the entry of its last commit, or 0 if that was before the log was opened.
+	Changed uint64
 }
 
 // Undo builds a database as it was at a time, and passes it to use. It returns [ErrHole] if the
 // history lacks a later commit. dir is for a temporary file.
 func (l *Log) Undo(ctx context.Context, now State, to time.Time, dir string, use func(*Image) error) error {
-	r, undoing := reader{log: l}, false
-	after, err := r.entryAt(ctx, to, now.Index)
+	after, err := (&reader{log: l}).entryAt(ctx, to, now.Index)
 	if err != nil {
 		return err
 	}
+	return l.undoAfter(ctx, now, after, dir, use)
+}
+
+func (l *Log) undoAfter(ctx context.Context, now State, after uint64, dir string, use func(*Image) error) error {
 	if l.Reach().lost[now.Key].GetIndex() > after { // before all the work
 		return ErrHole
 	}
-	image := &Image{Owner: now.Owner, space: &workspace{dir: dir}, base: now.Content, size: now.Content.Size(), sum: now.Sum}
+	image := now.image(dir)
 	defer image.space.close() //nolint:errcheck // nothing in it is needed
-	err = r.commits(ctx, Range{after, now.Index}, func(c *pb.DatabaseChange) error {
-		commit := c.GetCommit()
-		switch {
-		case keyOf(c) != now.Key:
-			return nil
-		case commit.GetLost():
-			return ErrHole
-		case !undoing:
-			undoing, image.size, image.sum = true, commit.GetSizeBefore(), commit.GetSumBefore()
-		}
-		if commit.GetSize() == 0 {
-			image.Owner = commit.GetOwner()
-		}
-		return r.whole(ctx, c, image.apply)
-	})
+	err := image.undo(ctx, l, now.Key, Range{after, now.Index})
 	if err == nil {
 		err = image.check()
 	}
@@ -53,4 +44,29 @@ func (l *Log) Undo(ctx context.Context, now State, to time.Time, dir string, use
 		return err
 	}
 	return use(image)
+}
+
+func (s State) image(dir string) *Image {
+	space := &workspace{dir: dir, cached: cachedBlocks}
+	return &Image{Owner: s.Owner, space: space, base: s.Content, size: s.Content.Size(), sum: s.Sum}
+}
+
+// undo takes back the commits of a database in a range.
+func (i *Image) undo(ctx context.Context, from *Log, k Key, in Range) error {
+	r, undoing := reader{log: from}, false
+	return r.commits(ctx, in, func(c *pb.DatabaseChange) error {
+		commit := c.GetCommit()
+		switch {
+		case keyOf(c) != k:
+			return nil
+		case commit.GetLost():
+			return ErrHole
+		case !undoing:
+			undoing, i.size, i.sum = true, commit.GetSizeBefore(), commit.GetSumBefore()
+		}
+		if commit.GetSize() == 0 {
+			i.Owner = commit.GetOwner()
+		}
+		return r.whole(ctx, c, i.apply)
+	})
 }

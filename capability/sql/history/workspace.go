@@ -8,18 +8,19 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-// cachedBlocks is how many blocks a workspace has in memory: 32 MiB.
+// cachedBlocks is how many blocks the workspace of images has in memory: 32 MiB.
 const cachedBlocks = 8192
 
 // workspace holds the blocks of images, in numbered slots from 1. What doesn't fit into memory is
 // in one temporary file, however many databases there are.
 type workspace struct {
-	dir   string
-	file  *os.File // nil until it is needed
-	name  string   // of the file, if it couldn't be deleted while it is open
-	used  uint32
-	free  []uint32
-	lines [cachedBlocks]line // each slot has one place here
+	dir    string
+	file   *os.File // nil until it is needed
+	name   string   // of the file, if it couldn't be deleted while it is open
+	used   uint32
+	free   []uint32
+	lines  []line // each slot has one place here
+	cached uint32 // the most lines
 }
 
 type line struct {
@@ -33,7 +34,9 @@ func (w *workspace) add() (slot uint32, block []byte, err error) {
 		slot, w.free = w.free[last], w.free[:last]
 	} else {
 		w.used++
-		slot = w.used
+		if slot = w.used; slot <= w.cached {
+			w.lines = append(w.lines, line{})
+		}
 	}
 	block, err = w.claim(slot)
 	clear(block)
@@ -42,7 +45,7 @@ func (w *workspace) add() (slot uint32, block []byte, err error) {
 
 // edit returns the block of a slot, which the caller may change until the next call.
 func (w *workspace) edit(slot uint32) ([]byte, error) {
-	if l := &w.lines[slot%cachedBlocks]; l.slot == slot {
+	if l := &w.lines[(slot-1)%w.cached]; l.slot == slot {
 		return l.block[:], nil
 	}
 	block, err := w.claim(slot)
@@ -54,7 +57,7 @@ func (w *workspace) edit(slot uint32) ([]byte, error) {
 
 // claim moves the block that is in a slot's place to the file, and returns that place.
 func (w *workspace) claim(slot uint32) ([]byte, error) {
-	l := &w.lines[slot%cachedBlocks]
+	l := &w.lines[(slot-1)%w.cached]
 	if l.block == nil {
 		l.block = new([pages.BlockSize]byte)
 	} else if err := w.write(l); err != nil {
@@ -78,7 +81,7 @@ func (w *workspace) write(l *line) (err error) {
 }
 
 func (w *workspace) read(slot uint32, offset int, to []byte) (err error) {
-	if l := &w.lines[slot%cachedBlocks]; l.slot == slot {
+	if l := &w.lines[(slot-1)%w.cached]; l.slot == slot {
 		copy(to, l.block[offset:])
 	} else {
 		_, err = w.file.ReadAt(to, position(slot)+int64(offset))

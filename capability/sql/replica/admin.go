@@ -10,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // adminPatience is the patience of an operator who replaces a database. See [Limits].
@@ -213,11 +214,12 @@ func fill(buffer []byte, from io.Reader) (n int, err error) {
 	return n, err
 }
 
-// Delete deletes a database. It returns the time that undoes this, as in [Replaced].
+// Delete deletes a database. It returns the time that undoes this, as in [Replaced]. check is as
+// in [Replacement].
 //
 // The content moves to the history, which takes long for a large database. Clients of data format 2
 // expect a quick answer. So if ctx has a deadline, the history gets three quarters of the time.
-func (g *Group) Delete(ctx context.Context, provider, name string) (undo time.Time, _ error) {
+func (g *Group) Delete(ctx context.Context, provider, name string, check func() error) (undo time.Time, _ error) {
 	d, err := g.use(ctx, key{provider, name})
 	if err != nil {
 		return undo, err
@@ -226,7 +228,13 @@ func (g *Group) Delete(ctx context.Context, provider, name string) (undo time.Ti
 	if d.tip().size == 0 {
 		return undo, notFound(d.key)
 	}
-	var r Replacement
+	if app := fact.AppOf(name); d.tip().size > smallDatabase {
+		if !g.largeChanges.Take(ctx, app, 1) {
+			return undo, ctx.Err()
+		}
+		defer g.largeChanges.Give(app, 1)
+	}
+	r := Replacement{Check: check}
 	if deadline, ok := ctx.Deadline(); ok {
 		const forCommit = 4
 		r.recordUntil = deadline.Add(-time.Until(deadline) / forCommit)

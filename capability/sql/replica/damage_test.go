@@ -321,7 +321,7 @@ func TestLostDatabaseCanBePutBackOrDeleted(t *testing.T) {
 	good := readFile(t, n.path("bank"))
 	for _, end := range []func(){
 		func() { overwrite(t, n.path("bank"), good); n.verified(t) },
-		func() { must(t, second(n.Delete(t.Context(), "sql", "bank"))) },
+		func() { must(t, second(n.Delete(t.Context(), "sql", "bank", nil))) },
 	} {
 		findings := n.Damage().Watch()
 		forge(t, n.path("bank"), "250")

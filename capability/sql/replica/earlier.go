@@ -3,8 +3,8 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,99 +13,148 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Compare describes the databases that wanted reports, now and at a time; zero for now. It looks
-// into those with one name. It works only on the leader, and returns an error if one of them can't
-// be restored.
-func (g *Group) Compare(
-	ctx context.Context, at time.Time, name string, wanted func(provider, name, owner string) bool,
-) (all []*pb.DatabaseComparison, _ error) {
+// Comparison describes databases now and at an earlier time.
+type Comparison struct {
+	// Databases has their sizes, sorted by provider and name.
+	Databases []*pb.DatabaseComparison
+
+	group  *Group
+	seat   *seat
+	at     time.Time
+	rewind *history.Rewind // nil for the present
+}
+
+// Compare compares the databases of a request, and prepares the restore of an app. It works only on
+// the leader, and returns an error if one of them can't be restored. The caller must close the
+// result.
+func (g *Group) Compare(ctx context.Context, req *pb.CompareDatabasesRequest) (*Comparison, error) {
 	s, err := g.confirmed(ctx)
 	if err != nil {
 		return nil, err
 	}
-	h, found := s.State.history.Load(), map[history.Key]*pb.DatabaseComparison{}
-	add := func(k history.Key, owner string, size int64) {
-		if delete(found, k); wanted(k.Provider, k.Name, owner) {
-			now := &pb.DatabaseSummary{SizeBytes: uint64(size)}
-			found[k] = &pb.DatabaseComparison{ProviderId: k.Provider, Name: k.Name, Now: now, Then: now}
-		}
-	}
-	for k, owner := range h.Reach().FormerOwners() {
-		add(k, owner, 0)
-	}
-	for _, info := range s.State.infos() {
-		add(history.Key{Provider: info.Provider, Name: info.Name}, info.Owner, info.Size)
-	}
-	if !at.IsZero() && len(found) > 0 {
-		if err := g.findChanges(ctx, s, at, found); err != nil {
+	c, app := &Comparison{group: g, seat: s, at: req.GetAt().AsTime()}, req.GetApp()
+	sizes := s.State.sizesOf(app, history.Key{Provider: req.GetProviderId(), Name: req.GetDatabase()})
+	var changed map[history.Key]history.Earlier
+	if req.GetAt() != nil && len(sizes) > 0 {
+		if changed, err = c.findChanges(ctx, app, sizes); err != nil {
+			c.Close()
 			return nil, err
 		}
 	}
-	for _, c := range found {
-		if c.GetName() == name {
-			if err := g.summarize(ctx, c, at); err != nil {
-				return nil, err
-			}
+	for k, size := range sizes {
+		now := &pb.DatabaseSummary{SizeBytes: uint64(size)}
+		d := &pb.DatabaseComparison{ProviderId: k.Provider, Name: k.Name, Now: now, Then: now}
+		if then, ok := changed[k]; ok {
+			d.Changed, d.Then = true, &pb.DatabaseSummary{SizeBytes: uint64(then.Size)}
 		}
-		if c.GetNow().GetSizeBytes()+c.GetThen().GetSizeBytes() > 0 {
-			all = append(all, c)
+		if size > 0 || d.GetThen().GetSizeBytes() > 0 {
+			c.Databases = append(c.Databases, d)
 		}
 	}
-	slices.SortFunc(all, func(a, b *pb.DatabaseComparison) int {
+	slices.SortFunc(c.Databases, func(a, b *pb.DatabaseComparison) int {
 		return cmp.Or(cmp.Compare(a.GetProviderId(), b.GetProviderId()), cmp.Compare(a.GetName(), b.GetName()))
 	})
-	return all, nil
+	return c, nil
 }
 
-// findChanges sets the sizes that databases had at a time.
-func (g *Group) findChanges(ctx context.Context, s *seat, at time.Time, of map[history.Key]*pb.DatabaseComparison) error {
-	var silent error
-	h, applied := s.State.history.Load(), s.State.applied.Load()
-	if at.Before(h.Reach().Since(history.Key{})) {
-		silent = g.keeper(s).Fill(ctx)
-	}
-	after, err := h.EntryAt(ctx, at, applied)
-	if err == nil {
-		err = h.Each(ctx, history.Range{After: after, Last: applied}, func(change *pb.DatabaseChange) error {
-			c := of[history.Key{Provider: change.GetProviderId(), Name: change.GetName()}]
-			if c != nil && !c.GetChanged() && change.GetCommit() != nil {
-				c.Changed, c.Then = true, &pb.DatabaseSummary{SizeBytes: uint64(change.GetCommit().GetSizeBefore())}
-			}
-			return nil
-		})
-	}
-	reach := h.Reach()
-	lost := reach.LostAfter(after)
-	for k, c := range of {
-		if errors.Is(err, history.ErrHole) || err == nil && c.GetThen().GetSizeBytes() > 0 && slices.Contains(lost, k) {
-			return tooEarly(key{k.Provider, k.Name}, reach.Since(k), silent)
+// sizesOf returns the sizes of the databases that an app has or had, or without an app that of one
+// database.
+func (f *fsm) sizesOf(app string, one history.Key) map[history.Key]int64 {
+	sizes := map[history.Key]int64{}
+	add := func(k history.Key, owner string, size int64) {
+		if delete(sizes, k); app == "" && k == one || app != "" && (owner == app || fact.NamedAfter(app, k.Name)) {
+			sizes[k] = size
 		}
 	}
-	return err
+	for k, owner := range f.history.Load().Reach().FormerOwners() {
+		add(k, owner, 0)
+	}
+	for _, info := range f.infos() {
+		add(history.Key{Provider: info.Provider, Name: info.Name}, info.Owner, info.Size)
+	}
+	return sizes
 }
 
-// summarize adds the migrations and jobs to a comparison.
-func (g *Group) summarize(ctx context.Context, c *pb.DatabaseComparison, at time.Time) error {
-	d, err := g.use(ctx, key{c.GetProviderId(), c.GetName()})
+// findChanges opens the rewind, and returns which of some databases have changed.
+func (c *Comparison) findChanges(
+	ctx context.Context, app string, of map[history.Key]int64,
+) (changed map[history.Key]history.Earlier, err error) {
+	f, selection := c.seat.State, c.group.selection(c.at, app, of)
+	h := f.history.Load()
+	err = c.group.fillingHoles(ctx, c.seat, selection.Needed[0], c.at, func() (err error) {
+		c.rewind.Close()
+		if c.rewind, err = h.Rewind(ctx, selection, f.recorded); err == nil {
+			changed, err = c.rewind.Changed(ctx, f.recorded())
+		}
+		return err
+	})
+	for k := range of {
+		if err == nil && changed[k].Lost && changed[k].Size > 0 {
+			err = tooEarly(key{k.Provider, k.Name}, h.Reach().Since(k), nil)
+		}
+	}
+	return changed, err
+}
+
+// selection chooses some databases, and all that are named after an app, which may be empty.
+func (g *Group) selection(at time.Time, app string, some map[history.Key]int64) history.Selection {
+	return history.Selection{
+		To: at, Needed: slices.Collect(maps.Keys(some)), Keep: app != "" && !at.After(g.Now()),
+		Covers: func(k history.Key) bool {
+			_, ok := some[k]
+			return ok || app != "" && fact.NamedAfter(app, k.Name)
+		},
+	}
+}
+
+// recorded returns the last entry that is applied, and so is in the history.
+func (f *fsm) recorded() uint64 {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	return f.applied.Load()
+}
+
+// Dir returns a directory for temporary files.
+func (c *Comparison) Dir() string { return c.seat.State.dir }
+
+// Prepared reports whether reading a changed database takes no further pass over the history.
+func (c *Comparison) Prepared(of *pb.DatabaseComparison) bool {
+	return c.rewind.Has(history.Key{Provider: of.GetProviderId(), Name: of.GetName()})
+}
+
+// Read passes on the contents of a database. Each is nil if the database doesn't exist at that
+// time. then is also nil if it has not changed.
+func (c *Comparison) Read(ctx context.Context, of *pb.DatabaseComparison, use func(now, then pages.Reader)) error {
+	d, err := c.group.use(ctx, key{of.GetProviderId(), of.GetName()})
 	if err != nil {
 		return err
 	}
-	defer g.release(d)
-	if c.GetNow().GetSizeBytes() > 0 {
+	defer c.group.release(d)
+	withPresent := func(then pages.Reader) error {
 		view := d.file.View()
 		defer view.Close()
-		if err := Summarize(ctx, view, d.seat.State.dir, c.GetNow()); err != nil { // people replace or delete damaged databases
-			d.seat.State.log.DebugContext(ctx, "can't read the migrations and jobs of a database", "database", d.name, "err", err)
+		if view.Size() == 0 {
+			use(nil, then)
+		} else {
+			use(view, then)
 		}
+		return ctx.Err()
 	}
-	if !c.GetChanged() || c.GetThen().GetSizeBytes() == 0 {
-		return nil
+	switch {
+	case d.seat != c.seat:
+		return d.gone()
+	case !of.GetChanged() || of.GetThen().GetSizeBytes() == 0:
+		return withPresent(nil)
 	}
-	return d.asItWas(ctx, at, func(image *history.Image) error { return Summarize(ctx, image, d.seat.State.dir, c.GetThen()) })
+	return d.asItWas(ctx, c.at, c.rewind.Peek, func(image *history.Image) error { return withPresent(image) })
 }
+
+// Close ends the comparison.
+func (c *Comparison) Close() { c.rewind.Close() }
 
 // DumpAt passes on a database as an SQLite file, as it was at a time when it had so many
 // transactions.
@@ -121,7 +170,7 @@ func (g *Group) DumpAt(ctx context.Context, of *pb.DumpDatabaseRequest, use func
 		return use(io.NewSectionReader(pages.NewChanges(d.healing(ctx, view, adminPatience), ""), 0, view.Size()), view.Size())
 	}
 	view.Close()
-	return d.asItWas(ctx, of.GetAt().AsTime(), func(image *history.Image) error { return use(image.File(), image.Size()) })
+	return d.asItWas(ctx, of.GetAt().AsTime(), nil, func(image *history.Image) error { return use(image.File(), image.Size()) })
 }
 
 // Summarize reads the migrations and jobs of a database. dir is for temporary files.

@@ -298,7 +298,7 @@ func TestFilesAreLoadedAndDumped(t *testing.T) {
 	}
 	g.want("SELECT count(*) FROM t", "2")
 
-	if _, err := n.Delete(t.Context(), "sql", "db"); err != nil {
+	if _, err := n.Delete(t.Context(), "sql", "db", nil); err != nil {
 		t.Fatal(err)
 	}
 	if all, err := n.List(t.Context()); err != nil || len(all) > 0 {

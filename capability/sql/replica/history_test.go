@@ -53,7 +53,7 @@ func (c *cluster) eventfulLife(between func()) (all []version) {
 		var err error
 		switch step {
 		case "delete":
-			_, err = c.leader().Delete(c.t.Context(), "sql", "db")
+			_, err = c.leader().Delete(c.t.Context(), "sql", "db", nil)
 		case "load":
 			err = c.leader().Load(c.t.Context(), "sql", "db", bytes.NewReader(smallPages), math.MaxInt64)
 		default:
@@ -76,7 +76,7 @@ func (n *node) asItWas(t testing.TB, at time.Time) (content []byte, _ error) {
 		return nil, err
 	}
 	defer n.release(d)
-	err = d.asItWas(t.Context(), at, func(i *history.Image) (err error) {
+	err = d.asItWas(t.Context(), at, nil, func(i *history.Image) (err error) {
 		content, err = io.ReadAll(i.File())
 		return err
 	})
@@ -279,7 +279,7 @@ func TestChangeTooLargeForTheHistoryEndsOnlyThatOfItsDatabase(t *testing.T) {
 	if all, err := n.List(t.Context()); err != nil || !all[0].Since.After(before.at) || !all[1].Since.Before(before.at) {
 		t.Errorf("the list is %v, %v", all, err)
 	}
-	undo, err := n.Delete(t.Context(), "sql", "db")
+	undo, err := n.Delete(t.Context(), "sql", "db", nil)
 	gone, failure := n.SelectDeleted(t.Context(), func(*Info) bool { return true })
 	if err = errors.Join(err, failure); err != nil || !undo.IsZero() || len(gone) > 0 {
 		t.Errorf("its deletion is said to be undone at %v, and listed as %v: %v", undo, gone, err)
@@ -313,7 +313,7 @@ func TestRestoreIsUndoneAndBringsBackTheOwner(t *testing.T) {
 		t.Errorf("beyond the quota, it returned %v", err)
 	}
 
-	undo, err := n.Delete(t.Context(), "sql", "db")
+	undo, err := n.Delete(t.Context(), "sql", "db", nil)
 	gone, failure := n.SelectDeleted(t.Context(), func(*Info) bool { return true })
 	if err = errors.Join(err, failure); err != nil || len(gone) != 1 || gone[0].Size != 8192 {
 		t.Fatalf("the deleted databases are %v: %v", gone, err)

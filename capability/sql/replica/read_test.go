@@ -81,7 +81,7 @@ func TestFollowerAnswersQueriesLikeTheLeader(t *testing.T) {
 	}
 
 	// SQLite's connections have cached the earlier content, which had as many commits.
-	if _, err := c.leader().Delete(t.Context(), "sql", "db"); err != nil {
+	if _, err := c.leader().Delete(t.Context(), "sql", "db", nil); err != nil {
 		t.Fatal(err)
 	}
 	c.do("db", "CREATE TABLE t(v); INSERT INTO t VALUES (5), (6)")

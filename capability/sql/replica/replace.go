@@ -17,6 +17,8 @@ type Replacement struct {
 	Keep bool
 	// Owner gets a database that is created, whatever its quota is.
 	Owner string
+	// Check is called with the turn, before the commit. Its error ends the replacement. It may be nil.
+	Check func() error
 
 	// recordUntil is when the history gives up on a large old content. Zero means never.
 	recordUntil time.Time
@@ -53,6 +55,9 @@ func (d *database) replaceInTurn(ctx context.Context, r *Replacement, content *p
 	result, settled, err := d.settled(ctx, r)
 	if !settled && content.Size() > 0 {
 		err = d.mayCreate(Limits{Owner: r.Owner})
+	}
+	if !settled && err == nil && r.Check != nil {
+		err = r.Check()
 	}
 	if settled || err != nil {
 		d.endTurn()

@@ -10,10 +10,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
-// undoRounds is how often a restore begins again after it has found a hole in the history.
-const undoRounds = 10
+const (
+	// undoRounds is how often a restore begins again after it has found a hole in the history.
+	undoRounds = 10
+	// An app's databases are restored together, so that they share the syncs of the log. Only
+	// largeAtOnce of them may exceed smallDatabase or read the history, which takes memory and disk.
+	largeAtOnce   = 4
+	smallDatabase = entryBlocks * pages.BlockSize
+)
 
 // Restore names a database and the time to return to.
 type Restore struct {
@@ -24,6 +31,8 @@ type Restore struct {
 	// Target is the database that gets the content, and Quota its greatest size.
 	Target string
 	Quota  int64
+	// App is set if the other databases of an app return to the same time.
+	App string
 }
 
 // Restore replaces a database by one as it was at a time, or creates it. A deleted one gets its
@@ -42,8 +51,23 @@ func (g *Group) Restore(ctx context.Context, r Restore) (Replaced, error) {
 	if result, settled, err := target.settled(ctx, &r.Replacement); settled {
 		return result, err
 	}
+	rewind, err := source.rewind(ctx, r.At, r.App)
+	if err != nil {
+		return Replaced{}, err
+	}
+	defer rewind.Close()
+	var undo undoFunc
+	if rewind != nil {
+		undo = rewind.Undo
+	}
+	if app := fact.AppOf(r.Target); !source.isSmallIn(rewind) {
+		if !g.largeChanges.Take(ctx, app, 1) {
+			return Replaced{}, ctx.Err()
+		}
+		defer g.largeChanges.Give(app, 1)
+	}
 	var content *pages.Changes
-	err = source.asItWas(ctx, r.At, func(image *history.Image) (err error) {
+	err = source.asItWas(ctx, r.At, undo, func(image *history.Image) (err error) {
 		if r.Target == r.Name {
 			r.Owner = image.Owner
 		}
@@ -54,6 +78,35 @@ func (g *Group) Restore(ctx context.Context, r Restore) (Replaced, error) {
 		return Replaced{}, err
 	}
 	return target.replaceInTurn(ctx, &r.Replacement, content)
+}
+
+// rewind opens the rewind that a comparison has left. If there is none, it makes one for all
+// databases of an app, or returns nil without an app.
+func (d *database) rewind(ctx context.Context, at time.Time, app string) (r *history.Rewind, err error) {
+	f, needed := d.seat.State, []history.Key{d.inHistory()}
+	err = d.group.fillingHoles(ctx, d.seat, d.inHistory(), at, func() (err error) {
+		h := f.history.Load()
+		if r, err = h.Rewind(ctx, history.Selection{To: at, Needed: needed}, f.recorded); r != nil || err != nil || app == "" {
+			return err
+		}
+		if all := d.group.selection(at, app, f.sizesOf(app, history.Key{})); all.Keep && all.Covers(d.inHistory()) {
+			all.Needed = needed
+			r, err = h.Rewind(ctx, all, f.recorded)
+		}
+		return err
+	})
+	return r, err
+}
+
+// isSmallIn reports whether the database is small now and in a rewind, which has all that it needs.
+func (d *database) isSmallIn(r *history.Rewind) bool {
+	if r == nil {
+		return false
+	}
+	now, view := d.seat.State.viewOf(d.stored)
+	defer view.Close()
+	size, ready := r.Ready(now)
+	return ready && max(size, view.Size()) <= smallDatabase
 }
 
 // towards takes the turn, and returns the changes that lead to other content. So a restore needs
@@ -78,37 +131,51 @@ func (d *database) towards(ctx context.Context, wanted pages.Reader, quota int64
 	return content, err
 }
 
-// asItWas passes on the database as it was at a time, if it existed then. It first asks the other
-// replicas for changes that this one lacks.
-func (d *database) asItWas(ctx context.Context, at time.Time, use func(*history.Image) error) error {
+// undoFunc builds an earlier state of a database, as [history.Rewind.Undo] does.
+type undoFunc func(ctx context.Context, now history.State, dir string, use func(*history.Image) error) error
+
+// asItWas passes on the database as it was at a time, if it existed then. If undo is nil, it reads
+// the history for this database alone.
+func (d *database) asItWas(ctx context.Context, at time.Time, undo undoFunc, use func(*history.Image) error) error {
 	if err := d.awaitHealing(ctx, adminPatience); err != nil {
 		return err
 	}
 	h := d.seat.State.history.Load()
-	undo := func() error {
+	if undo == nil {
+		undo = func(ctx context.Context, now history.State, dir string, use func(*history.Image) error) error {
+			return h.Undo(ctx, now, at, dir, use)
+		}
+	}
+	err := d.group.fillingHoles(ctx, d.seat, d.inHistory(), at, func() error {
 		now, view := d.seat.State.viewOf(d.stored)
 		defer view.Close()
 		if err := d.group.lender.awaitShown(ctx, d.key, view.State.Transactions); err != nil {
 			return err
 		}
 		now.Content = d.healing(ctx, view, adminPatience)
-		return h.Undo(ctx, now, at, d.seat.State.dir, func(image *history.Image) error {
+		return undo(ctx, now, d.seat.State.dir, func(image *history.Image) error {
 			if image.Size() == 0 {
 				return d.absent(h.Reach(), at)
 			}
 			return use(image)
 		})
-	}
-	err := undo()
-	for round := 0; errors.Is(err, history.ErrHole); round++ { // each may find another damaged segment
-		silent := d.group.keeper(d.seat).Fill(ctx)
-		if since := h.Reach().Since(d.inHistory()); at.Before(since) || round == undoRounds {
-			return tooEarly(d.key, since, silent)
-		}
-		err = undo()
-	}
+	})
 	if err != nil && !d.valid() {
 		return d.gone()
+	}
+	return err
+}
+
+// fillingHoles calls read, which needs the history of a database since a time. If that has a hole,
+// it asks the other replicas for the missing changes, and calls read again.
+func (g *Group) fillingHoles(ctx context.Context, s *seat, k history.Key, at time.Time, read func() error) error {
+	err := read()
+	for round := 0; errors.Is(err, history.ErrHole); round++ { // each may find another damaged segment
+		silent := g.keeper(s).Fill(ctx)
+		since := s.State.history.Load().Reach().Since(k)
+		if err = read(); errors.Is(err, history.ErrHole) && (at.Before(since) || round == undoRounds) {
+			return tooEarly(key{k.Provider, k.Name}, since, silent)
+		}
 	}
 	return err
 }
@@ -144,5 +211,7 @@ func (f *fsm) viewOf(s *stored) (history.State, pages.View) {
 // viewLocked is viewOf with the lock applying held.
 func (f *fsm) viewLocked(s *stored) (history.State, pages.View) {
 	view := s.file.View()
-	return history.State{Key: s.inHistory(), Content: view, Index: f.applied.Load(), Sum: view.State.Sum, Owner: s.owner}, view
+	return history.State{
+		Key: s.inHistory(), Content: view, Index: f.applied.Load(), Sum: view.State.Sum, Owner: s.owner, Changed: s.changed,
+	}, view
 }

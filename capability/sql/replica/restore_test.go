@@ -180,7 +180,7 @@ func TestCopiesDoNotDisplaceTheHistory(t *testing.T) {
 	for _, target := range []string{"a", "b", "c", "d", "e"} {
 		restore(target)
 	}
-	must(t, second(n.Delete(t.Context(), "sql", "db")))
+	must(t, second(n.Delete(t.Context(), "sql", "db", nil)))
 	restore("db")
 	c.wantVersions([]version{empty, full})
 }
@@ -207,7 +207,7 @@ func TestDeletionKeepsItsDeadlineAtTheCostOfALargeHistory(t *testing.T) {
 		{"large", 2 << 20, hurried{t.Context()}, false},
 	} {
 		c.do(one.name, fmt.Sprintf("CREATE TABLE t(v); INSERT INTO t VALUES (randomblob(%d))", one.size))
-		undo, err := c.leader().Delete(one.ctx, "sql", one.name)
+		undo, err := c.leader().Delete(one.ctx, "sql", one.name, nil)
 		if err != nil || undo.IsZero() == one.undoable {
 			t.Errorf("the deletion of %s returned %v, %v", one.name, undo, err)
 		}

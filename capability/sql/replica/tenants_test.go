@@ -174,7 +174,7 @@ func TestQuotaOfOneAppLeavesOthersAlone(t *testing.T) {
 	must(t, err)
 	must(t, n.Load(t.Context(), "sql", "b", bytes.NewReader(file), 1<<30)) // which keeps the owner
 	n.as(t, "shop", "d").fails(create, capability.Exhausted, refusal)
-	must(t, second(n.Delete(t.Context(), "sql", "b")))
+	must(t, second(n.Delete(t.Context(), "sql", "b", nil)))
 	n.as(t, "shop", "d").do(create)
 	must(t, second(n.LoadFor(t.Context(), Replacement{Owner: "shop"}, "sql", "b", bytes.NewReader(file), 1<<30)))
 	all, err := n.List(t.Context())
@@ -215,6 +215,6 @@ func TestClusterHasALimitOfDatabases(t *testing.T) {
 	if err := n.Load(t.Context(), "sql", "c", bytes.NewReader(file), 1<<30); err == nil || !strings.Contains(err.Error(), refusal) {
 		t.Errorf("a load returned %v", err)
 	}
-	must(t, second(n.Delete(t.Context(), "sql", "a")))
+	must(t, second(n.Delete(t.Context(), "sql", "a", nil)))
 	must(t, n.Load(t.Context(), "sql", "c", bytes.NewReader(file), 1<<30))
 }

@@ -66,7 +66,7 @@ func TestPausedTransactionOfAProcess(t *testing.T) {
 	step.want("COMMIT; SELECT v FROM t", "1")
 
 	process, _ = scene("deleted")
-	if _, err := n.Delete(t.Context(), "sql", "deleted"); err != nil {
+	if _, err := n.Delete(t.Context(), "sql", "deleted", nil); err != nil {
 		t.Error(err)
 	}
 	process.fails("COMMIT", capability.Conflict, "because it was idle")
