@@ -50,6 +50,9 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 			"or list what the app doesn't need in %s", p.summary(), projectIgnoreFile)
 	}
 	fmt.Fprintf(c.IO.Err, "the project has %s\n", output.Clean(p.summary()))
+	if len(p.notInImage) > 0 {
+		fmt.Fprintf(c.IO.Err, ".dockerignore leaves out these directories: %s\n", output.Clean(strings.Join(p.notInImage, ", ")))
+	}
 	if len(p.databases) > 0 {
 		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process", someOf(p.databases))
 	}

@@ -22,12 +22,16 @@ import (
 var (
 	envName     = regexp.MustCompile(`^#?\.env[^a-z]|\.env([~#]|\.(bak|backup|old|orig|save|swp|local))?$`)
 	exampleName = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist|schema)($|[._-])`)
+	// templateName matches the examples that are surely meant for a repository.
+	templateName = regexp.MustCompile(`^(\.env(\.\w+)?[._-](example|sample|template|schema|defaults)|` +
+		`\.?(example|sample|template)\.env)$`)
 )
 
-// IsEnvFile reports whether a path has a name like .env. No project is deployed with such a file.
+// IsEnvFile reports whether a path has a name like .env, and is no template. No project is
+// deployed with such a file.
 func IsEnvFile(name string) bool {
 	base := strings.ToLower(path.Base(name))
-	return strings.Contains(base, ".env") && envName.MatchString(base)
+	return strings.Contains(base, ".env") && envName.MatchString(base) && !templateName.MatchString(base)
 }
 
 func hasVariables(name string) bool {

@@ -28,6 +28,7 @@ type project struct {
 
 	own, packages []projectFile // outside and inside of node_modules
 	databases     []string      // they are left out
+	notInImage    []string      // the directories at the top that .dockerignore leaves out
 	withheld      []string      // own files and links that never travel
 }
 
@@ -70,6 +71,9 @@ func readProject(dir, module string, private []string) (_ *project, err error) {
 			p.own, p.packages = slices.DeleteFunc(p.own, isTarget), slices.DeleteFunc(p.packages, isTarget)
 		}
 	}
+	p.notInImage = slices.DeleteFunc(p.notInImage, func(dir string) bool {
+		return slices.ContainsFunc(p.own, func(f projectFile) bool { return isWithin(f.name, dir) })
+	})
 	return p, nil
 }
 
@@ -141,6 +145,9 @@ func (p *project) add(dir string, info fs.FileInfo, inDocker, inPackages bool) e
 	kept := p.rules.keep(name, inDocker)
 	switch file := (projectFile{name, info.Size(), info.ModTime().UnixNano(), info.Mode()}); {
 	case !kept:
+		if dir == "" && info.IsDir() && name[0] != '.' && p.rules.keep(name+anyName, true) {
+			p.notInImage = append(p.notInImage, name)
+		}
 	case isPackage:
 		p.packages = append(p.packages, file)
 	case info.Mode().IsRegular() && isDatabase(p.local(name)):
@@ -175,7 +182,7 @@ func (p *project) neverTravels(name string, info fs.FileInfo) bool {
 	case ".git", ".env", ".npmrc", ".yarnrc", ".yarnrc.yml", ".netrc", ".wasmatrix", "wasmatrix.yaml", "wasmatrix.yml":
 		return true
 	}
-	return strings.HasPrefix(base, ".env.") || IsEnvFile(base) && !info.IsDir() ||
+	return strings.HasPrefix(base, ".env.") && !info.Mode().IsRegular() || IsEnvFile(base) && !info.IsDir() ||
 		strings.HasPrefix(base, ".envrc") || strings.HasPrefix(base, ".dev.vars") ||
 		strings.HasSuffix(name, "node_modules/.cache") || strings.HasSuffix(name, "node_modules/.vite") ||
 		info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 ||

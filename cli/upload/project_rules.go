@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,6 +30,15 @@ type projectRule struct {
 var starsInName = regexp.MustCompile(`\*\*([^/*])`)
 
 var firstLiteral = regexp.MustCompile(`^[*?/]*([\w.-]*)`)
+
+// anyName stands for each file of a directory. Only wildcards match it.
+const anyName = "/\x00"
+
+// DockerEmpties reports whether a project's .dockerignore leaves out the content of a directory.
+func DockerEmpties(project, dir string) bool {
+	rules, _ := readRules(filepath.Join(project, ".dockerignore")) // the deploy reports the error
+	return rules.empty(dir)
+}
 
 // readRules returns no rules if the file doesn't exist.
 func readRules(file string) (all projectRules, _ error) {
@@ -75,12 +85,17 @@ func (all projectRules) forBuild(module string) (dir string, rest projectRules) 
 	names := strings.Split(module, "/")
 	for _, name := range names[:len(names)-1] {
 		dir = path.Join(dir, name)
-		anyFile := dir + "/\x00" // only wildcards match it
-		if !all.keep(anyFile, true) && !slices.ContainsFunc(all, func(r projectRule) bool { return r.keepsSourcesIn(dir) }) {
+		anyFile := dir + anyName
+		if all.empty(dir) {
 			return dir, slices.DeleteFunc(slices.Clone(all), func(r projectRule) bool { return r.matches(anyFile) })
 		}
 	}
 	return "", nil
+}
+
+// empty reports whether the rules keep no sources in a directory.
+func (all projectRules) empty(dir string) bool {
+	return !all.keep(dir+anyName, true) && !slices.ContainsFunc(all, func(r projectRule) bool { return r.keepsSourcesIn(dir) })
 }
 
 func (r projectRule) matches(name string) bool {

@@ -109,7 +109,7 @@ func TestSecretsStayBehindUnderOtherNames(t *testing.T) {
 
 func TestEnvFileIsEmptyIfTheGuestGetsItsVariables(t *testing.T) {
 	req := newProject(t)
-	writeTo(t, req, ".env .env.example config/a.env vars", "PIN=sesame\nMODE=a\nNONE=")
+	writeTo(t, req, ".env .env.dist config/a.env vars", "PIN=sesame\nMODE=a\nNONE=")
 	writeTo(t, req, ".env.local", "PIN=sesame\nLOST=1")
 	req.Private = []string{filepath.Join(req.Project, "vars")}
 	req.Spec.Secrets, req.Spec.Env = map[string]string{"PIN": "pin"}, map[string]string{"MODE": ""}
