@@ -123,6 +123,9 @@ func adoptProject(c *cli.Context, dir string) error {
 	for _, command := range copyData {
 		fmt.Fprintf(c.App.Writer, "    %s\n", output.Clean(command))
 	}
+	if app.HasDatabases {
+		fmt.Fprint(c.App.Writer, "\n`volume put` asks before it replaces the database that the app has created. Scripts need --yes.\n")
+	}
 	for _, note := range app.Notes {
 		user.Note("%s", note)
 	}

@@ -72,7 +72,7 @@ func readNodeProject(dir string) (*project, error) {
 	if err != nil {
 		return nil, invalid("%s", err)
 	}
-	n.guestDir = projectDir
+	n.App, n.guestDir = appName(filepath.Base(dir)), projectDir
 	if n.manifest.Scripts["build"] != "" {
 		n.Builds = []string{n.packageManager() + " run build"}
 	}
@@ -84,9 +84,13 @@ func readNodeProject(dir string) (*project, error) {
 			n.notef("%s is a guess: %s", n.Module, err)
 		}
 	}
+	if n.outsidePackage() == "" { // a bundle lacks the files of migrations
+		n.takeMigrations()
+	}
 	if err := cmp.Or(n.takeDotEnv(), n.findData()); err != nil {
 		return nil, invalid("%s", err)
 	}
+	n.migrateCopies()
 	if outside := n.outsidePackage(); outside != "" {
 		n.useBundle(outside)
 	} else if len(n.manifest.Dependencies) > 0 && !n.has("node_modules") {
@@ -94,6 +98,9 @@ func readNodeProject(dir string) (*project, error) {
 	}
 	if n.uses(svelteAdapter) && n.env["ORIGIN"] == "" && !slices.Contains(n.secrets, "ORIGIN") {
 		n.notef("without HTTPS, SvelteKit refuses forms unless the variable ORIGIN has the app's URL")
+	}
+	if n.uses("express-session") && n.env["NODE_ENV"] == "" && !slices.Contains(n.secrets, "NODE_ENV") {
+		n.notef("NODE_ENV is production after a deploy, so the app may accept logins only over HTTPS")
 	}
 	return &n.project, nil
 }

@@ -27,6 +27,7 @@ var (
 	dataName    = regexp.MustCompile(`^(\.?data|storage|files|media|sessions|(db|data|database)\.json)$`)
 	logName     = regexp.MustCompile(`^logs?$|\.log$`)
 	codeName    = regexp.MustCompile(`\.([cm]?[jt]sx?|svelte|vue|ejs|pug|hbs|njk|html)$`)
+	scriptName  = regexp.MustCompile(`\.[cm]?js$`)
 	// withoutData matches the directories of tools, tests and builds.
 	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nx)|tests?|__tests__|fixtures)$`)
 	localHost   = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
@@ -84,7 +85,7 @@ func (n *nodeProject) takeOtherEnvFiles(server map[string]string) error {
 			if own[name] != "" && own[name] != server[name] && step.env[name] == "" {
 				n.steps[i].ownSecrets = append(n.steps[i].ownSecrets, name)
 				n.notef("before the deploy, store %s of %s with `wasmatrix secret set %s`",
-					name, strings.Join(step.envFiles, " or "), stepSecret(appName(filepath.Base(n.dir)), i, name))
+					name, strings.Join(step.envFiles, " or "), stepSecret(n.App, i, name))
 			}
 		}
 	}
@@ -139,9 +140,13 @@ func (n *nodeProject) findData() error {
 	for line := range strings.Lines(string(text)) {
 		untracked[strings.Trim(line, "/* \r\n")] = true
 	}
+	mounted := n.mountPoints()
+	for _, name := range mounted {
+		untracked[name], n.mkdir = true, append(n.mkdir, projectDir+"/"+name)
+	}
 	err = fs.WalkDir(os.DirFS(n.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		base := path.Base(name)
-		switch uploads := uploadsName.MatchString(base); {
+		switch uploads := uploadsName.MatchString(base) || slices.Contains(mounted, name) && !logName.MatchString(base); {
 		case err != nil:
 			n.notef("can't look for data: %s", err)
 		case entry.IsDir() && withoutData.MatchString(base):
@@ -168,6 +173,7 @@ func (n *nodeProject) findData() error {
 	for line := range strings.Lines(string(text)) {
 		n.ignoreFutureData(strings.TrimSpace(line))
 	}
+	n.mkdir = slices.Compact(slices.Sorted(slices.Values(n.mkdir)))
 	return err
 }
 
@@ -260,5 +266,5 @@ func (a *Adopted) Commands() (deploy string, copyData []string) {
 	for _, name := range a.Data {
 		copyData = append(copyData, "wasmatrix volume put "+shellLine([]string{a.App + ".web", "./" + name, a.guestDir + "/" + name}))
 	}
-	return shellLine(args), copyData
+	return shellLine(args), append(copyData, a.afterCopy...)
 }

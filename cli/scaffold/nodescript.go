@@ -54,6 +54,8 @@ type program struct {
 
 	envFiles   []string // later ones win
 	ownSecrets []string // the variables of a step whose values the server must not get
+	migrates   bool     // it applies pending migrations, and does nothing else
+	onRequest  bool     // releases skip this step
 }
 
 // expandScript returns the commands of a script of the package, after those of its pre script.
@@ -186,7 +188,7 @@ func (n *nodeProject) takeBuild(c dockerfile.Command) bool {
 // programOf returns how a guest runs a command, or an error that says why it can't.
 func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
 	name := c.Args[0]
-	p = program{args: c.Args[1:], env: n.variablesOf(c)}
+	p = program{args: c.Args[1:], env: n.variablesOf(c), migrates: migrationTool.MatchString(shellLine(c.Args))}
 	options, _ := cutOptions(strings.Fields(p.env["NODE_OPTIONS"]), nodeOptions)
 	switch {
 	case c.Conditional || !dockerfile.Known(c.Args...):

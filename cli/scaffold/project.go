@@ -72,8 +72,10 @@ type Adopted struct {
 	// Builds are shell commands. EnvFiles have the values of the secrets, and Data are the uploads and
 	// databases that exist. Both are relative to the project.
 	Builds, EnvFiles, Data []string
+	HasDatabases           bool // among the Data
 
-	guestDir string // where the process sees the project; "" if it sees only chosen files
+	guestDir  string   // where the process sees the project; "" if it sees only chosen files
+	afterCopy []string // commands
 }
 
 // Adopt writes the app file for such a project.
@@ -135,6 +137,9 @@ func (p *project) appFile() (text string) {
 	for n, step := range p.steps {
 		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
 		text += p.settings(step, "release-step: true")
+		if step.onRequest {
+			text += "    count: 0 # remove this line to run it for each release\n"
+		}
 		if len(step.ownSecrets) > 0 {
 			text += "    secret:\n"
 		}
@@ -145,8 +150,10 @@ func (p *project) appFile() (text string) {
 	return text
 }
 
+func stepName(app string, index int) string { return fmt.Sprintf("%s.step-%d", app, index+1) }
+
 func stepSecret(app string, index int, variable string) string {
-	return fmt.Sprintf("%s.step-%d.%s", app, index+1, variable)
+	return stepName(app, index) + "." + variable
 }
 
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
