@@ -51,13 +51,15 @@ type Alert struct {
 	URL string `json:"url"`
 	// Why the last message has failed.
 	Error string `json:"error"`
+	// The status page in its links; empty for that of the node that sends.
+	Page string `json:"page"`
 }
 
 // FromAlerts converts receivers. The result is never nil.
 func FromAlerts(alerts ...*pb.Alert) []Alert {
 	all := make([]Alert, 0, len(alerts))
 	for _, a := range alerts {
-		all = append(all, Alert{a.GetName(), a.GetFormat(), a.GetUrl(), a.GetError()})
+		all = append(all, Alert{a.GetName(), a.GetFormat(), a.GetUrl(), a.GetError(), a.GetPage()})
 	}
 	return all
 }

@@ -35,6 +35,10 @@ func alertCommand() *cli.Command {
 						Usage: "`FORMAT` of the receiver: webhook, slack, discord, ntfy or heartbeat",
 					},
 					&cli.StringFlag{Name: "name", DefaultText: "the format", Usage: "a `TEXT` that names the receiver, or the one to replace"},
+					&cli.StringFlag{
+						Name: "page", EnvVars: flags.Env("page"), DefaultText: "the address of the node that sends",
+						Usage: "`URL` of the status page, for the links in messages",
+					},
 				),
 				Action: client.Action(addAlert),
 			},
@@ -60,12 +64,15 @@ func addAlert(ctx context.Context, c *client.Client) error {
 		return usage.Errorf(c.Context, "%s", err)
 	}
 	resp, err := client.Ask(ctx, c, c.Alerts.AddAlert, &pb.AddAlertRequest{
-		Url: address, Name: c.String("name"), Format: c.String("format"),
+		Url: address, Name: c.String("name"), Format: c.String("format"), Page: c.String("page"),
 	})
 	if err != nil {
 		return client.ExplainOldLeader(err)
 	}
 	a := api.FromAlerts(resp.GetAlert())[0]
+	if a.Page == "" && c.String("page") != "" {
+		c.IO.Note("the leader's version ignores --page; add the receiver again after the upgrade")
+	}
 	return c.IO.Result(a, "added the %s at %s; try it with `wasmatrix alert test %s`", a.Format+" receiver", a.URL, a.Name)
 }
 

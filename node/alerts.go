@@ -13,9 +13,13 @@ import (
 
 // openAlerts creates what tells people about problems.
 func (n *node) openAlerts(context.Context) error {
+	scheme := "https://"
+	if n.access == nil {
+		scheme = "http://"
+	}
 	n.alerts = alert.New(alert.Config{
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Path: filepath.Join(n.cfg.DataDir, "alerts"), Control: n.control,
-		Metadata: n.fsm, Apply: n.cluster.Apply, Event: n.agent.RecordEvent, Log: n.cfg.Log,
+		Metadata: n.fsm, Apply: n.cluster.Apply, Event: n.agent.RecordEvent, Log: n.cfg.Log, Page: scheme + n.addr(n.cfg.HTTPPort),
 		Voters: func() (others []pb.AlertServiceClient) {
 			for _, id := range slices.Concat(n.cluster.Voters(), n.cluster.Standbys()) {
 				known, _ := n.fsm.Node(id)

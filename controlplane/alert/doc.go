@@ -8,5 +8,5 @@
 // partition, each side has a speaker.
 //
 // There is no queue. A message has all that its receiver hasn't heard, so one that is delayed only
-// gets longer.
+// gets longer. Critical problems overtake a message that is delayed.
 package alert

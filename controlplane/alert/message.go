@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"mime"
 	"net/http"
 	"net/url"
@@ -58,46 +59,76 @@ func formatOf(address, wanted string) (string, error) {
 	return webhook, nil
 }
 
-// message is what a receiver is told at once. A webhook gets it as JSON.
-type message struct {
-	Cluster string        `json:"cluster"`
-	Node    string        `json:"node"`
-	Title   string        `json:"title"`
-	Text    string        `json:"text"`
-	Began   []api.Problem `json:"began"`
-	Ended   []api.Problem `json:"ended"`
+// mostPage limits the URL of the status page, in bytes, so that short messages have room for it.
+const mostPage = 200
+
+// pageOf checks the URL of the status page, which may be empty, and removes its final slash.
+func pageOf(address string) (string, error) {
+	if address = strings.TrimSpace(address); address == "" {
+		return "", nil
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" ||
+		strings.ContainsAny(address, "?#@<>") || len(u.String()) > mostPage {
+		return "", errors.New("want the status page as a short URL without a password or a query, like https://status.example.com")
+	}
+	return strings.TrimRight(u.String(), "/"), nil
 }
 
+// message is what a receiver is told at once. A webhook gets it as JSON.
+type message struct {
+	Cluster string   `json:"cluster"`
+	Node    string   `json:"node"`
+	Title   string   `json:"title"`
+	Text    string   `json:"text"`
+	URL     string   `json:"url"` // of the status page
+	Began   []linked `json:"began"`
+	Ended   []linked `json:"ended"`
+
+	lines []line
+}
+
+// linked is a problem with the URL of the page that says more.
+type linked struct {
+	api.Problem
+
+	URL string `json:"url"`
+}
+
+// line is a text that may be from a guest, and an optional link, which isn't.
+type line struct{ text, url string }
+
 // messageOf returns the message for some notices, or a test for none.
-func (s *Service) messageOf(news []*pb.Notice) message {
-	var began, ended problem.List
+func (s *Service) messageOf(to *pb.Alert, news []*pb.Notice) message {
+	page := cmp.Or(to.GetPage(), s.cfg.Page)
+	m := message{
+		Cluster: cmp.Or(s.cfg.Metadata.ClusterName(), "wasmatrix"), Node: s.cfg.NodeName, URL: page + "/",
+		Began: []linked{}, Ended: []linked{},
+	}
+	var ends []line
 	for _, n := range news {
+		p := n.GetProblem()
+		one := linked{api.FromProblems(problem.List{p})[0], page + cmp.Or(p.GetLink(), "/")}
 		if n.GetEnded() {
-			ended = append(ended, n.GetProblem())
+			what, _, _ := strings.Cut(oneLine(p.GetText()), ": ")
+			ends = append(ends, line{text: fmt.Sprintf("RESOLVED: %s (since %s UTC)", what, p.GetSince().AsTime().Format("Jan 2 15:04"))})
+			m.Ended = append(m.Ended, one)
 		} else {
-			began = append(began, n.GetProblem())
+			m.lines = append(m.lines, line{strings.ToUpper(p.GetLevel()) + ": " + oneLine(p.GetText()), one.URL})
+			m.Began = append(m.Began, one)
 		}
 	}
-	m := message{
-		Cluster: cmp.Or(s.cfg.Metadata.ClusterName(), "wasmatrix"), Node: s.cfg.NodeName,
-		Began: api.FromProblems(began), Ended: api.FromProblems(ended),
+	if m.lines = append(m.lines, ends...); len(m.lines) == 0 {
+		m.lines = []line{{text: "TEST: Problems of this cluster will be reported here"}}
 	}
-	var lines []string
-	for _, p := range began {
-		lines = append(lines, strings.ToUpper(p.GetLevel())+": "+oneLine(p.GetText()))
+	if len(m.Began) == 0 {
+		m.lines[len(m.lines)-1].url = m.URL
 	}
-	for _, p := range ended {
-		what, _, _ := strings.Cut(oneLine(p.GetText()), ": ")
-		lines = append(lines, fmt.Sprintf("RESOLVED: %s (since %s UTC)", what, p.GetSince().AsTime().Format("Jan 2 15:04")))
+	m.Title = fmt.Sprintf("[%s] %.100s", m.Cluster, strings.Join(strings.SplitN(m.lines[0].text, ": ", 3)[:2], ": "))
+	if len(m.lines) > 1 {
+		m.Title += fmt.Sprintf(", and %d more", len(m.lines)-1)
 	}
-	if lines == nil {
-		lines = []string{"TEST: Problems of this cluster will be reported here"}
-	}
-	m.Title = fmt.Sprintf("[%s] %.100s", m.Cluster, strings.Join(strings.SplitN(lines[0], ": ", 3)[:2], ": "))
-	if len(lines) > 1 {
-		m.Title += fmt.Sprintf(", and %d more", len(lines)-1)
-	}
-	m.Text = fmt.Sprintf("Node %s of cluster %s reports:\n%s", m.Node, m.Cluster, strings.Join(lines, "\n"))
+	m.Text = m.within(math.MaxInt, unescaped)
 	return m
 }
 
@@ -106,39 +137,46 @@ func oneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }), " ")
 }
 
-// within shortens a text to about a size.
-func within(text string, size int) string {
-	if len(text) <= size {
-		return text
+// within returns the text of a message in at most size bytes. It neither escapes nor cuts links.
+func (m message) within(size int, escaper *strings.Replacer) string {
+	rest := "…\nThe status page lists all problems: " + m.URL
+	var all strings.Builder
+	all.WriteString(escaper.Replace(fmt.Sprintf("Node %s of cluster %s reports:", m.Node, m.Cluster)))
+	for _, l := range m.lines {
+		text, link := "\n"+escaper.Replace(l.text), strings.TrimSuffix("\n"+l.url, "\n")
+		if room := size - len(rest) - all.Len(); len(text)+len(link) >= room {
+			return all.String() + strings.ToValidUTF8(text[:min(len(text), max(room, 1))], "") + rest
+		}
+		all.WriteString(text + link)
 	}
-	return strings.ToValidUTF8(text[:size], "") + "…\nwasmatrix status --check lists all problems."
+	return all.String()
 }
 
 var (
+	unescaped      = strings.NewReplacer()
 	slackEscaper   = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 	discordEscaper = strings.NewReplacer(`\`, `\\`, "[", `\[`, "<", `\<`, "*", `\*`, "_", `\_`, "~", `\~`, "|", `\|`, "`", "\\`")
 )
 
-// send makes one attempt. No text can mention people or hide a link.
-func (s *Service) send(ctx context.Context, to *pb.Alert, m message) error {
+// post makes one attempt over HTTP. No text can mention people or hide a link.
+func (s *Service) post(ctx context.Context, to *pb.Alert, m message) error {
 	var shape any = m
 	switch to.GetFormat() {
-	case mailed:
-		return sendMail(ctx, to.GetUrl(), m, nil)
 	case heartbeat:
 		return notify.Send(ctx, s.cfg.Version, http.MethodGet, to.GetUrl(), nil, nil)
 	case ntfy:
 		header := http.Header{"Title": {mime.BEncoding.Encode("utf-8", m.Title)}, "Content-Type": {"text/plain; charset=utf-8"}}
+		header.Set("Click", cmp.Or(m.lines[0].url, m.URL))
 		if len(m.Began) > 0 && m.Began[0].Level == problem.Critical {
 			header.Set("Priority", "high")
 		}
-		return notify.Send(ctx, s.cfg.Version, http.MethodPost, to.GetUrl(), header, []byte(within(m.Text, chatText)))
+		return notify.Send(ctx, s.cfg.Version, http.MethodPost, to.GetUrl(), header, []byte(m.within(chatText, unescaped)))
 	case slack:
-		shape = map[string]any{"text": within(slackEscaper.Replace(m.Text), chatText), "unfurl_links": false}
+		shape = map[string]any{"text": m.within(chatText, slackEscaper), "unfurl_links": false}
 	case discord:
 		const suppressEmbeds = 1 << 2
 		shape = map[string]any{
-			"content": within(discordEscaper.Replace(m.Text), discordText), "flags": suppressEmbeds,
+			"content": m.within(discordText, discordEscaper), "flags": suppressEmbeds,
 			"allowed_mentions": map[string][]string{"parse": {}},
 		}
 	}

@@ -27,11 +27,11 @@ const (
 // beginsAfter returns how long a problem must last. Some are a normal part of deploys and restarts.
 func beginsAfter(p *pb.Problem) time.Duration {
 	switch p.GetKind() {
-	case problem.Job, problem.Schedule, problem.Backup:
+	case problem.Job, problem.Schedule, problem.Alarm:
 		return 0
 	case problem.Quorum, problem.Disk, problem.Quota:
 		return checkEvery / 2
-	case problem.Node, problem.Route:
+	case problem.Node, problem.Route, problem.Backup:
 		return 15 * time.Second
 	case problem.Version:
 		return time.Hour
@@ -83,7 +83,8 @@ func (ns *notices) observe(open problem.List, now time.Time) (news []*pb.Notice)
 		present[key] = true
 		last := ns.all[noticeKey{problem: key}]
 		worse := p.GetLevel() == problem.Critical && last.GetProblem().GetLevel() != problem.Critical
-		if (last == nil || last.GetEnded() || worse) && now.Sub(p.GetSince().AsTime()) >= beginsAfter(p) {
+		lasting := now.Sub(p.GetSince().AsTime()) >= max(beginsAfter(p), p.GetGrace().AsDuration())
+		if (last == nil || last.GetEnded() || worse) && lasting {
 			again := last.GetEnded() && now.Sub(last.GetAt().AsTime()) < repeatedWithin
 			news = append(news, &pb.Notice{Problem: p, At: after(last), Repeated: again})
 		}
@@ -103,24 +104,39 @@ func (ns *notices) observe(open problem.List, now time.Time) (news []*pb.Notice)
 	return news
 }
 
-// receiverOf identifies a receiver. One that is added again hears all open problems.
-func receiverOf(a *pb.Alert) string {
-	return fmt.Sprint(a.GetName(), " ", a.GetAddedAt().AsTime().UnixNano())
+// receiverOf identifies a receiver, or one of its recipients. A receiver that is added again hears
+// all open problems.
+func receiverOf(a *pb.Alert, recipient string) string {
+	return strings.TrimSuffix(fmt.Sprint(a.GetName(), " ", a.GetAddedAt().AsTime().UnixNano(), " ", recipient), " ")
 }
 
-// unheard returns the notices to merge once a receiver has heard them, the worst first.
-func (ns *notices) unheard(a *pb.Alert) (all []*pb.Notice) {
+// unheard returns what a recipient of a receiver hasn't heard, the worst first.
+func (ns *notices) unheard(a *pb.Alert, recipient string) (all []*pb.Notice) {
 	for _, n := range ns.list() {
-		at, heard := n.GetAt().AsTime(), ns.all[noticeKey{receiverOf(a), problem.Key(n.GetProblem())}]
+		if n.GetReceiver() != "" {
+			continue
+		}
+		at, key := n.GetAt().AsTime(), problem.Key(n.GetProblem())
+		heard := ns.all[noticeKey{receiverOf(a, ""), key}]
+		if alone := ns.all[noticeKey{receiverOf(a, recipient), key}]; alone.GetAt().AsTime().After(heard.GetAt().AsTime()) {
+			heard = alone
+		}
 		past := n.GetEnded() && heard == nil && at.Before(a.GetAddedAt().AsTime())
 		own := n.GetProblem().GetKind() == problem.Alert && n.GetProblem().GetSubject() == a.GetName()
-		if n.GetReceiver() == "" && at.After(heard.GetAt().AsTime()) && !past && !own {
-			n = proto.CloneOf(n)
-			n.Receiver = receiverOf(a)
+		if at.After(heard.GetAt().AsTime()) && !past && !own {
 			all = append(all, n)
 		}
 	}
 	return all
+}
+
+// hear records that a receiver has heard some notices.
+func (ns *notices) hear(receiver string, news []*pb.Notice) {
+	for _, n := range news {
+		n = proto.CloneOf(n)
+		n.Receiver = receiver
+		ns.merge(n)
+	}
 }
 
 // forget removes all notices of the problems that have ended long ago.

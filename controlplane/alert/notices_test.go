@@ -61,15 +61,15 @@ func TestProblemThatCannotBeCheckedStaysOpen(t *testing.T) {
 func TestNewSpeakerWithASlowClockTellsOnlyTheEnd(t *testing.T) {
 	old, next, to := newTimeline(), newTimeline(), &pb.Alert{Name: "chat"}
 	old.during(time.Minute, problem.Job)
-	old.merge(old.unheard(to)...)
+	old.hear(receiverOf(to, ""), old.unheard(to, ""))
 	next.merge(old.list()...)
 	next.now = next.now.Add(-time.Hour)
-	if told := next.during(time.Minute, problem.Job) + words(next.unheard(to)); told != "" {
+	if told := next.during(time.Minute, problem.Job) + words(next.unheard(to, "")); told != "" {
 		t.Errorf("it repeats %s", told)
 	}
 	next.during(time.Minute)
-	if next.merge(old.list()...); words(next.unheard(to)) != "-job" {
-		t.Error(next.unheard(to))
+	if next.merge(old.list()...); words(next.unheard(to, "")) != "-job" {
+		t.Error(next.unheard(to, ""))
 	}
 }
 
@@ -77,7 +77,7 @@ func TestOnlyAReceiverThatWasAwayHearsOfPastProblems(t *testing.T) {
 	l := newTimeline()
 	l.during(time.Minute, problem.Disk, problem.Job)
 	l.during(time.Minute, problem.Job)
-	away, added := words(l.unheard(&pb.Alert{})), words(l.unheard(&pb.Alert{AddedAt: timestamppb.New(l.now)}))
+	away, added := words(l.unheard(&pb.Alert{}, "")), words(l.unheard(&pb.Alert{AddedAt: timestamppb.New(l.now)}, ""))
 	if l.during(25 * time.Hour); away != "-disk+job" || added != "+job" || len(l.all) > 0 {
 		t.Errorf("they hear %s and %s, and %d notices stay", away, added, len(l.all))
 	}

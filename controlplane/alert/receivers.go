@@ -28,6 +28,9 @@ func (s *Service) AddAlert(ctx context.Context, req *pb.AddAlertRequest) (*pb.Ad
 	if a.Format, err = formatOf(a.GetUrl(), req.GetFormat()); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	if a.Page, err = pageOf(req.GetPage()); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
 	if a.GetName() != "" && !fact.ValidName(a.GetName()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "name %.80q: want 1 to 64 letters, digits, dots, dashes or underscores", a.GetName())
 	}
@@ -108,17 +111,19 @@ func (s *Service) described() (all []*pb.Alert) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range now.GetAll() {
-		all = append(all, describe(a, s.senderLocked(a).failed))
+		all = append(all, describe(a, s.failuresLocked(a)))
 	}
 	return all
 }
 
 // describe returns a receiver without its secrets.
-func describe(a *pb.Alert, failed error) *pb.Alert {
-	shown := &pb.Alert{Name: a.GetName(), Format: a.GetFormat(), Url: notify.Shown(a.GetUrl())}
-	if failed != nil {
-		shown.Error = strings.ToValidUTF8(fmt.Sprintf("%.300s", failed), "?")
+func describe(a *pb.Alert, failures []error) *pb.Alert {
+	shown := &pb.Alert{Name: a.GetName(), Format: a.GetFormat(), Url: notify.Shown(a.GetUrl()), Page: a.GetPage()}
+	var texts []string
+	for _, err := range failures {
+		texts = append(texts, err.Error())
 	}
+	shown.Error = strings.ToValidUTF8(fmt.Sprintf("%.300s", strings.Join(slices.Compact(texts), "; ")), "?")
 	return shown
 }
 
@@ -133,10 +138,14 @@ func (s *Service) TestAlerts(ctx context.Context, req *pb.TestAlertsRequest) (*p
 	var sending sync.WaitGroup
 	for n, a := range all {
 		sending.Go(func() {
-			err := s.send(ctx, a, s.messageOf(nil))
+			d := &delivery{to: a, recipients: recipientsOf(a)}
+			results := s.send(ctx, d)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			all[n], s.senderLocked(a).failed = describe(a, err), err
+			for k, recipient := range d.recipients {
+				s.senderLocked(a, recipient).failed = results[k]
+			}
+			all[n] = describe(a, s.failuresLocked(a))
 		})
 	}
 	sending.Wait()

@@ -5,17 +5,13 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
-	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -25,8 +21,6 @@ const (
 	checkEvery     = 5 * time.Second
 	heartbeatEvery = time.Minute
 	shareWithin    = time.Second
-	// A receiver gets atOnce messages, and then one in each messageEvery. A lost quorum doesn't wait.
-	atOnce, messageEvery = 6, 5 * time.Minute
 )
 
 // Control is the control plane of this node.
@@ -40,6 +34,7 @@ type Control interface {
 type Config struct {
 	NodeName, Version string
 	Path              string // of its file
+	Page              string // the URL of this node's status page, without a final slash
 	Control           Control
 	Metadata          *raftfsm.FSM
 	Apply             func(context.Context, *pb.Command) error
@@ -61,15 +56,6 @@ type Service struct {
 	notices *notices
 	open    problem.List       // nil unless this node speaks
 	senders map[string]*sender // by receiverOf
-}
-
-// sender paces the messages to one receiver.
-type sender struct {
-	limit  *rate.Limiter
-	again  retry.Backoff
-	next   time.Time
-	busy   bool
-	failed error
 }
 
 // New reads the file. If that is damaged, open problems may be reported again.
@@ -119,59 +105,13 @@ func (s *Service) speakLocked(ctx context.Context, alerts []*pb.Alert, sending *
 			Details: map[string]string{"level": p.GetLevel(), "subject": p.GetSubject(), "text": p.GetText()}})
 	}
 	for _, a := range alerts {
-		to := s.senderLocked(a)
-		news, due := s.dueLocked(a, to)
-		if !due {
-			continue
+		for _, d := range s.dueLocked(a) {
+			sending.Go(func() {
+				s.sent(d, s.send(ctx, d))
+				s.share(ctx)
+				s.save(ctx)
+			})
 		}
-		to.busy = true
-		sending.Go(func() {
-			s.sent(a, to, news, s.send(ctx, a, s.messageOf(news)))
-			s.share(ctx)
-			s.save(ctx)
-		})
-	}
-}
-
-func (s *Service) senderLocked(a *pb.Alert) *sender {
-	if s.senders[receiverOf(a)] == nil {
-		s.senders[receiverOf(a)] = &sender{
-			limit: rate.NewLimiter(rate.Every(messageEvery), atOnce), again: retry.Backoff{First: time.Second, Most: time.Minute},
-		}
-	}
-	return s.senders[receiverOf(a)]
-}
-
-func isQuorum(p *pb.Problem) bool {
-	return p.GetKind() == problem.Quorum && p.GetLevel() == problem.Critical
-}
-
-// dueLocked reports whether a receiver gets a message now, and returns its content.
-func (s *Service) dueLocked(a *pb.Alert, to *sender) ([]*pb.Notice, bool) {
-	switch {
-	case to.busy || time.Now().Before(to.next):
-		return nil, false
-	case a.GetFormat() == heartbeat:
-		return nil, !slices.ContainsFunc(s.open, isQuorum)
-	}
-	news := s.notices.unheard(a)
-	urgent := slices.ContainsFunc(news, func(n *pb.Notice) bool { return isQuorum(n.GetProblem()) })
-	return news, len(news) > 0 && (to.failed != nil || to.limit.Allow() || urgent)
-}
-
-func (s *Service) sent(a *pb.Alert, to *sender, news []*pb.Notice, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if to.busy, to.failed = false, err; err != nil {
-		to.next = time.Now().Add(to.again.NextBackOff())
-		if asked, ok := errors.AsType[*backoff.RetryAfterError](err); ok {
-			to.next = time.Now().Add(asked.Duration)
-		}
-		return
-	}
-	to.again.Reset()
-	if s.notices.merge(news...); a.GetFormat() == heartbeat {
-		to.next = time.Now().Add(heartbeatEvery - checkEvery)
 	}
 }
 
@@ -223,10 +163,30 @@ func (s *Service) save(ctx context.Context) {
 
 // Warnings returns the receivers that can't be reached.
 func (s *Service) Warnings() (all problem.List) {
-	for _, a := range s.described() {
-		if a.GetError() != "" {
+	now := s.current()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range now.GetAll() {
+		switch len(s.failuresLocked(a)) {
+		case 0:
+		case len(recipientsOf(a)):
 			all.Add(problem.Warning, problem.Alert, a.GetName(), "",
 				"alerts don't reach %s; `wasmatrix alert test %[1]s` says why", a.GetName())
+		default:
+			all.Add(problem.Warning, problem.Alert, a.GetName()+" recipients", "",
+				"alerts don't reach all recipients of %s: `wasmatrix alert ls` says why", a.GetName())
+		}
+	}
+	return all
+}
+
+// Reported returns the problems that have begun and not ended, whichever node has reported them.
+func (s *Service) Reported() (all problem.List) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.notices.list() {
+		if n.GetReceiver() == "" && !n.GetEnded() {
+			all = append(all, n.GetProblem())
 		}
 	}
 	return all

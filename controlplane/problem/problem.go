@@ -40,14 +40,16 @@ const (
 	Instance    = "instance"
 	Job         = "job"
 	Schedule    = "schedule"
+	Alarm       = "alarm"
+	History     = "history"
 	Alert       = "alert"
 	Unchecked   = "unchecked"
 )
 
 // Kinds has all kinds, the more fundamental ones first.
 var Kinds = []string{
-	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, Certificate, Provider, App, Route, Instance, Job,
-	Schedule, Alert, Unchecked,
+	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, History, Certificate, Provider, App, Route, Instance,
+	Job, Schedule, Alarm, Alert, Unchecked,
 }
 
 // mostOfKind limits the problems of one kind and level. One more stands for the rest.
