@@ -88,6 +88,7 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	}
 	if d.volume != nil {
 		d.Volume = d.volume
+		i.volumeBytes.Store(new(d.volume.Used()))
 		d.parts.Go(func() { report(d.volume.Run(work)) })
 		d.parts.Go(func() { d.volume.RunLoaders(work) })
 		d.parts.Go(func() { d.volume.Tidy(work, d.tables(collecting), history.Kept) })
@@ -192,6 +193,7 @@ func (d *disk) watch(ctx context.Context) error {
 		var batch int64
 		if d.volume != nil {
 			batch = d.volume.Batch()
+			d.of.volumeBytes.Store(new(d.volume.Used()))
 		}
 		if err := d.writer.Check(ctx, d.tables(checking), batch); yieldsVolume(err) {
 			return err

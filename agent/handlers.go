@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
@@ -20,6 +21,7 @@ type handlers struct {
 	engine *wasm.Engine
 	guests *guests
 	life   context.Context // ends with the agent
+	record func(*pb.Event)
 
 	memory  *budget.Budget
 	lanes   lanes
@@ -28,7 +30,7 @@ type handlers struct {
 
 func newHandlers(a *Agent) *handlers {
 	a.guests.handlers = &handlers{
-		self: a.self, engine: a.engine, guests: a.guests, life: a.life,
+		self: a.self, engine: a.engine, guests: a.guests, life: a.life, record: a.RecordEvent,
 		memory: budget.New(a.engine.Memory(), a.memoryForRequests, a.engine.LimitIdle),
 	}
 	hs := a.guests.handlers

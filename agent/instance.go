@@ -101,6 +101,8 @@ type instance struct {
 	schedule atomic.Pointer[schedule] // nil unless it has one, and before it runs
 	worker   atomic.Pointer[worker]   // nil unless it is one, and before it runs
 
+	volumeBytes atomic.Pointer[uint64] // what its volume has; nil until it has opened one
+
 	rec latest // read at any time, replaced only under mu
 
 	mu      sync.Mutex // held from reading rec to publishing its successor, so that no change is lost

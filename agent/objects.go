@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -37,6 +39,10 @@ func (hs *handlers) newProgram(i *instance, r *requests) *objects.Program {
 	p := &objects.Program{
 		Classes: map[string]fact.Class{}, Remark: i.out.remark, Memory: hs.engine.Memory(), App: i.owner(),
 		Run: func(ctx context.Context, g *objects.Guest) error { return hs.runObject(ctx, i, r, account, g) },
+	}
+	rarely := &rate.Sometimes{Interval: time.Minute} // thousands of objects may fail alike
+	p.AlarmFailed = func(object string) {
+		rarely.Do(func() { hs.record(hs.self.event(eventAlarm, i.rec.Load(), map[string]string{"object": object})) })
 	}
 	for _, c := range fact.OwnClasses(spec) {
 		if r.module.Exports(c.Name) {

@@ -26,6 +26,7 @@ const (
 	eventRestarted = "instance.restarted"
 	eventRunFailed = "instance.run_failed"
 	eventSkipped   = "instance.run_skipped"
+	eventAlarm     = "instance.alarm_failed"
 	eventGranted   = "capability.granted"
 	eventRevoked   = "capability.revoked"
 	eventDenied    = "capability.denied"

@@ -52,7 +52,21 @@ func (a *Agent) vitals() *pb.NodeLoad {
 		m.Requests = a.cfg.Requests()
 	}
 	m.ShortOfMemory = a.handlers.memory.Short() || a.engine.Memory().Short()
+	m.VolumeBytes = a.volumeBytes()
 	guests := a.engine.Totals()
 	m.GuestCpuTime, m.GuestMemoryBytes = durationpb.New(guests.CPU), guests.Memory
 	return m
+}
+
+// volumeBytes returns what the volumes of the live instances have, by their ids.
+func (a *Agent) volumeBytes() map[string]uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := map[string]uint64{}
+	for id, i := range a.live {
+		if used := i.volumeBytes.Load(); used != nil {
+			all[id] = *used
+		}
+	}
+	return all
 }

@@ -43,16 +43,6 @@ func pausedAdvice(r *pb.Release) string {
 		"or start it as it is with `wasmatrix app rollback %[1]s %[3]d`", r.GetApp(), r.GetDeployedBy(), r.GetNumber())
 }
 
-// pausedApps returns a warning for each app that is stopped for a restore.
-func pausedApps(newest []*pb.Release) (all []string) {
-	for _, r := range newest {
-		if release.Pauses(r) {
-			all = append(all, pausedAdvice(r))
-		}
-	}
-	return all
-}
-
 // withPausedRoutes keeps the routes of paused apps, so that their clients are told to come back,
 // and don't reach other apps.
 func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -269,9 +270,11 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: inMaintenance(s.fsm, newest.GetApp()),
 			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(),
 		}
-		for _, c := range app.GetComponents() {
+		for n, c := range app.GetComponents() {
 			c.Running = countRunning(from, c.GetSpec().GetName())
-			c.Completed = c.GetRunning() < c.GetCount() && release.HasCompleted(c, from.ledger.List(c.GetSpec().GetName(), ""))
+			whole := cmp.Or(h.Current(), newest).GetComponents()[n] // with the values of its variables
+			c.Completed = c.GetRunning() < c.GetCount() &&
+				completedOf(whole, from.ledger.List(c.GetSpec().GetName(), ""), s.fsm.Setting(raftfsm.SettingCompleted)) != ""
 		}
 		for _, r := range h {
 			r.Components, r.Provenance = nil, nil

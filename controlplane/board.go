@@ -38,6 +38,13 @@ func (b *board) node(nodeID string) *pb.NodeVitals {
 // recent report.
 func (s *Server) Vitals(nodeID string) *pb.NodeVitals { return s.board.node(nodeID) }
 
+// volume returns how many bytes the volume of an instance has, and reports whether that is known.
+func (b *board) volume(i *pb.Instance) (uint64, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.kept.Volume(i.GetNodeId(), i.GetInstanceId())
+}
+
 // provider returns how often guests called a provider in the last minute.
 func (b *board) provider(id string) *pb.CallRates {
 	b.mu.Lock()

@@ -93,6 +93,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.mover.followVoters)
 	g.Go(l.modules.maintainModules)
 	g.Go(l.starter.giveUpUnanswered)
+	g.Go(l.rollouts.noteCompleted)
 	g.Go(l.notary.run)
 	g.Go(renewer{s, l}.run)
 	g.Go(l.providers.keepProviders)

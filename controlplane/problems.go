@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -23,6 +24,8 @@ const (
 	dataWithin = 1500 * time.Millisecond
 	// problemsLast is how long the result of a check counts. Package alert checks more often.
 	problemsLast = 15 * time.Second
+	// backupWithin is how long people have to start the backup of a restored cluster before an alert.
+	backupWithin = 10 * time.Minute
 )
 
 // openProblems holds the result of the last check.
@@ -75,16 +78,28 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 		}
 	}
 	all := append(s.warnings(members), problem.OfNodes(status, expected)...)
+	earlier := s.problems.recent()
+	if s.cfg.Reported != nil { // maybe by an earlier leader
+		earlier = slices.Concat(earlier, s.cfg.Reported())
+	}
 	if from.lead != nil {
-		ofApps, err := s.problemsOfApps(ctx, status)
+		ofApps, err := s.problemsOfApps(ctx, status, earlier)
 		if err != nil {
 			return err
 		}
-		all = slices.Concat(all, ofApps, s.problemsOfFailover(from.lead), s.problemsOfData(ctx))
+		all = slices.Concat(all, ofApps, s.problemsOfFailover(from.lead), problem.OfHistories(members, earlier))
+		if s.fsm.Setting(raftfsm.SettingBackupMissed) != "" && resp.GetBackup().GetHasData() && resp.GetBackup().GetUrl() == "" {
+			all.Add(problem.Warning, problem.Backup, "restored", "", "The cluster was restored, and has no backup of its own: "+
+				"run `wasmatrix backup start URL`, or `wasmatrix backup stop` to do without one").Grace = durationpb.New(backupWithin)
+		}
 	}
 	if err := ctx.Err(); err != nil { // the list may be incomplete
 		return err
 	}
+	all.MutePreviews(func(app string) bool { return s.fsm.Preview(app) != nil })
+	all.AwaitRestarts(slices.DeleteFunc(slices.Clone(members), func(m *pb.Member) bool {
+		return s.fsm.Setting(raftfsm.SettingRemoved(m.GetNodeId())) == raftfsm.Removed
+	}))
 	all = all.After(s.problems.recent(), time.Now())
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
@@ -92,7 +107,7 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 	return nil
 }
 
-func (s *Server) problemsOfApps(ctx context.Context, status api.Status) (problem.List, error) {
+func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier problem.List) (problem.List, error) {
 	providers, providersErr := (&providerService{server: s}).ListProviders(ctx, &pb.ListProvidersRequest{})
 	routed, routesErr := s.ListRoutes(ctx, &pb.ListRoutesRequest{})
 	listed, appsErr := (&appService{server: s}).ListApps(ctx, &pb.ListAppsRequest{})
@@ -101,16 +116,22 @@ func (s *Server) problemsOfApps(ctx context.Context, status api.Status) (problem
 		apps = append(apps, api.FromApp(a))
 	}
 	routes, records := api.FromRoutes(routed.GetRoutes()), s.ledger.List("", "")
-	return slices.Concat(
+	events, _, _ := s.events.after(0)
+	now := time.Now()
+	all := slices.Concat(
 		problem.OfProviders(api.FromProviders(providers.GetProviders())), problem.OfCertificates(routes),
 		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
-		problem.StillFailed(s.problems.recent(), records),
-	), cmp.Or(providersErr, routesErr, appsErr)
+		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now),
+		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
+		s.problemsOfData(ctx, records, apps),
+	)
+	all.MutePaused(records, now)
+	return all, cmp.Or(providersErr, routesErr, appsErr)
 }
 
 // problemsOfData doesn't end the listing with its caller: among many databases, only a complete one
 // makes the next one fast.
-func (s *Server) problemsOfData(ctx context.Context) (all problem.List) {
+func (s *Server) problemsOfData(ctx context.Context, records []*pb.Instance, apps []api.App) (all problem.List) {
 	l, err := s.leading()
 	if err != nil || s.cfg.Data == nil || s.Supports(fact.Alerts) != nil { // earlier nodes take some calls for attacks
 		return nil
@@ -121,7 +142,7 @@ func (s *Server) problemsOfData(ctx context.Context) (all problem.List) {
 		defer cancel()
 		return s.cfg.Data(ctx)
 	}):
-		all, err = problem.OfData(listed.Val.(problem.Data)), listed.Err
+		all, err = problem.OfData(listed.Val.(problem.Data), records, apps), listed.Err
 	case <-time.After(dataWithin):
 		err = errors.New("their leader doesn't answer in time")
 	case <-ctx.Done():

@@ -56,6 +56,8 @@ type Config struct {
 	Certificates func(host string) []*pb.HostCertificate
 	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
 	Warnings func() problem.List
+	// Reported returns the open problems that people were told of; may be nil.
+	Reported func() problem.List
 	// Links returns the faults of links and clocks among the nodes with these ids; may be nil.
 	Links func(alive []string) linkwatch.Findings
 	// Data describes what the voters store; nil for nothing.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -44,13 +45,23 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 		proofs = l.notary.warnings()
 	}
 	_, copies := s.cfg.DataCopies()
-	all.AddTexts(problem.Warning, problem.App, pausedApps(s.fsm.NewestReleases())...)
+	all = append(all, s.pausedApps()...)
 	all = append(all, copies...)
 	all.AddTexts(problem.Warning, problem.Disk, fullDisks(members)...)
 	all.AddTexts(problem.Warning, problem.Node, shortOfMemory(members)...)
 	all = append(all, warnings(members)...)
 	all.AddTexts(problem.Warning, problem.Version, proofs...)
 	all.AddTexts(problem.Warning, problem.Certificate, s.autoTLSWarnings()...)
+	return all
+}
+
+// pausedApps returns the apps that are stopped for a restore which the cluster won't finish.
+func (s *Server) pausedApps() (all problem.List) {
+	for _, r := range s.fsm.NewestReleases() {
+		if app := r.GetApp(); release.Pauses(r) && s.fsm.ActiveRestore(app) == nil {
+			all.Add(problem.Warning, problem.App, app+" paused", "/apps/"+app, "%s", pausedAdvice(r)).App = app
+		}
+	}
 	return all
 }
 

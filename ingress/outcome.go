@@ -43,6 +43,12 @@ func (s *Server) finish(to *route, w *response, began time.Time, err error, comp
 	if to == noRoute || w.upgrade.conn != nil { // a WebSocket has counted with its handshake
 		return
 	}
+	if errors.Is(err, errMaintenance) { // the route's traffic would count its status as a failure
+		s.counts.Add(to.text, took, false)
+		s.metrics.count(to.text, status, took.Seconds())
+		w.record(to, status, began, took, "")
+		return
+	}
 	s.count(to, status, took, status == incomplete || why != "" && w.ours)
 	if w.record(to, status, began, took, why); why != "" {
 		to.traffic.keep(w, status, began, took, why)

@@ -120,3 +120,14 @@ func TestSpanOfAFailedRequestIsAnError(t *testing.T) {
 		t.Errorf("the spans are %+v", all)
 	}
 }
+
+func TestMaintenanceIsNoFailure(t *testing.T) {
+	s, route := erring(t), &pb.Route{Route: &pb.HTTPRoute{Path: "/"}, Maintenance: true}
+	if _, err := s.SetRoutes(t.Context(), &pb.SetRoutesRequest{Version: 1, Routes: []*pb.Route{route}}); err != nil {
+		t.Fatal(err)
+	}
+	get(t, s, "/")
+	if got := s.Requests()[0]; got.GetErrors() != 0 || got.GetFailures() != nil || got.GetResponses()[4] != 0 {
+		t.Error(got)
+	}
+}

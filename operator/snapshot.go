@@ -80,6 +80,9 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 	if err := raftfsm.SetBootstrap(saved, bootstrap); err != nil {
 		return nil, err
 	}
+	if (req.GetBootstrap() != nil || req.GetSnapshot().GetMetadata().GetClusterId() != ours) && s.fsm.BackupSettings() == nil {
+		proto.Merge(saved, &pb.Metadata{Settings: map[string]string{raftfsm.SettingBackupMissed: "true"}})
+	}
 	merged, err := raftfsm.Merge(s.fsm.Metadata(), saved)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "restore the snapshot: %w", err)

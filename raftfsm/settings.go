@@ -47,6 +47,13 @@ const (
 // SettingMaintenance returns the setting that marks an app whose routes answer with status 503.
 func SettingMaintenance(app string) string { return "app.maintenance/" + app }
 
+// SettingCompleted is the setting that lists the components whose commands have done their work.
+const SettingCompleted = "app.completed"
+
+// SettingBackupMissed is the setting that marks a cluster that was restored from another one. It
+// should have a backup, until somebody stops that.
+const SettingBackupMissed = "backup.missed"
+
 // PutSetting returns the command that stores a setting, or deletes it if the value is empty.
 func PutSetting(key, value string) *pb.Command {
 	return &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: value}}}

@@ -135,8 +135,8 @@ func (c *plainCluster) problems(status api.Status) *pb.Problems {
 	routes := api.FromRoutes(c.routes)
 	return &pb.Problems{All: slices.Concat(
 		problem.OfNodes(status, api.FromMembers(c.members)), problem.OfProviders(api.FromProviders(c.providers)), problem.OfApps(apps),
-		problem.OfRoutes(routes, apps), problem.OfCertificates(routes), problem.OfInstances(status, nil, apps),
-		problem.OfData(problem.Data{Databases: c.databases, Blobs: c.buckets, Queues: queues.GetQueues()}),
+		problem.OfRoutes(routes, apps), problem.OfCertificates(routes), problem.OfInstances(status, c.all(), apps),
+		problem.OfData(problem.Data{Databases: c.databases, Blobs: c.buckets, Queues: queues.GetQueues()}, c.all(), apps),
 	).After(nil, noon)}
 }
 

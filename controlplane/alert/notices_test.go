@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -80,5 +81,13 @@ func TestOnlyAReceiverThatWasAwayHearsOfPastProblems(t *testing.T) {
 	away, added := words(l.unheard(&pb.Alert{}, "")), words(l.unheard(&pb.Alert{AddedAt: timestamppb.New(l.now)}, ""))
 	if l.during(25 * time.Hour); away != "-disk+job" || added != "+job" || len(l.all) > 0 {
 		t.Errorf("they hear %s and %s, and %d notices stay", away, added, len(l.all))
+	}
+}
+
+func TestProblemIsToldOnlyAfterItsGrace(t *testing.T) {
+	ns, now := newNotices(), time.Now()
+	open := problem.List{{Kind: problem.Job, Grace: durationpb.New(time.Hour)}}.After(nil, now)
+	if ns.observe(open, now.Add(time.Hour-1)) != nil || ns.observe(open, now.Add(time.Hour)) == nil {
+		t.Error(ns.list())
 	}
 }

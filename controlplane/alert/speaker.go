@@ -185,7 +185,9 @@ func (s *Service) Reported() (all problem.List) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.notices.list() {
-		if n.GetReceiver() == "" && !n.GetEnded() {
+		// A schedule that has had a good run must not get its problem back during the next one.
+		_, gone := s.notices.goneAt[problem.Key(n.GetProblem())]
+		if n.GetReceiver() == "" && !n.GetEnded() && (!gone || n.GetProblem().GetKind() != problem.Schedule) {
 			all = append(all, n.GetProblem())
 		}
 	}

@@ -2,21 +2,21 @@ package problem
 
 import (
 	"cmp"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // manyFail is the share of a route's requests that may fail. The Prometheus alert
 // WasmatrixRequestsFail uses the same.
 const manyFail = 0.05
+
+// fewInstances marks the text about a component that runs, but lacks instances.
+const fewInstances = " has only "
 
 // appOf returns the app after which a component, a database, a bucket or a queue would be named.
 func appOf(name string) string { return name[:strings.IndexAny(name+".", "./")] }
@@ -37,15 +37,36 @@ func OfRoutes(routes []api.Route, apps []api.App) (all List) {
 // OfCertificates returns the hosts whose certificates could not be obtained or renewed.
 func OfCertificates(routes []api.Route) (all List) {
 	for _, c := range api.CertificatesOf(routes) {
+		app := onlyAppAt(c.Host, routes)
 		switch {
 		case c.Error == "":
 		case c.State == "valid":
-			all.Add(Warning, Certificate, c.Host, "/routes", "The certificate of %s could not be renewed. %s", c.Host, c.Error)
+			all.Add(Warning, Certificate, c.Host, "/routes", "The certificate of %s could not be renewed. %s", c.Host, c.Error).App = app
 		default:
-			all.Add(Critical, Certificate, c.Host, "/routes", "%s has no valid certificate. %s", c.Host, c.Error)
+			all.Add(Critical, Certificate, c.Host, "/routes", "%s has no valid certificate. %s", c.Host, c.Error).App = app
 		}
 	}
 	return all
+}
+
+// onlyAppAt returns the app that has all routes of a host, or "".
+func onlyAppAt(host string, routes []api.Route) (app string) {
+	for _, r := range routes {
+		if r.Host != host {
+			continue
+		}
+		if app != "" && app != appOf(r.Name) {
+			return ""
+		}
+		app = appOf(r.Name)
+	}
+	return app
+}
+
+// isChanging reports whether a release or a restore is stopping or starting an app's instances.
+func isChanging(a api.App) bool {
+	r := a.Newest()
+	return r.State == "running" || r.State == "undoing" || r.Cause == "pause" && r.State != "failed"
 }
 
 // OfApps returns the apps that lack instances, are in maintenance, or whose release has failed.
@@ -58,7 +79,7 @@ func OfApps(apps []api.App) (all List) {
 			add(Note, a.Name+" maintenance", "%s is in maintenance", a.Name)
 		}
 		switch r := a.Newest(); {
-		case r.State == "running", r.State == "undoing", r.Cause == "pause":
+		case isChanging(a):
 			continue
 		case len(r.NotUndone) > 0:
 			add(Critical, a.Name, "Release %d of %s failed and was undone, except for %s: deploy it again",
@@ -75,63 +96,37 @@ func OfApps(apps []api.App) (all List) {
 			case c.Running == 0:
 				add(Critical, c.InstanceName, "No instance of %s runs: "+advice, c.InstanceName)
 			default:
-				add(Warning, c.InstanceName, "%s has only %d of %d instances: "+advice, c.InstanceName, c.Running, c.Count)
+				add(Warning, c.InstanceName, "%s"+fewInstances+"%d of %d instances: "+advice, c.InstanceName, c.Running, c.Count)
 			}
 		}
 	}
 	return all
 }
 
-// OfInstances returns the schedules whose last run has failed, and counts the failed instances. It
-// leaves out those of apps that have had a successful release since.
-func OfInstances(status api.Status, records []*pb.Instance, apps []api.App) (all List) {
-	superseded, failed := map[string]uint32{}, map[string]*pb.Instance{}
-	for _, i := range records {
-		if fact.Live(i.GetStatus()) && i.GetScheduledRuns().GetLastResult() == pb.RunResult_RUN_RESULT_FAILED {
-			failed[cmp.Or(i.GetSpec().GetName(), i.GetInstanceId())] = i
-		} else if i.GetFinishedAt() != nil && !fact.Live(i.GetStatus()) && isSuperseded(i, apps) {
-			superseded[api.StatusName(i.GetStatus())]++
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(failed)) {
-		i := failed[name]
-		all.Add(Warning, Schedule, name, "/instances/"+i.GetInstanceId(),
-			"The last run of %s has failed (%.200s): see `wasmatrix logs --run last %[1]s`, and repeat it with `wasmatrix trigger %[1]s`",
-			name, i.GetScheduledRuns().GetLastError()).App = i.GetSpec().GetApp()
-	}
-	count := func(level, state, one, many string) {
-		n := int(status.Instances[state]) - int(superseded[state])
-		if n == 1 {
-			many = one
-		}
-		if n > 0 {
-			all.Add(level, Instance, state, "/instances?status="+state, "%d %s: see `wasmatrix ps --all`", n, many)
-		}
-	}
-	count(Critical, "unknown", "instance is on a node that can't be reached", "instances are on nodes that can't be reached")
-	count(Critical, "lost", "instance was lost with its node", "instances were lost with their nodes")
-	count(Critical, "crashed", "instance crashed and won't be restarted", "instances crashed and won't be restarted")
-	count(Warning, "restarting", "instance is waiting to restart", "instances are waiting to restart")
-	return all
-}
+// restoreTakes is how long a restore may keep its app stopped without a warning.
+const restoreTakes = 15 * time.Minute
 
-// StillFailed returns the earlier problems of schedules whose next run has not ended yet.
-func StillFailed(earlier List, records []*pb.Instance) (all List) {
-	for _, p := range earlier {
-		if p.GetKind() == Schedule && slices.ContainsFunc(records, func(i *pb.Instance) bool {
-			return i.GetScheduledRuns().GetLastResult() == pb.RunResult_RUN_RESULT_RUNNING && fact.Live(i.GetStatus()) &&
-				strings.HasSuffix(p.GetLink(), i.GetInstanceId())
-		}) {
-			all = append(all, proto.CloneOf(p))
+// OfRestores returns the restores and clones that run. Most are only notes.
+func OfRestores(restores []*pb.Restore, now time.Time) (all List) {
+	for _, r := range restores {
+		add := func(level, format string, args ...any) {
+			all.Add(level, App, r.GetApp()+" restore", "/apps/"+url.PathEscape(cmp.Or(r.GetSource(), r.GetApp())), format, args...).
+				App = r.GetApp()
+		}
+		switch clone := r.GetSource() != ""; {
+		case r.GetPhase() == pb.Restore_PHASE_ENDED:
+		case r.GetStuck() != "" && clone:
+			add(Warning, "The clone %s is stuck: %.300s. The leader keeps trying", r.GetApp(), r.GetStuck())
+		case r.GetStuck() != "":
+			add(Critical, "The restore of %s is stuck: %.300s. The leader keeps trying", r.GetApp(), r.GetStuck())
+		case clone:
+			add(Note, "%s is cloning %s", r.GetStartedBy(), r.GetApp())
+		case now.Sub(r.GetStartedAt().AsTime()) > restoreTakes:
+			add(Warning, "The restore of %s has stopped it for more than %.0f minutes: ask %s, or see the leader's log",
+				r.GetApp(), restoreTakes.Minutes(), r.GetStartedBy())
+		default:
+			add(Note, "%s is restoring %s", r.GetStartedBy(), r.GetApp())
 		}
 	}
 	return all
-}
-
-// isSuperseded reports whether an instance ended before the current release of its app began.
-func isSuperseded(i *pb.Instance, apps []api.App) bool {
-	return slices.ContainsFunc(apps, func(a api.App) bool {
-		return a.Name == i.GetSpec().GetApp() && a.Current() != nil && a.Current().StartedAt != nil &&
-			i.GetFinishedAt().AsTime().Before(*a.Current().StartedAt)
-	})
 }

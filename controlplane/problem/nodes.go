@@ -5,12 +5,23 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // mostReserved is the share of its memory that a node may reserve or plan without a warning.
 const mostReserved = 0.9
+
+const (
+	// rebootTakes is how long a host may need to restart, and to catch up.
+	rebootTakes = 10 * time.Minute
+	// settlesIn is how long a node that has started may need for its instances and reports.
+	settlesIn = 2 * time.Minute
+)
 
 // OfNodes returns the problems of the nodes, and of their copies.
 func OfNodes(status api.Status, members []api.Member) (all List) {
@@ -59,6 +70,29 @@ func ofLiveNode(status api.Status, n api.Member, link string) (all List) {
 		all.Add(Warning, Copy, n.Name, link, "Node %s. If that lasts, see its log", strings.Join(lacks, "; "))
 	}
 	return all
+}
+
+// AwaitRestarts delays the alerts about what a drain or an orderly restart of a host causes. Those
+// problems stay in the list, because it isn't safe to restart the next host yet.
+func (l List) AwaitRestarts(members []*pb.Member) {
+	for _, m := range members {
+		if m.GetState() == "dead" {
+			continue
+		}
+		up := m.GetVitals().GetUpFor().AsDuration()
+		if m.GetState() == "left" || m.GetState() == "draining" {
+			up = 0
+		}
+		for _, p := range l {
+			kind, subject := p.GetKind(), p.GetSubject()
+			itsCopy := kind == Copy && (subject == m.GetName() || subject == m.GetName()+" away")
+			lessRoom := kind == Cluster && subject == "failover" || kind == Node && strings.HasSuffix(subject, " memory") ||
+				kind == App && strings.Contains(p.GetText(), fewInstances)
+			if itsCopy && up < rebootTakes || lessRoom && up < settlesIn {
+				p.Grace = durationpb.New(rebootTakes)
+			}
+		}
+	}
 }
 
 // OfProviders returns the providers that fail.

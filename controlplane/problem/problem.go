@@ -63,9 +63,31 @@ func Key(p *pb.Problem) string { return p.GetKind() + " " + p.GetSubject() }
 
 // Add appends a problem, and returns it.
 func (l *List) Add(level, kind, subject, link, format string, args ...any) *pb.Problem {
-	text := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
-	*l = append(*l, &pb.Problem{Level: level, Kind: kind, Subject: subject, Link: link, Text: text})
+	*l = append(*l, &pb.Problem{Level: level, Kind: kind, Subject: subject, Link: link, Text: textOf(format, args...)})
 	return (*l)[len(*l)-1]
+}
+
+func textOf(format string, args ...any) string {
+	return strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
+}
+
+// find returns the first problem with a kind and a subject, or nil.
+func (l List) find(kind, subject string) *pb.Problem {
+	for _, p := range l {
+		if p.GetKind() == kind && p.GetSubject() == subject {
+			return p
+		}
+	}
+	return nil
+}
+
+// MutePreviews turns the problems of previews into notes.
+func (l List) MutePreviews(isPreview func(app string) bool) {
+	for _, p := range l {
+		if p.GetApp() != "" && isPreview(p.GetApp()) {
+			p.Level = Note
+		}
+	}
 }
 
 // amounts matches the numbers in a text, with their plurals. They change while a problem lasts.
@@ -89,9 +111,7 @@ func (l List) Texts() (all []string) {
 // Tells reports whether a problem is over if the list lacks it. Some can't be checked during
 // others.
 func (l List) Tells(p *pb.Problem) bool {
-	has := func(kind, subject string) bool {
-		return slices.ContainsFunc(l, func(other *pb.Problem) bool { return other.GetKind() == kind && other.GetSubject() == subject })
-	}
+	has := func(kind, subject string) bool { return l.find(kind, subject) != nil }
 	switch p.GetKind() {
 	case Node:
 		return true
@@ -103,9 +123,10 @@ func (l List) Tells(p *pb.Problem) bool {
 
 // After returns the list in order, the worst first, as the successor of an earlier one.
 func (l List) After(earlier List, now time.Time) (all List) {
+	key := func(p *pb.Problem) string { return fmt.Sprint(Key(p), p.GetLevel() == Note) } // time as a note doesn't count
 	since := map[string]*timestamppb.Timestamp{}
 	for _, p := range earlier {
-		since[Key(p)] = p.GetSince()
+		since[key(p)] = p.GetSince()
 	}
 	rank := func(p *pb.Problem) int {
 		return slices.Index([]string{Critical, Warning, Note}, p.GetLevel())*len(Kinds) + slices.Index(Kinds, p.GetKind())
@@ -124,7 +145,7 @@ func (l List) After(earlier List, now time.Time) (all List) {
 		}
 	}
 	for _, p := range all {
-		p.Since = cmp.Or(since[Key(p)], timestamppb.New(now))
+		p.Since = cmp.Or(since[key(p)], p.GetSince(), timestamppb.New(now))
 	}
 	return all
 }

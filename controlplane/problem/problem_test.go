@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -32,16 +31,8 @@ func TestEachTroubleIsAProblem(t *testing.T) {
 	route := func(errors float64) []api.Route {
 		return []api.Route{{Name: "shop.api", Requests: api.CallRates{CallsPerSecond: 20, ErrorsPerSecond: errors}}}
 	}
-	crashed := func(app string, after time.Duration) List {
-		return OfInstances(api.Status{Instances: map[string]uint32{"crashed": 1, "restarting": 3}}, []*pb.Instance{{
-			Spec: &pb.InstanceSpec{App: app}, Status: pb.InstanceStatus_INSTANCE_STATUS_CRASHED,
-			FinishedAt: timestamppb.New(noon.Add(after)),
-		}}, shop("succeeded", 2))
-	}
-	for name, c := range map[string]struct {
-		got  List
-		want string
-	}{
+	data := func(d Data) List { return OfData(d, nil, shop("succeeded", 2)) }
+	cases{
 		"a node has left": {node("agent", "left", "v0"), ""},
 		"a dead voter":    {node("voter", "dead", "v1"), "critical Node c is dead.*note 1 of 3 voters dead.*"},
 		"a drain":         {node("voter", "draining", "v1"), "note Node c is draining.*"},
@@ -55,33 +46,36 @@ func TestEachTroubleIsAProblem(t *testing.T) {
 		"few requests fail":  {OfRoutes(route(1), nil), ""},
 		"many requests fail": {OfRoutes(route(5), nil), "warning 25% of the requests.*"},
 		"maintenance":        {OfRoutes(route(20), []api.App{{Name: "shop", Maintenance: true}}), ""},
-		"a crash":            {crashed("shop", 1), "critical 1 instance crashed.*warning 3 instances are waiting.*"},
-		"a mended crash":     {crashed("shop", -1), "warning 3 instances.*"},
-		"another's crash":    {crashed("shopper", -1), "critical.*"},
-		"a failed run": {OfInstances(voters, []*pb.Instance{{
-			Spec: &pb.InstanceSpec{Name: "report"}, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
-			ScheduledRuns: &pb.ScheduledRuns{LastResult: pb.RunResult_RUN_RESULT_FAILED, LastError: "exit code 3"},
-		}}, nil), "warning The last run of report has failed .exit code 3.*"},
-		"its next run": {StillFailed(List{{Kind: Schedule, Link: "/instances/1", Text: "failed"}}, []*pb.Instance{{
-			InstanceId: "1", Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
-			ScheduledRuns: &pb.ScheduledRuns{LastResult: pb.RunResult_RUN_RESULT_RUNNING},
-		}}), " failed"},
 		"jobs": {
-			OfData(Data{Queues: []*pb.Queue{{Name: "shop/mail", Dead: 2, Lag: durationpb.New(time.Hour)}}}),
+			data(Data{Queues: []*pb.Queue{{Name: "shop/mail", Dead: 2, Lag: durationpb.New(time.Hour)}}}),
 			"warning Dead jobs.*no worker.*",
 		},
 		"full keys": {
-			OfData(Data{Keys: []*pb.KeyBucket{{Name: "a", UsedBytes: 9, QuotaBytes: 10}, {UsedBytes: 9}}}),
-			"warning .* a has used 90%[^%]*",
+			data(Data{Keys: []*pb.KeyBucket{{Name: "shop", UsedBytes: 9, QuotaBytes: 10}, {UsedBytes: 9}}}),
+			"warning .* shop has used 90%[^%]*",
 		},
 		"many full databases": {
-			OfData(Data{Databases: slices.Repeat([]*pb.Database{{SizeBytes: 8, QuotaBytes: 10}}, 100)}),
+			data(Data{Databases: slices.Repeat([]*pb.Database{{Name: "shop", SizeBytes: 8, QuotaBytes: 10}}, 100)}),
 			"([^%]*80%){20}[^%]*kind quota: 80",
 		},
-	} {
+	}.check(t)
+}
+
+// cases has lists of problems, and patterns for their levels and texts.
+type cases map[string]struct {
+	got  List
+	want string
+}
+
+func (all cases) check(t *testing.T) {
+	t.Helper()
+	for name, c := range all {
 		var got strings.Builder
 		for _, p := range c.got.After(nil, noon) {
 			got.WriteString(p.GetLevel() + " " + p.GetText())
+			if p.GetGrace() != nil {
+				got.WriteString(" after " + p.GetGrace().AsDuration().String())
+			}
 		}
 		if !regexp.MustCompile("^" + c.want + "$").MatchString(got.String()) {
 			t.Errorf("%s: %q, want %q", name, &got, c.want)

@@ -9,6 +9,9 @@
 // judged after the first days, when histories and the list of releases are full. No node restarts
 // during that stretch, because a restart would hide a leak.
 //
+// Deploys, restores and restarts are routine, so an alert fails the run, as does a problem that is
+// open at night.
+//
 // A second test, for `make large`, fills the same hosts with sixteen apps, and takes one host away.
 //
 // The package injects hardly any faults. That is the job of the storms.

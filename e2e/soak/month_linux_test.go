@@ -54,6 +54,7 @@ func TestMonthOnRentedHosts(t *testing.T) {
 	m.waitReady()
 	m.do(&m.backup, "backup", "start", m.backup.URL)
 	m.leaveOrphan()
+	m.forbidAlerts()
 	m.meter = newMeter(t, m.cluster.Nodes(), m.web)
 	days := max(1, int(*length/dayLasts))
 	stopMeasuring := inBackground(t, m.meter.run)
@@ -72,7 +73,8 @@ func TestMonthOnRentedHosts(t *testing.T) {
 	m.audit(days)
 	m.do(nil, "operator", "verify")
 	m.do(nil, "backup", "verify", "--backup-key", m.backup.Key, m.backup.URL)
-	m.do(nil, "status", "--check")
+	m.wantNoProblems(days)
+	m.do(nil, "alert", "test") // the receiver would still have heard
 	m.meter.wantMemoryBelow(*mostMemory)
 }
 
@@ -124,6 +126,7 @@ func (m *month) night(day int) {
 		turn := day / 3
 		m.undoAccident(m.apps[turn%len(m.apps)], turn/len(m.apps)%2 == 1)
 	}
+	m.wantNoProblems(day + 1)
 	m.audit(day)
 	if m.t.Failed() {
 		m.saveWarnings(day)

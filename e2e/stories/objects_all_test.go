@@ -190,6 +190,8 @@ func TestBackupBringsObjectsAndAlarmsToANewHost(t *testing.T) {
 	p.hasRooms("chat", "env: {VERSION: loud}, count: 1")
 	p.types("wasmatrix deploy", 0, "")
 	prints(t, p.node, "rang in asleep", "logs", "chat")
+	p.types("wasmatrix status --check | grep 'no backup of its own'", 0, "")
+	p.types("wasmatrix backup stop && ! wasmatrix status --check | grep 'no backup of its own'", 0, "")
 }
 
 func TestFailingObjectsHarmOnlyThemselves(t *testing.T) {

@@ -136,6 +136,14 @@ func (b *Board) Node(nodeID string, now time.Time) *pb.NodeVitals {
 	}
 }
 
+// Volume returns how many bytes the volume of an instance has, and reports whether that is known.
+func (b *Board) Volume(nodeID, instanceID string) (bytes uint64, known bool) {
+	if n := b.nodes[nodeID]; n != nil {
+		bytes, known = n.last.GetVolumeBytes()[instanceID]
+	}
+	return bytes, known
+}
+
 // Provider returns the rates of calls to a provider in the last minute.
 func (b *Board) Provider(id string, now time.Time) *pb.CallRates {
 	sum, span := b.recent(now, func(older *bin) *calling { return older.byProvider[id] })

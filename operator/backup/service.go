@@ -280,7 +280,10 @@ func (s *Service) StopBackup(ctx context.Context, _ *pb.StopBackupRequest) (*pb.
 	resp := &pb.StopBackupResponse{}
 	err := s.change(ctx, func(*pb.BackupSettings) (none *pb.BackupSettings, _ error) {
 		resp.Status = s.Status()
-		return none, nil
+		if s.cfg.Metadata.Setting(raftfsm.SettingBackupMissed) == "" {
+			return none, nil
+		}
+		return none, s.cfg.Cluster.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingBackupMissed, ""))
 	})
 	if url := resp.GetStatus().GetUrl(); err == nil && url != "" {
 		s.cfg.Event(&pb.Event{Type: "backup.stopped", Details: map[string]string{"url": url}})

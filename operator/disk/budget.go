@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -43,6 +44,8 @@ type Budget struct {
 	// Restoring is set while an app is restored. The histories may then take all that they can borrow,
 	// so that the writes of the restore don't displace what it still needs.
 	Restoring atomic.Bool
+	// FullHistories holds the field of that name in the report.
+	FullHistories atomic.Pointer[map[string]*durationpb.Duration]
 
 	dir     string
 	space   func(dir string) (free, size uint64)
@@ -190,6 +193,9 @@ func (b *Budget) Report() *pb.DiskBudget {
 	}
 	r := &pb.DiskBudget{Size: s.size, History: s.history, Modules: b.modules(), Reserve: min(s.free, s.reserve)}
 	r.Free, r.Data = s.free-r.GetReserve(), max(0, s.size-s.free-s.history-r.GetModules())
+	if full := b.FullHistories.Load(); full != nil {
+		r.FullHistories = *full
+	}
 	switch left := s.free + s.history - 2*s.reserve; {
 	case left < 0:
 		r.Warning = "has no room for more blobs, nor for the history that undoes mistakes"

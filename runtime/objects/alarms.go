@@ -14,6 +14,8 @@ const (
 	// The guest gives it up after six retries. If no guest gets that far, they go on, up to 2^10 times
 	// as far apart.
 	firstRetry, mostDoublings = 2 * time.Second, 10
+	// lastRetry is the retry in which the guest gives up, and replies with givenUp.
+	lastRetry, givenUp = 6, "given up"
 	// alarmTime is how long an alarm may run.
 	alarmTime = 15 * time.Minute
 	// A class starts up to startingAlarms at once. One that takes longer than startingTime makes room.
@@ -175,8 +177,23 @@ func (h *Host) ring(database string, retries int) error {
 		e.object.resetLocked(Errorf(Reset, "its alarm has run for %s, which is the limit", alarmTime))
 	}).Stop()
 	m, err := e.await(context.Background()) // the end of the leadership resets the object
-	if m.Discard(); m.Value != "" {
+	if m.Discard(); m.Value == givenUp || retries >= lastRetry && failureOf(err) == Reset {
+		h.reportAlarm(database)
+	}
+	if m.Value != "" && m.Value != givenUp {
 		return Errorf(Reset, "the alarm has failed")
 	}
 	return err
+}
+
+// reportAlarm tells the program of an object that its alarm has used up its retries.
+func (h *Host) reportAlarm(database string) {
+	prefix := fact.ClassPrefix(database)
+	h.mu.Lock()
+	p := h.programLocked(prefix)
+	h.mu.Unlock()
+	if p != nil && p.AlarmFailed != nil {
+		id, _ := p.Classes[prefix].ID(database) // as in [Guest.run]
+		p.AlarmFailed(p.Classes[prefix].Name + " " + id)
+	}
 }

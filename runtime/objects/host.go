@@ -53,6 +53,9 @@ type Program struct {
 	Run func(ctx context.Context, g *Guest) error
 	// Remark writes to the instance's log.
 	Remark func(format string, args ...any)
+	// AlarmFailed is told the class and id of an object whose alarm has used up its retries. It may
+	// be nil.
+	AlarmFailed func(object string)
 	// Memory is charged with the messages of App. It may be nil.
 	Memory *ram.Budget
 	App    string

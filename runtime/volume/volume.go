@@ -264,6 +264,13 @@ func (v *Volume) touchLocked(f *file) {
 	wake.Up(v.wake)
 }
 
+// Used returns how many bytes count against the quota.
+func (v *Volume) Used() uint64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return uint64(v.used)
+}
+
 // growLocked changes the size of a file, within the quota.
 func (v *Volume) growLocked(f *file, size int64) error {
 	if size > f.size && v.used+size-f.size > v.cfg.Quota {

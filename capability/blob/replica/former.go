@@ -57,10 +57,15 @@ func (k *keeper) spare(
 		}
 	}
 	room := k.cfg.Spare(taken)
+	whole := room
 	for _, c := range slices.SortedFunc(maps.Values(f.contents),
 		func(a, b *formerContent) int { return b.dropped.Compare(a.dropped) }) {
 		switch size := c.size + overhead; {
 		case size > room:
+			n, has := slices.BinarySearchFunc(stored, c.hash, content.Hash.Compare)
+			if r.crowdedOut.IsZero() && size <= whole && (!has || !used[n]) {
+				r.crowdedOut = c.dropped
+			}
 			c.tried = true
 			delete(spared, c.hash)
 		case spared[c.hash]:
@@ -83,6 +88,15 @@ func (k *keeper) fetchFormer(ctx context.Context, r *report) {
 			k.cfg.Log.DebugContext(ctx, "can't fetch the content of a deleted blob; a restore tries again", "err", err)
 		}
 	}
+}
+
+// FullHistory reports whether deleted contents have filled their room, and then returns the time
+// since which they are kept.
+func (e *Engine) FullHistory() (since time.Time, full bool) {
+	if last := e.keeper.report(); last != nil {
+		since = last.crowdedOut
+	}
+	return since, !since.IsZero()
 }
 
 // Tidy asks for a pass, because the history may have changed. It makes one at once if the history

@@ -69,6 +69,8 @@ type report struct {
 	// How many contents that names need this node has, and their size.
 	files, bytes int64
 	spared       int64 // the size of those that only the history names
+	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
+	crowdedOut time.Time
 	// unsettled is true if there are claims or unused contents, so that another pass has work.
 	unsettled bool
 

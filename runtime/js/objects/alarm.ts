@@ -34,20 +34,22 @@ export function deleteAlarm(): void {
   store(0);
 }
 
-/** Calls the handler if the alarm is due, and reports whether it needs no retry. */
-export async function runAlarm(retryCount: number, handler: (about: object) => unknown): Promise<boolean> {
+/** Calls the handler if the alarm is due, and returns the reply for the node: empty unless it has failed. */
+export async function runAlarm(retryCount: number, handler: (about: object) => unknown): Promise<string> {
   const scheduledTime = stored();
-  if (scheduledTime === 0 || scheduledTime > Date.now()) return true;
+  if (scheduledTime === 0 || scheduledTime > Date.now()) return '';
+  let reply = '';
   running = scheduledTime;
   try {
     await handler({ scheduledTime, retryCount, isRetry: retryCount > 0 });
   } catch (error) {
     report(error);
-    if (retryCount < mostRetries) return false;
+    if (retryCount < mostRetries) return 'failed';
+    reply = 'given up';
     report(new Error(`the alarm has failed ${retryCount + 1} times, and is not tried again`));
   } finally {
     running = 0;
   }
   if (stored() === scheduledTime) store(0);
-  return true;
+  return reply;
 }

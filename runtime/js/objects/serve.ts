@@ -55,7 +55,7 @@ export function takeEvent(event: ObjectEvent): void {
   else if (event[0] === 2) void receiveFrame(object!, event[1], event[2]);
   else {
     runAlarm(event[2], (about) => object!.alarm?.(about)).then(
-      (done) => host.objectReply(event[1], done ? '' : 'failed'),
+      (reply) => host.objectReply(event[1], reply),
       resetFor,
     );
   }
