@@ -59,6 +59,9 @@ func (d *dispatcher) round(ctx context.Context) (next time.Time, err error) {
 			v, claimed, err = d.write(ctx, outcomes)
 		}
 	}
+	if isMissing(err) { // a restore has taken the jobs away since the look
+		v, claimed, err = view{}, nil, nil
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
