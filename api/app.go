@@ -71,6 +71,11 @@ type Release struct {
 	CanceledBy string `json:"canceled_by"`
 	// Why tasks have failed after the release had succeeded, by component.
 	FailedTasks map[string]string `json:"failed_tasks"`
+	// For a pause or a resume: the moment that the restore was to return to, whether it has also
+	// returned to the release RollbackTo, and why it was undone.
+	RestoredTo   *time.Time `json:"restored_to,omitempty"`
+	WithRelease  bool       `json:"with_release,omitempty"`
+	RestoreError string     `json:"restore_error,omitempty"`
 }
 
 // Change is what a release does to a component.
@@ -117,6 +122,7 @@ func FromRelease(r *pb.Release) Release {
 		ErrorCode: r.GetFailure().GetErrorCode(), Error: r.GetFailure().GetMessage(), FailedComponent: r.GetFailedComponent(),
 		FailedInstanceID: r.GetFailure().GetInstanceId(), NotUndone: append([]string{}, r.GetNotUndone()...),
 		CanceledBy: r.GetCanceledBy(), FailedTasks: map[string]string{},
+		RestoredTo: timeOf(r.GetRestoredTo()), WithRelease: r.GetWithRelease(), RestoreError: r.GetRestoreError(),
 	}
 	for _, task := range r.GetTasks() {
 		if task.GetError() != "" {
@@ -141,6 +147,8 @@ func (r Release) Word() string {
 		return "task-failed"
 	case r.State != "running":
 		return r.State
+	case r.Cause == "restore":
+		return "restoring"
 	case r.Removal:
 		return "removing"
 	}

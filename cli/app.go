@@ -64,7 +64,7 @@ func appCommand() *cli.Command {
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(restartApp)),
 			},
 			{
-				Name: "cancel", Usage: "end the release in progress, and undo it", ArgsUsage: "APP",
+				Name: "cancel", Usage: "end the release or restore in progress, and undo it", ArgsUsage: "APP",
 				Description: "A release step or task that still runs is stopped. What migrations and steps have stored stays.",
 				Flags:       client.Flags(), Action: client.Action(client.Interruptible(cancelRelease)),
 			},
@@ -81,11 +81,13 @@ func appCommand() *cli.Command {
 			},
 			{
 				Name: "restore", Usage: "return the databases, keys, blobs and volumes of an app to one moment", ArgsUsage: "APP",
-				Description: "The app is stopped meanwhile. Its code and its secrets stay as they are. The command says what changes\n" +
-					"before it asks, and afterwards how to undo it.",
+				Description: "The app is stopped meanwhile. Its secrets stay, and without --with-release also its code. The command\n" +
+					"says what changes before it asks, and afterwards how to undo it. If the command is interrupted, the cluster\n" +
+					"finishes the restore, or with --from undoes it.",
 				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(),
 					&cli.StringFlag{Name: "from", Usage: "take the data from the backup at this `URL`, or from a snapshot file"},
 					&cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"},
+					&cli.BoolFlag{Name: "with-release", Usage: "also return to the release of that moment"},
 					&cli.BoolFlag{Name: "plan", Usage: "only say what would change"},
 				)...),
 				Action: client.Action(appdata.Restore),
@@ -141,7 +143,8 @@ func listApps(ctx context.Context, c *client.Client) error {
 		for _, one := range app.Components {
 			running, count, routes = running+one.Running, count+one.Count, append(routes, one.HTTP...)
 		}
-		newest, state := app.Releases[0], app.Releases[0].Word()
+		newest := api.FoldRestores(app.Releases)[0]
+		state := newest.Word()
 		if app.Maintenance && newest.EndedAt != nil {
 			state = "maintenance"
 		}
@@ -180,7 +183,7 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 	if app.Maintenance {
 		all = append(all, output.Field{Name: "maintenance", Value: "on"})
 	}
-	if r := app.Releases[0]; r.Number != app.Release || len(r.FailedTasks) > 0 {
+	if r := api.FoldRestores(app.Releases)[0]; r.State != "succeeded" || len(r.FailedTasks) > 0 {
 		all = append(all, output.Field{
 			Name: fmt.Sprint("release ", r.Number), Value: r.Word() + ": " + deploy.ReleaseSummary(r),
 		})
@@ -214,7 +217,7 @@ func listReleases(ctx context.Context, c *client.Client) error {
 		return output.JSON(c.IO.Out, app.Releases)
 	}
 	var rows [][]string
-	for _, r := range app.Releases {
+	for _, r := range api.FoldRestores(app.Releases) {
 		rows = append(rows, []string{
 			fmt.Sprint(r.Number), r.Word(), output.Moment(r.StartedAt), r.DeployedBy, deploy.ReleaseSummary(r),
 		})
@@ -275,6 +278,11 @@ func removeInstances(ctx context.Context, c *client.Client) error {
 }
 
 func cancelRelease(ctx context.Context, c *client.Client) error {
+	if c.NArg() == 1 {
+		if found, err := appdata.Cancel(ctx, c, c.Args().First()); found || err != nil {
+			return err
+		}
+	}
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err

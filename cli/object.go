@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -130,7 +131,7 @@ func listObjects(ctx context.Context, c *client.Client) error {
 func (o *object) read(ctx context.Context, c *client.Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r, err := database.Connect(ctx, c, capability.TypeSQL, o.Database)(ctx, capability.Statement{Text: fact.ObjectQuery})
+	r, err := restore.Connect(ctx, c.Data, capability.TypeSQL, o.Database)(ctx, capability.Statement{Text: fact.ObjectQuery})
 	alarm, rest, _ := r.Rows.Next()
 	if alarm.Int > 0 {
 		o.Alarm = new(time.UnixMilli(min(alarm.Int, lastTime)).UTC())

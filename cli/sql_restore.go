@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -86,12 +87,12 @@ func restorationOf(ctx context.Context, c *client.Client) (*restoration, error) 
 	if err := capability.ValidateDatabase(r.target); err != nil {
 		return nil, usage.Errorf(c.Context, "--as: %s", err)
 	}
-	var to database.Moment
+	var to moment.Past
 	switch {
 	case c.IsSet("from") && c.String("from") == "":
 		return nil, usage.Errorf(c.Context, "--from is empty")
 	case c.IsSet("to"):
-		if to, err = database.ParseMoment(c.String("to")); err != nil {
+		if to, err = moment.ParsePast(c.String("to")); err != nil {
 			return nil, usage.Errorf(c.Context, "--to %q: %s", c.String("to"), err)
 		}
 	case !c.IsSet("from"):
@@ -102,7 +103,7 @@ func restorationOf(ctx context.Context, c *client.Client) (*restoration, error) 
 		return nil, err
 	}
 	if r.old = database.Find(list.GetDatabases(), r.provider, r.target); c.IsSet("to") {
-		r.at, err = to.Resolve(ctx, c, r.provider, r.name, cmp.Or(list.GetNow(), timestamppb.Now()).AsTime())
+		r.at, err = database.Resolve(ctx, c, to, r.provider, r.name, cmp.Or(list.GetNow(), timestamppb.Now()).AsTime())
 	}
 	return r, err
 }

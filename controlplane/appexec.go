@@ -76,7 +76,7 @@ func (a *appService) StartExec(ctx context.Context, req *pb.StartExecRequest) (*
 // planExec returns the spec of a run, or what the run must wait for.
 func (a *appService) planExec(l *lead, req *pb.StartExecRequest) (_ *pb.InstanceSpec, busy string, _ error) {
 	s, h := a.server, a.server.apps.history(req.GetApp())
-	switch err := allSupport(s.fsm.Nodes(), fact.Exec, "exec"); {
+	switch err := cmp.Or(allSupport(s.fsm.Nodes(), fact.Exec, "exec"), s.apps.checkNotRestoring(req.GetApp())); {
 	case err != nil:
 		return nil, "", err
 	case len(h) == 0:

@@ -59,7 +59,7 @@ func (r *recovery) isForgotten(n *pb.Node) bool {
 
 func (ro *rollouts) repairApp(app string, forgotten bool) error {
 	h := ro.apps.history(app)
-	if h.Current() == nil || h.Active() != nil || h.Paused() || h[0].GetRemoval() {
+	if h.Current() == nil || h.Active() != nil || h.Paused() || h[0].GetRemoval() || ro.fsm.ActiveRestore(app) != nil {
 		return nil
 	}
 	if h[0].GetCause() == release.Repair && h[0].GetStartedAt().AsTime().After(ro.term.began) {

@@ -42,7 +42,7 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 		return nil, err
 	}
 	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.server.apps.history(req.GetApp())
-	if err := a.complete(ctx, h, next); err != nil {
+	if err := cmp.Or(a.server.apps.checkNotRestoring(req.GetApp()), a.complete(ctx, h, next)); err != nil {
 		return nil, err
 	}
 	resp := &pb.PlanReleaseResponse{}
@@ -72,7 +72,14 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		return nil, ctx.Err()
 	}
 	h := a.server.apps.history(req.GetApp())
-	if known := h.Find(req.GetReleaseId()); known != nil || req.GetRemoval() && len(h) == 0 {
+	known := h.Find(req.GetReleaseId())
+	if busy, err := s.apps.restoring(req.GetApp()); known == nil && (busy != "" || err != nil) {
+		if len(req.GetComponents()) > 0 { // the restore may undo the migrations that this deploy has run
+			return nil, s.apps.checkNotRestoring(req.GetApp())
+		}
+		return &pb.StartReleaseResponse{Busy: busy}, err
+	}
+	if known != nil || req.GetRemoval() && len(h) == 0 {
 		return &pb.StartReleaseResponse{Release: release.Shown(known)}, nil
 	}
 	if other := h.Active(); other != nil {
@@ -92,12 +99,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if err != nil {
 		return nil, err
 	}
-	for _, component := range h.Components(next) {
-		if u := s.fsm.Update(fact.ComponentName(next.GetApp(), component)); u != nil && !updateEnded(u) {
-			return &pb.StartReleaseResponse{Busy: u.GetName() + " is being updated"}, nil
-		}
-	}
-	if busy := s.apps.executing(h.Current(), func(*pb.Instance) bool { return true }); busy != "" {
+	if busy := s.apps.occupied(h, next); busy != "" {
 		return &pb.StartReleaseResponse{Busy: busy}, nil
 	}
 	if req.Restart != nil {

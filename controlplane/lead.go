@@ -97,6 +97,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.notary.run)
 	g.Go(renewer{s, l}.run)
 	g.Go(l.providers.keepProviders)
+	g.Go(l.restores.run)
 	g.Go(l.rollouts.run)
 	g.Go(l.rollouts.followTasks)
 	g.Go(l.rollouts.repair)

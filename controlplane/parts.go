@@ -27,6 +27,7 @@ type lead struct {
 	replacer  *replacer
 	updater   *updater
 	rollouts  *rollouts
+	restores  *restoreKeeper
 	registrar *registrar
 	members   *memberWatch
 
@@ -107,6 +108,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		apps: s.apps, notary: l.notary, recovery: l.recovery, router: l.router, starter: l.starter, stopper: l.stopper,
 		moreTasks: make(chan struct{}, 1), controls: map[string]*releaseControl{},
 	}
+	l.restores = &restoreKeeper{server: s, term: t, rollouts: l.rollouts}
 	l.registrar = &registrar{
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, ledger: s.ledger, log: log,
 		copies: s.copies, losses: l.losses, recovery: l.recovery, doubted: map[string]time.Time{},

@@ -70,6 +70,8 @@ type Config struct {
 	Restoring func() error
 	// HistoryTime is the clock of the histories of data. Default: that of this node.
 	HistoryTime func() time.Time
+	// AdaptClone removes from a database of a clone what belongs to the original. Clones need it.
+	AdaptClone func(ctx context.Context, data pb.DataServiceClient, r *pb.Restore, providerID, database string) error
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
 	// DataLeader returns the leader of the keys or the databases, or "". Default: always "".
@@ -213,6 +215,7 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 // Register adds the control plane's services to a gRPC server.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
+	pb.RegisterRestoreServiceServer(g, &restoreService{server: s})
 	pb.RegisterLogServiceServer(g, &logService{server: s})
 	pb.RegisterAppServiceServer(g, &appService{server: s})
 	pb.RegisterSecretServiceServer(g, &secretService{server: s, changing: make(chan struct{}, 1)})

@@ -10,6 +10,7 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -26,7 +27,7 @@ func (n *node) openBackups(context.Context) error {
 			Databases: from.databases, Module: from.module, Blob: from.blob, Now: n.replicas.Now, Log: n.cfg.Log,
 		},
 	})
-	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData)
+	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData, restorer.Feature)
 	return n.metrics.Register(n.backups)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -190,7 +191,7 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 	}
 	var err error
 	if from.Complete = strings.EqualFold(strings.TrimSpace(to), "complete"); to != "" && !from.Complete {
-		if from.At, err = flags.ParseMoment(to, time.Now()); err != nil {
+		if from.At, err = moment.Parse(to, time.Now()); err != nil {
 			return fmt.Errorf("--bootstrap-to %q: %w", to, err)
 		}
 	}

@@ -1,6 +1,5 @@
-// Package appdata restores, copies and deletes all data of an app together.
+// Package appdata has the commands that restore, copy and delete all data of an app together.
 //
-// That is the replicated databases and buckets with the name APP or APP.NAME, which include its
-// volumes, and the databases that it has created and that no other app may use. The cluster does
-// the work on each; this package keeps the order, and says beforehand what will happen.
+// They say beforehand what will happen. The leader carries out restores and clones (package
+// restorer), so these end even if the command doesn't.
 package appdata

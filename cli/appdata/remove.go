@@ -21,7 +21,7 @@ func NoteKept(ctx context.Context, c *client.Client, app string) {
 	switch p, err := present(ctx, c, app); {
 	case err != nil: // the removal has succeeded
 		c.IO.Remark("its data stays, if it has any")
-	case !p.empty():
+	case !p.Empty():
 		c.IO.Remark("its data stays until `wasmatrix app rm %s --data`: %s", app, p.contents())
 	}
 	noteSecrets(ctx, c, app)
@@ -54,31 +54,35 @@ func Remove(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if p.find(p.app) == nil && p.empty() {
-		return rpc.Errorf(rpc.AppNotFound, "no app has the name %q, and no data; list apps with `wasmatrix app ls`", p.app)
+	if !p.deployed() && p.Empty() {
+		return rpc.Errorf(rpc.AppNotFound, "no app has the name %q, and no data; list apps with `wasmatrix app ls`", p.App)
 	}
-	p.describe(ctx)
-	if err := p.c.Confirm("remove " + p.app + " with its data"); err != nil {
+	p.describe()
+	p.noteLeftOut(p.leftOut(ctx))
+	if err := p.c.Confirm("remove " + p.App + " with its data"); err != nil {
 		return err
 	}
 	return p.withFailover(ctx, func(ctx context.Context) error {
-		_, _, err := deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Removal: true})
+		_, _, err := deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.App, Removal: true})
 		if err == nil {
-			err = p.survey(ctx)
+			err = p.c.Persist(ctx, p.Survey)
 		}
 		if err == nil {
-			err = p.carryOut(ctx)
+			progress := p.c.IO.Progress()
+			progress.Show("deleting the data of %s", p.App)
+			err = p.c.Persist(ctx, p.Apply)
+			progress.End()
 		}
 		if err != nil {
 			return fmt.Errorf("%w; run the same command again", err)
 		}
-		noteSecrets(ctx, p.c, p.app)
+		noteSecrets(ctx, p.c, p.App)
 		var undoAt *time.Time
-		if !p.empty() {
-			undoAt = p.noteUndo(ctx, p.now)
-			p.c.IO.Remark("to erase it for good: wasmatrix app erase-history %s", p.app)
+		if !p.Empty() {
+			undoAt = p.noteUndo(ctx, p.Now, false)
+			p.c.IO.Remark("to erase it for good: wasmatrix app erase-history %s", p.App)
 		}
-		return p.report(undoAt, "%s was removed with its data.", p.app)
+		return p.report(result{UndoAt: undoAt}, "%s was removed with its data.", p.App)
 	})
 }
 
@@ -88,27 +92,27 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	req := &pb.EraseHistoryRequest{App: p.app}
+	req := &pb.EraseHistoryRequest{App: p.App}
 	for _, deleted := range []bool{false, true} {
 		all, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Deleted: deleted})
 		if err != nil {
 			return err
 		}
 		for _, d := range all.GetDatabases() {
-			if d.GetOwner() == p.app && !fact.NamedAfter(p.app, d.GetName()) && !p.shared(d.GetName()) {
+			if d.GetOwner() == p.App && !fact.NamedAfter(p.App, d.GetName()) && !p.Shared(d.GetName()) {
 				req.Databases = append(req.Databases, d.GetProviderId()+"/"+d.GetName())
 			}
 		}
 	}
-	if p.find(p.app) == nil && p.empty() {
-		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.app)
+	if !p.deployed() && p.Empty() {
+		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.App)
 	}
-	if err := p.c.Confirm("erase the history of " + p.app + ", so that nothing can be undone"); err != nil {
+	if err := p.c.Confirm("erase the history of " + p.App + ", so that nothing can be undone"); err != nil {
 		return err
 	}
 	if _, err := client.Ask(ctx, c, c.Apps.EraseHistory, req); err != nil {
 		return err
 	}
 	c.IO.Remark("snapshots and backups keep what they have")
-	return p.report(nil, "The voters are erasing the history of %s. One that is away does so when it returns.", p.app)
+	return p.report(result{}, "The voters are erasing the history of %s. One that is away does so when it returns.", p.App)
 }

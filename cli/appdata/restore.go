@@ -3,17 +3,16 @@ package appdata
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/database"
-	"github.com/wasmatrix/wasmatrix/cli/deploy"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -29,74 +28,91 @@ func Restore(ctx context.Context, c *client.Client) error {
 	case c.IsSet("from") && c.String("from") == "":
 		return usage.Errorf(c.Context, "--from is empty")
 	}
-	p, err := present(ctx, c, args[0])
-	if err == nil && c.IsSet("to") {
-		err = p.goBack(ctx)
+	req := &pb.StartRestoreRequest{App: args[0], WithRelease: c.Bool("with-release"), Upload: c.IsSet("from")}
+	if req.GetUpload() {
+		return restoreSaved(ctx, c, req)
 	}
-	switch {
-	case err != nil:
+	p, err := newPlan(c, args[0])
+	if err != nil {
 		return err
-	case c.IsSet("from"):
-		return p.restoreSaved(ctx)
 	}
-	return p.restore(ctx, p.survey, p.carryOut)
+	planned, err := p.dryRun(ctx, req)
+	if err != nil {
+		return err
+	}
+	p.Databases, p.Buckets = planned.GetDatabases(), planned.GetBuckets()
+	return p.restore(ctx, req, planned, nil)
 }
 
-func (p *plan) restore(ctx context.Context, survey, carryOut func(context.Context) error) error {
-	if err := cmp.Or(survey(ctx), p.needData()); err != nil {
+// dryRun asks what a request would do, at the time of --to unless it has one. It then sets the
+// exact moment in the request and in the plan.
+func (p *plan) dryRun(ctx context.Context, req *pb.StartRestoreRequest) (*pb.RestorePlan, error) {
+	dry := proto.CloneOf(req)
+	if dry.DryRun = true; req.GetAt() == nil && p.c.IsSet("to") {
+		dry.To = p.c.String("to")
+		if _, err := moment.ParsePast(dry.GetTo()); err != nil {
+			return nil, usage.Errorf(p.c.Context, "--to %q: %s", dry.GetTo(), err)
+		}
+		if then, err := moment.Parse(dry.GetTo(), time.Now()); err == nil { // it may have been summer time
+			_, offset := then.Zone()
+			dry.UtcOffsetSeconds = int32(offset)
+		}
+	}
+	resp, err := p.start(ctx, dry)
+	req.At = resp.GetPlan().GetAt()
+	p.At = req.GetAt().AsTime()
+	return resp.GetPlan(), err
+}
+
+// restore describes a restore, asks, and has it carried out. send uploads the data, if the request
+// says so.
+func (p *plan) restore(
+	ctx context.Context, req *pb.StartRestoreRequest, planned *pb.RestorePlan, send func(context.Context) error,
+) error {
+	p.describe()
+	p.noteLeftOut(planned.GetLeftOut())
+	number, what := p.chooseRelease(req, planned), "its data"
+	if req.WithRelease = number != 0; number != 0 {
+		what = fmt.Sprintf("its code to release %d and its data", number)
+	}
+	if p.c.Bool("plan") {
+		return p.report(result{Release: number}, "This would stop %s, and return %s to %s", p.App, what, moment.Exactly(p.At))
+	}
+	if err := p.c.Confirm(fmt.Sprintf("stop %s, and return %s to %s", p.App, what, output.Moment(&p.At))); err != nil {
 		return err
 	}
-	if p.describe(ctx); p.c.Bool("plan") {
-		return p.report(nil, "This would stop %s, and return its data to %s", p.app, database.Exactly(p.at))
-	}
-	if err := p.c.Confirm(fmt.Sprintf("stop %s, and return its data to %s", p.app, output.Moment(&p.at))); err != nil {
-		return err
-	}
-	return p.withFailover(ctx, func(ctx context.Context) (err error) {
-		var pause *pb.Release
-		if p.find(p.app).GetCurrent() != 0 {
-			if pause, _, err = deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Pause: true}); err != nil {
-				return fmt.Errorf("stop %s: %w", p.app, err)
-			}
+	return p.withFailover(ctx, func(ctx context.Context) error {
+		r, err := p.carryOut(ctx, req, send)
+		done := result{Release: r.GetRelease()}
+		if id := r.GetFailure().GetInstanceId(); id != "" {
+			logs.ShowLastLines(ctx, p.c, id)
 		}
-		before := cmp.Or(pause.GetPausedAt(), timestamppb.New(p.now)).AsTime()
-		err = survey(ctx) // the app has gone on since the first one
-		switch earlier := release.History(p.find(p.app).GetReleases()); {
-		case err == nil:
-			err = carryOut(ctx)
-		case !earlier.Paused():
-			return errors.Join(fmt.Errorf("%w; nothing was changed", err), p.resume(ctx, pause))
+		if r.GetOutcome() == pb.Restore_OUTCOME_RESTORED {
+			done.UndoAt = p.noteUndo(ctx, r.GetUndoAt().AsTime(), r.GetRelease() != 0)
 		}
-		if err != nil {
-			return fmt.Errorf("%w; %s stays stopped, because its data may be mixed: restore it again with --to %s, "+
-				"or undo this with --to %s", err, p.app, database.Exactly(p.at), database.Exactly(before))
+		switch err := cmp.Or(err, failureOf(r)); {
+		case err != nil:
+			return err
+		case r.GetRelease() != 0:
+			return p.report(done, "%s has the code of release %d, and its data of %s.", p.App, r.GetRelease(), output.Moment(&p.At))
 		}
-		undoAt := p.noteUndo(ctx, before)
-		if err := p.resume(ctx, pause); err != nil {
-			return fmt.Errorf("the data is restored, but: %w", err)
-		}
-		return p.report(undoAt, "%s has its data of %s.", p.app, output.Moment(&p.at))
+		return p.report(done, "%s has its data of %s.", p.App, output.Moment(&p.At))
 	})
 }
 
-// resume starts what a pause has stopped. That may be nil.
-func (p *plan) resume(ctx context.Context, pause *pb.Release) error {
-	if pause == nil {
-		return nil
+// chooseRelease returns the release to return to, or 0. It offers one if migrations are undone.
+func (p *plan) chooseRelease(req *pb.StartRestoreRequest, planned *pb.RestorePlan) uint32 {
+	number := planned.GetRelease()
+	switch {
+	case req.GetWithRelease() && number == 0:
+		p.c.IO.Remark("%s has the code of that moment already", p.App)
+	case req.GetWithRelease():
+		return number
+	case number == 0, len(planned.GetUndoneMigrations()) == 0, p.c.IsSet("with-release"):
+	case !p.c.IO.Interactive() || p.c.Bool("yes") || p.c.Bool("plan"):
+		p.c.IO.Remark("the running code may need the undone migrations; --with-release also returns to release %d", number)
+	case p.c.IO.Agrees(fmt.Sprintf("The running code may need the undone migrations. Also return to release %d?", number)):
+		return number
 	}
-	if _, _, err := deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Resume: pause.GetReleaseId()}); err != nil {
-		return fmt.Errorf("start %s again: %w", p.app, err)
-	}
-	return nil
-}
-
-// withFailover lets the plan use other nodes if the one at --addr fails.
-func (p *plan) withFailover(ctx context.Context, do func(context.Context) error) error {
-	return client.Interruptible(func(ctx context.Context, c *client.Client) error {
-		return c.WithFailover(ctx, func(ctx context.Context, failing *client.Client) error {
-			p.c = failing
-			defer func() { p.c = c }()
-			return do(ctx)
-		})
-	})(ctx, p.c)
+	return 0
 }

@@ -1,11 +1,12 @@
 package appdata
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -16,9 +17,16 @@ import (
 )
 
 // restoreSaved takes the app's data from a snapshot or a backup.
-func (p *plan) restoreSaved(ctx context.Context) error {
+func restoreSaved(ctx context.Context, c *client.Client, req *pb.StartRestoreRequest) error {
+	p, err := present(ctx, c, req.GetApp())
+	if err == nil && c.IsSet("to") {
+		_, err = p.dryRun(ctx, req)
+	}
+	if err != nil {
+		return err
+	}
 	source := snapshot.SourceOf(p.c.Context, p.c.String("from"))
-	source.At, source.Blobs = p.at, func(_, bucket string) bool { return fact.NamedAfter(p.app, bucket) }
+	source.At, source.Blobs = p.At, func(_, bucket string) bool { return fact.NamedAfter(p.App, bucket) }
 	source.Incomplete = func(advice string) error { return p.accept(advice + ", or add --complete") }
 	f, file, err := snapshot.OpenFile(ctx, source)
 	if err != nil {
@@ -28,29 +36,42 @@ func (p *plan) restoreSaved(ctx context.Context) error {
 	if err := p.narrow(f); err != nil {
 		return err
 	}
-	var present []*pb.BucketChange
-	return p.restore(ctx, func(ctx context.Context) error {
-		p.at = time.Time{}
-		err := p.survey(ctx)
-		if p.at, present = f.Snapshot.GetTakenAt().AsTime(), p.buckets.GetBuckets(); err != nil {
+	req.At = f.Snapshot.GetTakenAt()
+	planned, err := p.dryRun(ctx, req)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(p.addSaved(ctx, f), p.NeedData()); err != nil {
+		return err
+	}
+	planned.UndoneMigrations, planned.LeftOut = p.UndoneMigrations(), p.leftOut(ctx)
+	return p.restore(ctx, req, planned, func(ctx context.Context) error { return p.sendSaved(ctx, f) })
+}
+
+// sendSaved replaces the data of the stopped app by that of a file.
+func (p *plan) sendSaved(ctx context.Context, f *snapshotfile.File) error {
+	now, err := present(ctx, p.c, p.App) // the app has gone on since the first survey
+	if err != nil {
+		return err
+	}
+	saved := map[[2]string]bool{}
+	for _, d := range f.Databases {
+		saved[[2]string{d.GetProviderId(), d.GetName()}] = true
+	}
+	for _, d := range now.Databases {
+		if saved[[2]string{d.GetProviderId(), d.GetName()}] {
+			continue
+		}
+		if err := p.c.Persist(ctx, func(ctx context.Context) error { return now.ChangeDatabase(ctx, d) }); err != nil {
 			return err
 		}
-		return p.addSaved(ctx, f)
-	}, func(ctx context.Context) error {
-		for _, d := range p.databases {
-			if d.GetThen() == nil {
-				if err := p.changeDatabase(ctx, d); err != nil {
-					return err
-				}
-			}
-		}
-		conn, err := p.c.Conn()
-		if err != nil {
-			return err
-		}
-		cfg := restore.Config{Conn: conn, Timeout: p.c.Timeout, Progress: func() restore.Progress { return p.c.IO.Progress() }}
-		return restore.Replace(ctx, cfg, f, present)
-	})
+	}
+	conn, err := p.c.Conn()
+	if err != nil {
+		return err
+	}
+	cfg := restore.Config{Conn: conn, Timeout: p.c.Timeout, Progress: func() restore.Progress { return p.c.IO.Progress() }}
+	return restore.Replace(ctx, cfg, f, now.Buckets.GetBuckets())
 }
 
 // accept returns an error unless the user wants data that lacks something.
@@ -65,18 +86,18 @@ func (p *plan) accept(lack string) error {
 // narrow removes from a file what isn't the app's.
 func (p *plan) narrow(f *snapshotfile.File) error {
 	f.Buckets = slices.DeleteFunc(f.Buckets, func(b snapshotfile.Bucket) bool {
-		return !fact.NamedAfter(p.app, b.GetName()) || !fact.ValidName(b.GetProviderId())
+		return !fact.NamedAfter(p.App, b.GetName()) || !fact.ValidName(b.GetProviderId())
 	})
-	f.Blobs = slices.DeleteFunc(f.Blobs, func(b *snapshotfile.BlobBucket) bool { return !fact.NamedAfter(p.app, b.Name) })
+	f.Blobs = slices.DeleteFunc(f.Blobs, func(b *snapshotfile.BlobBucket) bool { return !fact.NamedAfter(p.App, b.Name) })
 	f.Databases = slices.DeleteFunc(f.Databases, func(d snapshotfile.Database) bool {
-		return !fact.NamedAfter(p.app, d.GetName()) && (d.GetOwner() != p.app || p.shared(d.GetName()))
+		return !fact.NamedAfter(p.App, d.GetName()) && (d.GetOwner() != p.App || p.Shared(d.GetName()))
 	})
 	var lacking []string
 	for _, o := range f.Omissions {
 		parts := strings.Split(o.GetWhat()+"/", "/")
-		own := slices.ContainsFunc(p.databases, func(d *pb.DatabaseComparison) bool { return d.GetName() == parts[1] })
+		own := slices.ContainsFunc(p.Databases, func(d *pb.DatabaseComparison) bool { return d.GetName() == parts[1] })
 		switch {
-		case !own && !fact.NamedAfter(p.app, parts[1]):
+		case !own && !fact.NamedAfter(p.App, parts[1]):
 		case strings.HasPrefix(parts[0], "database "): // the present one would be deleted
 			return rpc.Errorf(rpc.InvalidRequest, "%s can't be restored: %s; choose another time", o.GetWhat(), o.GetWhy())
 		default:
@@ -92,16 +113,16 @@ func (p *plan) narrow(f *snapshotfile.File) error {
 // addSaved adds the data of a file to a plan that deletes the present data.
 func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
 	byName := map[restore.Dataset]*pb.DatabaseComparison{}
-	for _, d := range p.databases {
+	for _, d := range p.Databases {
 		byName[restore.DatasetOfDatabase(&pb.Database{ProviderId: d.GetProviderId(), Name: d.GetName()})] = d
 	}
 	for _, saved := range f.Databases {
 		d := byName[restore.DatasetOfDatabase(saved.Database)]
 		if d == nil {
 			d = &pb.DatabaseComparison{ProviderId: saved.GetProviderId(), Name: saved.GetName(), Changed: true}
-			p.databases = append(p.databases, d)
+			p.Databases = append(p.Databases, d)
 		}
-		if d.Then = (&pb.DatabaseSummary{SizeBytes: saved.GetSizeBytes()}); d.GetName() != p.app {
+		if d.Then = (&pb.DatabaseSummary{SizeBytes: saved.GetSizeBytes()}); d.GetName() != p.App && d.GetNow().GetMigrations() == nil {
 			continue
 		}
 		content, err := saved.Reader()
@@ -123,11 +144,11 @@ func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
 
 func (p *plan) addBucket(saved *pb.BucketChange) {
 	saved.Written = saved.GetCount()
-	for _, b := range p.buckets.GetBuckets() {
+	for _, b := range p.Buckets.GetBuckets() {
 		if b.GetProviderId() == saved.GetProviderId() && b.GetName() == saved.GetName() {
 			b.Count, b.Written = saved.GetCount(), saved.GetCount()
 			return
 		}
 	}
-	p.buckets.Buckets = append(p.buckets.Buckets, saved)
+	p.Buckets.Buckets = append(p.Buckets.Buckets, saved)
 }

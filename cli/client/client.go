@@ -39,6 +39,7 @@ type Client struct {
 	Access       pb.AccessServiceClient
 	Alerts       pb.AlertServiceClient
 	Apps         pb.AppServiceClient
+	Restores     pb.RestoreServiceClient
 	Backups      pb.BackupServiceClient
 	Blobs        pb.BlobServiceClient
 	Catalog      pb.CatalogServiceClient
@@ -147,6 +148,7 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Access = pb.NewAccessServiceClient(c.conn)
 	c.Alerts = pb.NewAlertServiceClient(c.conn)
 	c.Apps = pb.NewAppServiceClient(c.conn)
+	c.Restores = pb.NewRestoreServiceClient(c.conn)
 	c.Backups = pb.NewBackupServiceClient(c.conn)
 	c.Blobs = pb.NewBlobServiceClient(c.conn)
 	c.Catalog = pb.NewCatalogServiceClient(c.conn)

@@ -8,10 +8,9 @@ import (
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/util/ioutil"
 	"github.com/ncruces/go-sqlite3/vfs/readervfs"
-)
 
-// DropWaitingJobs deletes the jobs that wait or run.
-const DropWaitingJobs = "DELETE FROM wasmatrix_jobs WHERE state != 'dead'"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
+)
 
 // Jobs returns how many jobs in the file wait or run. It returns 0 for a file that SQLite can't
 // read: the cluster checks it, and says what is wrong.
@@ -38,7 +37,7 @@ func (f *File) Jobs() int {
 // DropJobs replaces the content by a copy without the jobs that wait or run.
 func (f *File) DropJobs() error {
 	return f.changeCopy(func(path string) error {
-		if err := execIn(path, DropWaitingJobs); err != nil {
+		if err := execIn(path, restore.DropWaitingJobs); err != nil {
 			return fmt.Errorf("delete the jobs in a copy of %s: %w", f.name, err)
 		}
 		return nil

@@ -18,7 +18,7 @@ func Cancel(ctx context.Context, c *client.Client, newest api.Release) error {
 			newest.App)
 	}
 	return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
-		r, err := awaitCanceled(ctx, c, &pb.CancelReleaseRequest{App: newest.App, ReleaseId: newest.ReleaseID, CanceledBy: localUser()})
+		r, err := awaitCanceled(ctx, c, &pb.CancelReleaseRequest{App: newest.App, ReleaseId: newest.ReleaseID, CanceledBy: LocalUser()})
 		switch {
 		case err != nil:
 			return err

@@ -142,6 +142,10 @@ func fieldText(m protoreflect.Message, path string) string {
 // ReleaseSummary says in one line what a release has changed, or why it has failed.
 func ReleaseSummary(r api.Release) string {
 	var words []string
+	if r.Cause == "restore" {
+		parts := []string{r.RestoreSummary(), r.FailedComponent, r.Error}
+		return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ": ")
+	}
 	if r.Cause != "" {
 		words = append(words, r.Cause+":")
 	} else if r.RollbackTo > 0 {

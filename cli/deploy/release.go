@@ -136,7 +136,7 @@ func CarryOutRelease(
 	if err != nil {
 		return nil, false, fmt.Errorf("create a release id: %w", err)
 	}
-	req.ReleaseId, req.DeployedBy = id.String(), localUser()
+	req.ReleaseId, req.DeployedBy = id.String(), LocalUser()
 	started, err := startRelease(ctx, c, req)
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
 		return r, false, err
@@ -157,8 +157,8 @@ func CarryOutRelease(
 	return r, true, nil
 }
 
-// localUser names a user who has no token.
-func localUser() string {
+// LocalUser names a user who has no token.
+func LocalUser() string {
 	name := os.Getenv("SUDO_USER")
 	if u, err := osuser.Current(); name == "" && err == nil {
 		name = u.Username

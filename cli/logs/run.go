@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -30,8 +30,8 @@ func parseRunRef(text string, now time.Time) (runRef, error) {
 	if back, err := strconv.Atoi(strings.TrimPrefix(text, "-")); err == nil && back > 0 && back < 1e9 {
 		return runRef{back: back}, nil
 	}
-	due, err := flags.ParseMoment(text, now)
-	if _, duration := flags.ParseAgo(text); err != nil || duration {
+	due, err := moment.Parse(text, now)
+	if _, duration := moment.ParseAgo(text); err != nil || duration {
 		return runRef{}, errors.New("must be last, a number from 1 for the last run, or a time such as 04:30 or 2006-01-02 04:30")
 	}
 	return runRef{due: due}, nil

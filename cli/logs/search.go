@@ -13,10 +13,10 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -46,7 +46,7 @@ func requestOf(c *client.Client, want excerpt) (_ *pb.SearchLogsRequest, err err
 		return nil, usage.Errorf(c.Context, "--status %q: %s", c.String("status"), err)
 	}
 	if text := c.String("until"); text != "" {
-		until, err := flags.ParseMoment(text, time.Now())
+		until, err := moment.Parse(text, time.Now())
 		if err != nil {
 			return nil, usage.Errorf(c.Context, "--until %q: %s", text, err)
 		}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -33,7 +33,7 @@ func Show(ctx context.Context, c *client.Client, ref string) (err error) {
 	}
 	want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
 	if text := c.String("since"); text != "" {
-		if want.since, err = flags.ParseMoment(text, time.Now()); err != nil {
+		if want.since, err = moment.Parse(text, time.Now()); err != nil {
 			return usage.Errorf(c.Context, "--since %q: %s", text, err)
 		}
 	}

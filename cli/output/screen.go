@@ -60,7 +60,7 @@ var stateColors = map[string]string{
 	"running": Green, "alive": Green,
 	"starting": Yellow, "restarting": Yellow, "draining": Yellow, "suspect": Yellow,
 	"crashed": Red, "lost": Red, "dead": Red, "failing": Red,
-	"succeeded": Green, "deploying": Yellow, "removing": Yellow, "undoing": Yellow, "failed": Red,
+	"succeeded": Green, "deploying": Yellow, "restoring": Yellow, "removing": Yellow, "undoing": Yellow, "failed": Red,
 	"canceled": Yellow, "task-failed": Red, "maintenance": Yellow,
 }
 

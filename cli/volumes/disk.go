@@ -13,9 +13,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -78,7 +78,7 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	d.catalog, err = volume.OpenCatalog(ctx, volume.CatalogConfig{
 		App: d.app, Explain: c.IO.Remark, Connect: func(name string) (volume.Run, func()) {
 			ctx, hangUp := context.WithCancel(ctx)
-			return database.Connect(ctx, c, capability.TypeSQL, name), hangUp
+			return restore.Connect(ctx, c.Data, capability.TypeSQL, name), hangUp
 		},
 	})
 	if err != nil {
@@ -108,7 +108,7 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 
 // tables returns a new connection to the volume's database.
 func (d *disk) tables(ctx context.Context) volume.Run {
-	return database.Connect(ctx, d.client, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
+	return restore.Connect(ctx, d.client.Data, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
 }
 
 // resolve returns a path of the guest as the root takes it. Relative ones begin at the volume.

@@ -17,6 +17,8 @@ const (
 	KeptModules = 5
 	// keptRestarts is how many restarts are kept in addition, so that they push out no other release.
 	keptRestarts = 5
+	// keptRestores is the same for restores, each with a pause and a resume.
+	keptRestores = 10
 )
 
 // History holds the releases of an app, newest first. Only the newest one can be in progress.
@@ -41,6 +43,11 @@ func (h History) Current() *pb.Release { return h.first(succeeded) }
 
 // Active returns the release in progress, or nil.
 func (h History) Active() *pb.Release { return h.first(InProgress) }
+
+// NewestID returns the id of the newest release, or "".
+func (h History) NewestID() string {
+	return h.first(func(*pb.Release) bool { return true }).GetReleaseId()
+}
 
 // Find returns the release with an id, or nil.
 func (h History) Find(id string) *pb.Release {
@@ -74,11 +81,13 @@ func (h History) Repeats(next *pb.Release) bool { return !next.GetRemoval() && a
 
 // Expired returns the releases that are no longer kept.
 func (h History) Expired() (all []*pb.Release) {
-	restarts, others := keptRestarts, Kept
+	restarts, restores, others := keptRestarts, 2*keptRestores, Kept
 	for _, r := range h {
 		room := &others
 		if r.GetCause() == Restart {
 			room = &restarts
+		} else if r.GetCause() == Pause || r.GetCause() == Resume && !setsCode(r) {
+			room = &restores
 		}
 		if *room--; *room < 0 && r != h.Current() {
 			all = append(all, r)

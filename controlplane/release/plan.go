@@ -66,6 +66,11 @@ func (h History) Components(next *pb.Release) (names []string) {
 			break
 		}
 		names = append(names, r.GetNotUndone()...)
+		if r.GetWithRelease() { // a resume is never undone
+			for _, c := range r.GetChanges() {
+				names = append(names, c.GetComponent())
+			}
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -36,17 +36,17 @@ func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Insta
 	next.Stopped, next.Taken = current.GetStopped(), current.GetTaken()
 	if h.Paused() {
 		next.Changes, next.PausedAt = h[0].GetChanges(), h[0].GetPausedAt()
+	} else if next.GetCause() == Pause && current.GetCause() == Pause {
+		inherit(next, current)
 	}
 	repaired := h.first(func(r *pb.Release) bool { return r.GetCause() == Repair }) != nil
 	next.Changes = slices.DeleteFunc(next.GetChanges(), func(c *pb.Change) bool {
 		switch was := componentOf(current, c.GetComponent()); {
 		case next.GetCause() == Pause:
-		case fact.RunsOnce(c.GetSpecBefore()):
+		case fact.RunsOnce(c.GetSpecBefore()), was == nil:
 			return true
 		case next.GetCause() == Resume:
 			c.Kind, c.Count, c.CountBefore = pb.Change_KIND_ADDED, c.GetCountBefore(), 0
-		case was == nil:
-			return true
 		case next.GetCause() == Restart:
 			c.Kind, c.SpecBefore = pb.Change_KIND_CHANGED, stillGranted(c.GetSpecBefore(), current, records)
 			c.Count = max(c.GetCountBefore(), lasting(was))

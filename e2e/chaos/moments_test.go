@@ -44,7 +44,8 @@ type albumPut struct {
 }
 
 // In each round, the app stores, overwrites and deletes while a node is killed. Then it is cloned
-// and restored to random moments of that time, in all the ways that there are.
+// and restored to random moments of that time, in all the ways that there are. One restore loses
+// its command and its leader.
 func TestStormOfMoments(t *testing.T) {
 	t.Parallel()
 	a := startAlbum(t)
@@ -64,8 +65,11 @@ func TestStormOfMoments(t *testing.T) {
 		then := a.auditAt(clone, at)
 		a.do("app", "rm", clone, "--data", "--yes")
 
-		undo := a.restore(at).UndoAt
+		undo := a.restoreInterrupted(at)
 		a.want("from the cluster", then)
+		if round == 2 { // only in long runs
+			a.uploadInterrupted(snapshot)
+		}
 		a.do("app", "restore", "album", "--yes", "--from", snapshot)
 		a.audit("album")
 		a.auditAt("album", a.restore(moment(), a.backup...).At)
@@ -119,7 +123,6 @@ func startAlbum(t *testing.T) *album {
 type albumResult struct {
 	Key    string
 	At     time.Time
-	UndoAt time.Time `json:"undo_at"`
 	GoodAt time.Time `json:"good_at"`
 }
 

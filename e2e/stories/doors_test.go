@@ -99,6 +99,11 @@ var doors = []door{
 	{name: "AppService/StartExec", who: "operator admin voter token:own"},
 	{name: "AppService/ContinueExec", who: "operator admin voter token:own"},
 
+	{name: "RestoreService/StartRestore", who: "operator admin voter token:own"},
+	{name: "RestoreService/WaitRestore", who: "viewer operator admin voter token:own"},
+	{name: "RestoreService/CancelRestore", who: "operator admin voter token:own"},
+	{name: "RestoreService/FinishUpload", who: "admin voter"},
+
 	{name: "ModuleService/StatModule", who: "operator admin agent voter token"},
 	{name: "ModuleService/PushModule", who: "operator admin agent voter token"},
 	{name: "ModuleService/FetchModule", who: "agent voter"},
@@ -144,7 +149,7 @@ var doors = []door{
 	{name: "DataService/LoadDatabase", who: "operator admin voter token:own"},
 	{name: "DataService/CompareDatabases", who: "operator admin voter token:own"},
 	{name: "DataService/RestoreBuckets", who: "operator admin voter token:own"},
-	{name: "DataService/CheckRestoreFence", who: "voter"},
+	{name: "DataService/CheckRestoreFence", who: "agent voter"},
 	{name: "DataService/SetStoreNames", who: "operator admin voter token:own"},
 	{name: "DataService/GetStoreNames", who: "viewer operator admin voter token:own"},
 	{name: "AppService/EraseHistory", who: "admin voter"},

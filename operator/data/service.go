@@ -127,6 +127,7 @@ func New(cfg Config) *Service {
 
 // Register adds the service, and those for blobs and keys, to a gRPC server.
 func (s *Service) Register(g grpc.ServiceRegistrar) {
+	g = fencedServices{g, &attempts{check: s.checkFence, inFlight: map[chan struct{}]*pb.RestoreFence{}}}
 	pb.RegisterDataServiceServer(g, s)
 	pb.RegisterBlobServiceServer(g, blobService{cfg: s.cfg})
 	pb.RegisterKeyServiceServer(g, keyService{cfg: s.cfg})

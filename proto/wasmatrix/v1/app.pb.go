@@ -279,11 +279,13 @@ type Release struct {
 	// ids, and the permissions that they have taken, as in revoked. A repair respects both.
 	Stopped map[string]string `protobuf:"bytes,26,rep,name=stopped,proto3" json:"stopped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Taken   []string          `protobuf:"bytes,27,rep,name=taken,proto3" json:"taken,omitempty"`
-	// For the pause of a restore: the moment that was asked for. For its resume: the same, unless the
-	// restore was undone. The command line of version 0.4 doesn't set it.
+	// For a pause or a resume: the moment that the restore was to return to. The command line of version
+	// 0.4 doesn't set it.
 	RestoredTo *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=restored_to,json=restoredTo,proto3" json:"restored_to,omitempty"`
 	// For a resume: it starts the components of the release rollback_to, instead of those that ran.
-	WithRelease   bool `protobuf:"varint,41,opt,name=with_release,json=withRelease,proto3" json:"with_release,omitempty"`
+	WithRelease bool `protobuf:"varint,41,opt,name=with_release,json=withRelease,proto3" json:"with_release,omitempty"`
+	// For a resume: why the restore was undone.
+	RestoreError  string `protobuf:"bytes,42,opt,name=restore_error,json=restoreError,proto3" json:"restore_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -519,6 +521,13 @@ func (x *Release) GetWithRelease() bool {
 		return x.WithRelease
 	}
 	return false
+}
+
+func (x *Release) GetRestoreError() string {
+	if x != nil {
+		return x.RestoreError
+	}
+	return ""
 }
 
 // Provenance is what a deploy records for the next one. The cluster doesn't interpret it.
@@ -2059,7 +2068,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
 	"\tcompleted\x18\x05 \x01(\bR\tcompleted\x12(\n" +
 	"\rmemory_stated\x18\x06 \x01(\bH\x00R\fmemoryStated\x88\x01\x01B\x10\n" +
-	"\x0e_memory_stated\"\x93\n" +
+	"\x0e_memory_stated\"\xb8\n" +
 	"\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
@@ -2102,7 +2111,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x05taken\x18\x1b \x03(\tR\x05taken\x12;\n" +
 	"\vrestored_to\x18( \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"restoredTo\x12!\n" +
-	"\fwith_release\x18) \x01(\bR\vwithRelease\x1a:\n" +
+	"\fwith_release\x18) \x01(\bR\vwithRelease\x12#\n" +
+	"\rrestore_error\x18* \x01(\tR\frestoreError\x1a:\n" +
 	"\fStoppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +

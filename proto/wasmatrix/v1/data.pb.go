@@ -1527,7 +1527,7 @@ type RestoreFence struct {
 	// The app whose data changes.
 	App       string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
 	RestoreId string `protobuf:"bytes,2,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
-	// The term of the leader that makes the call.
+	// The attempt of the restore. Each new leader and each retry begins another one.
 	Term          uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4163,7 +4163,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
 	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12b\n" +
 	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12o\n" +
-	"\x11CheckRestoreFence\x12&.wasmatrix.v1.CheckRestoreFenceRequest\x1a'.wasmatrix.v1.CheckRestoreFenceResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12_\n" +
+	"\x11CheckRestoreFence\x12&.wasmatrix.v1.CheckRestoreFenceRequest\x1a'.wasmatrix.v1.CheckRestoreFenceResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12_\n" +
 	"\rSetStoreNames\x12\".wasmatrix.v1.SetStoreNamesRequest\x1a#.wasmatrix.v1.SetStoreNamesResponse\"\x05\xa2\xbb\x18\x01\x03\x12_\n" +
 	"\rGetStoreNames\x12\".wasmatrix.v1.GetStoreNamesRequest\x1a#.wasmatrix.v1.GetStoreNamesResponse\"\x05\xa2\xbb\x18\x01\x02B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"

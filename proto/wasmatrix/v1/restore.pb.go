@@ -362,6 +362,8 @@ type StartRestoreRequest struct {
 	Upload bool `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`
 	// A clone has the alarms of objects and no waiting jobs, unless these are set.
 	WithoutAlarms bool `protobuf:"varint,11,opt,name=without_alarms,json=withoutAlarms,proto3" json:"without_alarms,omitempty"`
+	// It is no error if there was no data at that moment.
+	AllowEmpty    bool `protobuf:"varint,20,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
 	WithJobs      bool `protobuf:"varint,30,opt,name=with_jobs,json=withJobs,proto3" json:"with_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -474,6 +476,13 @@ func (x *StartRestoreRequest) GetWithoutAlarms() bool {
 	return false
 }
 
+func (x *StartRestoreRequest) GetAllowEmpty() bool {
+	if x != nil {
+		return x.AllowEmpty
+	}
+	return false
+}
+
 func (x *StartRestoreRequest) GetWithJobs() bool {
 	if x != nil {
 		return x.WithJobs
@@ -543,7 +552,7 @@ func (x *StartRestoreResponse) GetBusy() string {
 	return ""
 }
 
-// RestorePlan says what a restore would change. With upload, it lists the present data as deleted.
+// RestorePlan says what a restore would change. With upload, it has only at and release.
 type RestorePlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The exact moment, for the request that follows.
@@ -988,7 +997,7 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rOUTCOME_MIXED\x10\x01\x12\x14\n" +
-	"\x10OUTCOME_RESTORED\x10\x02\"\xff\x02\n" +
+	"\x10OUTCOME_RESTORED\x10\x02\"\xa0\x03\n" +
 	"\x13StartRestoreRequest\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x10\n" +
@@ -1003,7 +1012,9 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"started_by\x18\t \x01(\tR\tstartedBy\x12\x16\n" +
 	"\x06upload\x18\n" +
 	" \x01(\bR\x06upload\x12%\n" +
-	"\x0ewithout_alarms\x18\v \x01(\bR\rwithoutAlarms\x12\x1b\n" +
+	"\x0ewithout_alarms\x18\v \x01(\bR\rwithoutAlarms\x12\x1f\n" +
+	"\vallow_empty\x18\x14 \x01(\bR\n" +
+	"allowEmpty\x12\x1b\n" +
 	"\twith_jobs\x18\x1e \x01(\bR\bwithJobs\"\x8a\x01\n" +
 	"\x14StartRestoreResponse\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.wasmatrix.v1.RestoreR\arestore\x12-\n" +

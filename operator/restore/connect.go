@@ -1,17 +1,16 @@
-package database
+package restore
 
 import (
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
 // Connect returns a connection to a database that lasts as long as ctx.
-func Connect(ctx context.Context, c *client.Client, providerID, database string) volume.Run {
+func Connect(ctx context.Context, data pb.DataServiceClient, providerID, database string) volume.Run {
 	var stream pb.DataService_UseDatabaseClient
 	ask := func(req *pb.UseDatabaseRequest) (*pb.UseDatabaseResponse, error) {
 		_ = stream.Send(req) // Recv returns the reason
@@ -19,7 +18,7 @@ func Connect(ctx context.Context, c *client.Client, providerID, database string)
 	}
 	return func(_ context.Context, st capability.Statement) (r capability.Result, err error) {
 		if stream == nil {
-			if stream, err = c.Data.UseDatabase(ctx); err == nil {
+			if stream, err = data.UseDatabase(ctx); err == nil {
 				_, err = ask(&pb.UseDatabaseRequest{ProviderId: providerID, Database: database})
 			}
 			if err != nil {

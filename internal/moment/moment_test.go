@@ -1,4 +1,4 @@
-package flags
+package moment
 
 import (
 	"testing"
@@ -31,14 +31,14 @@ func TestMomentsAreUnderstoodAsPeopleWriteThem(t *testing.T) {
 		"2026-03-02 10:15:20.000 +0000": at(2, 11, 15, 20), // as we print it
 		"1772442920":                    at(2, 10, 15, 20),
 	} {
-		if got, err := ParseMoment(text, now); err != nil || !got.Equal(want) {
+		if got, err := Parse(text, now); err != nil || !got.Equal(want) {
 			t.Errorf("%q is %s, %v; want %s", text, got, err, want)
 		}
 	}
 	for _, text := range []string{
 		"", "10", "-5m", "yesterday", "2026-13-01", "25:00", "NaN", "Inf", "99999d", "d", "1 month", "UTC",
 	} {
-		if got, err := ParseMoment(text, now); err == nil {
+		if got, err := Parse(text, now); err == nil {
 			t.Errorf("%q is taken for %s", text, got)
 		}
 	}

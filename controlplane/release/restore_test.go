@@ -1,0 +1,67 @@
+package release
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func TestRestoresPushOutNoOtherRelease(t *testing.T) {
+	var h History
+	for range Kept {
+		h = append(h, &pb.Release{Cause: Resume}, &pb.Release{Cause: Pause}, &pb.Release{})
+	}
+	if expired := History(h.Expired()); len(expired) != 2*(Kept-keptRestores) || expired.first(setsCode) != nil {
+		t.Errorf("expired: %v", expired)
+	}
+}
+
+// The second pause saw only what the failed resume had started, so the undo left the API down.
+func TestRestoreAfterAFailedResumeStartsWhatRanAtFirst(t *testing.T) {
+	h, w := deployedProcess()
+	repeat := func(cause pb.ReleaseCause, state pb.UpdateState) *pb.Release {
+		next := &pb.Release{App: "a", Cause: cause, State: state}
+		append(History{proto.CloneOf(h[0])}, h[1:]...).Repeat(next, w.records, allProven, false)
+		h, w.instances = append(History{next}, h...), nil
+		return next
+	}
+	old := &pb.Component{Name: "old", Spec: &pb.InstanceSpec{Name: "a.old", Process: true}, Count: 1}
+	earlier := &pb.Release{Components: []*pb.Component{old, componentOf(h[0], "web")}}
+	repeat(Pause, pb.UpdateState_UPDATE_STATE_SUCCEEDED)
+	ResumeWith(repeat(Resume, pb.UpdateState_UPDATE_STATE_FAILED), earlier)
+	if goals := Goals(h[0]); len(goals[len(goals)-1].Spec.GetGrants()[0].GetPermissions()) != 1 {
+		t.Errorf("the earlier release gets a revoked permission: %v", goals)
+	}
+	w.instances = []*pb.Instance{{InstanceId: "left", Spec: old.GetSpec(), Status: running}}
+	if goals := Goals(repeat(Pause, pb.UpdateState_UPDATE_STATE_SUCCEEDED)); len(goals) != 2 {
+		t.Errorf("the pause stops %v, want also the component of the earlier release", goals)
+	}
+	goals := Goals(repeat(Resume, pb.UpdateState_UPDATE_STATE_RUNNING))
+	if len(goals) != 1 || goals[0].Name != "a.web" || goals[0].Count != 1 {
+		t.Errorf("the resume starts %v", goals)
+	}
+}
+
+func TestReleaseOfAMomentIsTheLastThatHadBegun(t *testing.T) {
+	var h History
+	add := func(second int64, code string, r *pb.Release) {
+		r.Number, r.StartedAt, r.Components = uint32(len(h)+1), timestamppb.New(time.Unix(second, 0)), []*pb.Component{{Name: code}}
+		r.State = cmp.Or(r.GetState(), pb.UpdateState_UPDATE_STATE_SUCCEEDED)
+		h = append(History{r}, h...)
+	}
+	add(10, "one", &pb.Release{})
+	add(20, "two", &pb.Release{})
+	add(30, "bad", &pb.Release{State: pb.UpdateState_UPDATE_STATE_FAILED})
+	add(40, "two", &pb.Release{Cause: Pause, PausedAt: timestamppb.New(time.Unix(55, 999))}) // by a clock that is ahead
+	add(50, "one", &pb.Release{Cause: Resume, WithRelease: true})
+	for second, want := range map[int64]uint32{10: 0, 20: 0, 21: 2, 35: 2, 55: 2, 60: 0} {
+		if r, err := h.CodeAt(time.Unix(second, 0)); r.GetNumber() != want || (err != nil) != (second == 10) {
+			t.Errorf("at %d: release %d, %v; want %d", second, r.GetNumber(), err, want)
+		}
+	}
+}

@@ -1,0 +1,2 @@
+// Package moment parses points in time as people write them.
+package moment
