@@ -50,6 +50,7 @@ type rollouts struct {
 	stopper  *stopper
 
 	historyTime func() time.Time
+	data        func() pb.DataServiceClient
 	moreTasks   chan struct{} // has a token when a release has left tasks running
 
 	mu       sync.Mutex                 // guards controls

@@ -51,7 +51,8 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 
 	tells(t, n, 1, "undone.*2.sql.*1 job that waited.*blobs and keys.*app restore board.*--yes",
 		"sql", "--restore", "board", "--to", then)
-	tells(t, n, 1, "board.later: delete.*undone.*2.sql.*1 job that waited.*--yes", "app", "restore", "board", "--to", then)
+	tells(t, n, 1, "rows now.*board.later: delete.*table t: 0 rows.*delete .*new.*undone.*2.sql.*1 job that waited.*--yes",
+		"app", "restore", "board", "--to", then)
 	tells(t, n, 1, "had no replicated data", "app", "restore", "board", "--to", "1h", "--yes")
 	undo := tells(t, n, 0, `--to (\S+)`, "app", "restore", "board", "--to", then, "--yes")[1]
 	hasPost(t, n, "old")

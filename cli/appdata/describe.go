@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -17,27 +16,22 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// describe says what the plan does, with a line for each of the first databases and buckets.
+// describe says what the plan does, and keeps that for the JSON output.
 func (p *plan) describe() {
-	var lines, effects []string
+	p.changes = changesOf(p.Databases, p.Buckets.GetBuckets())
+	var effects []string
 	for _, d := range p.Databases {
-		switch size := d.GetThen().GetSizeBytes(); {
-		case !d.GetChanged():
-		case size == 0:
-			lines = append(lines, fmt.Sprintf("database %s: delete %s", d.GetName(), output.Size(d.GetNow().GetSizeBytes())))
-		default:
-			lines = append(lines, fmt.Sprintf("database %s: replace by %s", d.GetName(), output.Size(size)))
-		}
 		if d.GetChanged() && !p.At.IsZero() {
-			effects = append(effects, database.Effects(d.GetNow(), d.GetThen())...)
+			for _, effect := range database.Effects(d.GetNow(), d.GetThen()) {
+				if d.GetName() != p.App {
+					effect = "in database " + d.GetName() + ", " + effect
+				}
+				effects = append(effects, effect)
+			}
 		}
 	}
-	lines = atMost(lines)
 	var dropped uint64
 	for _, b := range p.Buckets.GetBuckets() {
-		if b.GetWritten()+b.GetDeleted() > 0 {
-			lines = append(lines, fmt.Sprintf("%ss of %s: write %d, delete %d", kindOf(b), b.GetName(), b.GetWritten(), b.GetDeleted()))
-		}
 		dropped += b.GetDroppedBytes()
 	}
 	if most := p.Buckets.GetUndoableBytes(); dropped > most {
@@ -45,16 +39,14 @@ func (p *plan) describe() {
 		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so it may not be undone",
 			output.Size(dropped), output.Size(most)))
 	}
-	for _, line := range slices.Concat(lines, effects) {
+	if !p.c.IO.JSON {
+		for _, line := range p.changes.lines() { // notes would leave out the lines that repeat
+			fmt.Fprintln(p.c.IO.Err, output.Clean(line))
+		}
+	}
+	for _, line := range effects {
 		p.c.IO.Remark("%s", line)
 	}
-}
-
-func atMost(lines []string) []string {
-	if len(lines) <= restore.MostNamed {
-		return lines
-	}
-	return append(lines[:restore.MostNamed], fmt.Sprintf("and %d more databases", len(lines)-restore.MostNamed))
 }
 
 func kindOf(b *pb.BucketChange) string {
@@ -122,11 +114,13 @@ type result struct {
 	UndoAt *time.Time `json:"undo_at"`
 	// The release that the app has returned to. The undo then needs --with-release, too.
 	Release uint32 `json:"release,omitempty"`
+	// What a restore or a removal has announced.
+	Changes *changes `json:"changes,omitempty"`
 }
 
 func (p *plan) report(r result, format string, args ...any) error {
 	if p.c.IO.JSON {
-		r.App, r.At = p.App, cmp.Or(p.At, p.Now).UTC()
+		r.App, r.At, r.Changes = p.App, cmp.Or(p.At, p.Now).UTC(), p.changes
 		return output.JSON(p.c.IO.Out, r)
 	}
 	_, err := fmt.Fprintf(p.c.IO.Out, format+"\n", args...)

@@ -16,7 +16,8 @@ type plan struct {
 	restorer.Change
 
 	c        *client.Client
-	tooLarge bool // the history may lack room for the keys and blobs that are dropped
+	changes  *changes // once it is described
+	tooLarge bool     // the history may lack room for the keys and blobs that are dropped
 }
 
 func newPlan(c *client.Client, app string) (*plan, error) {
@@ -38,6 +39,13 @@ func present(ctx context.Context, c *client.Client, app string) (*plan, error) {
 	}
 	p.Apps = all.GetApps()
 	return p, client.ExplainOldLeader(c.Persist(ctx, p.Survey))
+}
+
+// addDetails looks into the databases of a plan from [present].
+func (p *plan) addDetails(ctx context.Context) error {
+	p.Details = true
+	defer func() { p.Details = false }()
+	return p.c.Persist(ctx, p.Survey)
 }
 
 // deployed reports whether the app has releases.

@@ -57,6 +57,9 @@ func Remove(ctx context.Context, c *client.Client) error {
 	if !p.deployed() && p.Empty() {
 		return rpc.Errorf(rpc.AppNotFound, "no app has the name %q, and no data; list apps with `wasmatrix app ls`", p.App)
 	}
+	if err := p.addDetails(ctx); err != nil {
+		return err
+	}
 	p.describe()
 	p.noteLeftOut(p.leftOut(ctx))
 	if err := p.c.Confirm("remove " + p.App + " with its data"); err != nil {
@@ -112,6 +115,12 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	if _, err := client.Ask(ctx, c, c.Apps.EraseHistory, req); err != nil {
 		return err
+	}
+	if !p.deployed() && p.Empty() {
+		_, err := client.Ask(ctx, c, c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App})
+		if err != nil && !rpc.UnknownMethod(err) {
+			return fmt.Errorf("delete the names of its stores: %w", err)
+		}
 	}
 	c.IO.Remark("snapshots and backups keep what they have")
 	return p.report(result{}, "The voters are erasing the history of %s. One that is away does so when it returns.", p.App)

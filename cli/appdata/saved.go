@@ -3,6 +3,7 @@ package appdata
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -19,6 +21,9 @@ import (
 // restoreSaved takes the app's data from a snapshot or a backup.
 func restoreSaved(ctx context.Context, c *client.Client, req *pb.StartRestoreRequest) error {
 	p, err := present(ctx, c, req.GetApp())
+	if err == nil {
+		err = p.addDetails(ctx)
+	}
 	if err == nil && c.IsSet("to") {
 		_, err = p.dryRun(ctx, req)
 	}
@@ -33,7 +38,8 @@ func restoreSaved(ctx context.Context, c *client.Client, req *pb.StartRestoreReq
 		return err
 	}
 	defer file.Close()
-	if err := p.narrow(f); err != nil {
+	stores, err := restore.StoreNames(f, p.App)
+	if err := cmp.Or(err, p.narrow(f)); err != nil {
 		return err
 	}
 	req.At = f.Snapshot.GetTakenAt()
@@ -45,7 +51,13 @@ func restoreSaved(ctx context.Context, c *client.Client, req *pb.StartRestoreReq
 		return err
 	}
 	planned.UndoneMigrations, planned.LeftOut = p.UndoneMigrations(), p.leftOut(ctx)
-	return p.restore(ctx, req, planned, func(ctx context.Context) error { return p.sendSaved(ctx, f) })
+	return p.restore(ctx, req, planned, func(ctx context.Context) error {
+		err := p.sendSaved(ctx, f)
+		if err == nil && len(stores) > 0 {
+			_, err = client.Ask(ctx, p.c, p.c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App, Stores: stores})
+		}
+		return err
+	})
 }
 
 // sendSaved replaces the data of the stopped app by that of a file.
@@ -112,7 +124,7 @@ func (p *plan) narrow(f *snapshotfile.File) error {
 
 // addSaved adds the data of a file to a plan that deletes the present data.
 func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
-	byName := map[restore.Dataset]*pb.DatabaseComparison{}
+	byName, inspector := map[restore.Dataset]*pb.DatabaseComparison{}, inspect.New(os.TempDir())
 	for _, d := range p.Databases {
 		byName[restore.DatasetOfDatabase(&pb.Database{ProviderId: d.GetProviderId(), Name: d.GetName()})] = d
 	}
@@ -122,17 +134,13 @@ func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
 			d = &pb.DatabaseComparison{ProviderId: saved.GetProviderId(), Name: saved.GetName(), Changed: true}
 			p.Databases = append(p.Databases, d)
 		}
-		if d.Then = (&pb.DatabaseSummary{SizeBytes: saved.GetSizeBytes()}); d.GetName() != p.App && d.GetNow().GetMigrations() == nil {
-			continue
-		}
-		content, err := saved.Reader()
-		if err == nil {
-			d.Then, err = restore.Summarize(ctx, content)
-		}
-		if err != nil {
+		if err := restore.CompareSaved(ctx, d, saved, p.App, inspector); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "read the saved database %s: %w", d.GetName(), err)
 		}
 	}
+	slices.SortFunc(p.Databases, func(a, b *pb.DatabaseComparison) int {
+		return cmp.Or(cmp.Compare(a.GetProviderId(), b.GetProviderId()), cmp.Compare(a.GetName(), b.GetName()))
+	})
 	for _, b := range f.Buckets {
 		p.addBucket(&pb.BucketChange{ProviderId: b.GetProviderId(), Name: b.GetName(), Count: b.Keys})
 	}
@@ -146,7 +154,7 @@ func (p *plan) addBucket(saved *pb.BucketChange) {
 	saved.Written = saved.GetCount()
 	for _, b := range p.Buckets.GetBuckets() {
 		if b.GetProviderId() == saved.GetProviderId() && b.GetName() == saved.GetName() {
-			b.Count, b.Written = saved.GetCount(), saved.GetCount()
+			b.Count, b.Written, b.Names = saved.GetCount(), saved.GetCount(), nil // the file may have the same names
 			return
 		}
 	}

@@ -1,13 +1,17 @@
 package deploy
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // Buckets have the names of components, and databases those of apps. So a new name hides the data.
@@ -76,4 +80,19 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 		c.IO.Remark("%s is a new app, so its buckets begin empty; if it replaces %s, keep that name, or grant kv:bucket:%s.COMPONENT "+
 			"and open that bucket in the guest", name, others, old[0])
 	}
+}
+
+// inheritStores gives a Worker without a release the names that its data has, if that is a clone
+// or was left by a removed app.
+func (r *Resolved) inheritStores(ctx context.Context, c *client.Client) error {
+	w := r.source.worker
+	if len(w.options.Earlier.Stores) > 0 || r.deployed().GetCurrent() > 0 || len(w.Stores) == 0 {
+		return nil
+	}
+	kept, err := client.Ask(ctx, c, c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: r.source.App})
+	if err != nil && !rpc.UnknownMethod(err) { // earlier versions keep none
+		return fmt.Errorf("ask for the names of the data that %s has already: %w", r.source.App, err)
+	}
+	w.options.Earlier.Stores = storenames.Inherited(kept.GetStores(), w.HasObjects)
+	return nil
 }

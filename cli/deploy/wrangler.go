@@ -165,6 +165,9 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 		w.options.NoFetch = (w.UsualRoute || w.KeptRoute) && w.Assets == nil && hasOtherWork &&
 			r.builder.LacksHandler(ctx, c, program, "fetch")
 	}
+	if err := r.inheritStores(ctx, c); err != nil {
+		return err
+	}
 	if err := a.translate(); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
@@ -173,7 +176,7 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 	if was.GetKeptSyntax() || was == nil && r.deployed().GetCurrent() > 0 {
 		is.KeptSyntax = a.keepSyntax(c.IO)
 	}
-	for id, name := range was.GetStores() { // a binding that is left out may return
+	for id, name := range w.options.Earlier.Stores { // a binding that is left out may return
 		if w.Stores[id] == "" && len(w.Stores) < keptStores {
 			w.Stores[id] = name
 		}

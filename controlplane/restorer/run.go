@@ -46,6 +46,8 @@ type Leader interface {
 	Change(app string) *Change
 	// Adapt removes from a database of a clone what belongs to the original.
 	Adapt(ctx context.Context, r *pb.Restore, providerID, database string) error
+	// CopyStoreNames gives a clone the names of the original's stores.
+	CopyStoreNames(ctx context.Context, r *pb.Restore) error
 	// Heard reports whether the caller of an upload has called since the last question.
 	Heard(id string) bool
 	// FenceAll makes a call to every node that can be reached, with the fence in ctx.
@@ -186,6 +188,9 @@ func (r *run) forward(ctx context.Context) error {
 	if err == nil && !r.restore.GetUpload() {
 		c.Source, c.At = r.restore.GetSource(), r.restore.GetAt().AsTime()
 		err = r.apply(ctx, c)
+	}
+	if err == nil && c.Source != "" {
+		err = r.CopyStoreNames(ctx, r.restore)
 	}
 	if err == nil && c.Source != "" {
 		err = c.eachDatabase(ctx, func(ctx context.Context, d *pb.DatabaseComparison) error {

@@ -108,6 +108,10 @@ func (c *cluster) Change(app string) *Change      { return &Change{Data: c, App:
 func (c *cluster) Now() time.Time                 { return time.Unix(former, 0) }
 func (c *cluster) FenceAll(context.Context) error { return c.step(func() error { return nil }) }
 
+func (c *cluster) CopyStoreNames(context.Context, *pb.Restore) error {
+	return c.step(func() error { return nil })
+}
+
 // Heard is a caller who has sent one database, and is gone.
 func (c *cluster) Heard(string) bool {
 	c.data["a"] = wanted

@@ -1,9 +1,69 @@
 package storenames
 
-const (
-	// The records are keys in this bucket, by app. No guest can reach it, because that is not a valid
-	// id of a provider. Snapshots and backups have it.
-	Provider, Bucket = "wasmatrix:apps", "stores"
-	// MaxBytes is the greatest size of a record.
-	MaxBytes = 128 << 10
+import (
+	"cmp"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
+
+const (
+	// Provider and Bucket have the records as keys, by app. No guest can reach them, because that is
+	// not a valid id of a provider. Snapshots and backups include them.
+	Provider, Bucket = "wasmatrix:apps", "stores"
+	// MaxBytes is the greatest size of a record, which may combine those of two releases.
+	MaxBytes = 256 << 10
+)
+
+// Of returns the record of the current release, or else of the newest one that has any.
+func Of(h release.History) map[string]string {
+	chosen := h.Current()
+	for _, r := range h {
+		if r.GetProvenance() != nil {
+			chosen = cmp.Or(chosen, r)
+		}
+	}
+	return chosen.GetProvenance().GetStores()
+}
+
+// At returns the record for the data of an earlier time. That release may have had other classes.
+// If it is no longer kept, the current record still has the ids of its bindings.
+func At(h release.History, at time.Time) map[string]string {
+	record := map[string]string{}
+	maps.Copy(record, Of(h))
+	if then, err := h.CodeAt(at); err == nil {
+		maps.Copy(record, then.GetProvenance().GetStores())
+	}
+	return record
+}
+
+// Renamed returns the record for a clone.
+func Renamed(record map[string]string, from, to string) map[string]string {
+	renamed := maps.Clone(record)
+	for key, name := range record {
+		if !isAboutClasses(key) && fact.NamedAfter(from, name) {
+			renamed[key] = to + name[len(from):]
+		}
+	}
+	return renamed
+}
+
+// Inherited returns what a Worker without a release takes from a kept record. It may be another
+// project with the same name, so it gets the classes only if it has objects and one was renamed.
+func Inherited(record map[string]string, hasObjects bool) map[string]string {
+	for key, classes := range record {
+		if hasObjects && isAboutClasses(key) && strings.Contains(classes, "@") {
+			return record
+		}
+	}
+	stores := maps.Clone(record)
+	maps.DeleteFunc(stores, func(key, _ string) bool { return isAboutClasses(key) })
+	return stores
+}
+
+// isAboutClasses reports whether a key of a record has classes of objects or their migration. The
+// other keys have the name of a database or a bucket.
+func isAboutClasses(key string) bool { return strings.HasPrefix(key, "object ") }

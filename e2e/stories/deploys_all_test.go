@@ -71,6 +71,8 @@ func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
 	serves(t, p.node, "/", "200 kept")
 	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "the directory copy would replace it")
 	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: the blobs in shop.OLD")
+	p.types("wasmatrix app clone shop twin && sed -i s/shop/twin/ wrangler.json && wasmatrix deploy", 0, "Release 1 of twin")
+	serves(t, p.node, "/", "200 kept")
 }
 
 func TestJobsOfOneWorkerReachAnother(t *testing.T) {

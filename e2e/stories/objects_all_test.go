@@ -240,6 +240,8 @@ func TestMigrationsRenameAndDeleteClasses(t *testing.T) {
 	p.types("wasmatrix deploy", 0, "")
 	has("Hall", "")
 	p.types("wasmatrix deploy && wasmatrix object ls chat", 0, "Hall +a ")
+	p.types("wasmatrix app rm chat --data", 1, "object a: delete")
+	p.types("wasmatrix app rm chat && wasmatrix deploy", 0, "Release 1 of chat")
 	answers(t, p.node, "/a/add", "200 undefined 2")
 
 	has("Room", `{"tag": "3", "deleted_classes": ["Hall"], "new_sqlite_classes": ["Room"]}`)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -93,8 +92,6 @@ func summarizeBoth(ctx context.Context, d *pb.DatabaseComparison, now, then page
 	if then != nil {
 		err = errors.Join(err, replica.Summarize(ctx, then, dir, d.GetThen()))
 	}
-	d.UndoneMigrations = slices.DeleteFunc(slices.Clone(d.GetNow().GetMigrations()), func(name string) bool {
-		return slices.Contains(d.GetThen().GetMigrations(), name)
-	})
+	inspect.FindUndoneMigrations(d)
 	return err
 }

@@ -59,6 +59,13 @@ func KindOf(d *pb.DatabaseComparison) Kind {
 	return Tables
 }
 
+// FindUndoneMigrations compares the migrations in the two summaries of a database.
+func FindUndoneMigrations(d *pb.DatabaseComparison) {
+	d.UndoneMigrations = slices.DeleteFunc(slices.Clone(d.GetNow().GetMigrations()), func(name string) bool {
+		return slices.Contains(d.GetThen().GetMigrations(), name)
+	})
+}
+
 // Inspector adds the details to the comparisons of one preview.
 type Inspector struct {
 	dir    string
@@ -99,7 +106,7 @@ func (i *Inspector) DescribeSaved(ctx context.Context, d *pb.DatabaseComparison,
 		}
 	}
 	switch d.Tables, d.Files = nil, nil; {
-	case KindOf(d) == Catalog || !i.Takes(d):
+	case KindOf(d) == Catalog:
 	case d.GetNow().GetSizeBytes() == 0:
 		return i.Describe(ctx, d, nil, saved)
 	case len(present.byName) > 0:
