@@ -108,6 +108,7 @@ const restoreTakes = 15 * time.Minute
 
 // OfRestores returns the restores and clones that run. Most are only notes.
 func OfRestores(restores []*pb.Restore, now time.Time) (all List) {
+	const cancel = "end it with `wasmatrix app cancel %[1]s`"
 	for _, r := range restores {
 		add := func(level, format string, args ...any) {
 			all.Add(level, App, r.GetApp()+" restore", "/apps/"+url.PathEscape(cmp.Or(r.GetSource(), r.GetApp())), format, args...).
@@ -116,13 +117,13 @@ func OfRestores(restores []*pb.Restore, now time.Time) (all List) {
 		switch clone := r.GetSource() != ""; {
 		case r.GetPhase() == pb.Restore_PHASE_ENDED:
 		case r.GetStuck() != "" && clone:
-			add(Warning, "The clone %s is stuck: %.300s. The leader keeps trying", r.GetApp(), r.GetStuck())
+			add(Warning, "The clone %s is stuck: %.300s. Fix that, or "+cancel, r.GetApp(), r.GetStuck())
 		case r.GetStuck() != "":
-			add(Critical, "The restore of %s is stuck: %.300s. The leader keeps trying", r.GetApp(), r.GetStuck())
+			add(Critical, "The restore of %s is stuck: %.300s. Fix that, or "+cancel, r.GetApp(), r.GetStuck())
 		case clone:
 			add(Note, "%s is cloning %s", r.GetStartedBy(), r.GetApp())
 		case now.Sub(r.GetStartedAt().AsTime()) > restoreTakes:
-			add(Warning, "The restore of %s has stopped it for more than %.0f minutes: ask %s, or see the leader's log",
+			add(Warning, "The restore of %s has stopped it for more than %.0f minutes: ask %s, or "+cancel,
 				r.GetApp(), restoreTakes.Minutes(), r.GetStartedBy())
 		default:
 			add(Note, "%s is restoring %s", r.GetStartedBy(), r.GetApp())

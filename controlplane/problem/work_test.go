@@ -107,7 +107,7 @@ func TestPlannedChangesAlertNobody(t *testing.T) {
 		"a pause":         {jobs(api.App{Name: "shop", Releases: []api.Release{{Cause: "pause"}}}), "note .*"},
 		"a restore":       {restore(``, 300), "note .*"},
 		"a long one":      {restore(``, 3000), "warning .*15 minutes.*"},
-		"a stuck one":     {restore(`stuck:"no room"`, 300), "critical .*no room.*"},
+		"a stuck one":     {restore(`stuck:"no room"`, 300), "critical .*no room[^%]*app cancel[^%]*"},
 		"an ended one":    {restore(`phase:PHASE_ENDED`, 3000), ""},
 		"a host has left": {host(`state:"left" vitals{up_for{seconds:9999}}`), "warning away after 10m0s"},
 		"it is back":      {host(`state:"alive" vitals{up_for{seconds:1}}`), "warning away after 10m0s"},

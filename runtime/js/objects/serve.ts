@@ -54,10 +54,7 @@ export function takeEvent(event: ObjectEvent): void {
   if (event[0] === 0) void answer(event[1], event[2], event[3], event[4]);
   else if (event[0] === 2) void receiveFrame(object!, event[1], event[2]);
   else {
-    runAlarm(event[2], (about) => object!.alarm?.(about)).then(
-      (reply) => host.objectReply(event[1], reply),
-      resetFor,
-    );
+    runAlarm(event[2], (about) => object!.alarm?.(about)).then((reply) => host.objectReply(event[1], reply), resetFor);
   }
 }
 
