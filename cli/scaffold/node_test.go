@@ -51,6 +51,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"node build":                          `module: "build/index.js"`,
 		"node dist/main":                      `module: "dist/main.js"`,
 		"nest start":                          `module: "dist/main.js"`,
+		"node web --dir=./bin":                "if the app changes a file in bin",
 		"node .":                              `module: "web.js"`,
 		"nodemon -w src web":                  `module: "web.js"`,
 		"fastify start -p $PORT web.js":       `module: "node_modules/fastify-cli/cli.js" … args: [start, -p, "8080", web.js]`,

@@ -165,16 +165,26 @@ func (n *nodeProject) findData() error {
 			}
 			n.ignore(literalPattern(name))
 		case name == base && n.holds(name, func(file string) bool { return !isSQLite(n.local(file)) }):
-			n.notef("deployed files are read-only: if the app changes %s, list it in %s, and copy it with `wasmatrix volume put`",
-				name, ignoreFile)
+			n.noteReadOnly(name)
 		}
 		return nil
 	})
 	for line := range strings.Lines(string(text)) {
 		n.ignoreFutureData(strings.TrimSpace(line))
 	}
+	for _, arg := range n.args { // such as the directory of a wiki
+		name := path.Clean(arg[strings.LastIndex(arg, "=")+1:])
+		if name != "." && !slices.Contains(n.Data, name) && n.holds(name, func(file string) bool { return file != name }) {
+			n.noteReadOnly("a file in " + name)
+		}
+	}
 	n.mkdir = slices.Compact(slices.Sorted(slices.Values(n.mkdir)))
 	return err
+}
+
+func (n *nodeProject) noteReadOnly(what string) {
+	n.notef("deployed files are read-only: if the app changes %s, list it in %s, and copy it with `wasmatrix volume put`",
+		what, ignoreFile)
 }
 
 // ignoreFutureData takes over a line of .gitignore that names data or logs. A fresh clone has none,
