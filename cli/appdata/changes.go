@@ -2,6 +2,7 @@ package appdata
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -9,7 +10,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -219,9 +219,11 @@ func (n *nameChanges) lines() (all []string) {
 	return all
 }
 
+var plainName = regexp.MustCompile(`^[\w./-]+$`)
+
 // quote quotes a name that could be mistaken for other output, or could control the terminal.
 func quote(name string) string {
-	if fact.ValidName(strings.ReplaceAll(name, "/", "a")) {
+	if plainName.MatchString(name) {
 		return name
 	}
 	return strconv.Quote(name)
