@@ -116,6 +116,9 @@ func (r *restoration) confirm(ctx context.Context, c *client.Client, then *pb.Da
 			"and copy that with --dump and --load --without-jobs", r.target, r.name)
 	}
 	if r.old == nil {
+		if r.target == r.name {
+			r.noteBuckets(ctx, c)
+		}
 		return nil
 	}
 	if c.IO.Interactive() && !c.Bool("yes") {
@@ -152,12 +155,10 @@ func (r *restoration) noteBuckets(ctx context.Context, c *client.Client) {
 	prefix, _, _ := strings.Cut(r.name, ".")
 	app := cmp.Or(r.old.GetOwner(), prefix)
 	req := &pb.RestoreBucketsRequest{App: app, Target: app, At: timestamppb.New(r.at), DryRun: true}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	resp, err := c.Data.RestoreBuckets(ctx, req)
+	resp, err := client.Ask(ctx, c, c.Data.RestoreBuckets, req)
 	if err != nil || c.IsSet("from") { // the history can't tell, so the present buckets count
 		req.At, req.Clear = nil, true
-		resp, _ = c.Data.RestoreBuckets(ctx, req) // earlier versions can't restore an app
+		resp, _ = client.Ask(ctx, c, c.Data.RestoreBuckets, req) // earlier versions can't restore an app
 	}
 	if slices.ContainsFunc(resp.GetBuckets(), func(b *pb.BucketChange) bool { return b.GetWritten()+b.GetDeleted() > 0 }) {
 		c.IO.Remark("the blobs and keys of %s stay as they are, and may not match the restored rows; "+
