@@ -51,12 +51,19 @@ func TestStormOfMoments(t *testing.T) {
 	a := startAlbum(t)
 	for round := range max(1, *rounds) {
 		snapshot := filepath.Join(t.TempDir(), "snapshot")
+		inWork, inRestore := true, true
+		if *rounds == 0 { // the short run has time for one kill
+			inWork = a.dice.IntN(2) == 0
+			inRestore = !inWork
+		}
 		moment := a.work(func() {
-			victim := a.Nodes()[a.dice.IntN(3)]
-			victim.Kill()
-			a.audit("album")
-			victim.Restart()
-			rig.WaitReady(t, a.Nodes()...)
+			if inWork {
+				victim := a.Nodes()[a.dice.IntN(3)]
+				victim.Kill()
+				a.audit("album")
+				victim.Restart()
+				rig.WaitReady(t, a.Nodes()...)
+			}
 			a.do("operator", "snapshot", "save", snapshot)
 		})
 		present, at, clone := a.audit("album"), moment(), fmt.Sprint("copy", round)
@@ -65,7 +72,12 @@ func TestStormOfMoments(t *testing.T) {
 		then := a.auditAt(clone, at)
 		a.do("app", "rm", clone, "--data", "--yes")
 
-		undo := a.restoreInterrupted(at)
+		var undo time.Time
+		if inRestore {
+			undo = a.restoreInterrupted(at)
+		} else {
+			undo = a.restore(at).UndoAt
+		}
 		a.want("from the cluster", then)
 		if round == 2 { // only in long runs
 			a.uploadInterrupted(snapshot)
@@ -123,6 +135,7 @@ func startAlbum(t *testing.T) *album {
 type albumResult struct {
 	Key    string
 	At     time.Time
+	UndoAt time.Time `json:"undo_at"`
 	GoodAt time.Time `json:"good_at"`
 }
 
