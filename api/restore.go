@@ -10,7 +10,7 @@ import (
 func FoldRestores(releases []Release) (all []Release) {
 	for n, r := range releases {
 		switch {
-		case r.Cause == "pause" && n > 0 && releases[n-1].Cause == "resume":
+		case (r.Cause == "pause" || r.Cause == "resume" && r.State == "failed") && n > 0 && releases[n-1].Cause == "resume":
 			all[len(all)-1].StartedAt = r.StartedAt
 			continue
 		case r.Cause == "pause" && r.State == "succeeded" && n == 0:

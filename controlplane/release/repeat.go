@@ -36,7 +36,7 @@ func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Insta
 	next.Stopped, next.Taken = current.GetStopped(), current.GetTaken()
 	if h.Paused() {
 		next.Changes, next.PausedAt = h[0].GetChanges(), h[0].GetPausedAt()
-	} else if next.GetCause() == Pause && current.GetCause() == Pause {
+	} else if current.GetCause() == Pause && (next.GetCause() == Pause || next.GetCause() == Resume) {
 		inherit(next, current)
 	}
 	repaired := h.first(func(r *pb.Release) bool { return r.GetCause() == Repair }) != nil

@@ -75,8 +75,8 @@ func ResumeWith(next, earlier *pb.Release) {
 	}
 }
 
-// inherit makes a pause remember what an earlier one has stopped, whose resume has failed. What
-// runs after such a failure is only a part of the app, or is from another release.
+// inherit gives a pause or a resume what an earlier pause has stopped, whose resume has failed.
+// What runs after such a failure is only a part of the app, or is from another release.
 func inherit(next, earlier *pb.Release) {
 	revoked := slices.Concat(next.GetRevoked(), next.GetTaken())
 	for _, c := range next.GetChanges() {

@@ -41,6 +41,7 @@ func TestRestoreAfterAFailedResumeStartsWhatRanAtFirst(t *testing.T) {
 	if goals := Goals(repeat(Pause, pb.UpdateState_UPDATE_STATE_SUCCEEDED)); len(goals) != 2 {
 		t.Errorf("the pause stops %v, want also the component of the earlier release", goals)
 	}
+	repeat(Resume, pb.UpdateState_UPDATE_STATE_FAILED)
 	goals := Goals(repeat(Resume, pb.UpdateState_UPDATE_STATE_RUNNING))
 	if len(goals) != 1 || goals[0].Name != "a.web" || goals[0].Count != 1 {
 		t.Errorf("the resume starts %v", goals)

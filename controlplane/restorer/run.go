@@ -30,6 +30,8 @@ const (
 	// uploadSilence is after how many seconds without a call an upload is given up. They are counted,
 	// so that a leader that has stalled doesn't blame the caller.
 	uploadSilence = 60
+	// mostResumes is how often the app is started while the cluster may be to blame for the failures.
+	mostResumes = 3
 )
 
 // Leader is the part of the leader that [Run] uses.
@@ -69,8 +71,9 @@ type run struct {
 	// restore is the state that was last read or stored.
 	restore *pb.Restore
 
-	silent       int // seconds
-	tries        int // that have failed in this phase
+	resumed      string // the id of the last resume that this leader has begun
+	silent       int    // seconds
+	tries        int    // that have failed in this phase
 	failingSince time.Time
 }
 
@@ -99,7 +102,8 @@ func Run(ctx context.Context, l Leader, app, id string, log *slog.Logger) {
 func InProgress(r *pb.Restore) bool { return r != nil && r.GetPhase() != pb.Restore_PHASE_ENDED }
 
 func (r *run) step(ctx context.Context) error {
-	pause, resume := r.releases.Find(r.idOf(release.Pause)), r.releases.Find(r.idOf(release.Resume))
+	pause := r.releases.Find(r.idOf(release.Pause, 0))
+	resume, resumes := r.lastResume()
 	switch phase := r.restore.GetPhase(); {
 	case release.InProgress(pause), release.InProgress(resume):
 		select {
@@ -107,6 +111,8 @@ func (r *run) step(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		return nil
+	case resumes < mostResumes && r.disturbed(resume):
+		return r.start(resumes)
 	case resume != nil:
 		return r.end(r.failureOf(resume, "did not start again"))
 	case r.overtaken(pause):
@@ -123,7 +129,25 @@ func (r *run) step(ctx context.Context) error {
 	case pause == nil:
 		return r.end(nil)
 	}
-	return r.start()
+	return r.start(0)
+}
+
+// lastResume returns the restore's newest resume, if any, and the number of all.
+func (r *run) lastResume() (last *pb.Release, count int) {
+	for ; ; count++ {
+		next := r.releases.Find(r.idOf(release.Resume, count))
+		if next == nil {
+			return last, count
+		}
+		last = next
+	}
+}
+
+// disturbed reports whether a resume has failed, and the app may not be to blame. For example, a
+// server that can't reach its database during an election exits.
+func (r *run) disturbed(resume *pb.Release) bool {
+	return resume.GetFailure() != nil && resume.GetCanceledBy() == "" && r.releases.NewestID() == resume.GetReleaseId() &&
+		(resume.GetReleaseId() != r.resumed || resume.GetFailure().GetErrorCode() != string(rpc.InvalidRequest))
 }
 
 // overtaken reports whether the app has a release that the restore doesn't expect. Only a leader
@@ -135,7 +159,7 @@ func (r *run) overtaken(pause *pb.Release) bool {
 func (r *run) stop(pause *pb.Release) error {
 	switch {
 	case pause == nil && r.releases.Current() != nil:
-		return r.Release(r.releaseFor(release.Pause), 0)
+		return r.Release(r.releaseFor(release.Pause, 0), 0)
 	case pause.GetFailure() != nil:
 		return r.end(r.failureOf(pause, "could not be stopped"))
 	}
@@ -277,8 +301,9 @@ func (r *run) givesUp(ctx context.Context, err error) bool {
 	return lasts && !rpc.Retryable(err) || r.tries >= leastTries && time.Since(r.failingSince) > patience
 }
 
-func (r *run) start() error {
-	next := r.releaseFor(release.Resume)
+func (r *run) start(try int) error {
+	next := r.releaseFor(release.Resume, try)
+	r.resumed = next.GetReleaseId()
 	if r.restore.GetOutcome() == pb.Restore_OUTCOME_RESTORED {
 		return r.Release(next, r.restore.GetRelease())
 	}
@@ -310,13 +335,13 @@ func (r *run) store(change func(next *pb.Restore)) error {
 	return err
 }
 
-func (r *run) idOf(cause pb.ReleaseCause) string {
-	return rollout.Derive(r.restore.GetRestoreId(), cause.String())
+func (r *run) idOf(cause pb.ReleaseCause, try int) string {
+	return rollout.Derive(r.restore.GetRestoreId(), fmt.Sprint(cause, try))
 }
 
-func (r *run) releaseFor(cause pb.ReleaseCause) *pb.Release {
+func (r *run) releaseFor(cause pb.ReleaseCause, try int) *pb.Release {
 	return &pb.Release{
-		ReleaseId: r.idOf(cause), App: r.restore.GetApp(), Cause: cause, DeployedBy: r.restore.GetStartedBy(),
+		ReleaseId: r.idOf(cause, try), App: r.restore.GetApp(), Cause: cause, DeployedBy: r.restore.GetStartedBy(),
 		StartedAt: timestamppb.Now(), State: pb.UpdateState_UPDATE_STATE_RUNNING, RestoredTo: r.restore.GetAt(),
 	}
 }

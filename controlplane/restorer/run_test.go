@@ -246,3 +246,14 @@ func TestAppThatAnEarlierVersionHasStartedIsLeftAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestStartThatFailsDuringAChangeOfLeaderIsRepeated(t *testing.T) {
+	c := newCluster(t, &pb.Restore{})
+	c.lead(1e6)
+	c.restore.Phase = pb.Restore_PHASE_STARTING
+	release.Fail(c.releases[0], "web", &pb.StartFailure{ErrorCode: string(rpc.InvalidRequest)}, nil)
+	c.releases[0].State = pb.UpdateState_UPDATE_STATE_FAILED
+	if c.lead(1e6); c.restore.GetFailure() != nil || c.releases.Current().GetCause() != release.Resume {
+		t.Errorf("the restore is %v, with the releases %v", c.restore, c.releases)
+	}
+}
