@@ -43,7 +43,7 @@ func (i *instance) hasLogin(r *http.Request) bool {
 // admits reports whether a request has one of the instance's passwords, or needs none. Otherwise it
 // answers the request.
 func (i *instance) admits(w http.ResponseWriter, r *http.Request) bool {
-	if !i.needsLogin() || i.hasLogin(r) {
+	if i.admitsToPreview(w, r) || !i.needsLogin() || i.hasLogin(r) {
 		return true
 	}
 	w.Header().Set("WWW-Authenticate", loginChallenge)
@@ -54,7 +54,7 @@ func (i *instance) admits(w http.ResponseWriter, r *http.Request) bool {
 // admitsCall reports the same for the call of an entrypoint. Other methods than fetch have no place
 // for a password, and need only the caller's grant.
 func (i *instance) admitsCall(c *objects.Call) bool {
-	if !i.needsLogin() {
+	if !i.needsLogin() || i.isOwnPreview(c.Caller) {
 		return true
 	}
 	header, isFetch := c.Fetch()

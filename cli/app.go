@@ -50,6 +50,7 @@ func appCommand() *cli.Command {
 				Name: "releases", Usage: "list the last 20 releases of an app", ArgsUsage: "APP",
 				Flags: client.Flags(), Action: client.Action(client.Query(listReleases)),
 			},
+			previewsCommand(),
 			{
 				Name: "rollback", Usage: "deploy an earlier release again", ArgsUsage: "APP [RELEASE]",
 				Description: "Without RELEASE, it returns to the last successful release that was different. A rollback is a\n" +
@@ -75,9 +76,11 @@ func appCommand() *cli.Command {
 			},
 			{
 				Name: "rm", Usage: "stop all components of an app, and delete its releases", ArgsUsage: "APP",
-				Description: "Its secrets stay, and without --data also its data. --data also works for an app that is removed already.",
-				Flags:       client.Flags(&cli.BoolFlag{Name: "data", Usage: "also delete its databases, keys, blobs and volumes"}, yes()),
-				Action:      client.Action(removeApp),
+				Description: "Its secrets stay, and without --data also its data. --data also works for an app that is removed already.\n" +
+					"A preview always loses its data and its secrets.",
+				Flags: client.Flags(&cli.BoolFlag{Name: "data", Usage: "also delete its databases, keys, blobs and volumes"}, yes(),
+					&cli.StringFlag{Name: "preview", Usage: "remove only the app's preview `NAME`, if it exists"}),
+				Action: client.Action(removeApp),
 			},
 			{
 				Name: "restore", Usage: "return the databases, keys, blobs and volumes of an app to one moment", ArgsUsage: "APP",
@@ -153,10 +156,10 @@ func listApps(ctx context.Context, c *client.Client) error {
 			output.Age(newest.StartedAt, time.Now()), newest.DeployedBy, view.RouteWords(routes),
 		})
 	}
-	return output.Table(c.IO.Out, []output.Column{
+	return output.Table(c.IO.Out, withPreviewColumns(apps, []output.Column{
 		{Heading: "APP"}, {Heading: "RELEASE"}, {Heading: "RUNNING"}, {Heading: "NEWEST"}, {Heading: "STATE", States: true},
 		{Heading: "AGE", Spare: 1}, {Heading: "BY", Least: 8, Spare: 3}, {Heading: "ROUTES", Least: 12, Spare: 2},
-	}, rows)
+	}, rows), rows)
 }
 
 func releaseNumber(app api.App) string {
@@ -179,6 +182,9 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 		all = append(all, output.Field{
 			Name: "deployed", Value: output.Moment(app.Releases[n].StartedAt) + " by " + app.Releases[n].DeployedBy,
 		})
+	}
+	if p := app.Preview; p != nil {
+		all = append(all, output.Field{Name: "preview", Value: "of " + p.Of + ", expires " + expiryOf(p)})
 	}
 	if app.Maintenance {
 		all = append(all, output.Field{Name: "maintenance", Value: "on"})
@@ -260,6 +266,9 @@ func restartApp(ctx context.Context, c *client.Client) error {
 }
 
 func removeApp(ctx context.Context, c *client.Client) error {
+	if meant, err := removePreview(ctx, c); meant {
+		return err
+	}
 	if c.Bool("data") {
 		return appdata.Remove(ctx, c)
 	}

@@ -47,6 +47,9 @@ func deployCommand() *cli.Command {
 			&cli.StringSliceFlag{
 				Name: "baseline", Usage: "record the migrations up to `FILE` as done, without running them; one for each database",
 			},
+			&cli.StringFlag{
+				Name: "preview", Usage: "deploy the preview APP-`NAME`, with a copy of the data and a URL of its own",
+			},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before changing or taking over data"},
 		}, slices.Concat(deploy.VariableFlags(), deploy.WorkerFlags())...)...),
 		Action: client.Action(client.Interruptible(deployApp)),
@@ -59,6 +62,9 @@ func deployApp(ctx context.Context, c *client.Client) error {
 		return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
 	case c.Bool("exit-code") && !c.Bool("plan"):
 		return usage.Errorf(c.Context, "--exit-code needs --plan")
+	}
+	if err := checkPreviewName(c.Context); err != nil {
+		return err
 	}
 	a, err := deploy.Open(ctx, c, c.Args().First())
 	if err != nil {

@@ -30,6 +30,7 @@ func flagOnly(command, flag string) bool {
 	if slices.Contains(strings.Fields(map[string]string{
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
 		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin run-timeout",
+		"app previews": "domain ttl public basic-auth secret allow provider schedules old-jobs old-alarms",
 	}[command]), flag) {
 		return true
 	}
@@ -45,6 +46,8 @@ func flagOnly(command, flag string) bool {
 	case "baseline", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
 		return true
 	case "data", "complete", "incomplete": // the same
+		return true
+	case "preview", "previews": // an empty variable would mean production
 		return true
 	case "app":
 		return command == "token create"

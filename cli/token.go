@@ -19,6 +19,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -44,6 +46,7 @@ func tokenCommand() *cli.Command {
 					},
 					&cli.StringFlag{Name: "name", DefaultText: "random", Usage: "`NAME` of the user, unique in the cluster"},
 					&cli.StringSliceFlag{Name: "app", Usage: "limit the token to the app `NAME`, which may end with *; repeatable"},
+					&cli.StringSliceFlag{Name: "previews", Usage: "limit the token to the previews of `APP`; repeatable"},
 					&cli.GenericFlag{
 						Name: "ttl", Value: flags.Duration(0), DefaultText: "no expiry", EnvVars: flags.Env("ttl"),
 						Usage: "let the token expire after this `TIME`",
@@ -70,6 +73,17 @@ func createToken(ctx context.Context, c *client.Client) error {
 	req := &pb.CreateTokenRequest{Name: cmp.Or(c.String("name"), "user-"+strings.ToLower(rand.Text()[:8])), Role: c.String("role")}
 	for _, given := range c.StringSlice("app") { // an empty name is an error, and doesn't mean all apps
 		req.Apps = append(req.Apps, strings.Split(strings.ReplaceAll(given, ", ", ","), ",")...)
+	}
+	for _, app := range c.StringSlice("previews") {
+		if err := fact.ValidateAppName(app); err != nil {
+			return usage.Errorf(c.Context, "--previews: %s", err)
+		}
+		req.Apps = append(req.Apps, app+scope.OnlyPreviews)
+	}
+	if c.IsSet("previews") {
+		if err := c.Require(ctx, fact.Previews, "previews"); err != nil {
+			return err
+		}
 	}
 	if ttl := c.Duration("ttl"); ttl != 0 {
 		req.ExpiresAt = timestamppb.New(time.Now().Add(ttl))

@@ -30,8 +30,13 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	// Earlier versions gave away the routes of stopped apps. The apps that took them may keep them.
 	claimed := a.server.apps.claims(func(r *pb.Release) bool { return r.GetApp() != next.GetApp() }, h.Claims())
 	own, routed := h.Components(next), append(a.server.ledger.Routed(), claimed...)
-	if err := scope.Of(ctx).CheckRelease(next, h.Current(), routed); err != nil {
+	if err := a.server.apps.checkPreviewRelease(next); err != nil {
 		return err
+	}
+	if previewOf(next) == "" { // the rules of a preview take the place of a token's
+		if err := scope.Of(ctx).WithPreviews(a.server.fsm).CheckRelease(next, h.Current(), routed); err != nil {
+			return err
+		}
 	}
 	others := slices.DeleteFunc(routed, func(i *pb.Instance) bool {
 		app, component, _ := strings.Cut(i.GetSpec().GetName(), ".")

@@ -55,7 +55,7 @@ func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {
 				if !slices.ContainsFunc(all, func(other *pb.Route) bool { return proto.Equal(other.GetRoute(), route) }) {
 					all = append(all, &pb.Route{
 						Route: route, Name: c.GetSpecBefore().GetName(), App: r.GetApp(), Maintenance: true,
-						Secrets: len(c.GetSpecBefore().GetSecrets()) > 0,
+						Secrets: len(c.GetSpecBefore().GetSecrets()) > 0, Preview: c.GetSpecBefore().GetPreviewOf() != "",
 					})
 				}
 			}

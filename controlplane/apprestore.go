@@ -100,7 +100,7 @@ func (a *appService) restored(
 		return nil, err
 	}
 	saved.PlanProven(next, a.server.apps.records, l.notary.proven)
-	return next, nil
+	return next, a.server.apps.restorePreview(l, next)
 }
 
 // awaitRoom lets a restored app wait until the nodes can take its instances. After a loss of all

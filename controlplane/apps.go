@@ -270,7 +270,7 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		h := a.server.apps.history(newest.GetApp())
 		app := &pb.App{
 			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: inMaintenance(s.fsm, newest.GetApp()),
-			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(),
+			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(), Preview: s.fsm.Preview(newest.GetApp()),
 		}
 		for n, c := range app.GetComponents() {
 			c.Running = countRunning(from, c.GetSpec().GetName())
@@ -296,7 +296,7 @@ func (a *appService) brief(newest *pb.Release) *pb.App {
 	}
 	r := release.Shown(cmp.Or(current, newest))
 	app := &pb.App{Name: r.GetApp(), Current: current.GetNumber(), Components: r.GetComponents(), Releases: []*pb.Release{r}}
-	r.Components, r.Changes = nil, nil
+	r.Components, r.Changes, app.Preview = nil, nil, a.server.fsm.Preview(r.GetApp())
 	return app
 }
 

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"sync"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -166,6 +167,9 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err
 	}
+	if err := s.apps.checkPreviewGrants(i, order.GetAssign()); err != nil {
+		return nil, err
+	}
 	if err := l.notary.signChange(i, order); err != nil {
 		return nil, err
 	}
@@ -191,15 +195,26 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 // takeGrantsTurn waits for other changes of an instance's grants, because the proof of a change
 // covers the results of the earlier ones.
 func (l *lead) takeGrantsTurn(ctx context.Context, id string) (done func(), _ error) {
+	done, err := l.regranting.take(ctx, id)
+	if err != nil {
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "another change of the grants of instance %s has not ended; try again", id)
+	}
+	return done, nil
+}
+
+// turns is a lock for each name.
+type turns struct{ held sync.Map }
+
+func (t *turns) take(ctx context.Context, name string) (done func(), _ error) {
 	for own := make(chan struct{}); ; {
-		other, taken := l.regranting.LoadOrStore(id, own)
+		other, taken := t.held.LoadOrStore(name, own)
 		if !taken {
-			return func() { l.regranting.Delete(id); close(own) }, nil
+			return func() { t.held.Delete(name); close(own) }, nil
 		}
 		select {
 		case <-other.(chan struct{}):
 		case <-ctx.Done():
-			return nil, rpc.Errorf(rpc.CommunicationFailure, "another change of the grants of instance %s has not ended; try again", id)
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -95,6 +95,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.starter.giveUpUnanswered)
 	g.Go(l.rollouts.noteCompleted)
 	g.Go(l.notary.run)
+	g.Go(func() { s.removePreviews(l) })
 	g.Go(renewer{s, l}.run)
 	g.Go(l.providers.keepProviders)
 	g.Go(l.restores.run)

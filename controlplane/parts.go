@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -31,7 +30,8 @@ type lead struct {
 	registrar *registrar
 	members   *memberWatch
 
-	regranting sync.Map // by instance id: a channel that is closed when its change of grants has ended
+	regranting   turns // by instance id
+	previewTurns turns // by app
 }
 
 // newLead creates the parts of a leadership. Each gets only what it uses, and of the other

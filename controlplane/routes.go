@@ -145,6 +145,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	rt.version++
 	routed := slices.DeleteFunc(rt.ledger.Routed(), func(i *pb.Instance) bool { return rt.withheld[i.GetInstanceId()] })
 	table := &pb.SetRoutesRequest{Routes: rt.nodes.routes(rt.notary.onlyProven(routed)), Version: rt.version}
+	table.PreviewHosts = previewHosts(rt.nodes.fsm)
 	rt.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
@@ -173,7 +174,8 @@ func (rt *router) has(nodeID string, table *pb.SetRoutesRequest) bool {
 	defer rt.mu.Unlock()
 	sent := rt.sent[nodeID]
 	same := func(a, b *pb.Route) bool { return proto.Equal(a, b) }
-	return sent != nil && slices.EqualFunc(sent.GetRoutes(), table.GetRoutes(), same)
+	return sent != nil && slices.EqualFunc(sent.GetRoutes(), table.GetRoutes(), same) &&
+		slices.Equal(sent.GetPreviewHosts(), table.GetPreviewHosts())
 }
 
 func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.SetRoutesRequest) error {
@@ -182,6 +184,7 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 	defer cancel()
 	_, err := pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
 		Fence: rt.term.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
+		PreviewHosts: table.GetPreviewHosts(),
 	})
 	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
 		return err
@@ -254,7 +257,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
 			route.Secrets = route.GetSecrets() || len(i.GetSpec().GetSecrets()) > 0
-			route.Redirects = i.GetSpec().GetRedirect() != ""
+			route.Redirects, route.Preview = i.GetSpec().GetRedirect() != "", i.GetSpec().GetPreviewOf() != ""
 			// New static files also have the scripts of old pages, but old ones lack those of new pages.
 			outdated := slices.Contains(newest[route.GetName()+" "+fact.RouteText(r)].GetEarlierFiles(), i.GetSpec().GetModuleHash())
 			if runs(i) && route.GetName() == i.GetSpec().GetName() && !outdated {

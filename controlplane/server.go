@@ -179,6 +179,7 @@ type Server struct {
 	inventory *inventory
 	copies    *copyKeeper
 	vacancy   *vacancy
+	secrets   *secretService
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
@@ -199,6 +200,7 @@ func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalA
 	s.vacancy = &vacancy{
 		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, local: s.local, events: s.events, reporters: s.reporters, log: s.cfg.Log,
 	}
+	s.secrets = &secretService{server: s, changing: make(chan struct{}, 1)}
 	s.inventory = &inventory{cluster: s.cluster, peers: s.peers, ledger: s.ledger, apps: s.apps}
 	s.copies = &copyKeeper{
 		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, peers: s.peers, started: s.started, ledger: s.ledger,
@@ -218,7 +220,8 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterRestoreServiceServer(g, &restoreService{server: s})
 	pb.RegisterLogServiceServer(g, &logService{server: s})
 	pb.RegisterAppServiceServer(g, &appService{server: s})
-	pb.RegisterSecretServiceServer(g, &secretService{server: s, changing: make(chan struct{}, 1)})
+	pb.RegisterSecretServiceServer(g, s.secrets)
+	pb.RegisterPreviewServiceServer(g, &previewService{server: s})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})

@@ -24,6 +24,9 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 	if err != nil {
 		return nil, err
 	}
+	if err := s.apps.checkPreviewStart(req.GetSpec()); err != nil {
+		return nil, err
+	}
 	return l.starter.start(ctx, req)
 }
 

@@ -122,6 +122,9 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 		if err := checkOneSchedule(u, start.Spec, named); err != nil {
 			return nil, err
 		}
+		if err := up.apps.checkPreviewUpdate(start.Spec); err != nil {
+			return nil, err
+		}
 		if err := up.notary.checkSources(start.Spec, start.Sources); err != nil {
 			return nil, err
 		}

@@ -103,7 +103,8 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 		delete(out.Header, name)
 	}
 	out.Header[aboutRequest] = []string{to.instanceID, prefix, cmp.Or(r.RemoteAddr, "0.0.0.0:0"), "HTTP/1.1", r.URL.Host}
-	if c.Envelope != "" || c.Component == "" || c.App != fact.AppOf(c.Caller) { // version 0.3 takes only the other calls
+	// Version 0.3 takes only the other calls.
+	if c.Envelope != "" || c.Component == "" || c.App != fact.AppOf(c.Caller) || to.preview {
 		out.Header[aboutRequest] = append(out.Header[aboutRequest], c.CallerID, c.Caller, c.Envelope)
 	}
 	if c.Envelope != "" && !isRepeatable(r) { // its stream begins when the call has arrived

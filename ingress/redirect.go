@@ -38,7 +38,7 @@ func (s *Server) follow(w *response, r *http.Request) error {
 		w.redirect = ""
 		clear(w.Header())
 		to := s.table.Load().find(r.Host, target.Path)
-		if to == nil {
+		if to == nil || w.preview != "" && to.app != w.preview {
 			return errNoRoute
 		}
 		if to.maintenance {

@@ -51,6 +51,8 @@ type response struct {
 	ask        func()      // asks another node for the body of the request; may be nil
 	header     http.Header // until the response begins; nil for that of ResponseWriter
 
+	preview, cookie string // see FromPreview
+
 	// Only the node that has received the request sets these two.
 	id    []string          // the header with the id of the request
 	rules map[string]string // the headers of the route

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,6 +62,9 @@ func (w *response) addOwnHeaders() {
 	h := w.ResponseWriter.Header()
 	if w.id != nil && h[fact.RequestID] == nil {
 		h[fact.RequestID] = w.id
+	}
+	if w.cookie != "" {
+		h["Set-Cookie"] = append(slices.Clip(h["Set-Cookie"]), w.cookie)
 	}
 	if w.tellShown {
 		h.Set(shownHeader, w.shown)

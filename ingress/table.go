@@ -27,6 +27,9 @@ type table struct {
 	targets       map[string]*target             // by instance id
 	gone          map[string][]*pb.FailedRequest // of removed routes
 	outdated      chan struct{}                  // closed when there is a newer table
+
+	previews     map[string]bool // by the host of routes
+	previewHosts []string        // as PREFIX*.DOMAIN
 }
 
 // route is a route with the instances that serve it.
@@ -52,6 +55,7 @@ type target struct {
 	app                      string
 	busy                     *atomic.Int64 // requests from this node
 	log                      *logbook.Source
+	preview                  bool
 }
 
 // newTable returns the table that a leader has sent. It keeps the counts of the previous one.
@@ -59,7 +63,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 	t := &table{
 		term: req.GetFence().GetTerm(), version: req.GetVersion(), routes: map[string]*route{}, targets: map[string]*target{},
 		hosts: map[string]map[string][]*route{}, names: map[string]*route{}, apps: map[string][]*route{},
-		outdated: make(chan struct{}),
+		outdated: make(chan struct{}), previews: map[string]bool{}, previewHosts: req.GetPreviewHosts(),
 	}
 	for _, r := range req.GetRoutes() {
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
@@ -71,7 +75,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 			known := t.targets[to.GetInstanceId()]
 			if known == nil {
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
-				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log}
+				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log, r.GetPreview()}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy
 				}
@@ -90,6 +94,9 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 			continue
 		}
 		host := strings.TrimPrefix(r.GetRoute().GetHost(), "*")
+		if r.GetPreview() {
+			t.previews[host] = true
+		}
 		if t.hosts[host] == nil {
 			t.hosts[host] = map[string][]*route{}
 		}
@@ -176,7 +183,7 @@ func (t *table) find(host, urlPath string) *route {
 		urlPath = "/" + urlPath
 	}
 	urlPath = path.Clean(urlPath)
-	if r := below(t.hosts[host], urlPath); r != nil {
+	if r := below(t.hosts[host], urlPath); r != nil || t.isPreviewHost(host) {
 		return r
 	}
 	for n := max(0, len(host)-maxHost); n < len(host); n++ { // clients choose the length

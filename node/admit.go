@@ -84,7 +84,7 @@ func (n *node) callers() *rpc.Access {
 	}
 	return &rpc.Access{
 		Self: n.identity.Current().Node, Session: n.access.Session, Revoked: n.identity.IsRevoked, Audit: n.audit.Record,
-		Refused: n.access.Denied, Scope: scope.Calls{},
+		Refused: n.access.Denied, Scope: scope.Calls{Metadata: n.fsm},
 	}
 }
 

@@ -125,7 +125,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
 			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
-			fact.Objects, fact.GrantProofs, fact.MeasuredMemory, fact.Exec, placement.Projects),
+			fact.Objects, fact.GrantProofs, fact.MeasuredMemory, fact.Exec, fact.Previews, placement.Projects),
 	}
 	if quickjs.Used != quickjs.Older {
 		n.registration.Capabilities = append(n.registration.Capabilities, quickjs.Feature)

@@ -111,13 +111,13 @@ func (t *translator) bindClass(n *tree.Node, all *classes) string {
 // otherWorker returns the app that a key of a binding names, or "" for this one.
 func (t *translator) otherWorker(n *tree.Node, key string) string {
 	name := t.text(n.Get(key))
-	if name == "" || appfile.FitName(name) == t.File.App {
+	if name == "" || appfile.FitName(name) == t.app {
 		return ""
 	}
 	if environment := t.text(n.Get("environment")); environment != "" && environment != "production" {
 		name += "-" + environment
 	}
-	if name = appfile.FitName(name); name == t.File.App {
+	if name = appfile.FitName(name); name == t.app {
 		return ""
 	}
 	return name

@@ -136,7 +136,7 @@ func (t *translator) nameStores(all []*store, kind script.Kind, permission strin
 
 // assigned returns the name that the key wasmatrix gives the data or the queue of a binding, or "".
 func (t *translator) assigned(binding string) string {
-	return strings.TrimSpace(t.text(t.config.Get("wasmatrix").Get("data").Get(binding)))
+	return t.deployed(strings.TrimSpace(t.text(t.config.Get("wasmatrix").Get("data").Get(binding))))
 }
 
 func (t *translator) readDatabases() {

@@ -54,6 +54,8 @@ type Options struct {
 	Routes []string
 	// Variables are added to those of the file, or replace them.
 	Variables map[string]string
+	// Rename returns the name under which the app or some data is deployed. It may be nil.
+	Rename func(app, name string) string
 }
 
 // Earlier describes the last release of the app. It is empty for a new app.
@@ -115,6 +117,7 @@ type translator struct {
 	Options
 	Translation
 
+	app      string     // as the file names it
 	config   *tree.Node // with the keys of the chosen environment
 	flags    []string   // of compatibility
 	shared   appfile.Component
@@ -140,6 +143,8 @@ func Translate(name string, text []byte, opts Options) (*Translation, error) {
 		t.File.App = appfile.FitName(name)
 		t.note(t.config.Place, "$%s names the app %s", nameVariable, t.File.App)
 	}
+	t.app = t.File.App
+	t.File.App = t.deployed(t.app)
 	t.Stores, t.Bound, t.Producers = map[string]string{}, map[string]string{}, map[string]capability.QueueName{}
 	t.flags = t.texts(t.config.Get("compatibility_flags"))
 	t.readTool()
@@ -169,6 +174,14 @@ func Translate(name string, text []byte, opts Options) (*Translation, error) {
 		return nil, err
 	}
 	return &t.Translation, nil
+}
+
+// deployed returns the name that the app or some data has in the cluster.
+func (t *translator) deployed(name string) string {
+	if t.Rename == nil {
+		return name
+	}
+	return t.Rename(t.app, name)
 }
 
 func (t *translator) note(at appfile.Place, format string, args ...any) {

@@ -53,6 +53,7 @@ type Client struct {
 	Operator     pb.OperatorServiceClient
 	Providers    pb.ProviderServiceClient
 	Schedules    pb.ScheduleServiceClient
+	Previews     pb.PreviewServiceClient
 	Secrets      pb.SecretServiceClient
 
 	conn      *lazyConn
@@ -147,6 +148,7 @@ func (c *Client) Dial(to destination.Destination) {
 	}}
 	c.Access = pb.NewAccessServiceClient(c.conn)
 	c.Alerts = pb.NewAlertServiceClient(c.conn)
+	c.Previews = pb.NewPreviewServiceClient(c.conn)
 	c.Apps = pb.NewAppServiceClient(c.conn)
 	c.Restores = pb.NewRestoreServiceClient(c.conn)
 	c.Backups = pb.NewBackupServiceClient(c.conn)

@@ -55,6 +55,7 @@ func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Cli
 	}
 	f := &failover{client: c, addr: c.To.Addr, conn: first, nodes: []string{c.To.Addr}}
 	moving := *c
+	moving.Previews = pb.NewPreviewServiceClient(f)
 	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	moving.Data, moving.Restores = pb.NewDataServiceClient(f), pb.NewRestoreServiceClient(f)
 	ctx, cancel := context.WithCancel(ctx)

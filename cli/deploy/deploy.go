@@ -20,10 +20,16 @@ type Outcome struct {
 	Ran      []string // the names of the migrations that have run
 	Undo     []string // the commands that undo them
 	Cautions []string
+
+	preview *previewed // nil for other apps
 }
 
 // Deploy uploads an app, applies its migrations, and has the cluster carry out a release.
 func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err error) {
+	if err := r.openPreview(ctx, c); err != nil {
+		return o, err
+	}
+	o.preview = r.previewed()
 	work, err := r.planMigrations(ctx, c)
 	if err != nil {
 		return o, err
@@ -37,6 +43,9 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	}
 	o.Ran, err = r.migrate(ctx, c, work)
 	req.MigratedAfter, o.Undo = undoOf(work)
+	if o.preview != nil { // a new copy undoes them
+		o.Undo = nil
+	}
 	if !r.source.isDev() || slices.ContainsFunc(work, func(w *migrations.Work) bool { return w.Risk() != "" }) {
 		for _, command := range o.Undo {
 			c.IO.Remark("to undo the migrations, and all writes since: %s", command)

@@ -106,6 +106,10 @@ func (r *Resolved) planDatabase(
 	if refusal == nil || rpc.CodeOf(refusal) != rpc.InvalidRequest {
 		return work, refusal
 	}
+	if r.source.preview != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; to begin with a new copy of the data, run `wasmatrix app rm %s` first", refusal,
+			r.source.App)
+	}
 	switch rewound, err := r.source.Drafts.Rewind(ctx, c, provider, d.database, d.Set); {
 	case err != nil:
 		return nil, err

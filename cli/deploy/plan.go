@@ -34,6 +34,9 @@ type planned struct {
 
 // Plan prints what a deploy would change. It returns an error if that doesn't fit.
 func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
+	if p := r.source.preview; p != nil && !p.isReady() {
+		return r.planNewPreview(c)
+	}
 	resp, err := r.planRelease(ctx, c)
 	if err != nil {
 		return r.explain(err)

@@ -43,6 +43,8 @@ type released struct {
 	Undo []string `json:"undo,omitempty"`
 	// As in the plan.
 	Cautions []string `json:"cautions,omitempty"`
+	// Only for deploy --preview.
+	Preview *previewed `json:"preview,omitempty"`
 }
 
 // Release has the cluster carry out a rollback, a restart or a removal, and prints the result. If
@@ -72,6 +74,7 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, released{
 			api.FromRelease(r), o.Changed || len(o.Ran) > 0, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions,
+			o.preview,
 		})
 	}
 	result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
@@ -94,7 +97,7 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 			c.IO.Remark("the task %s has not ended yet; `wasmatrix app releases %s` will say if it fails", task.GetComponent(), r.GetApp())
 		}
 	}
-	_, err := fmt.Fprintln(c.IO.Out, strings.Join(append([]string{result}, urls...), "\n"))
+	_, err := fmt.Fprintln(c.IO.Out, strings.Join(slices.Concat([]string{result}, urls, o.preview.lines()), "\n"))
 	return err
 }
 

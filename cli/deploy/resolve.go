@@ -50,6 +50,11 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			r.Close()
 		}
 	}()
+	if a.preview != nil {
+		if err := a.preview.ask(ctx, c, true); err != nil {
+			return nil, err
+		}
+	}
 	a.noteSpin(c)
 	for _, note := range a.notes {
 		c.IO.Remark("%s", note)
@@ -82,6 +87,11 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			continue
 		}
 		var placed appfile.Problems
+		if a.preview != nil { // the classes that name production as their app are the preview's own
+			for binding, class := range one.request.Spec.GetObjects() {
+				one.request.Spec.Objects[binding] = strings.TrimPrefix(class, a.preview.of+"/")
+			}
+		}
 		switch err := add(ctx, c, one); {
 		case err == nil:
 		case errors.As(err, &placed):
@@ -115,6 +125,11 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 	}
 	if a.worker == nil { // mistakes in the file are reported without a cluster
 		if err := r.askCluster(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	if a.preview != nil {
+		if err := r.adaptToPreview(ctx, c); err != nil {
 			return nil, err
 		}
 	}

@@ -53,6 +53,7 @@ type Source struct {
 	overridden []string          // those of them that have another value in the environment
 	inserted   []string          // the variables whose values the app file has taken
 	secrets    []appSecret
+	preview    *asPreview        // nil unless it is deployed as a preview
 	worker     *worker           // nil unless it is a Workers app
 	spin       *spin.Translation // nil unless it is a Spin app
 	image      *spinImage        // nil unless that app is in a registry
@@ -95,7 +96,7 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	if err != nil {
 		return nil, usage.Errorf(c, "read the app file: %s%s", err, oci.Hint(path))
 	}
-	a := &Source{dir: filepath.Dir(path), ambiguous: map[string]string{}}
+	a := &Source{dir: filepath.Dir(path), ambiguous: map[string]string{}, preview: previewFrom(c)}
 	parse := appfile.ParseEnv
 	if isWrangler(path, text) {
 		parse = a.parseDotEnv
@@ -127,6 +128,7 @@ func Read(c *cli.Context, path string) (*Source, error) {
 			},
 		})
 		if err == nil {
+			a.App = a.preview.rename(a.App, a.App)
 			err = a.declareAppSecrets(c, set)
 		}
 	}

@@ -38,6 +38,9 @@ func (a *Source) readSpin(path string, text []byte, set map[string]string) error
 }
 
 func (a *Source) translateSpin(app *spin.App, opts spin.Options) (err error) {
+	if name := appfile.FitName(app.Name.Value); a.preview != nil && app.Name.Value != "" {
+		app.Name.Value = a.preview.rename(name, name)
+	}
 	if a.spin, err = spin.Translate(app, opts); err != nil {
 		return err
 	}

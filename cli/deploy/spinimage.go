@@ -40,7 +40,7 @@ func Open(ctx context.Context, c *client.Client, given string) (*Source, error) 
 	if !oci.Is(given) {
 		return Read(c.Context, Find(given))
 	}
-	a := &Source{dir: "."}
+	a := &Source{dir: ".", preview: previewFrom(c.Context)}
 	set, err := a.readVariables(c.Context, appfile.ParseEnv)
 	if err != nil {
 		return nil, err

@@ -93,7 +93,7 @@ func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[st
 	a.Private, a.Inputs = []string{path}, []string{path}
 	opts := wrangler.Options{
 		Settings: Settings(), Similar: usage.Similar, Without: flags.SplitCommas(c.StringSlice("without")), Getenv: os.Getenv,
-		Routes: c.StringSlice("route"), Local: c.Command.Name == "dev", Variables: map[string]string{},
+		Routes: c.StringSlice("route"), Local: c.Command.Name == "dev", Variables: map[string]string{}, Rename: a.preview.rename,
 		Earlier: wrangler.Earlier{KeepsRoute: true}, // so that the builds and secrets are known before the cluster is asked
 	}
 	if opts.Environment, opts.EnvironmentBy, err = a.environmentOf(c, w.project); err != nil {
@@ -165,7 +165,9 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 		w.options.NoFetch = (w.UsualRoute || w.KeptRoute) && w.Assets == nil && hasOtherWork &&
 			r.builder.LacksHandler(ctx, c, program, "fetch")
 	}
-	if err := r.inheritStores(ctx, c); err != nil {
+	if a.preview != nil && !a.preview.isReady() { // its data isn't cloned yet
+		w.options.Earlier.Stores = a.preview.known.GetStores()
+	} else if err := r.inheritStores(ctx, c); err != nil {
 		return err
 	}
 	if err := a.translate(); err != nil {
@@ -201,6 +203,10 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	r.secrets = map[string]string{}
+	if a.preview != nil {
+		maps.Copy(r.secrets, a.preview.known.GetRules().GetSecrets())
+		c.IO.Remark("the secrets %s.* of production don't reach the preview", a.preview.of)
+	}
 	for _, s := range a.secrets {
 		r.secrets[s.variable] = s.name
 	}

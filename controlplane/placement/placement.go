@@ -252,6 +252,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "private subjects"
 	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
 		return "processes"
+	case spec.GetPreviewOf() != "" && !slices.Contains(c.Capabilities, fact.Previews):
+		return "previews"
 	case HasProject(spec) && !slices.Contains(c.Capabilities, Projects):
 		return "the setting project"
 	case spec.GetActsFor() != "" && !slices.Contains(c.Capabilities, fact.Exec):

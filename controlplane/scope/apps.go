@@ -32,7 +32,7 @@ func (apps Apps) Validate(role string) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%d apps: a token has at most %d; a name may end with *", len(apps), maxApps)
 	}
 	for _, name := range apps {
-		example := name
+		example := strings.TrimSuffix(name, OnlyPreviews)
 		if prefix, open := strings.CutSuffix(name, "*"); open {
 			example = prefix + "a"
 		}

@@ -10,15 +10,26 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // Calls implements [rpc.Scope].
-type Calls struct{}
+type Calls struct {
+	// Metadata says which apps are previews. With nil, none is.
+	Metadata *raftfsm.FSM
+}
 
 // Request returns an error unless a user with apps may send a message.
-func (Calls) Request(user *pb.User, message any) error {
-	apps := Apps(user.GetApps())
+func (c Calls) Request(user *pb.User, message any) error {
+	apps := c.appsFor(user, message)
 	switch req := message.(type) {
+	case *pb.OpenPreviewRequest, *pb.RemovePreviewRequest:
+		return apps.checkPreviewsOf(req.(interface{ GetApp() string }).GetApp())
+	case *pb.ListPreviewsRequest:
+		if req.GetApp() == "" { // see Response
+			return nil
+		}
+		return apps.checkPreviewsOf(req.GetApp())
 	case *pb.ListAppsRequest, *pb.ListSecretsRequest, *pb.ListDatabasesRequest, *pb.ListQueuesRequest, *pb.ListInstancesRequest,
 		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest,
 		*pb.ListBlobBucketsRequest, *pb.CheckBucketsRequest, *pb.ListKeyBucketsRequest: // see Response
@@ -118,9 +129,11 @@ func (apps Apps) checkDatabase(req database) error {
 }
 
 // Response removes from a response what a user with apps may not see, or returns an error.
-func (Calls) Response(user *pb.User, message any) error {
-	apps := Apps(user.GetApps())
+func (c Calls) Response(user *pb.User, message any) error {
+	apps := Apps(user.GetApps()).WithPreviews(c.Metadata)
 	switch resp := message.(type) {
+	case *pb.ListPreviewsResponse:
+		resp.Previews = owned(apps, resp.GetPreviews(), (*pb.Preview).GetApp)
 	case *pb.ListAppsResponse:
 		resp.Apps = owned(apps, resp.GetApps(), (*pb.App).GetName)
 	case *pb.ListSecretsResponse:

@@ -53,7 +53,7 @@ func (apps Apps) beyond(spec *pb.InstanceSpec, hosts []string) (all []string) {
 	}
 	add(!strings.Contains(spec.GetQueue(), "/") || apps.Own(spec.GetQueue()), "the jobs of "+spec.GetQueue())
 	permits := func(p string) {
-		add(apps.allows(p), "the permission "+p)
+		add(apps.Allows(p), "the permission "+p)
 		add(!strings.HasPrefix(p, "msg:") || spec.GetPrivateSubjects(), "the permission "+p+" without private-subjects")
 	}
 	if subject := spec.GetOnMessage(); subject != "" {
@@ -76,8 +76,8 @@ func includes(outer, inner string) bool {
 	return outer == "" || outer == inner || open && strings.HasSuffix(inner, suffix)
 }
 
-// allows reports whether a permission stays within the apps and the public internet.
-func (apps Apps) allows(permission string) bool {
+// Allows reports whether a permission stays within the apps and the public internet.
+func (apps Apps) Allows(permission string) bool {
 	parts := strings.SplitN(permission, ":", 3)
 	if len(parts) < 3 { // without a name, it is about the instance's own data
 		return true

@@ -206,6 +206,11 @@ var doors = []door{
 	{name: "OperatorService/ChangeLogLevel", who: "admin voter"},
 	{name: "OperatorService/CollectDebug", who: "admin voter"},
 
+	{name: "PreviewService/OpenPreview", who: "operator admin voter token:own"},
+	{name: "PreviewService/RemovePreview", who: "operator admin voter token:own"},
+	{name: "PreviewService/ListPreviews", who: "viewer operator admin voter token:own"},
+	{name: "PreviewService/SetPreviewRules", who: "operator admin voter"},
+
 	{name: "ProviderService/StartProvider", who: "admin voter"},
 	{name: "ProviderService/StopProvider", who: "admin voter"},
 	{name: "ProviderService/UpdateProvider", who: "admin voter"},

@@ -1,0 +1,213 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/controlplane/preview"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func previewsCommand() *cli.Command {
+	return &cli.Command{
+		Name: "previews", Usage: "list the previews of an app, and show or change their rules", ArgsUsage: "APP",
+		Description: "`wasmatrix deploy --preview NAME` creates a preview. Each flag replaces one rule, from the next deploy of\n" +
+			"each preview on. An empty value, or =false, restores the default. That needs a token for the whole cluster.",
+		Flags: client.Flags(
+			&cli.StringFlag{Name: "domain", DefaultText: preview.DefaultDomain, Usage: "serve previews at APP-NAME.`DOMAIN`"},
+			&cli.GenericFlag{
+				Name: "ttl", Value: flags.Duration(0), DefaultText: "7d", Usage: "remove them after this `TIME` without a deploy",
+			},
+			&cli.BoolFlag{Name: "public", Usage: "serve them without a password"},
+			&cli.StringFlag{Name: "basic-auth", Usage: "use the lines USER:PASSWORD of the secret `NAME`, and no random password"},
+			&cli.StringSliceFlag{Name: "secret", Usage: "give them a secret, as `VARIABLE=NAME`; repeatable"},
+			&cli.StringSliceFlag{Name: "allow", Usage: "let them have a `PERMISSION`, such as http:domain:example.com; repeatable"},
+			&cli.StringSliceFlag{Name: "provider", Usage: "let them use the provider `ID`, whose data isn't copied; repeatable"},
+			&cli.BoolFlag{Name: "schedules", Usage: "run their schedules"},
+			&cli.BoolFlag{Name: "old-jobs", Usage: "let new previews run the jobs that wait in production"},
+			&cli.BoolFlag{Name: "old-alarms", Usage: "let new previews run the alarms that are set in production"},
+		),
+		Action: client.Action(showPreviews),
+	}
+}
+
+// previewList is the JSON output of app previews.
+type previewList struct {
+	Domain     string            `json:"domain"`
+	TTLSeconds float64           `json:"ttl_seconds"`
+	Public     bool              `json:"public"`
+	BasicAuth  string            `json:"basic_auth"`
+	Secrets    map[string]string `json:"secrets,omitempty"`
+	Allow      []string          `json:"allow,omitempty"`
+	Providers  []string          `json:"providers,omitempty"`
+	Schedules  bool              `json:"schedules"`
+	OldJobs    bool              `json:"old_jobs"`
+	OldAlarms  bool              `json:"old_alarms"`
+	Previews   []*api.Preview    `json:"previews"`
+}
+
+func showPreviews(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP")
+	if err != nil {
+		return err
+	}
+	resp, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: args[0]})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	before := cmp.Or(resp.GetRules(), &pb.PreviewRules{})
+	rules := proto.CloneOf(before)
+	if err := editPreviewRules(c.Context, rules); err != nil {
+		return err
+	}
+	if !proto.Equal(rules, before) {
+		req := &pb.SetPreviewRulesRequest{App: args[0], Rules: rules}
+		if _, err := client.Ask(ctx, c, c.Previews.SetPreviewRules, req); err != nil {
+			return err
+		}
+		if len(resp.GetPreviews()) > 0 {
+			c.IO.Remark("each preview keeps what it has until its next deploy")
+		}
+	}
+	return printPreviews(c, rules, resp.GetPreviews())
+}
+
+func editPreviewRules(c *cli.Context, rules *pb.PreviewRules) (err error) {
+	list := func(flag string) []string {
+		return slices.DeleteFunc(flags.SplitCommas(c.StringSlice(flag)), func(word string) bool { return word == "" })
+	}
+	for flag, edit := range map[string]func(string){
+		"domain":     func(f string) { rules.Domain = strings.Trim(strings.ToLower(c.String(f)), "*.") },
+		"ttl":        func(f string) { rules.Ttl = durationpb.New(c.Duration(f)) },
+		"public":     func(f string) { rules.Public = c.Bool(f) },
+		"basic-auth": func(f string) { rules.BasicAuth = c.String(f) },
+		"secret":     func(f string) { rules.Secrets, err = flags.Pairs(c, f, list(f)) },
+		"allow":      func(f string) { rules.Permissions = list(f) },
+		"provider":   func(f string) { rules.Providers = list(f) },
+		"schedules":  func(f string) { rules.Schedules = c.Bool(f) },
+		"old-jobs":   func(f string) { rules.OldJobs = c.Bool(f) },
+		"old-alarms": func(f string) { rules.OldAlarms = c.Bool(f) },
+	} {
+		if c.IsSet(flag) {
+			edit(flag)
+		}
+	}
+	return err
+}
+
+func printPreviews(c *client.Client, rules *pb.PreviewRules, all []*pb.Preview) error {
+	l := previewList{
+		preview.Domain(rules), preview.TTL(rules).Seconds(), rules.GetPublic(), rules.GetBasicAuth(), rules.GetSecrets(),
+		rules.GetPermissions(), rules.GetProviders(), rules.GetSchedules(), rules.GetOldJobs(), rules.GetOldAlarms(), []*api.Preview{},
+	}
+	var rows [][]string
+	for _, one := range all {
+		p := api.FromPreview(one)
+		l.Previews, rows = append(l.Previews, p), append(rows, []string{p.App, p.State, output.Moment(p.ClonedAt), expiryOf(p)})
+	}
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, l)
+	}
+	var secrets []string
+	for _, variable := range slices.Sorted(maps.Keys(l.Secrets)) {
+		secrets = append(secrets, variable+"="+l.Secrets[variable])
+	}
+	if err := output.Fields(c.IO.Out, []output.Field{
+		{Name: "domain", Value: l.Domain}, {Name: "ttl", Value: output.Lasted(preview.TTL(rules))},
+		{Name: "public", Value: fmt.Sprint(l.Public)}, {Name: "basic-auth", Value: l.BasicAuth},
+		{Name: "secret", Value: strings.Join(secrets, ",")}, {Name: "allow", Value: strings.Join(l.Allow, ",")},
+		{Name: "provider", Value: strings.Join(l.Providers, ",")}, {Name: "schedules", Value: fmt.Sprint(l.Schedules)},
+		{Name: "old-jobs", Value: fmt.Sprint(l.OldJobs)}, {Name: "old-alarms", Value: fmt.Sprint(l.OldAlarms)},
+	}); err != nil {
+		return err
+	}
+	fmt.Fprintln(c.IO.Out)
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "PREVIEW"}, {Heading: "STATE"}, {Heading: "DATA FROM", Spare: 1}, {Heading: "EXPIRES"},
+	}, rows)
+}
+
+func expiryOf(p *api.Preview) string {
+	if p.State == "removing" || p.ExpiresAt == nil {
+		return "now"
+	}
+	return "in " + output.Lasted(time.Until(*p.ExpiresAt))
+}
+
+// withPreviewColumns extends the table of apps if some are previews.
+func withPreviewColumns(apps []api.App, columns []output.Column, rows [][]string) []output.Column {
+	if !slices.ContainsFunc(apps, func(a api.App) bool { return a.Preview != nil }) {
+		return columns
+	}
+	for n, app := range apps {
+		if app.Preview == nil {
+			rows[n] = append(rows[n], "", "")
+		} else {
+			rows[n] = append(rows[n], app.Preview.Of, expiryOf(app.Preview))
+		}
+	}
+	return append(columns, output.Column{Heading: "PREVIEW OF"}, output.Column{Heading: "EXPIRES"})
+}
+
+// checkPreviewName keeps an unset variable of CI from making a command act on production.
+func checkPreviewName(c *cli.Context) error {
+	if name := strings.TrimSpace(c.String("preview")); c.IsSet("preview") && (name == "" || name[0] == '-') {
+		return usage.Errorf(c, "--preview needs a name, such as the number of a pull request or a branch")
+	}
+	return nil
+}
+
+// removedPreview is the JSON output of app rm for a preview.
+type removedPreview struct {
+	App     string `json:"app"`
+	Changed bool   `json:"changed"`
+}
+
+// removePreview reports whether app rm means a preview, and then removes that.
+func removePreview(ctx context.Context, c *client.Client) (meant bool, _ error) {
+	args, err := usage.Exactly(c.Context, "APP")
+	if err = cmp.Or(checkPreviewName(c.Context), err); err != nil {
+		return true, err
+	}
+	app, of := args[0], ""
+	if c.IsSet("preview") {
+		app, of = preview.AppName(app, c.String("preview")), app
+	}
+	all, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: of})
+	if err != nil {
+		return c.IsSet("preview") || !rpc.UnknownMethod(err), client.ExplainOldLeader(err)
+	}
+	n := slices.IndexFunc(all.GetPreviews(), func(p *pb.Preview) bool { return p.GetApp() == app })
+	result := "There is no preview %s.\n"
+	if n < 0 && !c.IsSet("preview") {
+		return false, nil
+	}
+	for gone := n < 0; !gone; {
+		p := all.GetPreviews()[n]
+		resp, err := client.Ask(ctx, c, c.Previews.RemovePreview, &pb.RemovePreviewRequest{App: p.GetOf(), PreviewId: p.GetPreviewId()})
+		if err != nil {
+			return true, err
+		}
+		gone, result = resp.GetGone(), "The preview %s was removed with its data.\n"
+	}
+	if c.IO.JSON {
+		return true, output.JSON(c.IO.Out, removedPreview{app, n >= 0})
+	}
+	_, err = fmt.Fprintf(c.IO.Out, result, app)
+	return true, err
+}

@@ -1,0 +1,168 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/controlplane/preview"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// previewAgain is the pause between two questions about a preview that isn't ready.
+const previewAgain = 200 * time.Millisecond
+
+// asPreview holds what a deploy with --preview knows about its preview.
+type asPreview struct {
+	name, of string
+	known    *pb.OpenPreviewResponse // the leader's last answer
+	leftOut  []string
+}
+
+// previewed is the part of a deploy's JSON output that describes a preview.
+type previewed struct {
+	*api.Preview
+
+	User     string   `json:"user,omitempty"`
+	Password string   `json:"password,omitempty"`
+	LeftOut  []string `json:"left_out"`
+}
+
+// previewFrom returns nil unless a command deploys a preview.
+func previewFrom(c *cli.Context) *asPreview {
+	if c.String("preview") == "" {
+		return nil
+	}
+	return &asPreview{name: c.String("preview")}
+}
+
+// rename returns the name under which an app or its data is deployed. p may be nil.
+func (p *asPreview) rename(app, name string) string {
+	if p == nil {
+		return name
+	}
+	p.of = app
+	return preview.Renamed(name, app, preview.AppName(app, p.name))
+}
+
+func (p *asPreview) ask(ctx context.Context, c *client.Client, dryRun bool) error {
+	return client.ExplainOldLeader(c.Persist(ctx, func(ctx context.Context) (err error) {
+		p.known, err = c.Previews.OpenPreview(ctx, &pb.OpenPreviewRequest{App: p.of, Name: p.name, DryRun: dryRun})
+		return err
+	}))
+}
+
+func (p *asPreview) isReady() bool { return p.known.GetPreview().GetState() == pb.Preview_STATE_READY }
+
+// adaptToPreview takes from the app what its preview can't have, and says so.
+func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
+	a, p := r.source, r.source.preview
+	stored, err := c.FetchSecrets(ctx, "")
+	if err != nil {
+		return err
+	}
+	limits := preview.Limits{App: a.App, Of: p.of, Rules: p.known.GetRules(), Outside: p.known.GetOutside()}
+	provider := capability.TypeSQL
+	if ids := r.providersOf(provider); len(ids) > 0 && !slices.Contains(ids, provider) {
+		provider = ids[0]
+	}
+	a.secrets = a.givenSecrets()
+	p.leftOut = limits.Adapt(r.Components, func(name string) bool {
+		return a.OwnsSecret(name) ||
+			p.isReady() && slices.ContainsFunc(stored, func(s *pb.SecretStatus) bool { return s.GetName() == name })
+	})
+	r.migrations = slices.DeleteFunc(r.migrations, func(d databaseFiles) bool {
+		foreign := !fact.NamedAfter(a.App, d.database) || !limits.MayUse(provider)
+		if foreign {
+			p.leftOut = append(p.leftOut, "the migrations of "+provider+"/"+d.database)
+		}
+		return foreign
+	})
+	if len(p.leftOut) > 0 {
+		c.IO.Remark("the preview runs without %s; `wasmatrix app previews --help` lists the exceptions", strings.Join(p.leftOut, ", "))
+	}
+	return nil
+}
+
+// openPreview waits until the preview has its data.
+func (r *Resolved) openPreview(ctx context.Context, c *client.Client) error {
+	p := r.source.preview
+	if p == nil {
+		return nil
+	}
+	existed, progress := p.isReady(), c.IO.Progress()
+	err := p.ask(ctx, c, false)
+	for ; err == nil && !p.isReady(); err = p.ask(ctx, c, false) {
+		progress.Show("copying the data of %s", p.of)
+		retry.Pause(ctx, previewAgain)
+	}
+	if progress.End(); err != nil {
+		return rpc.Errorf(rpc.CodeOf(err), "prepare the preview %s: %w", r.source.App, rpc.FromError(err))
+	}
+	if rules := p.known.GetRules(); !existed {
+		with := map[bool]string{true: "with", false: "without"}
+		c.IO.Remark("%s has a copy of the data of %s, %s its waiting jobs and %s its alarms", r.source.App, p.of,
+			with[rules.GetOldJobs()], with[rules.GetOldAlarms()])
+	}
+	return nil
+}
+
+// planNewPreview is [Resolved.Plan] for a preview that has no data to compare with yet.
+func (r *Resolved) planNewPreview(c *client.Client) (err error) {
+	next := &pb.Release{App: r.source.App, Components: r.Components}
+	for _, one := range r.Components {
+		next.Changes = append(next.Changes, &pb.Change{Component: one.GetName(), Kind: pb.Change_KIND_ADDED, Count: one.GetCount()})
+	}
+	text := fmt.Sprintf("This would create %s with a copy of the data of %s. Its migrations and its room are not checked yet.",
+		r.source.App, r.source.preview.of)
+	if c.IO.JSON {
+		err = output.JSON(c.IO.Out, planned{
+			App: r.source.App, Changed: true, Changes: api.FromRelease(next).Changes, Fits: true, Migrations: []string{},
+			Steps: []string{}, Cautions: []string{text},
+		})
+	} else {
+		_, err = fmt.Fprintln(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), next)+text)
+	}
+	if err == nil && c.Bool("exit-code") {
+		return &exit.Error{Code: exit.Different}
+	}
+	return err
+}
+
+// previewed returns nil unless the app is a preview.
+func (r *Resolved) previewed() *previewed {
+	p := r.source.preview
+	if p == nil {
+		return nil
+	}
+	shown := &previewed{Preview: api.FromPreview(p.known.GetPreview()), LeftOut: append([]string{}, p.leftOut...)}
+	if p.known.GetPassword() != "" && slices.ContainsFunc(r.Components, func(c *pb.Component) bool {
+		return c.GetSpec().GetBasicAuth() == preview.PasswordOf(r.source.App)
+	}) {
+		shown.User, shown.Password = preview.User, p.known.GetPassword()
+	}
+	return shown
+}
+
+// lines returns what a deploy prints after the URLs. p may be nil.
+func (p *previewed) lines() (all []string) {
+	if p == nil {
+		return nil
+	}
+	if p.Password != "" {
+		all = append(all, fmt.Sprintf("Sign in as %s with the password %s", p.User, p.Password))
+	}
+	return append(all, fmt.Sprintf("Without another deploy, it is removed with its data at %s.", output.Moment(p.ExpiresAt)))
+}

@@ -1,0 +1,137 @@
+package controlplane
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+const (
+	// expiryLook is how often the leader looks for expired previews.
+	expiryLook = time.Minute
+	// removalAgain is the delay after a preview could not be removed.
+	removalAgain = 5 * time.Second
+	// removalWithin limits one attempt, so that it doesn't hold up other previews for good.
+	removalWithin = 10 * time.Minute
+	// deleteAtOnce is how many databases of a preview are deleted in parallel.
+	deleteAtOnce = 64
+)
+
+// removePreviews removes the previews that have expired or are unwanted, while this node leads.
+func (s *Server) removePreviews(l *lead) {
+	if l.recovery.waitRecovered(l.ctx) != nil {
+		return
+	}
+	for l.ctx.Err() == nil {
+		changed, failed := s.fsm.Changed(), false
+		for _, p := range s.fsm.Previews() {
+			if err := s.removeIfDue(l, p); err != nil && l.ctx.Err() == nil {
+				s.cfg.Log.Warn("could not remove a preview yet; retrying", "name", p.GetApp(), "err", err)
+				failed = true
+			}
+		}
+		if failed {
+			retry.Pause(l.ctx, removalAgain)
+			continue
+		}
+		select {
+		case <-changed:
+			retry.Pause(l.ctx, burst)
+		case <-time.After(expiryLook):
+		case <-l.ctx.Done():
+		}
+	}
+}
+
+// removeIfDue takes the next step. A change of the metadata says when another one is possible.
+func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
+	ctx, cancel := context.WithTimeout(l.ctx, removalWithin)
+	defer cancel()
+	app, apps := p.GetApp(), &appService{server: s}
+	if p.GetState() != pb.Preview_STATE_REMOVING {
+		return s.beginRemoval(ctx, l, app, func(p *pb.Preview) bool { return time.Now().After(p.GetExpiresAt().AsTime()) })
+	}
+	if _, err := apps.open(ctx); err != nil {
+		return err
+	}
+	const by = "the end of the preview"
+	switch h := s.apps.history(app); {
+	case slices.ContainsFunc(h, func(r *pb.Release) bool { return len(r.GetComponents()) > 0 && previewOf(r) == "" }):
+		s.cfg.Log.Warn("a leader of an earlier version has deployed a real app over a preview; it stays", "name", app)
+		return s.cluster.Apply(ctx, raftfsm.DropPreview(app))
+	case s.fsm.ActiveRestore(app) != nil || h.Active().GetRemoval():
+		return nil
+	case h.Active() != nil:
+		l.rollouts.controlOf(h.Active()).cancel(&cancellation{by: by})
+		return nil
+	case len(h) > 0:
+		if h[0].GetRemoval() { // it has failed
+			retry.Pause(ctx, removalAgain)
+		}
+		_, err := apps.StartRelease(ctx, &pb.StartReleaseRequest{ReleaseId: uuid.NewString(), App: app, Removal: true, DeployedBy: by})
+		return err
+	}
+	if err := s.deletePreviewData(ctx, p); err != nil {
+		return err
+	}
+	if _, err := s.dataClient().SetStoreNames(ctx, &pb.SetStoreNamesRequest{App: app}); err != nil {
+		return err
+	}
+	secrets, err := s.secrets.statuses(ctx)
+	for name, status := range secrets {
+		others := slices.ContainsFunc(status.GetUsedBy(), func(user string) bool { return !fact.NamedAfter(app, user) })
+		if err == nil && fact.NamedAfter(app, name) && !others {
+			_, err = s.secrets.RemoveSecret(ctx, &pb.RemoveSecretRequest{Name: name})
+		}
+	}
+	return l.apply(raftfsm.DropPreview(app), err)
+}
+
+// beginRemoval stores that a preview is to be removed, if it is still due after other changes.
+func (s *Server) beginRemoval(ctx context.Context, l *lead, app string, due func(*pb.Preview) bool) error {
+	begins := func(p *pb.Preview) bool { return p != nil && p.GetState() != pb.Preview_STATE_REMOVING && due(p) }
+	if !begins(s.fsm.Preview(app)) {
+		return nil
+	}
+	done, err := l.previewTurns.take(ctx, app)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return l.rollouts.exclusively(ctx, func() error {
+		p := s.fsm.Preview(app)
+		if !begins(p) {
+			return nil
+		}
+		s.cfg.Log.InfoContext(ctx, "removing a preview with its data", "name", app)
+		p.State = pb.Preview_STATE_REMOVING
+		return l.apply(raftfsm.PutPreview(p))
+	})
+}
+
+// deletePreviewData deletes only what is named after a preview. It verifies the leadership before
+// each step: after a stall, another leader may have freed the name for a real app.
+func (s *Server) deletePreviewData(ctx context.Context, p *pb.Preview) error {
+	c := s.dataChange(p.GetApp())
+	if err := c.Survey(ctx); err != nil || c.Empty() {
+		return err
+	}
+	left := slices.DeleteFunc(c.Databases, func(d *pb.DatabaseComparison) bool { return !fact.NamedAfter(c.App, d.GetName()) })
+	for {
+		n := min(len(left), deleteAtOnce)
+		c.Databases, left = left[:n], left[n:]
+		if err := s.cluster.VerifyLeader(ctx); err != nil {
+			return err
+		}
+		if err := c.Apply(ctx); err != nil || len(left) == 0 {
+			return err
+		}
+	}
+}

@@ -1,0 +1,278 @@
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/preview"
+	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// previewService creates and lists previews. A preview's record is stored before its data exists,
+// and only if nothing has its name. It is deleted last, so any leader can remove what is left.
+type previewService struct {
+	pb.UnimplementedPreviewServiceServer
+
+	server *Server
+}
+
+// OpenPreview implements the RPC of that name.
+func (v *previewService) OpenPreview(ctx context.Context, req *pb.OpenPreviewRequest) (*pb.OpenPreviewResponse, error) {
+	s, of, app := v.server, req.GetApp(), preview.AppName(req.GetApp(), req.GetName())
+	l, err := v.lead(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	if strings.TrimSpace(req.GetName()) == "" {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the preview needs a name, such as the number of a pull request")
+	}
+	ctx, cancel := l.whileLeading(ctx)
+	defer cancel()
+	done, err := l.previewTurns.take(ctx, app)
+	if err != nil {
+		return nil, l.orDeposed(err)
+	}
+	defer done()
+	p := s.fsm.Preview(app)
+	if p.GetOf() != of {
+		p = &pb.Preview{App: app, Of: of}
+		err = v.checkNew(ctx, p)
+	}
+	if err == nil && !req.GetDryRun() && p.GetState() != pb.Preview_STATE_REMOVING {
+		err = v.advance(ctx, l, p)
+	}
+	if err != nil {
+		return nil, l.orDeposed(err)
+	}
+	return v.describe(p), nil
+}
+
+// lead returns the leadership, or an error if an app can't have previews.
+func (v *previewService) lead(ctx context.Context, of string) (*lead, error) {
+	l, err := (&appService{server: v.server}).open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if fact.ValidateAppName(of) != nil || len(v.server.apps.history(of)) == 0 {
+		return nil, rpc.Errorf(rpc.AppNotFound, "no app has the name %.80q; deploy it before its previews", of)
+	}
+	if p := v.server.fsm.Preview(of); p != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a preview itself; name the app %s", of, p.GetOf())
+	}
+	return l, allSupport(v.server.fsm.Nodes(), fact.Previews, "previews")
+}
+
+// orDeposed makes the caller try the next leader if this leadership has ended.
+func (l *lead) orDeposed(err error) error {
+	if l.ctx.Err() != nil {
+		return rpc.Errorf(rpc.NoLeader, "the leader has changed; try again")
+	}
+	return err
+}
+
+// checkNew returns an error if a new preview would get, and later delete, what is somebody else's.
+func (v *previewService) checkNew(ctx context.Context, p *pb.Preview) error {
+	if err := v.checkMetadata(p); err != nil {
+		return err
+	}
+	data := v.server.dataChange(p.GetApp())
+	err := data.Survey(ctx)
+	if err == nil && !data.Empty() {
+		return nameInUse(p, "data")
+	}
+	return err
+}
+
+func nameInUse(p *pb.Preview, by string) error {
+	return rpc.Errorf(rpc.InvalidRequest, "the name %s is in use for %s, and is no preview of %s; give the preview another name",
+		p.GetApp(), by, p.GetOf())
+}
+
+func (v *previewService) checkMetadata(p *pb.Preview) error {
+	s, app := v.server, p.GetApp()
+	named := func(name string) bool { return fact.NamedAfter(app, name) }
+	granted := func(g *pb.Grant) bool { // a permission for all names claims none of them
+		return slices.ContainsFunc(g.GetPermissions(), func(permission string) bool {
+			return preview.Reaches(permission, app) && !preview.Reaches(permission, "-")
+		})
+	}
+	instances := slices.DeleteFunc(s.ledger.All(), func(i *pb.Instance) bool { return !live(i) })
+	switch {
+	case len(s.apps.history(app)) > 0 || s.fsm.Preview(app) != nil || s.fsm.ActiveRestore(app) != nil:
+		return nameInUse(p, "an app")
+	case slices.ContainsFunc(slices.Collect(maps.Keys(s.fsm.Secrets())), named):
+		return nameInUse(p, "secrets")
+	case slices.ContainsFunc(instances, func(i *pb.Instance) bool { return named(i.GetSpec().GetName()) }):
+		return nameInUse(p, "instances")
+	case slices.ContainsFunc(instances, func(i *pb.Instance) bool { return slices.ContainsFunc(i.GetGrants(), granted) }):
+		return nameInUse(p, "a permission of other instances")
+	case len(v.previewsOf(p.GetOf())) >= preview.Most:
+		return rpc.Errorf(rpc.ResourceExhausted, "%s has %d previews, which is the limit; list them with "+
+			"`wasmatrix app previews %[1]s`, and remove one with `wasmatrix app rm`", p.GetOf(), preview.Most)
+	}
+	return s.apps.checkPreviewHosts(s.apps.limitsOf(p))
+}
+
+// advance takes a preview towards being ready, and then postpones its expiry.
+func (v *previewService) advance(ctx context.Context, l *lead, p *pb.Preview) error {
+	s := v.server
+	p.ExpiresAt = timestamppb.New(time.Now().Add(preview.TTL(s.apps.limitsOf(p).Rules)))
+	if p.GetState() == pb.Preview_STATE_UNSPECIFIED {
+		p.PreviewId, p.State = uuid.NewString(), pb.Preview_STATE_CLONING
+		if err := l.rollouts.exclusively(ctx, func() error { return v.create(l, p) }); err != nil {
+			return err
+		}
+	}
+	if p.GetState() == pb.Preview_STATE_CLONING {
+		if err := v.clone(ctx, l, p); err != nil || p.GetState() != pb.Preview_STATE_READY {
+			return err
+		}
+	}
+	if name := preview.PasswordOf(p.GetApp()); s.fsm.Secret(name) == nil {
+		req := &pb.SetSecretRequest{Name: name, Value: preview.User + ":" + strings.ToLower(rand.Text()), Version: p.GetPreviewId()}
+		if _, err := s.secrets.SetSecret(ctx, req); err != nil {
+			return err
+		}
+	}
+	return l.apply(raftfsm.PutPreview(p))
+}
+
+func (v *previewService) create(l *lead, p *pb.Preview) error {
+	err := v.checkMetadata(p)
+	if err == nil && v.server.apps.limitsOf(p).Rules == nil { // rules keep the hosts of removed previews from production
+		err = l.apply(raftfsm.PutPreviewRules(p.GetOf(), &pb.PreviewRules{Domain: preview.DefaultDomain}))
+	}
+	if err != nil {
+		return err
+	}
+	return l.apply(raftfsm.PutPreview(p))
+}
+
+// apply tries once to store the result of a function of package raftfsm.
+func (l *lead) apply(cmd *pb.Command, err error) error {
+	if err != nil {
+		return err
+	}
+	return l.cluster.Apply(l.ctx, cmd)
+}
+
+// clone begins to copy the data of production, or waits a moment for that. It makes the preview
+// ready when the copy is complete.
+func (v *previewService) clone(ctx context.Context, l *lead, p *pb.Preview) error {
+	s := v.server
+	restores := pb.NewRestoreServiceClient(s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)) // with the rights of this node
+	resp, err := restores.WaitRestore(ctx, &pb.WaitRestoreRequest{App: p.GetApp(), RestoreId: p.GetPreviewId()})
+	switch r := resp.GetRestore(); {
+	case err != nil:
+		return err
+	case r == nil:
+		if err = v.startClone(ctx, restores, p); err == nil || rpc.Retryable(err) || ctx.Err() != nil {
+			return err
+		}
+	case r.GetFailure() != nil:
+		err = rpc.Errorf(rpc.InvalidRequest, "%s", r.GetFailure().GetMessage())
+	case r.GetPhase() == pb.Restore_PHASE_ENDED:
+		p.State, p.ClonedAt = pb.Preview_STATE_READY, r.GetAt()
+		return nil
+	default:
+		_, stuck := s.apps.restoring(p.GetApp())
+		return stuck
+	}
+	p.State = pb.Preview_STATE_REMOVING
+	return cmp.Or(l.apply(raftfsm.PutPreview(p)), err)
+}
+
+func (v *previewService) startClone(ctx context.Context, restores pb.RestoreServiceClient, p *pb.Preview) error {
+	s, rules := v.server, v.server.apps.limitsOf(p).Rules
+	if err := s.deletePreviewData(ctx, p); err != nil { // the result of a clone is forgotten if nobody asks for an hour
+		return err
+	}
+	_, err := restores.StartRestore(ctx, &pb.StartRestoreRequest{
+		RestoreId: p.GetPreviewId(), App: p.GetApp(), Source: p.GetOf(), StartedBy: userOf(ctx, ""),
+		WithoutAlarms: !rules.GetOldAlarms(), WithJobs: rules.GetOldJobs(), AllowEmpty: true,
+	})
+	return err
+}
+
+func (v *previewService) describe(p *pb.Preview) *pb.OpenPreviewResponse {
+	s, limits := v.server, v.server.apps.limitsOf(p)
+	resp := &pb.OpenPreviewResponse{Preview: p, Rules: limits.Rules, Outside: limits.Outside}
+	if secret := s.fsm.Secret(preview.PasswordOf(p.GetApp())); secret.GetVersion() == p.GetPreviewId() { // no user has set it
+		resp.Password = strings.TrimPrefix(secret.GetValue(), preview.User+":")
+	}
+	resp.Stores = storenames.Renamed(storenames.Of(s.apps.history(p.GetOf())), p.GetOf(), p.GetApp())
+	return resp
+}
+
+// RemovePreview implements the RPC of that name.
+func (v *previewService) RemovePreview(ctx context.Context, req *pb.RemovePreviewRequest) (*pb.RemovePreviewResponse, error) {
+	l, err := v.server.leading()
+	if err != nil {
+		return nil, err
+	}
+	meant := func(p *pb.Preview) bool { return p.GetOf() == req.GetApp() && p.GetPreviewId() == req.GetPreviewId() }
+	for over := time.After(releaseWait); ; {
+		changed, all := v.server.fsm.Changed(), v.server.fsm.Previews()
+		n := slices.IndexFunc(all, meant)
+		if n < 0 {
+			return &pb.RemovePreviewResponse{Gone: true}, l.leadsStill(ctx)
+		}
+		if err := v.server.beginRemoval(ctx, l, all[n].GetApp(), meant); err != nil {
+			return nil, err
+		}
+		select {
+		case <-changed:
+		case <-over:
+			return &pb.RemovePreviewResponse{}, nil
+		}
+	}
+}
+
+// ListPreviews implements the RPC of that name.
+func (v *previewService) ListPreviews(ctx context.Context, req *pb.ListPreviewsRequest) (*pb.ListPreviewsResponse, error) {
+	l, err := v.server.leading()
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListPreviewsResponse{Previews: v.previewsOf(req.GetApp()), Rules: v.server.fsm.PreviewRules()[req.GetApp()]}
+	return resp, l.leadsStill(ctx)
+}
+
+func (v *previewService) previewsOf(app string) []*pb.Preview {
+	return slices.DeleteFunc(v.server.fsm.Previews(), func(p *pb.Preview) bool { return app != "" && p.GetOf() != app })
+}
+
+// SetPreviewRules implements the RPC of that name.
+func (v *previewService) SetPreviewRules(
+	ctx context.Context, req *pb.SetPreviewRulesRequest,
+) (*pb.SetPreviewRulesResponse, error) {
+	s, of, rules := v.server, req.GetApp(), cmp.Or(req.GetRules(), &pb.PreviewRules{})
+	l, err := v.lead(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	rules.Domain = preview.Domain(rules)
+	if err := preview.ValidateRules(of, rules); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	needs := &pb.InstanceSpec{Name: "a preview of " + of, Secrets: rules.GetSecrets(), BasicAuth: rules.GetBasicAuth()}
+	if err := cmp.Or(checkSecrets(s.fsm, needs), s.apps.checkPreviewHosts(preview.Limits{Of: of, Rules: rules})); err != nil {
+		return nil, err
+	}
+	defer l.router.again()
+	return &pb.SetPreviewRulesResponse{}, l.rollouts.exclusively(ctx, func() error {
+		return l.apply(raftfsm.PutPreviewRules(of, rules))
+	})
+}
