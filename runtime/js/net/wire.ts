@@ -15,6 +15,8 @@ export type Received = (error: unknown, chunk?: Uint8Array | null) => void;
 
 /** Only one read and one write may be in progress. */
 export interface Wire {
+  /** The node writes its requests, so X-Forwarded-Proto says whether their clients use TLS. */
+  readonly tellsScheme?: boolean;
   read(done: Received): void;
   write(chunks: Chunk[], done: Done): void;
   /** Tells the other end that nothing more follows. */

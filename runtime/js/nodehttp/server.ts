@@ -100,6 +100,9 @@ class Client implements Listener {
   head(head: Head): void {
     const { server, socket } = this;
     const request = beginMessage(new server._options.IncomingMessage(socket), head);
+    if (socket._handle?.tellsScheme) {
+      Reflect.set(socket, 'encrypted', request.headers['x-forwarded-proto'] === 'https' || undefined);
+    }
     if (head.method === 'CONNECT' || (head.upgrade && server.listenerCount('upgrade') > 0)) {
       this.#handOver(request);
       return;

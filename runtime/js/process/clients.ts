@@ -15,8 +15,10 @@ declare module '../core/host' {
 }
 
 const clients = new Map<number, Client>();
+const { project } = host.settings();
 
 class Client implements Wire {
+  readonly tellsScheme = project; // bundles keep the behavior of version 0.4
   readonly #number: number;
   #reading: Received | undefined;
   #writing: [Chunk[], Done] | undefined;
