@@ -240,7 +240,9 @@ func (b *bundler) substitutes(out bundle) (notes []string) {
 	if missing := modulesIn(out, absent); len(missing) > 0 {
 		notes = append(notes, "packages may load "+strings.Join(missing, ", ")+", which nodes lack, and then get an error")
 	}
-	missing := slices.DeleteFunc(modulesIn(out, standIn), func(module string) bool { return starts[module] != "" })
+	missing := slices.DeleteFunc(modulesIn(out, standIn), func(module string) bool {
+		return starts[module] != "" || module == "node:vm" && b.Settings.Process
+	})
 	if len(missing) > 0 {
 		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+
 			"; the app or a package loads that, and most of its functions throw")

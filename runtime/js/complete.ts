@@ -2,6 +2,7 @@
 
 export * from './extended';
 
+import './fs/watch';
 import './names';
 import './process/globals';
 import { loadModule } from './core/modules';

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/project"
 	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 	"github.com/wasmatrix/wasmatrix/runtime/js/url"
+	"github.com/wasmatrix/wasmatrix/runtime/js/vm"
 	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
 	jswebsocket "github.com/wasmatrix/wasmatrix/runtime/js/websocket"
 )
@@ -37,6 +38,7 @@ var parts = []native.Functions{
 	intl.Functions,
 	process.Functions,
 	project.Functions,
+	vm.Functions,
 	jsnet.Functions,
 	nodehttp.Functions,
 	jsfs.Functions,

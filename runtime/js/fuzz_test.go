@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"io"
 	"io/fs"
-	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -262,12 +261,12 @@ func FuzzHostFunctions(f *testing.F) {
 	seeds := rand.NewChaCha8([32]byte{})
 	for n := range len(all) + len(examples) {
 		if n >= len(all) {
-			f.Add(uint8(n), []byte{})
+			f.Add(uint16(n), []byte{})
 		}
 		for range 3 {
 			data := make([]byte, 600)
 			_, _ = seeds.Read(data)
-			f.Add(uint8(n), data)
+			f.Add(uint16(n), data)
 		}
 	}
 	providers := jstest.OpenProviders(f, true)
@@ -280,10 +279,7 @@ func FuzzHostFunctions(f *testing.F) {
 		Imported: []script.File{{Name: "a.wasm", Content: []byte(jstest.SmallModule)}},
 		Spec:     runtime.Spec{MemoryLimit: 32 << 20, Scratch: 1 << 20, Stdout: io.Discard, Stderr: io.Discard},
 	}))
-	if len(all)+len(examples) > math.MaxUint8 {
-		f.Fatal("a byte can't choose among so many functions")
-	}
-	f.Fuzz(func(t *testing.T, first uint8, data []byte) {
+	f.Fuzz(func(t *testing.T, first uint16, data []byte) {
 		var calls [][]any
 		if n := int(first) % (len(all) + len(examples)); n < len(all) {
 			calls = (&chooser{data, words[all[n].part]}).calls(all[n], all)

@@ -18,7 +18,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
-	"github.com/wasmatrix/wasmatrix/runtime/js/project"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 )
 
@@ -286,8 +285,8 @@ func (l *loop) Call(function int, args []quickjs.Value) quickjs.Value {
 		v = l.start(later, l.run.MemoryLimit-reader.Budget)
 	} else if err != nil {
 		v = l.engine.Throw(l.errorOf(err))
-	} else if code, ok := result.(project.Code); ok {
-		v = l.engine.Evaluate(l.engine.Compile(code.File, []byte(code.Source), false))
+	} else if work, ok := result.(quickjs.Work); ok {
+		v = work(l.engine)
 	} else {
 		v = l.engine.From(result)
 	}

@@ -2,6 +2,7 @@
 
 import { host } from '../core/host';
 import { interfaces } from '../core/idl';
+import { isA } from '../core/realms';
 import { count, fitLine, inColumns, type Options, paint, quote, type Style } from './layout';
 
 const custom: unique symbol = Symbol.for('nodejs.util.inspect.custom');
@@ -107,7 +108,7 @@ class Inspector {
     if (keys.length === 0 && !shape.entries) return shape.bare ? head : start + close;
     if (depth !== null && level > depth) {
       const name = nameOf(value);
-      if (value instanceof Error) return `[${headOf(value)}]`;
+      if (isA(value, Error)) return `[${headOf(value)}]`;
       return this.#paint(name.startsWith('[') ? name : `[${name}]`, 'special');
     }
 
@@ -182,7 +183,7 @@ class Inspector {
     if (typeof value === 'function') return { head: functionHead(value), bare: 'special' };
     if (Array.isArray(value)) return this.#array(value, name === 'Array' ? '' : `${name}(${value.length})`, level);
     if (name === 'Object' || isPrototype(value)) return { head: name === 'Object' ? '' : name };
-    if (value instanceof Error) return this.#error(value);
+    if (isA(value, Error)) return this.#error(value);
     if (ArrayBuffer.isView(value) && !(value instanceof DataView)) {
       const list = value as Uint8Array;
       const entries = (): string[] => this.#limited(list, list.length, (item) => this.show(item, level));
@@ -196,16 +197,16 @@ class Inspector {
   }
 
   #builtIn(value: object, name: string, level: number): Shape | undefined {
-    if (value instanceof Map || value instanceof Set) {
+    if (isA(value, Map) || isA(value, Set)) {
       const { size } = value;
-      const one = (item: unknown): string => (value instanceof Map ? this.#pair(item, level) : this.show(item, level));
+      const one = (item: unknown): string => (isA(value, Map) ? this.#pair(item, level) : this.show(item, level));
       return { head: `${name}(${size})`, entries: size > 0 ? () => this.#limited<unknown>(value, size, one) : undefined };
     }
     if (value instanceof Date) {
       const text = Number.isNaN(value.getTime()) ? 'Invalid Date' : value.toISOString();
       return { head: name === 'Date' ? text : `${name} ${text}`, bare: 'date' };
     }
-    if (value instanceof RegExp) return { head: RegExp.prototype.toString.call(value), bare: 'regexp' };
+    if (isA(value, RegExp)) return { head: RegExp.prototype.toString.call(value), bare: 'regexp' };
     if (value instanceof ArrayBuffer || value instanceof SharedArrayBuffer) {
       const entries = [this.#contents(value), `[byteLength]: ${this.show(value.byteLength, level)}`];
       return { head: name, entries: () => entries };

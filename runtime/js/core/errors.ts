@@ -2,11 +2,12 @@
 
 import { explainAbsence } from './absent';
 import { host } from './host';
+import { isA } from './realms';
 
 /** Returns the text of anything that was thrown. Errors have their stack, with the app's own lines. */
 export function describe(thrown: unknown, depth = 0): string {
   try {
-    if (!(thrown instanceof Error)) {
+    if (!isA(thrown, Error)) {
       return typeof thrown === 'object' && thrown !== null ? JSON.stringify(thrown) : String(thrown);
     }
     const head = thrown.message === '' ? thrown.name : `${thrown.name}: ${thrown.message}`;

@@ -134,7 +134,7 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
   }),
   util: () => require('./util').default,
   v8: () => ({ getHeapStatistics, getHeapSpaceStatistics: () => [], startupSnapshot: { isBuildingSnapshot: () => false } }),
-  vm: () => ({ constants: symbols('DONT_CONTEXTIFY', 'USE_MAIN_CONTEXT_DEFAULT_LOADER'), isContext: () => false }),
+  vm: () => require('../vm').default,
   worker_threads: ofThreads,
   zlib: (module) => moreConstants(module, require('./zstd').constants),
 };

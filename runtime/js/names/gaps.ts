@@ -37,7 +37,7 @@ export const throwing: Names = {
   v8: `DefaultDeserializer DefaultSerializer Deserializer Serializer cachedDataVersionTag getCppHeapStatistics
     getHeapCodeStatistics getHeapSnapshot isStringOneByteRepresentation queryObjects setFlagsFromString
     setHeapSnapshotNearHeapLimit stopCoverage takeCoverage`,
-  vm: 'createScript measureMemory',
+  vm: 'measureMemory',
   wasi: 'WASI',
   worker_threads: 'BroadcastChannel moveMessagePortToContext postMessageToThread receiveMessageOnPort',
 };

@@ -2,6 +2,7 @@
 
 import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
+import { isA } from '../core/realms';
 import types from './types';
 
 /** Reports whether two values have the same content. Without strict, it ignores prototypes and uses ==. */
@@ -24,9 +25,9 @@ export function isDeepEqual(left: unknown, right: unknown, strict: boolean): boo
     if (Array.isArray(a)) return a.length === (b as unknown[]).length;
     if (isBufferSource(a)) return host.nodeCompare(bytesOf('a', a), bytesOf('b', b)) === 0;
     if (a instanceof Date || types.isBoxedPrimitive(a)) return Object.is(a.valueOf(), b.valueOf());
-    if (a instanceof RegExp) return `${a}` === `${b}` && a.lastIndex === (b as RegExp).lastIndex;
-    if (a instanceof Error) return ['name', 'message', 'cause', 'errors'].every((key) => equal(get(a, key), get(b, key)));
-    if (a instanceof Map || a instanceof Set) return sameEntries(a, b as typeof a);
+    if (isA(a, RegExp)) return `${a}` === `${b}` && a.lastIndex === (b as RegExp).lastIndex;
+    if (isA(a, Error)) return ['name', 'message', 'cause', 'errors'].every((key) => equal(get(a, key), get(b, key)));
+    if (isA(a, Map) || isA(a, Set)) return sameEntries(a, b as typeof a);
     if (tagOf(a) === '[object URL]') return `${a}` === `${b}`;
     return !(a instanceof WeakMap || a instanceof WeakSet);
   }

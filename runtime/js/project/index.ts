@@ -183,7 +183,7 @@ function requireOf(module: Module): Callback {
 
 /** Runs the function of a file. Its parameters are those of cli/jsbuild/translate.go. */
 function run(module: Module, file: string, source: string): unknown {
-  const code = host.projectEvaluate(file, source) as Callback;
+  const code = host.vmRun(file, source, 0) as Callback;
   const dynamic = (name: unknown): Promise<object> => importLater(name, module);
   const meta = code.length === 5 ? undefined : metaOf(module, file); // only a translation has other parameters
   if (source.startsWith('(function*') || source.startsWith('(async function*')) {

@@ -10,18 +10,7 @@ import (
 )
 
 // Functions are those that resolve.ts declares.
-var Functions = native.Functions{"projectFind": find, "projectEvaluate": evaluate}
-
-// Code is a result that the event loop replaces with the value of its source.
-type Code struct{ File, Source string }
-
-func evaluate(c *native.Call) (any, error) {
-	if c.Process == nil {
-		return nil, native.TypeError("this script is no process")
-	}
-	const copies = 3 // on the way to the engine
-	return Code{c.Text(0), c.Text(1)}, c.HoldInCall(copies * len(c.Text(1)))
-}
+var Functions = native.Functions{"projectFind": find}
 
 // find tries a path with several endings, and returns the real path of the first regular file. Most
 // tries fail, and an error for each would be slow.

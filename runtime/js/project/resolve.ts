@@ -8,8 +8,6 @@ declare module '../core/host' {
   interface Host {
     /** Returns the real path of the first regular file that has a path with one of the endings. */
     projectFind(path: string, endings: string[]): string | undefined;
-    /** Returns the value of a script. Stack traces show the name of its file. */
-    projectEvaluate(file: string, source: string): unknown;
   }
 }
 

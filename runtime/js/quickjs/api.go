@@ -25,6 +25,7 @@ const (
 	free
 	jsFree
 	jsDupValue
+	jsFreeContext
 	jsFreeValue
 	jsGetException
 	jsGetGlobalObject
@@ -67,7 +68,7 @@ var exports = [functions]string{
 	jsSetGCThreshold: "JS_SetGCThreshold", jsSetHostPromiseRejectionTracker: "JS_SetHostPromiseRejectionTracker",
 	jsSetMaxStackSize: "JS_SetMaxStackSize", jsSetPropertyStr: "JS_SetPropertyStr", jsThrow: "JS_Throw",
 	jsThrowOutOfMemory: "JS_ThrowOutOfMemory", jsToString: "JS_ToString", jsWriteObject: "JS_WriteObject",
-	jsCompileRegExp: "js_compile_regexp",
+	jsCompileRegExp: "js_compile_regexp", jsFreeContext: "JS_FreeContext",
 }
 
 // The host calls the engine, which calls the host, which calls the engine to convert values. A

@@ -14,8 +14,12 @@ func (e *Engine) Compile(name string, source []byte, module bool) Value {
 	if module {
 		flags |= evalModule
 	}
+	return e.compileIn(e.context, name, source, flags)
+}
+
+func (e *Engine) compileIn(context uint64, name string, source []byte, flags uint64) Value {
 	return withText(e, slices.Concat([]byte(name), []byte{0}, source), func(at uint64) Value {
-		return e.do(jsEval, at+uint64(len(name))+1, uint64(len(source)), at, flags)
+		return Value(e.call(jsEval, context, at+uint64(len(name))+1, uint64(len(source)), at, flags))
 	})
 }
 
