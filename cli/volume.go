@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -52,7 +54,11 @@ func listVolume(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH"); err != nil && c.NArg() != 1 {
 		return err
 	}
-	all, err := volumes.List(ctx, c, c.Args().First(), c.Args().Get(1))
+	cluster, err := clusterOfVolumes(c)
+	if err != nil {
+		return err
+	}
+	all, err := volumes.List(ctx, cluster, c.Args().First(), c.Args().Get(1))
 	if err != nil {
 		return err
 	}
@@ -74,11 +80,16 @@ func getVolume(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if args[2] == localfile.Stdio {
-		return volumes.Print(ctx, c, args[0], args[1])
+	cluster, err := clusterOfVolumes(c)
+	if err != nil {
+		return err
 	}
-	copied, err := volumes.Get(ctx, c, args[0], args[1], args[2])
-	return reportCopy(c, copied, err)
+	if args[2] == localfile.Stdio {
+		return volumes.Print(ctx, cluster, args[0], args[1], c.IO.Out)
+	}
+	return reportCopy(c, cluster, func(cluster volumes.Cluster) (*volumes.Copied, error) {
+		return volumes.Get(ctx, cluster, args[0], args[1], args[2], database.CheckTarget)
+	})
 }
 
 func putVolume(ctx context.Context, c *client.Client) error {
@@ -86,16 +97,48 @@ func putVolume(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	copied, err := volumes.Put(ctx, c, args[0], args[1], args[2], func(old *pb.Database, size uint64) error {
-		return mayDestroy(c, "replace", old, size)
+	cluster, err := clusterOfVolumes(c)
+	if err != nil {
+		return err
+	}
+	return reportCopy(c, cluster, func(cluster volumes.Cluster) (*volumes.Copied, error) {
+		return volumes.Put(ctx, cluster, args[0], args[1], args[2], localDatabases{c})
 	})
-	return reportCopy(c, copied, err)
+}
+
+// localDatabases loads files of SQLite together with their write-ahead logs.
+type localDatabases struct{ c *client.Client }
+
+func (l localDatabases) MayReplace(old *pb.Database, size uint64) error {
+	return mayDestroy(l.c, "replace", old, size)
+}
+
+func (l localDatabases) Load(
+	ctx context.Context, source *os.File, begin func(int64) (*pb.LoadDatabaseRequest, error),
+) (*pb.LoadDatabaseResponse, error) {
+	file, err := database.Read("DATABASE", source.Name(), source)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if file.Doubt != "" {
+		l.c.IO.Remark("%s", file.Doubt)
+	}
+	req, err := begin(file.Size)
+	if err != nil {
+		return nil, err
+	}
+	return database.Upload(ctx, l.c, req, file.Pieces)
 }
 
 func removeFromVolume(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH")
+	if err != nil {
+		return err
+	}
+	cluster, err := clusterOfVolumes(c)
 	if err == nil {
-		err = volumes.Remove(ctx, c, args[0], args[1])
+		err = volumes.Remove(ctx, cluster, args[0], args[1])
 	}
 	if err != nil {
 		return err
@@ -103,13 +146,26 @@ func removeFromVolume(ctx context.Context, c *client.Client) error {
 	return c.IO.Result(map[string]string{"path": args[1]}, "deleted %s", args[1])
 }
 
-func reportCopy(c *client.Client, copied *volumes.Copied, err error) error {
+func clusterOfVolumes(c *client.Client) (volumes.Cluster, error) {
+	conn, err := c.Conn()
+	return volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: c.IO.Remark}, err
+}
+
+// reportCopy runs a copy, and shows its progress and its result.
+func reportCopy(c *client.Client, cluster volumes.Cluster, run func(volumes.Cluster) (*volumes.Copied, error)) error {
+	words := func(copied *volumes.Copied) string {
+		return fmt.Sprintf("copied %s (%s)", output.Count(copied.Files, "file"), output.Size(uint64(copied.SizeBytes)))
+	}
+	progress := c.IO.Progress()
+	cluster.Progress = func(copied *volumes.Copied) { progress.Show("%s", words(copied)) }
+	copied, err := run(cluster)
+	progress.End()
 	switch {
 	case err != nil:
 	case c.IO.JSON:
 		err = output.JSON(c.IO.Out, copied)
 	default:
-		_, err = fmt.Fprintln(c.IO.Out, copied)
+		_, err = fmt.Fprintln(c.IO.Out, words(copied))
 	}
 	return err
 }

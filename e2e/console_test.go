@@ -310,7 +310,7 @@ func TestConsoleAndCommandsReachOnlyTheDataOfTheirToken(t *testing.T) {
 	} {
 		own("board/"+page, nil, "4.*only for the app board")
 	}
-	own("board/manage", url.Values{"do": {"secret"}, "name": {"other.key"}, "value": {"x"}}, "400.*only for the app board")
+	own("board/manage", url.Values{"do": {"secret"}, "name": {"other.key"}, "value": {"x"}}, "403.*only for the app board")
 	own("board/blob?in=blob/board&key=old", nil, "200.*blob old")
 	own("board/dump?in=sql/board", nil, "200 SQLite format 3")
 

@@ -53,9 +53,13 @@ func showApp(a app) g.Node {
 		g.Map(slices.Sorted(maps.Keys(tasks)), func(name string) g.Node {
 			return said("bad", "The task ", foreign(name), " failed: ", foreign(tasks[name]))
 		}),
-		g.If(newest.Error != "", said("bad", "Release ", newest.Number, " failed",
-			g.If(newest.FailedComponent != "", mix(" in ", foreign(newest.FailedComponent))), ": ", foreign(newest.Error))),
+		releaseError(newest),
 		h.Table(h.Class("components"), rows(a.Components, componentRow, "component", "running", "routes or schedule", "version")))
+}
+
+func releaseError(r api.Release) g.Node {
+	return g.If(r.Error != "", said("bad", "Release ", r.Number, " failed",
+		g.If(r.FailedComponent != "", mix(" in ", foreign(r.FailedComponent))), ": ", foreign(r.Error)))
 }
 
 func componentRow(c api.Component) g.Node {

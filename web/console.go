@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -26,9 +26,7 @@ import (
 const ConsolePath = "/console/"
 
 const (
-	// commandTimeout limits a command that the console runs.
-	commandTimeout = 6 * time.Hour
-	// electionTimeout is how long its calls wait for a leader, as those of a command do.
+	// electionTimeout is how long calls wait for a leader, as those of a command do.
 	electionTimeout = 10 * time.Second
 	// maxForm limits a form without a file, in bytes.
 	maxForm = 10 << 20
@@ -40,8 +38,10 @@ type Console struct {
 	Secret  func() []byte
 	Keys    pb.KeyServiceClient
 	Secrets pb.SecretServiceClient
-	// Command returns a command of this program that calls this node with a token.
-	Command func(ctx context.Context, token string, args ...string) *exec.Cmd
+	// Conn leads to this node. Calls without a user's token have the rights of the node.
+	Conn grpc.ClientConnInterface
+	// Memory is charged for the volumes that pages open.
+	Memory *ram.Budget
 	// Spool creates a file for an upload of some size.
 	Spool func(size int64) (*os.File, error)
 }
@@ -70,6 +70,8 @@ var consolePages = map[string]struct {
 	"job":     {"jobs", showJob, nil},
 	"trigger": {"jobs", showWork, triggerRun},
 	"manage":  {"manage", showManage, manage},
+	"release": {"manage", showRollback, nil},
+	"secret":  {"manage", showSecret, nil},
 }
 
 // visit is one request for the console of an app.
@@ -167,11 +169,23 @@ func (v *visit) at(page string, pairs ...string) string {
 
 // done leads to a page after a change, so that a reload doesn't repeat the change.
 func (v *visit) done(err error, address string) (g.Node, error) {
+	return v.redirect(err, address+"&done")
+}
+
+// redirect leads to another page, unless there is an error.
+func (v *visit) redirect(err error, address string) (g.Node, error) {
 	if err == nil {
-		v.w.Header().Set("Location", address+"&done")
+		v.w.Header().Set("Location", address)
 		v.w.WriteHeader(http.StatusSeeOther)
 	}
 	return nil, err
+}
+
+// underway shows what the cluster is doing, and has the browser load the page again.
+func (v *visit) underway(title string, parts ...any) g.Node {
+	v.w.Header().Set("Refresh", "1")
+	return card("progress", plain(title), h.P(h.Role("status"), mix(parts...)),
+		empty("The cluster finishes this, even if you close the page."))
 }
 
 // unconfirmed returns a page that asks a question and sends the form again, or nil if it has.

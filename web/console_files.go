@@ -1,9 +1,8 @@
 package web
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
+	"context"
 	"errors"
 	"io"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/volumes"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -31,12 +31,14 @@ func showFiles(v *visit) (g.Node, error) {
 	if others == nil {
 		return empty("The app has no volume."), nil
 	}
-	var listed bytes.Buffer
 	var all []api.VolumeEntry
 	top, last := tops[v.query.Get("in")], ""
 	dir := cmp.Or(v.query.Get("path"), top)
-	_, err := v.command(v.ctx, "", &listed, "volume", "ls", "--output=json", "--", v.query.Get("in"), dir)
-	if err := cmp.Or(err, json.Unmarshal(listed.Bytes(), &all)); err != nil {
+	err := v.useVolume(v.r.Context(), func(ctx context.Context, c volumes.Cluster) (err error) {
+		all, err = volumes.List(ctx, c, v.query.Get("in"), dir)
+		return err
+	})
+	if err != nil {
 		return others, err
 	}
 	all = slices.DeleteFunc(all, func(e api.VolumeEntry) bool { return e.Path <= v.query.Get("after") })
@@ -69,8 +71,12 @@ func uploadFile(v *visit) (_ g.Node, err error) {
 		return nil, rpc.Errorf(rpc.ResourceExhausted, "this node can't take the file: %w", err)
 	}
 	dir := v.query.Get("path")
-	if _, err = io.Copy(spool, file); err == nil {
-		_, err = v.change("", "volume", "put", "--", v.query.Get("in"), spool.Name(), dir+"/"+file.FileName())
+	length, err := io.Copy(spool, file)
+	if err == nil {
+		err = v.changeVolume(func(ctx context.Context, c volumes.Cluster) error {
+			_, err := volumes.Put(ctx, c, v.query.Get("in"), spool.Name(), dir+"/"+file.FileName(), uploadedDatabase{c.Conn, length})
+			return err
+		})
 	}
 	return v.done(errors.Join(err, spool.Close(), os.Remove(spool.Name())), v.at("files", "path", dir))
 }
@@ -79,11 +85,12 @@ func showFile(v *visit) (g.Node, error) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
 	from, to := io.Pipe()
-	defer from.Close() // that ends the command
+	defer from.Close() // that ends the copy
 	name := v.query.Get("path")
 	copying.Go(func() {
-		_, err := v.command(v.ctx, "", to, "volume", "get", "--", v.query.Get("in"), name, "-")
-		to.CloseWithError(err)
+		to.CloseWithError(v.useVolume(v.r.Context(), func(ctx context.Context, c volumes.Cluster) error {
+			return volumes.Print(ctx, c, v.query.Get("in"), name, to)
+		}))
 	})
 	return v.content(name, from, form("", button("delete", "Delete")))
 }
@@ -94,6 +101,8 @@ func deleteFile(v *visit) (g.Node, error) {
 	if question := v.unconfirmed("Restart the process, and delete "+name+"?", back); question != nil {
 		return question, nil
 	}
-	_, err := v.change("", "volume", "rm", "--", v.query.Get("in"), name)
+	err := v.changeVolume(func(ctx context.Context, c volumes.Cluster) error {
+		return volumes.Remove(ctx, c, v.query.Get("in"), name)
+	})
 	return v.done(err, back)
 }

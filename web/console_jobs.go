@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
@@ -87,6 +88,7 @@ func changeJobs(v *visit) (g.Node, error) {
 }
 
 func triggerRun(v *visit) (g.Node, error) {
-	_, err := v.change("", "trigger", "--", v.query.Get("in"))
+	_, err := ask(v, pb.NewScheduleServiceClient(v.s.cfg.Console.Conn).TriggerRun,
+		&pb.TriggerRunRequest{Ref: v.query.Get("in"), TriggerId: uuid.NewString()})
 	return v.done(err, v.at("jobs"))
 }

@@ -1,10 +1,14 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/google/uuid"
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
@@ -46,46 +50,106 @@ func showManage(v *visit) (g.Node, error) {
 }
 
 func manage(v *visit) (g.Node, error) {
-	var question g.Node
-	var args []string
 	switch app, do := v.app.GetName(), v.field("do"); do {
 	case "on", "off":
-		question = g.If(do == "on", v.unconfirmed("Answer all requests for "+app+" with status 503?", "./manage"))
-		args = []string{"app", "maintenance", "--", app, do}
+		if question := v.unconfirmed("Answer all requests for "+app+" with status 503?", "./manage"); question != nil && do == "on" {
+			return question, nil
+		}
+		_, err := ask(v, v.s.cfg.Apps.SetMaintenance, &pb.SetMaintenanceRequest{App: app, On: do == "on"})
+		return v.done(err, v.at("manage"))
 	case "rollback":
-		question = v.unconfirmed("Deploy release "+v.field("release")+" again?", "./manage", empty("The data stays as it is."))
-		args = []string{"app", "rollback", "--", app, v.field("release")}
-	case "restore":
-		if args = []string{"app", "restore", "--yes", "--to=" + v.field("to"), "--", app}; v.field("confirmed") == "" {
-			return previewRestore(v)
-		}
+		return rollBack(v)
 	case "secret":
-		name := strings.TrimSpace(v.field("name"))
-		found, err := ask(v, v.s.cfg.Console.Secrets.ListSecrets, &pb.ListSecretsRequest{})
-		exists := slices.ContainsFunc(found.GetSecrets(), func(s *pb.SecretStatus) bool { return s.GetName() == name })
-		if exists && v.field("confirmed") == "" { // a question would have to send the value back
-			err = rpc.Errorf(rpc.InvalidRequest, "the secret %s exists; go back, and choose to replace its value", name)
-		}
-		if args = []string{"secret", "set", "--", name, "-"}; err != nil {
-			return nil, err
-		}
-	default:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "the form names no action")
+		return setSecret(v)
 	}
+	return nil, rpc.Errorf(rpc.InvalidRequest, "the form names no action")
+}
+
+// callID returns the id of the change that a form asks for. A question passes the id on, so an
+// answer that is sent twice makes one change.
+func (v *visit) callID() string {
+	if v.field("id") == "" {
+		v.r.PostForm.Set("id", uuid.Must(uuid.NewV7()).String()) // random bytes never fail
+	}
+	return v.field("id")
+}
+
+func rollBack(v *visit) (g.Node, error) {
+	number, err := strconv.ParseUint(v.field("release"), 10, 32)
+	if err != nil || number == 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the form names no release")
+	}
+	req := &pb.StartReleaseRequest{App: v.app.GetName(), ReleaseId: v.callID(), RollbackTo: new(uint32(number))}
+	question := v.unconfirmed(fmt.Sprintf("Deploy release %d again?", number), "./manage", empty("The data stays as it is."))
 	if question != nil {
 		return question, nil
 	}
-	said, err := v.change(v.field("value"), args...)
-	return g.If(err == nil, card("result", "Done.", preformatted(said), h.P(link("./manage", "Back")))), err
+	started, err := ask(v, v.s.cfg.Apps.StartRelease, req)
+	switch {
+	case started.GetBusy() != "":
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has ended", started.GetBusy())
+	case started.GetUnchanged():
+		return outcome("Nothing to do", empty("The app runs like this already.")), nil
+	}
+	return v.redirect(err, v.at("release", "id", started.GetRelease().GetReleaseId()))
 }
 
-// previewRestore asks about the exact time that the plan ends with: "5m" means another one later.
-func previewRestore(v *visit) (g.Node, error) {
-	plan, err := v.command(v.ctx, "", nil, "app", "restore", "--plan", "--to="+v.field("to"), "--", v.app.GetName())
-	if err != nil {
-		return nil, err
+// showRollback shows how far a release is.
+func showRollback(v *visit) (g.Node, error) {
+	found, err := ask(v, v.s.cfg.Apps.WaitRelease, &pb.WaitReleaseRequest{App: v.app.GetName(), ReleaseId: v.query.Get("id")})
+	if found.GetRelease() == nil {
+		return nil, cmp.Or[error](err, rpc.Errorf(rpc.AppNotFound, "the app has no such release"))
 	}
-	plan = strings.TrimSpace(plan)
-	v.r.PostForm.Set("to", plan[strings.LastIndex(plan, " ")+1:])
-	return v.unconfirmed("Restore "+v.app.GetName()+"?", "./manage", preformatted(plan)), nil
+	r, revoked := api.FromRelease(found.GetRelease()), found.GetRelease().GetRevoked()
+	switch {
+	case r.EndedAt == nil:
+		return v.underway(fmt.Sprint("Release ", r.Number), state(r.Word()), " for ", ago(r.StartedAt),
+			g.If(len(found.GetAwaited()) > 0, mix(", waiting for ", commas(found.GetAwaited(), foreign), " to finish"))), nil
+	case r.State == "failed":
+		return outcome("The rollback has failed", releaseError(r), empty(either(len(r.NotUndone) == 0,
+			"It was undone.", mix("It could not be undone for ", commas(r.NotUndone, foreign), ".")))), nil
+	}
+	return outcome("Done.", h.P(mix("Release ", r.Number, " is a copy of release ", r.RollbackTo, ".")),
+		g.If(len(revoked) > 0, said("warn", "These permissions stay revoked until a deploy grants them: ", commas(revoked, foreign))),
+	), nil
+}
+
+func setSecret(v *visit) (g.Node, error) {
+	name, value := strings.TrimSpace(v.field("name")), strings.TrimSuffix(v.field("value"), "\n")
+	if name == "" || strings.Contains(name, "=") || !utf8.ValidString(value) { // the name may hold the value, so it isn't quoted
+		return nil, rpc.Errorf(rpc.InvalidRequest, "a secret needs a name without =, and a value that is text in UTF-8")
+	}
+	found, err := ask(v, v.s.cfg.Console.Secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
+	if len(found.GetSecrets()) > 0 && v.field("confirmed") == "" { // a question would have to send the value back
+		err = rpc.Errorf(rpc.InvalidRequest, "the secret %s exists; go back, and choose to replace its value", name)
+	}
+	if err == nil {
+		_, err = ask(v, v.s.cfg.Console.Secrets.SetSecret, &pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()})
+	}
+	return v.redirect(err, v.at("secret", "name", name))
+}
+
+// showSecret shows which instances have the value of a secret.
+func showSecret(v *visit) (g.Node, error) {
+	name := v.query.Get("name")
+	found, err := ask(v, v.s.cfg.Console.Secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
+	if name == "" || len(found.GetSecrets()) == 0 {
+		return nil, cmp.Or[error](err, rpc.Errorf(rpc.InvalidRequest, "there is no secret %q", name))
+	}
+	s := found.GetSecrets()[0]
+	reached := mix(foreignCode(name), " is stored. ",
+		g.If(s.GetInstances() > 0, mix(s.GetInstances()-s.GetOutdated(), " of ", s.GetInstances(), " instances have the new value.")))
+	switch {
+	case s.GetPending() > 0:
+		return v.underway("Secret "+name, reached), nil
+	case s.GetFailedInstanceId() != "":
+		return outcome("A guest has failed with the new value", said("bad", foreign(s.GetError())), h.P(reached),
+			empty("The others keep the earlier value until they move or their node restarts. Set the secret again.")), nil
+	}
+	return outcome("Done.", h.P(reached), g.If(s.GetOutdated() > 0, empty("The others have the restart policy never."))), nil
+}
+
+// outcome shows how a change has ended.
+func outcome(title string, parts ...g.Node) g.Node {
+	return card("result", title, g.Group(parts), h.P(link("./manage", "Back")))
 }

@@ -106,7 +106,7 @@ type Server struct {
 
 	probes            *probes
 	requests, streams *rpc.Limit
-	draws, commands   chan struct{} // semaphores
+	draws, disks      chan struct{} // semaphores
 	heartbeat         time.Duration
 	// ending is canceled at shutdown, to end streams, which would otherwise never finish.
 	ending context.Context
@@ -126,7 +126,7 @@ func New(cfg Config) *Server {
 		cfg: cfg, counts: newMetrics(), views: views(), heartbeat: heartbeat,
 		probes:   newProbes(),
 		requests: limit(maxRequests), streams: limit(maxStreams), draws: make(chan struct{}, maxDraws),
-		commands: make(chan struct{}, maxCommands),
+		disks: make(chan struct{}, maxOpenVolumes),
 	}
 	s.hub = newHub(s)
 	reading := rpc.AcceptCopy(context.Background())

@@ -11,12 +11,13 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/wasmatrix/wasmatrix/cli/volumes"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // SQLiteMagic starts every SQLite file.
-const SQLiteMagic = "SQLite format 3\x00"
+const SQLiteMagic = volumes.SQLiteMagic
 
 const (
 	// headerBytes covers the header of a database, with its count of changes, and that of a journal.

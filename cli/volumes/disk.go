@@ -12,8 +12,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
-	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -24,7 +22,7 @@ import (
 
 // disk is the file system of a process. Its connections end with the context that has opened it.
 type disk struct {
-	client      *client.Client
+	cluster     Cluster
 	spec        *pb.InstanceSpec
 	app         string
 	catalog     *volume.Catalog
@@ -36,14 +34,14 @@ type disk struct {
 }
 
 // findDisk returns the disk of a component, or of the instances with a name.
-func findDisk(ctx context.Context, c *client.Client, name string) (_ *disk, err error) {
-	d := &disk{client: c}
+func findDisk(ctx context.Context, c Cluster, name string) (_ *disk, err error) {
+	d := &disk{cluster: c}
 	d.spec, d.app, err = specOf(ctx, c, name)
 	return d, err
 }
 
-func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceSpec, app string, _ error) {
-	apps, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{})
+func specOf(ctx context.Context, c Cluster, name string) (_ *pb.InstanceSpec, app string, _ error) {
+	apps, err := rpc.Ask(ctx, c.Timeout, pb.NewAppServiceClient(c.Conn).ListApps, &pb.ListAppsRequest{})
 	if err != nil {
 		return nil, "", err
 	}
@@ -57,7 +55,7 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 			}
 		}
 	}
-	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
+	list, err := rpc.Ask(ctx, c.Timeout, c.instances, &pb.ListInstancesRequest{Name: name})
 	if err != nil {
 		return nil, "", err
 	}
@@ -74,21 +72,21 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 
 // mount reads the names. Without a writer, it shows the volume as it is at this moment.
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
-	c, name := d.client, capability.VolumeOf(d.spec.GetName())
+	c, name := d.cluster, capability.VolumeOf(d.spec.GetName())
 	d.catalog, err = volume.OpenCatalog(ctx, volume.CatalogConfig{
-		App: d.app, Explain: c.IO.Remark, Connect: func(name string) (volume.Run, func()) {
+		App: d.app, Explain: c.Remark, Connect: func(name string) (volume.Run, func()) {
 			ctx, hangUp := context.WithCancel(ctx)
-			return restore.Connect(ctx, c.Data, capability.TypeSQL, name), hangUp
+			return restore.Connect(ctx, c.data(), capability.TypeSQL, name), hangUp
 		},
 	})
 	if err != nil {
 		return err
 	}
 	cfg := volume.Config{
-		Read: d.tables(ctx), Write: d.tables(ctx), Bucket: name, Writer: writer, Explain: c.IO.Remark, Catalog: d.catalog,
-		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
+		Read: d.tables(ctx), Write: d.tables(ctx), Bucket: name, Writer: writer, Explain: c.Remark, Catalog: d.catalog,
+		Memory: c.Memory, App: d.app, Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
 			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
-			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },
+			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{pb.NewBlobServiceClient(c.Conn)} },
 		},
 	}
 	if writer == 0 {
@@ -99,7 +97,7 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	}
 	d.fs = files.New(files.Config{
 		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.volume, Path: d.spec.GetVolume(), Databases: d.catalog,
-			Explain: c.IO.Remark},
+			Explain: c.Remark},
 	})
 	d.fs.AllowAbsoluteLinks()
 	d.root = d.fs.Root()
@@ -108,7 +106,7 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 
 // tables returns a new connection to the volume's database.
 func (d *disk) tables(ctx context.Context) volume.Run {
-	return restore.Connect(ctx, d.client.Data, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
+	return restore.Connect(ctx, d.cluster.data(), capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
 }
 
 // resolve returns a path of the guest as the root takes it. Relative ones begin at the volume.
@@ -149,18 +147,16 @@ type Copied struct {
 	Files     int   `json:"files"`
 	SizeBytes int64 `json:"size_bytes"`
 
-	progress *output.Progress
+	progress func(*Copied)
 }
 
 // Write counts bytes.
 func (c *Copied) Write(b []byte) (int, error) {
 	c.SizeBytes += int64(len(b))
-	c.progress.Show("%s", c)
+	if c.progress != nil {
+		c.progress(c)
+	}
 	return len(b), nil
-}
-
-func (c *Copied) String() string {
-	return fmt.Sprintf("copied %s (%s)", output.Count(c.Files, "file"), output.Size(uint64(c.SizeBytes)))
 }
 
 // stream reads or writes a file of the guest from its beginning.

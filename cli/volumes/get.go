@@ -12,15 +12,13 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
-func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error) {
+func readDisk(ctx context.Context, c Cluster, name string) (*disk, error) {
 	d, err := findDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -35,7 +33,7 @@ func (d *disk) retain(ctx context.Context) (stop func()) {
 	retaining.Go(func() {
 		for run := d.tables(ctx); retry.Pause(ctx, volume.GarbageFor/6); {
 			if err := d.volume.Retain(ctx, run); err != nil && ctx.Err() == nil {
-				d.client.IO.Remark("can't keep the files that the process changes during the copy; retrying: %s", err)
+				d.cluster.Remark("can't keep the files that the process changes during the copy; retrying: %s", err)
 			}
 		}
 	})
@@ -46,7 +44,7 @@ func (d *disk) retain(ctx context.Context) (stop func()) {
 }
 
 // List describes the files in a directory of a process, or one file.
-func List(ctx context.Context, c *client.Client, name, dir string) ([]api.VolumeEntry, error) {
+func List(ctx context.Context, c Cluster, name, dir string) ([]api.VolumeEntry, error) {
 	d, err := readDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -72,8 +70,8 @@ func List(ctx context.Context, c *client.Client, name, dir string) ([]api.Volume
 }
 
 // Get copies a file or a directory of a process to a new local path, which appears when it is
-// complete. If that is a directory, the copy is put into it.
-func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copied, err error) {
+// complete. If that is a directory, the copy is put into it. check may refuse the path.
+func Get(ctx context.Context, c Cluster, name, from, to string, check func(path string) error) (_ *Copied, err error) {
 	d, err := readDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -87,7 +85,7 @@ func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copie
 	if _, err := os.Lstat(to); err == nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s exists; choose a new path", to)
 	}
-	if err := database.CheckTarget(to); err != nil {
+	if err := check(to); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(to), ".wasmatrix-")
@@ -99,16 +97,15 @@ func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copie
 	if err != nil {
 		return nil, err
 	}
-	g := getter{d, local, &Copied{progress: c.IO.Progress()}}
-	defer g.copied.progress.End()
+	g := getter{d, local, &Copied{progress: c.Progress}}
 	if err := cmp.Or(g.copy(from, "copy"), local.Close()); err != nil {
 		return nil, err
 	}
 	return g.copied, os.Rename(filepath.Join(dir, "copy"), to)
 }
 
-// Print writes a file of a process to standard output.
-func Print(ctx context.Context, c *client.Client, name, from string) (err error) {
+// Print writes a file of a process to a writer.
+func Print(ctx context.Context, c Cluster, name, from string, to io.Writer) (err error) {
 	d, err := readDisk(ctx, c, name)
 	if err != nil {
 		return err
@@ -118,7 +115,7 @@ func Print(ctx context.Context, c *client.Client, name, from string) (err error)
 	source, err := d.root.Open(d.resolve(from), files.How{Follow: true})
 	if err == nil {
 		defer source.Close()
-		_, err = io.Copy(c.IO.Out, &stream{file: source})
+		_, err = io.Copy(to, &stream{file: source})
 	}
 	return d.failed(d.resolve(from), err)
 }

@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -44,31 +42,28 @@ type item struct {
 }
 
 // Put copies a local file, or the content of a directory, to a path of a process. The process stops
-// meanwhile. mayReplace is asked first about each database that would be replaced.
-func Put(
-	ctx context.Context, c *client.Client, name, from, to string, mayReplace func(*pb.Database, uint64) error,
-) (*Copied, error) {
+// meanwhile.
+func Put(ctx context.Context, c Cluster, name, from, to string, databases Databases) (*Copied, error) {
 	d, err := findDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
 	}
 	items, err := d.plan(ctx, from, to)
 	if err == nil {
-		err = d.confirm(ctx, items, mayReplace)
+		err = d.confirm(ctx, items, databases.MayReplace)
 	}
 	if err != nil {
 		return nil, err
 	}
-	copied := &Copied{progress: c.IO.Progress()}
-	defer copied.progress.End()
+	copied := &Copied{progress: c.Progress}
 	return copied, d.alone(ctx, func(ctx context.Context) error {
 		for n, it := range items {
-			err := d.failed(it.to, d.put(ctx, it, copied))
+			err := d.failed(it.to, d.put(ctx, it, databases, copied))
 			if err == nil && (n+1)%filesAtOnce == 0 {
 				err = d.volume.Sync(ctx)
 			}
 			if err = cmp.Or(context.Cause(ctx), err); err != nil {
-				return fmt.Errorf("copy %s: %w; the volume may have a part of the files, so run the command again", it.from, err)
+				return fmt.Errorf("copy %s: %w; the volume may have a part of the files, so copy them again", it.from, err)
 			}
 		}
 		return nil
@@ -76,7 +71,7 @@ func Put(
 }
 
 // Remove deletes a file or an empty directory of a process, which stops meanwhile.
-func Remove(ctx context.Context, c *client.Client, name, file string) error {
+func Remove(ctx context.Context, c Cluster, name, file string) error {
 	d, err := findDisk(ctx, c, name)
 	if err == nil {
 		err = d.mount(ctx, 0)
@@ -125,7 +120,7 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 			case err != nil, slices.ContainsFunc(databases, it.belongsTo):
 				return err
 			case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
-				d.client.IO.Remark("%s is left out, because it is no file, directory or link", name)
+				d.cluster.Remark("%s is left out, because it is no file, directory or link", name)
 				return nil
 			}
 			if it.isDatabase, err = d.check(it); it.isDatabase {
@@ -156,7 +151,7 @@ func (d *disk) check(it item) (isDatabase bool, _ error) {
 			return false, err
 		}
 		defer f.Close()
-		if magic, err := io.ReadAll(io.LimitReader(f, int64(len(database.SQLiteMagic)))); string(magic) == database.SQLiteMagic {
+		if magic, err := io.ReadAll(io.LimitReader(f, int64(len(SQLiteMagic)))); string(magic) == SQLiteMagic {
 			if files.IsTemporary("/"+it.to) && d.catalog.Name("/"+it.to) == "" {
 				err = fmt.Errorf("/%s would be gone when the process starts; choose a path outside of /tmp", it.to)
 			}
@@ -180,7 +175,7 @@ func (d *disk) contains(name string) bool {
 }
 
 func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
-	all, err := database.List(ctx, d.client)
+	all, err := rpc.Ask(ctx, d.cluster.Timeout, d.cluster.data().ListDatabases, &pb.ListDatabasesRequest{})
 	first := len(d.catalog.Paths()) == 0
 	for _, it := range items {
 		if !it.isDatabase || err != nil {
@@ -190,9 +185,11 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 		if first {
 			name, first = d.app, false
 		}
-		if old := database.Find(all, capability.TypeSQL, name); old != nil {
-			err = mayReplace(old, uint64(it.Size()))
-			d.replaceable = append(d.replaceable, name)
+		for _, old := range all.GetDatabases() {
+			if old.GetProviderId() == capability.TypeSQL && old.GetName() == name {
+				err = mayReplace(old, uint64(it.Size()))
+				d.replaceable = append(d.replaceable, name)
+			}
 		}
 	}
 	return err
@@ -201,7 +198,7 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 // alone has the process stop, and lets a function change its volume.
 func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
 	writer, run := volume.NewWriter(), d.tables(ctx)
-	d.client.IO.Remark("%s stops until this is done", d.spec.GetName())
+	d.cluster.Remark("%s stops until this is done", d.spec.GetName())
 	beats, err := reserve(ctx, writer, run)
 	for heard := time.Now(); err == nil && beats > 0 && time.Since(heard) < stopsWithin; {
 		<-time.After(reserveEvery)
@@ -249,7 +246,7 @@ func reserve(ctx context.Context, writer volume.Writer, run volume.Run) (beats i
 	}
 }
 
-func (d *disk) put(ctx context.Context, it item, copied *Copied) (err error) {
+func (d *disk) put(ctx context.Context, it item, databases Databases, copied *Copied) (err error) {
 	if it.IsDir() {
 		return d.root.MkdirAll(it.to)
 	}
@@ -261,7 +258,7 @@ func (d *disk) put(ctx context.Context, it item, copied *Copied) (err error) {
 	_ = d.root.Remove(partial) // an interrupted command may have left it
 	switch target, _ := os.Readlink(it.from); {
 	case it.isDatabase:
-		return d.putDatabase(ctx, it, copied)
+		return d.putDatabase(ctx, it, databases, copied)
 	case target != "":
 		err = d.root.Symlink(filepath.ToSlash(target), partial)
 	default:
@@ -289,31 +286,24 @@ func (d *disk) putFile(it item, to string, copied *Copied) error {
 	return cmp.Or(err, target.SetTimes(files.Unchanged, it.ModTime().UnixNano()))
 }
 
-func (d *disk) putDatabase(ctx context.Context, it item, copied *Copied) error {
+func (d *disk) putDatabase(ctx context.Context, it item, databases Databases, copied *Copied) error {
 	source, err := os.Open(it.from)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
-	file, err := database.Read(cmp.Or(d.catalog.Name("/"+it.to), d.app), it.from, source)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	if file.Doubt != "" {
-		d.client.IO.Remark("%s", file.Doubt)
-	}
-	name, err := d.catalog.Open("/"+it.to, true)
-	if err = cmp.Or(err, d.volume.Sync(ctx)); err != nil {
-		return err
-	}
-	resp, err := database.Upload(ctx, d.client, &pb.LoadDatabaseRequest{
-		ProviderId: capability.TypeSQL, Database: name, SizeBytes: uint64(file.Size), Replace: slices.Contains(d.replaceable, name),
-	}, file.Pieces)
+	var name string
+	resp, err := databases.Load(ctx, source, func(size int64) (_ *pb.LoadDatabaseRequest, err error) {
+		copied.SizeBytes += size
+		name, err = d.catalog.Open("/"+it.to, true)
+		return &pb.LoadDatabaseRequest{
+			ProviderId: capability.TypeSQL, Database: name, SizeBytes: uint64(size), Replace: slices.Contains(d.replaceable, name),
+		}, cmp.Or(err, d.volume.Sync(ctx))
+	})
 	if resp.GetKept() {
 		err = rpc.Errorf(rpc.InvalidRequest, "the database %s exists already", name)
 	}
-	if copied.SizeBytes += file.Size; err != nil {
+	if err != nil {
 		return err
 	}
 	if _, err = d.fs.OpenDatabase(it.to, false); errors.Is(err, files.ErrPlainFile) {

@@ -1,0 +1,91 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/cli/volumes"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// maxOpenVolumes limits how many requests use volumes at once.
+	maxOpenVolumes = 8
+	// volumeTimeout limits a change of a volume.
+	volumeTimeout = 6 * time.Hour
+)
+
+// useVolume lets a function open a volume with the user's token, as `wasmatrix volume` does.
+func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes.Cluster) error) error {
+	select {
+	case v.s.disks <- struct{}{}:
+		defer func() { <-v.s.disks }()
+	default:
+		return rpc.Errorf(rpc.ResourceExhausted, "this node has %d volumes open; try again in a moment", maxOpenVolumes)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var remark atomic.Value
+	err := use(ctx, volumes.Cluster{
+		Conn: userConn{v.s.cfg.Console.Conn, v.token}, Timeout: electionTimeout, Memory: v.s.cfg.Console.Memory,
+		Remark: func(format string, args ...any) { remark.Store(fmt.Sprintf(format, args...)) },
+	})
+	if why := remark.Load(); err != nil && why != nil { // the errors of a file system are only codes
+		return rpc.Errorf(rpc.CodeOf(err), "%s (last note: %s)", rpc.FromError(err).Message, why)
+	}
+	return err
+}
+
+// changeVolume is like useVolume, but goes on if the browser leaves.
+func (v *visit) changeVolume(change func(context.Context, volumes.Cluster) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), volumeTimeout)
+	defer cancel()
+	defer context.AfterFunc(v.s.ending, cancel)()
+	return v.useVolume(ctx, change)
+}
+
+// userConn adds a token to each call, so that no context can give it the rights of the node.
+type userConn struct {
+	node  grpc.ClientConnInterface
+	token string
+}
+
+func (c userConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+	return c.node.Invoke(rpc.WithToken(ctx, c.token), method, args, reply, opts...)
+}
+
+func (c userConn) NewStream(
+	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	return c.node.NewStream(rpc.WithToken(ctx, c.token), desc, method, opts...)
+}
+
+// uploadedDatabase loads a file of SQLite that a browser has sent.
+type uploadedDatabase struct {
+	conn grpc.ClientConnInterface
+	size int64
+}
+
+func (uploadedDatabase) MayReplace(old *pb.Database, _ uint64) error {
+	return rpc.Errorf(rpc.InvalidRequest, "the file would replace the database %s; use `wasmatrix volume put`", old.GetName())
+}
+
+func (u uploadedDatabase) Load(
+	ctx context.Context, file *os.File, begin func(int64) (*pb.LoadDatabaseRequest, error),
+) (*pb.LoadDatabaseResponse, error) {
+	req, err := begin(u.size)
+	if err != nil {
+		return nil, err
+	}
+	return restore.LoadDatabase(ctx, restore.Config{Conn: u.conn}, req, func() iter.Seq2[[]byte, error] {
+		return restore.Pieces(file, u.size)
+	})
+}
