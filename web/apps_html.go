@@ -33,12 +33,21 @@ func appTile(a app) g.Node {
 		routes = append(routes, r.Host+r.Path)
 	}
 	return tile(a.Name, a.State(),
-		tags(h.H3(link("/apps/"+url.PathEscape(a.Name), foreign(a.Name))), " ", state(a.State())),
+		tags(h.H3(link("/apps/"+url.PathEscape(a.Name), foreign(a.Name))), " ", state(a.State())), previewMark(a.Preview),
 		h.Dl(h.Class("load"), release,
 			term("instances", count(a.Running), " of ", count(a.Count), " running"),
 			g.If(len(routes) > 0, term("requests",
 				orDash(a.Requests != 0, rate(a.Requests)), g.If(a.Errors != 0, mix(", ", alarming(rate(a.Errors), " fail")))))),
 		g.If(len(routes) > 0, h.P(h.Class("labels"), labels(routes), g.If(len(a.Routes) > fewRows, g.Text("…")))))
+}
+
+// previewMark says whose preview an app is, and when it expires. p may be nil.
+func previewMark(p *api.Preview) g.Node {
+	if p == nil {
+		return nil
+	}
+	return h.P(h.Class("muted"), mix(classed("label", "preview"), " of ", foreign(p.Of), ", ",
+		either(p.State == "removing", "being removed", mix("expires ", at(p.ExpiresAt)))))
 }
 
 func showApp(a app) g.Node {
@@ -49,7 +58,7 @@ func showApp(a app) g.Node {
 	}
 	newest, tasks := a.Newest(), a.FailedTasks()
 	return section("app", h.Class("card"),
-		tags(h.H2(h.ID("app"), g.Text("Status")), " ", state(a.State())), deployed,
+		tags(h.H2(h.ID("app"), g.Text("Status")), " ", state(a.State())), previewMark(a.Preview), deployed,
 		g.Map(slices.Sorted(maps.Keys(tasks)), func(name string) g.Node {
 			return said("bad", "The task ", foreign(name), " failed: ", foreign(tasks[name]))
 		}),
@@ -103,7 +112,7 @@ func findOutput(f *frame) g.Node {
 func mergedLines(all []appLine) g.Node {
 	line := func(l appLine) g.Node {
 		return h.Li(key(l.Key()), h.Data("stream", l.Stream), mix(
-			h.Time(h.Title(at(l.Time)), g.Text(l.Clock())), " ",
+			timeAs("clock", l.Time, timeTitle(l.Time)), " ",
 			link(pathOfInstance(l.InstanceID), h.Title(l.InstanceID), h.TabIndex("-1"), plain(l.Component)), " ",
 			classed("unseen", l.Stream), " ", foreign(l.Text)))
 	}
@@ -122,7 +131,7 @@ func showAppLog(l appLog) g.Node {
 		either(len(l.Lines) == 0, empty(either(l.Asked(), "No matching lines.", "No output yet.")), mergedLines(l.Lines)),
 		h.P(h.Class("under"), key("under"), h.Span(mix(
 			"The latest lines", g.If(l.Read < l.Total, mix(" of ", l.Read, " of ", count(l.Total), " instances")),
-			", with times in UTC. ", code("wasmatrix logs "+plain(l.ref)), " shows more."))),
+			", with times in ", zoneName(), ". ", code("wasmatrix logs "+plain(l.ref)), " shows more."))),
 	}
 }
 

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -71,5 +72,13 @@ func TestTasksOfAnApp(t *testing.T) {
 	html, err := render(func() g.Node { return showApp(describeApp(one, nil)) })
 	if !strings.Contains(string(html), "exit code 3") || !strings.Contains(string(html), "task-failed") {
 		t.Errorf("the page hides a failed task: %s, %v", html, err)
+	}
+}
+
+func TestPreviewIsMarkedWithItsExpiry(t *testing.T) {
+	one := api.App{Name: "shop-pr7", Preview: &api.Preview{Of: "shop", State: "ready", ExpiresAt: &noon}}
+	html, err := render(func() g.Node { return appTile(describeApp(one, nil)) })
+	if !regexp.MustCompile(`preview.*shop.*expires.*2026-03-04 05:06:07 UTC`).Match(html) {
+		t.Errorf("got %s, %v", html, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
@@ -133,7 +134,7 @@ func (v *visit) serve(app string, handle consoleHandler) (g.Node, error) {
 		return nil, err
 	case app == "":
 		return card("apps", "Your apps", h.Ul(g.Map(found.GetApps(), func(a *pb.App) g.Node {
-			return h.Li(link("./"+url.PathEscape(a.GetName())+"/tables", foreign(a.GetName())))
+			return h.Li(link("./"+url.PathEscape(a.GetName())+"/tables", foreign(a.GetName())), previewMark(api.FromPreview(a.GetPreview())))
 		}))), nil
 	case len(found.GetApps()) == 0:
 		return nil, rpc.Errorf(rpc.AppNotFound, "there is no app %q that your token is for", app)
@@ -165,6 +166,11 @@ func (v *visit) at(page string, pairs ...string) string {
 		}
 	}
 	return "./" + page + "?" + values.Encode()
+}
+
+// inList is like at, and keeps the filter and the page of a list of keys.
+func (v *visit) inList(page string, pairs ...string) string {
+	return v.at(page, append([]string{"prefix", v.query.Get("prefix"), "after", v.query.Get("after")}, pairs...)...)
 }
 
 // done leads to a page after a change, so that a reload doesn't repeat the change.

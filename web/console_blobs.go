@@ -41,13 +41,13 @@ func showBlobs(v *visit) (g.Node, error) {
 	}
 	table := h.Table(rows(page, func(b capability.BlobInfo) g.Node {
 		last = b.Key
-		return h.Tr(cell("key", link(v.at("blob", "key", b.Key), foreignCode(b.Key))), cell("size", size(uint64(b.Size))),
+		return h.Tr(cell("key", link(v.inList("blob", "key", b.Key), foreignCode(b.Key))), cell("size", size(uint64(b.Size))),
 			cell("type", foreign(b.ContentType)), cell("modified", at(&b.Modified)))
 	}, "key", "size", "type", "modified"))
 	return g.Group{others,
 		card("blobs", "Bucket "+plain(bucket), prefixForm(v), either(len(page) > 0, table, empty("No blobs.")),
 			nextLink(more, v.at("blobs", "prefix", prefix, "after", last))),
-		uploadForm(v.at("blobs"), textField("key", "Key", "", h.Placeholder("the file’s name")),
+		uploadForm(v.inList("blobs"), textField("key", "Key", "", h.Placeholder("the file’s name")),
 			checkbox("replace", "Replace it if it exists")),
 	}, nil
 }
@@ -68,7 +68,7 @@ func uploadBlob(v *visit) (g.Node, error) {
 	if _, err = blobs.Put(v.ctx, bucket, name, file, o); blob.Is(err, capability.Conflict) {
 		err = rpc.Errorf(rpc.InvalidRequest, "the blob %q exists; go back, and choose to replace it", name)
 	}
-	return v.done(err, v.at("blob", "key", name))
+	return v.done(err, v.inList("blob", "key", name))
 }
 
 func showBlob(v *visit) (g.Node, error) {
@@ -79,15 +79,15 @@ func showBlob(v *visit) (g.Node, error) {
 	}
 	defer open.Close()
 	return v.content(v.query.Get("key"), open, classed("muted", size(uint64(open.Size)), ", ", foreign(open.ContentType)),
-		labels(pairs(open.Metadata)), form(v.at("blob", "key", v.query.Get("key")), button("delete", "Delete")))
+		labels(pairs(open.Metadata)), form(v.inList("blob", "key", v.query.Get("key")), button("delete", "Delete")))
 }
 
 func deleteBlob(v *visit) (g.Node, error) {
 	name := v.query.Get("key")
-	if question := v.unconfirmed("Delete the blob "+name+"?", v.at("blob", "key", name)); question != nil {
+	if question := v.unconfirmed("Delete the blob "+name+"?", v.inList("blob", "key", name)); question != nil {
 		return question, nil
 	}
 	blobs, bucket := v.blobs()
 	_, err := blobs.Delete(v.ctx, bucket, name, "")
-	return v.done(err, v.at("blobs"))
+	return v.done(err, v.inList("blobs"))
 }

@@ -43,7 +43,7 @@ func showKeys(v *visit) (g.Node, error) {
 	}
 	table := h.Table(rows(page.GetKeys(), func(name string) g.Node {
 		last = name
-		return h.Tr(cell("key", link(v.at("key", "key", name), foreignCode(name))))
+		return h.Tr(cell("key", link(v.inList("key", "key", name), foreignCode(name))))
 	}, "key"))
 	return g.Group{others,
 		card("keys", "Bucket "+plain(prefix.GetBucket()), prefixForm(v), either(last != "", table, empty("No keys.")),
@@ -89,11 +89,11 @@ func keyForm(name, text string, stored *pb.GetKeyResponse) g.Node {
 func changeKey(v *visit) (g.Node, error) {
 	name, keys := v.query.Get("key"), v.s.cfg.Console.Keys
 	if v.field("do") == "delete" {
-		if question := v.unconfirmed("Delete the key "+name+"?", v.at("key", "key", name)); question != nil {
+		if question := v.unconfirmed("Delete the key "+name+"?", v.inList("key", "key", name)); question != nil {
 			return question, nil
 		}
 		_, err := ask(v, keys.DeleteKey, &pb.DeleteKeyRequest{Target: v.keyTarget(name)})
-		return v.done(err, v.at("keys"))
+		return v.done(err, v.inList("keys"))
 	}
 	stored, err := ask(v, keys.GetKey, &pb.GetKeyRequest{Target: v.keyTarget(name)})
 	if err == nil && v.field("revision") != fmt.Sprint(stored.GetRevision()) {
@@ -113,7 +113,7 @@ func changeKey(v *visit) (g.Node, error) {
 	if err != nil {
 		return keyForm(name, v.field("value"), stored), err
 	}
-	return v.done(nil, v.at("keys"))
+	return v.done(nil, v.inList("keys"))
 }
 
 // withBreaksOf returns an edited text with the line breaks that it had before.

@@ -62,14 +62,14 @@ func objectItem(v *visit, class fact.Class, label string, of *pb.Database) (g.No
 		return nil, err
 	}
 	found, err := d.run(fact.ObjectQuery)
-	about := ", " + size(of.GetSizeBytes())
+	about := mix(", ", size(of.GetSizeBytes()))
 	for _, row := range found.rows {
 		if row[0].Int > 0 {
-			about += ", alarm at " + time.UnixMilli(row[0].Int).UTC().Format(time.DateTime) + " UTC"
+			about = mix(about, ", alarm at ", at(new(time.UnixMilli(row[0].Int).UTC())))
 		}
 		if row[1].Kind == capability.Text {
 			label = csvfile.Text(row[1])
 		}
 	}
-	return h.Li(link(v.at("tables"), foreign(class.Name+" "+label)), g.Text(about)), err
+	return h.Li(link(v.at("tables"), foreign(class.Name+" "+label)), about), err
 }

@@ -123,7 +123,7 @@ func (r *tableRow) form(v *visit) g.Node {
 			g.If(!c.required, checkbox("null:"+c.name, "NULL", g.If(null, h.Checked())))))
 	}
 	return card("row", "A row of "+plain(r.name), form("", fields, button("save", "Save"),
-		g.If(r.id != nil, button("delete", "Delete")), link(v.at("tables", "table", r.name), "Cancel")))
+		g.If(r.id != nil, button("delete", "Delete")), link(v.inTable("tables"), "Cancel")))
 }
 
 func (r *tableRow) kind(v *visit, n int) string {
@@ -131,7 +131,7 @@ func (r *tableRow) kind(v *visit, n int) string {
 }
 
 func changeRow(v *visit) (g.Node, error) {
-	back, deletes := v.at("tables", "table", v.query.Get("table")), v.field("do") == "delete"
+	back, deletes := v.inTable("tables"), v.field("do") == "delete"
 	if question := v.unconfirmed("Delete this row of "+v.query.Get("table")+"?", back); deletes && question != nil {
 		return question, nil
 	}

@@ -170,6 +170,15 @@ func showTables(v *visit) (g.Node, error) {
 	return g.Group{others, h.Nav(h.Class("chips tables"), h.Aria("label", "Tables"), chips), chosen, sqlForm(v)}, err
 }
 
+// inTable is like at, and keeps the table with its filter, its sorting and its page.
+func (v *visit) inTable(page string, pairs ...string) string {
+	var kept []string
+	for _, name := range []string{"table", "column", "is", "value", "sort", "down", "page"} {
+		kept = append(kept, name, v.query.Get(name))
+	}
+	return v.at(page, append(kept, pairs...)...)
+}
+
 // showTable doesn't count the rows, which would read them all.
 func showTable(v *visit, d *database, name string) (g.Node, error) {
 	t, err := d.table(name)
@@ -177,12 +186,7 @@ func showTable(v *visit, d *database, name string) (g.Node, error) {
 		return nil, err
 	}
 	q, page := v.query, question{values: v.query}.page()
-	same := func(to string, pairs ...string) string {
-		return v.at(to, append([]string{
-			"table", name, "column", q.Get("column"), "is", q.Get("is"), "value", q.Get("value"), "sort", q.Get("sort"), "down",
-			q.Get("down"),
-		}, pairs...)...)
-	}
+	q.Set("table", name)
 	condition, args := t.filter(q)
 	order, direction := "ASC", "ascending"
 	if q.Has("down") {
@@ -198,21 +202,24 @@ func showTable(v *visit, d *database, name string) (g.Node, error) {
 		if sorted && !q.Has("down") {
 			down = "1"
 		}
-		return th(g.If(sorted, h.Aria("sort", direction)), link(same("tables", "sort", column, "down", down), foreign(column)))
+		return th(g.If(sorted, h.Aria("sort", direction)),
+			link(v.inTable("tables", "sort", column, "down", down, "page", ""), foreign(column)))
 	})
 	row := func(values []capability.Value) g.Node {
-		edit := v.at("row", "table", name, "row", hex.EncodeToString(encoded(values[:len(t.keys)])))
+		edit := v.inTable("row", "row", hex.EncodeToString(encoded(values[:len(t.keys)])))
 		return h.Tr(g.If(t.keys != nil, h.Td(link(edit, "Edit"))), g.Map(values[len(t.keys):], valueCell))
 	}
 	return card("rows", "Table "+plain(name),
-		filterForm(hidden("in", q.Get("in")), hidden("table", name), selection("column", "Where", q.Get("column"), t.names()...),
+		filterForm(hidden("in", q.Get("in")), hidden("table", name),
+			g.Map([]string{"sort", "down"}, func(kept string) g.Node { return g.If(q.Has(kept), hidden(kept, q.Get(kept))) }),
+			selection("column", "Where", q.Get("column"), t.names()...),
 			selection("is", "is", cmp.Or(q.Get("is"), "="), slices.Sorted(maps.Keys(comparisons))...),
 			textField("value", "value", q.Get("value"), h.ID("q")), h.Button(g.Text("Filter"))),
 		scrolling(rows(found.rows[:min(len(found.rows), perPage)], row, g.If(t.keys != nil, th(classed("unseen", "action"))), heads)),
 		g.If(len(found.rows) == 0 && err == nil, empty("No rows.")),
-		controls(g.If(page > 1, link(same("tables", "page", strconv.Itoa(page-1)), h.Rel("prev"), "Previous")),
-			g.If(len(found.rows) > perPage, link(same("tables", "page", strconv.Itoa(page+1)), h.Rel("next"), "Next")),
-			g.If(t.keys != nil, link(v.at("row", "table", name), "New row")), link(same("csv"), "Export as CSV"))), err
+		controls(g.If(page > 1, link(v.inTable("tables", "page", strconv.Itoa(page-1)), h.Rel("prev"), "Previous")),
+			g.If(len(found.rows) > perPage, link(v.inTable("tables", "page", strconv.Itoa(page+1)), h.Rel("next"), "Next")),
+			g.If(t.keys != nil, link(v.inTable("row"), "New row")), link(v.inTable("csv"), "Export as CSV"))), err
 }
 
 // exportTable sends the rows of a filter. It reads them in parts, since a result has a limit.

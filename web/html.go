@@ -92,7 +92,7 @@ func ago(t *time.Time) g.Node {
 	if t == nil {
 		return g.Text("–")
 	}
-	return h.Time(h.DateTime(t.Format(time.RFC3339Nano)), h.Title(at(t)), g.Attr("data-ago"), g.Text(age(time.Since(*t))))
+	return h.Time(h.DateTime(t.Format(time.RFC3339Nano)), timeTitle(t), g.Attr("data-ago"), g.Text(age(time.Since(*t))))
 }
 
 func empty(parts ...any) g.Node { return h.P(h.Class("empty"), mix(parts...)) }

@@ -141,7 +141,7 @@ func showLife(l lifeStory) g.Node {
 		g.If(len(l.Strip.Spans) > 0, g.Group{
 			h.SVG(h.Class("lifestrip"), stretched("0 0 1000 10"), h.Role("img"),
 				h.Aria("label", "Timeline of running and stopped periods"), g.Map(l.Strip.Spans, rect)),
-			h.P(h.Class("ends"), h.Span(g.Text(at(&l.Strip.From))), h.Span(either(l.Strip.Now, "now", at(&l.Strip.To)))),
+			h.P(h.Class("ends"), h.Span(at(&l.Strip.From)), h.Span(either(l.Strip.Now, "now", at(&l.Strip.To)))),
 		}),
 		either(len(l.Events) == 0, empty("No events: the cluster keeps only the latest 10,000."),
 			g.Group{timeline(l.Events, whereItWas), g.If(l.More, h.P(link(l.Link, "Older events")))}))
@@ -153,7 +153,7 @@ func showLog(l *logShown) g.Node {
 	}
 	line := func(l logLine) g.Node {
 		return h.Li(h.Data("seq", strconv.FormatUint(l.Seq, 10)), h.Data("stream", l.Stream),
-			mix(h.Time(g.Text(l.Clock())), " ", classed("unseen", l.Stream), " ", foreign(l.Text)))
+			mix(timeAs("clock", l.Time), " ", classed("unseen", l.Stream), " ", foreign(l.Text)))
 	}
 	return card("loghead", "Output",
 		g.If(l.Problem != "", notice("warn", l.Problem)),

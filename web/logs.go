@@ -37,14 +37,6 @@ type logLine struct {
 	Text   string     `json:"text"`
 }
 
-// Clock returns the time of day.
-func (l logLine) Clock() string {
-	if l.Time == nil {
-		return ""
-	}
-	return l.Time.UTC().Format("15:04:05.000")
-}
-
 func lineOf(e *pb.LogEntry) logLine {
 	shape := api.FromLogEntry(e)
 	return logLine{shape.Seq, shape.Time, shape.Stream, plain(string(errtext.Uncolored(e.GetLine())))}

@@ -40,7 +40,8 @@ func showFrame(f *frame) g.Node {
 			showMain(f),
 			h.P(h.Class("unseen"), h.ID("spoken"), h.Role("status")),
 			h.Footer(
-				h.P(mix("Served by node ", foreign(f.Node), " at ", h.Time(h.DateTime(now), g.Text(at(&f.Now))), " · wasmatrix ", f.Version)),
+				h.P(mix("Served by node ", foreign(f.Node), " at ", at(&f.Now), " · wasmatrix ", f.Version)),
+				h.P(h.Class("local"), h.Label(h.Input(h.ID("local"), h.Type("checkbox")), g.Text(" Local times"))),
 				h.P(mix("JSON: ", commas(addresses, func(name string) g.Node { return link("/v1/"+name, name) }),
 					" · ", link("/metrics", "metrics")))))))
 }

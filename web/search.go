@@ -110,10 +110,12 @@ func loadSearch(m *moment, q question) (results, error) {
 	}
 	until := m.at
 	if text := strings.TrimSpace(q.Value("until")); text != "" {
-		const rest = "0000-00-00T00:00:00"
-		text = strings.TrimSuffix(strings.Replace(strings.TrimSuffix(text, " UTC"), " ", "T", 1), "Z")
-		if until, err = time.Parse(time.RFC3339, text+rest[min(len(text), len(rest)):]+"Z"); err != nil {
-			return results{}, rpc.Errorf(rpc.InvalidRequest, "the time must be like 2006-01-02 15:04, in UTC")
+		zone, err := zoneNamed(q.Value("zone"))
+		if err == nil {
+			until, err = parseTime(text, zone)
+		}
+		if err != nil {
+			return results{}, err
 		}
 		req.Until = timestamppb.New(until)
 	}

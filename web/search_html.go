@@ -37,9 +37,9 @@ func findLogs(f *frame) g.Node {
 		return h.Span(choice(filter, label, option("", all, false),
 			g.Map(values, func(v string) g.Node { return option(v, v, v == f.Value(filter)) })))
 	}
-	text := func(filter, label, hint string) g.Node {
+	text := func(filter, label, hint string, more ...g.Node) g.Node {
 		return h.Span(h.Label(h.For(filter), g.Text(label)), h.Input(h.ID(filter), h.Name(filter), h.Value(f.Value(filter)),
-			h.Placeholder(hint), g.Attr("size", strconv.Itoa(len(hint)+2)), h.AutoComplete("off")))
+			h.Placeholder(hint), g.Attr("size", strconv.Itoa(len(hint)+2)), h.AutoComplete("off")), g.Group(more))
 	}
 	var names []string
 	for _, c := range f.Components {
@@ -49,7 +49,7 @@ func findLogs(f *frame) g.Node {
 		options("type", "Show", "all", "output", "requests", "runs", "statements", "slow", "errors"),
 		options("level", "Level", "any", "info", "warn", "error"), options("name", "Component", "any", names...),
 		text("status", "Status", "5xx"), text("path", "Path", "/api/orders"), text("release", "Release", "any"),
-		options("range", "Time", "any", "1h", "1d", "7d"), text("until", "before", "2006-01-02 15:04"))
+		options("range", "Time", "any", "1h", "1d", "7d"), text("until", "before", "2006-01-02 15:04", zoneField(f.Value("zone"))))
 }
 
 func silentNotice(nodes string) g.Node {
@@ -102,13 +102,13 @@ func shortened(text string, bytes int) string {
 func recordTable(r results) g.Node {
 	row := func(one api.LogRecord) g.Node {
 		return h.Tr(key(fmt.Sprint(one.Node, one.Time.UnixNano(), one.Stream, one.Seq)), h.Data("level", one.Level),
-			cell("time", h.Time(h.Title("on "+plain(one.Node)), g.Text(one.Time.UTC().Format("Jan 2 15:04:05.000")))),
+			cell("time", timeAs("day", one.Time, h.Title("on "+plain(one.Node)))),
 			cell("component", h.Span(foreign(componentOf(one)), g.If(one.Release > 0, classed("muted", " #", one.Release)))),
 			cell("kind", h.Span(mix(one.Stream, g.If(one.Level != "info", mix(" ", classed("level", one.Level)))))),
 			cell("took", g.If(one.DurationSeconds != nil, g.Text(took(one.DurationSeconds)))),
 			cell("what", recordText(r.ref, one, one.Text())))
 	}
-	return h.Table(h.Class("records"), rows(r.Records, row, "time (UTC)", "component", "kind", "took", "what"))
+	return h.Table(h.Class("records"), rows(r.Records, row, th("time (", zoneName(), ")"), "component", "kind", "took", "what"))
 }
 
 func showSlowWork(r results) g.Node {

@@ -129,7 +129,7 @@ func (q question) URL() string { return q.with("", "") }
 func (q question) with(key, value string) string {
 	values := url.Values{}
 	for _, known := range []string{
-		"q", "status", "node", "name", "sort", "type", "route", "page", "range", "until", "level", "path", "release", "group",
+		"q", "status", "node", "name", "sort", "type", "route", "page", "range", "until", "zone", "level", "path", "release", "group",
 		"request",
 	} {
 		if v := q.values.Get(known); v != "" && (key == "" || known != "page") {

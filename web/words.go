@@ -30,14 +30,6 @@ func computed(seconds float64) string {
 	return time.Duration(seconds * float64(time.Second)).Round(time.Second).String()
 }
 
-// at formats a time.
-func at(t *time.Time) string {
-	if t == nil {
-		return "–"
-	}
-	return t.UTC().Format("2006-01-02 15:04:05 UTC")
-}
-
 // age formats a duration in its largest unit.
 func age(d time.Duration) string {
 	d = max(d, 0) // the clock of another node may be ahead

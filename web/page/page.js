@@ -50,7 +50,7 @@ function hello({ build, now }) {
 function lose() {
 	link.source?.close();
 	link.since ??= new Date();
-	const at = link.since.toLocaleTimeString([], { hourCycle: "h23" });
+	const at = link.since.toLocaleTimeString([], { hourCycle: "h23", timeZone: shownZone() });
 	const words = `Disconnected since ${at}. Reconnecting; data may be out of date.`;
 	if ($("lost").textContent !== words) $("lost").textContent = words;
 	$("pulse").hidden = false;
@@ -73,6 +73,7 @@ function swap(pieces) {
 		if (!at) continue;
 		const made = document.createElement("template");
 		made.innerHTML = trusted.createHTML(html);
+		showTimes(made.content);
 		merge(at, made.content);
 		at.dataset.hash = hash;
 	}
@@ -127,6 +128,43 @@ function same(have, want) {
 	}
 	if (state && state !== want.dataset.state && have.classList.contains("state")) have.classList.add("fresh");
 	merge(have, want);
+}
+
+// ---- Times, in UTC or in the browser's zone.
+
+const zone = { name: Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC", local: false };
+const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
+const shownZone = () => (zone.local ? zone.name : "UTC");
+
+// layouts returns a time in each of the layouts of times.go.
+function layouts(time) {
+	const ahead = zone.local ? -time.getTimezoneOffset() * 60_000 : 0;
+	const shifted = new Date(time.getTime() + ahead);
+	const [date, clock] = shifted.toISOString().split(/[TZ]/);
+	const offset = ahead ? (ahead < 0 ? "-" : "+") + new Date(Math.abs(ahead)).toISOString().slice(11, 16) : "UTC";
+	return { full: `${date} ${clock.slice(0, 8)} ${offset}`, day: `${months[shifted.getUTCMonth()]} ${shifted.getUTCDate()} ${clock}`, clock };
+}
+
+function showTimes(root) {
+	for (const at of root.querySelectorAll("time[datetime]")) {
+		const time = new Date(at.dateTime);
+		if (Number.isNaN(time.getTime())) continue; // an app can set an alarm for any year
+		const shown = layouts(time);
+		if (at.dataset.layout) at.textContent = shown[at.dataset.layout];
+		if (/^\d/.test(at.title)) at.title = shown.full;
+	}
+	for (const at of root.querySelectorAll("[data-zone]")) at.textContent = shownZone();
+}
+
+// useZone shows all times in the chosen zone. A time that is already typed keeps its zone.
+function useZone() {
+	$("local").checked = zone.local;
+	showTimes(document);
+	for (const field of document.querySelectorAll('select[name="zone"]')) {
+		const place = (name) => [...field.options].findIndex((o) => o.text === name);
+		if (place(zone.name) < 0) field.add(new Option(zone.name));
+		if (!field.parentElement.querySelector("input").value) field.selectedIndex = place(shownZone());
+	}
 }
 
 // ---- Relative times.
@@ -212,7 +250,12 @@ function addLine({ seq, time, stream, text }) {
 	const line = document.createElement("li");
 	line.dataset.seq = seq;
 	line.dataset.stream = stream;
-	line.append(part("time", time ? time.slice(11, 23).padEnd(12, "0").replace("Z", "0") : ""), " ", part("span", stream, "unseen"), " ", part("bdi", text));
+	line.append(part("time", ""), " ", part("span", stream, "unseen"), " ", part("bdi", text));
+	if (time) {
+		line.firstChild.dateTime = time;
+		line.firstChild.dataset.layout = "clock";
+		showTimes(line);
+	}
 	$("log").append(line);
 }
 
@@ -228,7 +271,7 @@ function readChart(chart, place) {
 	for (const end of ["x1", "x2"]) line.setAttribute(end, x);
 	line.removeAttribute("hidden");
 	const parts = step > 60 ? { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" } : {};
-	chart.querySelector(".at").textContent = new Date(Date.parse(from) + i * step * 1000).toLocaleTimeString([], { hourCycle: "h23", ...parts });
+	chart.querySelector(".at").textContent = new Date(Date.parse(from) + i * step * 1000).toLocaleTimeString([], { hourCycle: "h23", timeZone: shownZone(), ...parts });
 	showValues(chart, ({ values }) => (values[i] === null ? "–" : values[i] + unit));
 }
 
@@ -328,6 +371,11 @@ setInterval(() => {
 
 document.documentElement.classList.add("scripted");
 setClock(document.body.dataset.now);
+$("local").addEventListener("change", (event) => {
+	zone.local = event.target.checked;
+	localStorage.setItem("local", zone.local);
+	useZone();
+});
 count();
 speak();
 if ($("log")) {
@@ -340,4 +388,6 @@ if ($("log")) {
 	});
 }
 connect();
+zone.local = localStorage.getItem("local") === "true"; // after the rest, since a browser may refuse storage
+useZone();
 useKey();

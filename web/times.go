@@ -1,0 +1,61 @@
+package web
+
+import (
+	"strings"
+	"time"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Pages are shared between users, so they have their times in UTC. The script rewrites them for a
+// user who prefers local times.
+
+// timeLayouts are the ways to show a time, by the names that the script knows.
+var timeLayouts = map[string]string{"full": "2006-01-02 15:04:05 UTC", "day": "Jan 2 15:04:05.000", "clock": "15:04:05.000"}
+
+// at shows a time with its date and its zone.
+func at(t *time.Time) g.Node { return orDash(t != nil, timeAs("full", t)) }
+
+func timeAs(layout string, t *time.Time, more ...g.Node) g.Node {
+	if t == nil {
+		return h.Time()
+	}
+	return h.Time(h.DateTime(t.Format(time.RFC3339Nano)), h.Data("layout", layout), g.Group(more),
+		g.Text(t.UTC().Format(timeLayouts[layout])))
+}
+
+// timeTitle shows a time in full when the pointer rests on its element.
+func timeTitle(t *time.Time) g.Node { return h.Title(t.UTC().Format(timeLayouts["full"])) }
+
+// zoneName shows the zone of the times that don't name theirs.
+func zoneName() g.Node { return h.Span(g.Attr("data-zone"), g.Text("UTC")) }
+
+// zoneField chooses the zone of the time in the field before it. The script adds the browser's.
+func zoneField(chosen string) g.Node {
+	return h.Select(h.Name("zone"), h.Aria("label", "Time zone"), option("", "UTC", false),
+		g.If(chosen != "", option(chosen, plain(chosen), true)))
+}
+
+func zoneNamed(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "this node doesn't know the time zone %.100q; choose UTC", name)
+	}
+	return zone, nil
+}
+
+// parseTime reads a date with an optional time, which is in a zone unless it names its own.
+func parseTime(text string, zone *time.Location) (time.Time, error) {
+	text = strings.NewReplacer("UTC", "Z", " ", "").Replace(strings.Replace(strings.TrimSpace(text), " ", "T", 1))
+	for _, layout := range []string{time.DateOnly, "2006-01-02T15", "2006-01-02T15:04", "2006-01-02T15:04:05"} {
+		for _, ending := range []string{"", "Z07:00"} {
+			if t, err := time.ParseInLocation(layout+ending, text, zone); err == nil {
+				return t, nil
+			}
+		}
+	}
+	return time.Time{}, rpc.Errorf(rpc.InvalidRequest, "the time must be like 2006-01-02 15:04")
+}
