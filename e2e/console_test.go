@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"flag"
@@ -23,6 +24,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
@@ -50,14 +53,14 @@ func openAsOperator(t *testing.T, n *rig.Node, path string) operatorPage {
 	return operatorPage{b.Open(n.HTTP()+path, 1200, 600), t, b, n}
 }
 
-// click clicks the first link or button with a text, and waits for the next page.
+// click clicks the first link or button with a text, and waits for the next page that stays.
 func (p operatorPage) click(texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
 		find := fmt.Sprintf(`[...document.querySelectorAll("main a, main button")].find((e) => e.textContent.includes(%q))`, text)
 		p.Wait(find)
 		p.Do(chromedp.Evaluate[chromedp.Void]("window.left = true; " + find + ".click()"))
-		p.Wait(`!window.left && document.readyState === "complete"`)
+		p.Wait(`!window.left && document.readyState === "complete" && !document.getElementById("progress")`)
 	}
 }
 
@@ -149,9 +152,15 @@ func TestFaultsOfYesterdayAreFoundAndMendedInTheBrowser(t *testing.T) {
 	if faults := p.Faults(); faults != nil {
 		t.Error(faults)
 	}
-	audit, _ := os.ReadFile(filepath.Join(n.DataDir, "audit.log"))
-	if !regexp.MustCompile(`rig-operator.*DeleteBlob|DeleteBlob.*rig-operator`).Match(audit) {
-		t.Errorf("the audit log is %s", audit)
+	var audit []byte
+	for _, each := range c.Nodes() { // the node that serves a call records it
+		some, _ := os.ReadFile(filepath.Join(each.DataDir, "audit.log"))
+		audit = append(audit, some...)
+	}
+	for _, call := range []string{"DeleteBlob", "TriggerRun", "SetSecret", "StartRelease", "StartRestore", "SetMaintenance"} {
+		if !regexp.MustCompile(`rig-operator.*` + call + `|` + call + `.*rig-operator`).Match(audit) {
+			t.Fatalf("the audit log lacks %s: %s", call, audit)
+		}
 	}
 }
 
@@ -235,14 +244,41 @@ func (p operatorPage) manage() {
 	p.fill("confirmed", "")
 	p.click("Set", "Back", "Roll back", "Yes", "Back")
 	waitServes(p.t, p.node, "/version", "1 @sesame-2")
-	p.fill("to", time.Now().Format(time.RFC3339Nano))
-	query(p.t, p.node, "store", "DELETE FROM products")
-	p.click("Preview")
-	p.sees("restore", "database store: replace")
-	p.click("Yes", "Back")
-	waitServes(p.t, p.node, "/products/2", "blue")
+	p.undoRelease()
 	p.click("Turn on", "Yes")
 	rig.Wait(p.t, "maintenance", time.Minute, func() error { return answerHas(p.node, "/", "503") })
+}
+
+// undoRelease returns to the code and the data from before a renamed column, and undoes that.
+func (p operatorPage) undoRelease() {
+	const zone = "Asia/Tokyo"
+	p.Do(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
+		_, err := cdp.Call(ctx, at, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zone})
+		return err
+	}))
+	before, dir := time.Now().In(time.FixedZone(zone, 9*3600)), p.t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/store/migrations")); err != nil {
+		p.t.Fatal(err)
+	}
+	addToApp(p.t, dir, map[string]string{
+		"0002_rename.sql": `ALTER TABLE products RENAME options TO details; UPDATE products SET details = '{"color": "gray"}';
+			DELETE FROM products WHERE id = 1`,
+	})
+	tells(p.t, p.node, 0, "", "deploy", "--set", "COLUMN=details", "--set", "MIGRATIONS="+dir, "testdata/store")
+	tells(p.t, p.node, 0, "", "kv", "put", "store", "<b>sale", "--value", "on")
+	waitServes(p.t, p.node, "/products/2", "gray")
+
+	p.click("Manage")
+	p.Do(chromedp.Evaluate[chromedp.Void](`document.getElementById("local").click()`))
+	p.fill("to", before.Format(time.DateTime+".000000"))
+	p.click("Preview")
+	p.sees("restore", before.Format(time.DateTime)+" +09:00", "products\t1\t2\t+1", "<b>sale", "0002_rename", "return to release")
+	p.click("Yes")
+	p.sees("restored", "Done.", "with release")
+	waitServes(p.t, p.node, "/products/2", "blue")
+	p.click("Undo", "Yes", "Back")
+	waitServes(p.t, p.node, "/products/2", "gray")
+	p.sees("restores", "restore to", "with release")
 }
 
 // keepsOthersOut has an app on another port of the host, which gets the cookie, and even the
@@ -313,6 +349,8 @@ func TestConsoleAndCommandsReachOnlyTheDataOfTheirToken(t *testing.T) {
 		own("board/"+page, nil, "4.*only for the app board")
 	}
 	own("board/manage", url.Values{"do": {"secret"}, "name": {"other.key"}, "value": {"x"}}, "403.*only for the app board")
+	own("board/restore", url.Values{"to": {"0s"}}, "200.*Restore board")
+	own("board/restore", url.Values{"to": {"soon"}}, "400.*must be.*Preview")
 	own("board/blob?in=blob/board&key=old", nil, "200.*blob old")
 	own("board/dump?in=sql/board", nil, "200 SQLite format 3")
 

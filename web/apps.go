@@ -45,6 +45,7 @@ func describeApp(one api.App, routes []api.Route) app {
 
 // State returns how the app is doing, in one word.
 func (a app) State() string {
+	a.Releases = api.FoldRestores(a.Releases)
 	switch newest := a.Newest(); {
 	case newest.State == "running" || newest.State == "undoing":
 		return newest.Word()

@@ -147,7 +147,16 @@ func showAppInstances(l appInstances) g.Node {
 
 func showReleases(a app) g.Node {
 	return folding("releases", "Releases",
-		h.Table(rows(a.Releases, releaseRow, "release", "result", "ago", "by", "changes", "error")))
+		h.Table(rows(api.FoldRestores(a.Releases), releaseRow, "release", "result", "ago", "by", "changes", "error")))
+}
+
+// releaseCause says why a release was made. It returns nil for a deploy.
+func releaseCause(r api.Release) g.Node {
+	if r.Cause == "" {
+		return g.If(r.RollbackTo > 0, mix("rollback to ", r.RollbackTo))
+	}
+	return mix(r.Cause, g.If(r.RestoredTo != nil, mix(" to ", at(r.RestoredTo))),
+		g.If(r.WithRelease, mix(", with release ", r.RollbackTo)))
 }
 
 func releaseRow(r api.Release) g.Node {
@@ -161,7 +170,7 @@ func releaseRow(r api.Release) g.Node {
 		cell("ago", h.Class("started"), ago(r.StartedAt)),
 		cell("by", foreign(r.DeployedBy)),
 		cell("changes", h.Span(
-			g.If(r.Cause != "", mix(r.Cause, ": ")), g.If(r.Cause == "" && r.RollbackTo > 0, mix("rollback to ", r.RollbackTo, ": ")),
+			releaseCause(r), g.If(releaseCause(r) != nil && len(changes) > 0, g.Text(": ")),
 			changes, g.If(len(r.Changes) > fewRows, g.Text(", …")))),
 		cell("error", h.Class("error"), foreign(cmp.Or(r.Error, strings.Join(slices.Sorted(maps.Values(r.FailedTasks)), "; ")))))
 }

@@ -29,6 +29,8 @@ const ConsolePath = "/console/"
 const (
 	// electionTimeout is how long calls wait for a leader, as those of a command do.
 	electionTimeout = 10 * time.Second
+	// changeTimeout limits a change that goes on without the browser.
+	changeTimeout = 6 * time.Hour
 	// maxForm limits a form without a file, in bytes.
 	maxForm = 10 << 20
 )
@@ -71,6 +73,7 @@ var consolePages = map[string]struct {
 	"job":     {"jobs", showJob, nil},
 	"trigger": {"jobs", showWork, triggerRun},
 	"manage":  {"manage", showManage, manage},
+	"restore": {"manage", showRestore, changeRestore},
 	"release": {"manage", showRollback, nil},
 	"secret":  {"manage", showSecret, nil},
 }
@@ -106,6 +109,9 @@ func (s *Server) console(w http.ResponseWriter, r *http.Request) {
 	if f.Body = (g.Group{g.If(v.query.Has("done"), notice("good", h.Role("status"), "Done.")), body}); err != nil {
 		status, f.Body = httpStatus(err), g.Group{notice("bad", h.Role("alert"), foreign(rpc.FromError(err).Message)), body}
 	}
+	if r.Method == http.MethodGet && page.tab == "manage" && body == nil && status >= http.StatusServiceUnavailable {
+		w.Header().Set("Refresh", "2") // a page that shows progress outlasts an election
+	}
 	if v.app != nil {
 		f.Tabs = appTabs(app, "./", page.tab)
 	}
@@ -134,7 +140,8 @@ func (v *visit) serve(app string, handle consoleHandler) (g.Node, error) {
 		return nil, err
 	case app == "":
 		return card("apps", "Your apps", h.Ul(g.Map(found.GetApps(), func(a *pb.App) g.Node {
-			return h.Li(link("./"+url.PathEscape(a.GetName())+"/tables", foreign(a.GetName())), previewMark(api.FromPreview(a.GetPreview())))
+			return h.Li(link("./"+url.PathEscape(a.GetName())+"/tables", foreign(a.GetName())),
+				previewMark(api.FromPreview(a.GetPreview())))
 		}))), nil
 	case len(found.GetApps()) == 0:
 		return nil, rpc.Errorf(rpc.AppNotFound, "there is no app %q that your token is for", app)
@@ -150,6 +157,13 @@ func ask[Request, Response any](
 	v *visit, call func(context.Context, Request, ...grpc.CallOption) (Response, error), req Request,
 ) (Response, error) {
 	return rpc.Ask(v.ctx, electionTimeout, call, req)
+}
+
+// lasting returns a context for a change that goes on if the browser leaves.
+func (v *visit) lasting(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+	stop := context.AfterFunc(v.s.ending, cancel)
+	return ctx, func() { stop(); cancel() }
 }
 
 // field returns a field of the form. Browsers send each line break as CR LF.
@@ -200,8 +214,11 @@ func (v *visit) unconfirmed(question, back string, details ...g.Node) g.Node {
 		return nil
 	}
 	fields := g.Map(slices.Sorted(maps.Keys(v.r.PostForm)), func(name string) g.Node { return hidden(name, v.field(name)) })
-	return card("confirm", plain(question), g.Group(details),
-		form("", fields, h.Button(h.Class("bad"), h.Name("confirmed"), h.Value("yes"), g.Text("Yes, do it")), link(back, "Cancel")))
+	return card("confirm", plain(question), g.Group(details), form("", fields, answers(back)))
+}
+
+func answers(back string) g.Node {
+	return mix(h.Button(h.Class("bad"), h.Name("confirmed"), h.Value("yes"), g.Text("Yes, do it")), link(back, "Cancel"))
 }
 
 // store returns the provider and the name of the database or bucket that a page is about.

@@ -31,7 +31,7 @@ func showManage(v *visit) (g.Node, error) {
 	}
 	releaseRow := func(r api.Release) g.Node {
 		return h.Tr(cell("release", r.Number), cell("result", state(r.Word())), cell("ago", ago(r.StartedAt)),
-			cell("by", foreign(r.DeployedBy)),
+			cell("by", foreign(r.DeployedBy)), cell("what", h.Span(either(releaseCause(r) != nil, releaseCause(r), "deploy"))),
 			cell("action", g.If(r.Number == a.Release, g.Text("current")),
 				g.If(r.State == "succeeded" && r.Number != a.Release && r.Cause == "",
 					form("", hidden("release", fmt.Sprint(r.Number)), button("rollback", "Roll back")))))
@@ -40,12 +40,12 @@ func showManage(v *visit) (g.Node, error) {
 		card("maintenance", "Maintenance", form("", either(a.Maintenance,
 			mix("Its routes answer with status 503.", button("off", "Turn off")),
 			mix("The app gets its requests.", button("on", "Turn on"))))),
-		card("restore", "Restore", empty("Returns its databases, keys, blobs and volumes to one moment. That can be undone."),
-			form("", textField("to", "Time (UTC)", "", h.Required(), h.Placeholder("5m or 14:05")), button("restore", "Preview"))),
+		restoreCard(v),
 		card("secrets", "Secrets", g.If(len(secrets) > 0, h.Table(rows(secrets, secretRow, "name", "changed", "used by"))),
 			form("", textField("name", "Name", a.Name+".", h.Required()), textArea("value", "Value", "", 2, h.Required()),
 				checkbox("confirmed", "Replace its value, and restart what uses it"), button("secret", "Set"))),
-		card("releases", "Releases", h.Table(rows(a.Releases, releaseRow, "release", "result", "ago", "by", "action"))),
+		card("releases", "Releases",
+			h.Table(rows(api.FoldRestores(a.Releases), releaseRow, "release", "result", "ago", "by", "what", "action"))),
 	}, err
 }
 
@@ -87,11 +87,15 @@ func rollBack(v *visit) (g.Node, error) {
 	started, err := ask(v, v.s.cfg.Apps.StartRelease, req)
 	switch {
 	case started.GetBusy() != "":
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has ended", started.GetBusy())
+		return nil, errBusy(started.GetBusy())
 	case started.GetUnchanged():
 		return outcome("Nothing to do", empty("The app runs like this already.")), nil
 	}
 	return v.redirect(err, v.at("release", "id", started.GetRelease().GetReleaseId()))
+}
+
+func errBusy(why string) error {
+	return rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has ended", why)
 }
 
 // showRollback shows how far a release is.

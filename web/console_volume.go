@@ -6,7 +6,6 @@ import (
 	"iter"
 	"os"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -16,12 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-const (
-	// maxOpenVolumes limits how many requests use volumes at once.
-	maxOpenVolumes = 8
-	// volumeTimeout limits a change of a volume.
-	volumeTimeout = 6 * time.Hour
-)
+// maxOpenVolumes limits how many requests use volumes at once.
+const maxOpenVolumes = 8
 
 // useVolume lets a function open a volume with the user's token, as `wasmatrix volume` does.
 func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes.Cluster) error) error {
@@ -46,9 +41,8 @@ func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes
 
 // changeVolume is like useVolume, but goes on if the browser leaves.
 func (v *visit) changeVolume(change func(context.Context, volumes.Cluster) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), volumeTimeout)
+	ctx, cancel := v.lasting(v.r.Context())
 	defer cancel()
-	defer context.AfterFunc(v.s.ending, cancel)()
 	return v.useVolume(ctx, change)
 }
 

@@ -110,11 +110,7 @@ func loadSearch(m *moment, q question) (results, error) {
 	}
 	until := m.at
 	if text := strings.TrimSpace(q.Value("until")); text != "" {
-		zone, err := zoneNamed(q.Value("zone"))
-		if err == nil {
-			until, err = parseTime(text, zone)
-		}
-		if err != nil {
+		if until, err = parseTime(text, q.Value("zone"), m.at); err != nil {
 			return results{}, err
 		}
 		req.Until = timestamppb.New(until)

@@ -1,12 +1,12 @@
 package web
 
 import (
-	"strings"
 	"time"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	when "github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -39,23 +39,15 @@ func zoneField(chosen string) g.Node {
 		g.If(chosen != "", option(chosen, plain(chosen), true)))
 }
 
-func zoneNamed(name string) (*time.Location, error) {
-	zone, err := time.LoadLocation(name)
+// parseTime reads a time as commands do. It is in the chosen zone, unless it names its own.
+func parseTime(text, chosenZone string, now time.Time) (time.Time, error) {
+	zone, err := time.LoadLocation(chosenZone)
 	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "this node doesn't know the time zone %.100q; choose UTC", name)
+		return now, rpc.Errorf(rpc.InvalidRequest, "this node doesn't know the time zone %.100q; choose UTC", chosenZone)
 	}
-	return zone, nil
-}
-
-// parseTime reads a date with an optional time, which is in a zone unless it names its own.
-func parseTime(text string, zone *time.Location) (time.Time, error) {
-	text = strings.NewReplacer("UTC", "Z", " ", "").Replace(strings.Replace(strings.TrimSpace(text), " ", "T", 1))
-	for _, layout := range []string{time.DateOnly, "2006-01-02T15", "2006-01-02T15:04", "2006-01-02T15:04:05"} {
-		for _, ending := range []string{"", "Z07:00"} {
-			if t, err := time.ParseInLocation(layout+ending, text, zone); err == nil {
-				return t, nil
-			}
-		}
+	t, err := when.Parse(text, now.In(zone))
+	if err != nil {
+		return now, rpc.Errorf(rpc.InvalidRequest, "the time %w", err)
 	}
-	return time.Time{}, rpc.Errorf(rpc.InvalidRequest, "the time must be like 2006-01-02 15:04")
+	return t, nil
 }

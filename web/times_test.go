@@ -6,15 +6,11 @@ import (
 )
 
 func TestTypedTimeIsInTheChosenZoneUnlessItNamesOne(t *testing.T) {
-	zone, err := zoneNamed("Europe/Berlin")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for text, want := range map[string]string{
 		"2026-03-28 12:00": "11:00:00", "2026-03-29 12:00": "10:00:00", "2026-03-29": "23:00:00",
 		"2026-03-29 12:00 UTC": "12:00:00", "2026-03-29T12:00:01.5Z": "12:00:01", "2026-03-29 12:00:00 -03:30": "15:30:00",
 	} {
-		if got, err := parseTime(text, zone); err != nil || got.UTC().Format(time.TimeOnly) != want {
+		if got, err := parseTime(text, "Europe/Berlin", noon); err != nil || got.UTC().Format(time.TimeOnly) != want {
 			t.Errorf("%s: got %v and %v, want %s in UTC", text, got, err, want)
 		}
 	}

@@ -3,7 +3,7 @@
 const routes = {
   async products(env, id) {
     console.log(`reading product ${id} with ${env.API_KEY}`);
-    const options = await env.DB.prepare('SELECT options FROM products WHERE id = ?').bind(id).first('options');
+    const options = await env.DB.prepare(`SELECT ${env.COLUMN} FROM products WHERE id = ?`).bind(id).first(env.COLUMN);
     return JSON.parse(options).color;
   },
   async forecast(env) {

@@ -1,10 +1,10 @@
 app: store
-migrations: migrations
+migrations: ${MIGRATIONS:-migrations}
 components:
   api:
     module: index.js
     http: /
-    env: {VERSION: "${VERSION:-1}"}
+    env: {VERSION: "${VERSION:-1}", COLUMN: "${COLUMN:-options}"}
     secret: [API_KEY=store.key]
     capability:
       sql: [sql:read, sql:write]
