@@ -83,12 +83,12 @@ func (l *Log) useExtract(ctx context.Context, matches func(*extract) bool, creat
 func (e *extract) endTurn() { <-e.turn }
 
 func (e *extract) release() {
-	e.log.mu.Lock()
-	e.users, e.usedAt = e.users-1, time.Now()
-	unused := e.users == 0 && !slices.Contains(e.log.extracts, e)
-	e.log.mu.Unlock()
-	if unused {
-		_ = e.space.close() // nothing in it is needed
+	l := e.log
+	defer l.closeForgotten()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e.users, e.usedAt = e.users-1, time.Now(); e.users == 0 && !slices.Contains(l.extracts, e) {
+		l.forgotten = append(l.forgotten, e)
 	}
 }
 
@@ -121,6 +121,7 @@ func (e *extract) fitsLocked() bool {
 }
 
 func (l *Log) forget(which func(*extract) bool) {
+	defer l.closeForgotten()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forgetLocked(which)
@@ -133,10 +134,22 @@ func (l *Log) forgetLocked(which func(*extract) bool) {
 		if !which(e) {
 			kept = append(kept, e)
 		} else if e.users == 0 {
-			_ = e.space.close() // nothing in it is needed
+			l.forgotten = append(l.forgotten, e)
 		}
 	}
 	l.extracts = kept
+}
+
+// closeForgotten frees the files of dropped extracts. That takes long for a large one, so it
+// doesn't hold the lock, for which commits wait.
+func (l *Log) closeForgotten() {
+	l.mu.Lock()
+	all := l.forgotten
+	l.forgotten = nil
+	l.mu.Unlock()
+	for _, e := range all {
+		_ = e.space.close() // nothing in it is needed
+	}
 }
 
 func anyExtract(*extract) bool { return true }

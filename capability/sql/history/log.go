@@ -51,7 +51,9 @@ type Log struct {
 	closed   bool
 	erased   int64  // the erasures up to this time are carried out
 	edits    uint64 // see [Log.Edits]
-	extracts []*extract
+
+	extracts  []*extract
+	forgotten []*extract // until they are closed
 }
 
 // Open opens the history of a replica that will apply the entries after one. No entry up to that
@@ -195,12 +197,12 @@ func (l *Log) Sync() {
 
 // Tidy deletes the changes that are too old, or for which there is no room.
 func (l *Log) Tidy(now time.Time) {
+	l.forget(func(e *extract) bool { return e.users == 0 && (now.Sub(e.usedAt) > extractKept || !e.fitsLocked()) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if about := l.draft.about; now.Sub(time.Unix(0, about.GetSince())) > Kept/100 { // so that a segment's changes expire together
 		l.sealLocked(about.GetLast())
 	}
-	l.forgetLocked(func(e *extract) bool { return e.users == 0 && (now.Sub(e.usedAt) > extractKept || !e.fitsLocked()) })
 	expired := 0
 	for at, s := range l.segments {
 		if age := now.Sub(time.Unix(0, s.GetNewest())); age > Kept {
@@ -279,8 +281,8 @@ func (l *Log) UnsavedRoom() int64 {
 
 // Close ends all changes of the directory, so that another log can use it.
 func (l *Log) Close() {
+	defer l.forget(anyExtract)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
-	l.forgetLocked(anyExtract)
 }
