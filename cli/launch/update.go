@@ -13,12 +13,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
-	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -61,8 +61,12 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	if err := c.RequireFor(ctx, req.Spec); err != nil {
 		return err
 	}
-	if gobuild.Is(req.Module) {
-		if req.Updated, err = kindAfter(ctx, c, name, req.Spec); err != nil {
+	if withModule || c.IsSet("files") {
+		list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
+		if err != nil {
+			return err
+		}
+		if req.Updated, err = kindAfter(list.Instances, req.Spec); err != nil {
 			return err
 		}
 	}
@@ -74,15 +78,15 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	return CarryOutUpdate(ctx, c, u)
 }
 
-// kindAfter returns whether the instances with a name are a process, and routes if they will have
-// some after a change.
-func kindAfter(ctx context.Context, c *client.Client, name string, change *pb.InstanceSpec) (*pb.InstanceSpec, error) {
-	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
-	if err != nil {
-		return nil, err
-	}
+// kindAfter returns whether instances are a process, and routes if they will have some after a
+// change of their module or files. It returns an error for a project, which consists of both.
+func kindAfter(instances []*pb.Instance, change *pb.InstanceSpec) (*pb.InstanceSpec, error) {
 	kind := &pb.InstanceSpec{Http: slices.Clone(change.GetHttp())}
-	for _, i := range list.Instances {
+	for _, i := range instances {
+		if placement.HasProject(i.GetSpec()) {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "%s runs a Node.js project, so update can't change its module or --files: "+
+				"use `wasmatrix deploy`, or, without an app file, stop it and repeat `wasmatrix run --project`", i.GetSpec().GetName())
+		}
 		kind.Http, kind.Process = append(kind.Http, i.GetSpec().GetHttp()...), kind.GetProcess() || i.GetSpec().GetProcess()
 	}
 	return kind, nil
