@@ -127,6 +127,9 @@ func Build(ctx context.Context, o Options) (*Result, error) {
 		b.Settings.Node = true
 		built = build(ctx)
 	}
+	for b.lacking.addFrom(built.Errors) {
+		built = build(ctx)
+	}
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("bundle %s: %w", o.Entry, context.Cause(ctx))
 	}

@@ -45,6 +45,7 @@ type builtIns struct {
 	// usesNode says that the app imports a module of Node.js that needs the host.
 	usesNode atomic.Bool
 	starters starters
+	lacking  lackingExports
 }
 
 // probe marks the plugin's own calls of Resolve.
@@ -161,7 +162,7 @@ func (b *bundler) importedSource(module string) string {
 	for _, name := range names {
 		fmt.Fprintf(&source, "const $%s = /* @__PURE__ */ (() => builtIn.%[1]s)();\nexport { $%[1]s as %[1]s };\n", name)
 	}
-	return source.String()
+	return source.String() + b.lacking.source(module)
 }
 
 // extendedSource returns a module that takes only those exports from unenv that the node lacks.
@@ -247,5 +248,5 @@ func (b *bundler) substitutes(out bundle) (notes []string) {
 		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+
 			"; the app or a package loads that, and most of its functions throw")
 	}
-	return append(notes, b.starters.notes(out)...)
+	return slices.Concat(notes, b.starters.notes(out), b.lacking.notes())
 }

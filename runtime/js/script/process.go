@@ -22,3 +22,13 @@ func ProcessExports(module string) ([]string, bool) {
 	slices.Sort(names)
 	return slices.Compact(names), ok || module == "node:path/win32" || module == "node:sys"
 }
+
+// IsFunctionOfNode reports whether an export is a function or a class in Node.js.
+func IsFunctionOfNode(module, name string) bool {
+	for line := range strings.Lines(nodeExports) {
+		if strings.HasPrefix(line, module+" ") {
+			return strings.Contains(line, " "+name+"()")
+		}
+	}
+	return false
+}
