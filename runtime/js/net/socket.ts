@@ -10,7 +10,7 @@ import { checkFunction, invalidType, type NodeError, nodeError, outOfRange } fro
 import { Duplex } from '../node/stream';
 import { addAbortSignal, type Done, type Options } from '../node/stream_base';
 import { initDuplex } from '../node/stream_duplex';
-import { Timeout } from '../node/timers';
+import timers, { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
 import { ignores } from './grants';
 import { freePort, ownServer } from './ports';
@@ -156,7 +156,7 @@ export class Socket extends Duplex {
     if (connecting) for (const event of ['connect', 'ready']) this.emit(event);
     if (checks) {
       for (const event of checks) this.emit(event);
-      this.#catchUp();
+      timers.setImmediate(() => this.#catchUp()); // as in Node.js, a check may await a settled promise first
     }
     nextTick(() => this.isPaused() || this.read(0));
   }

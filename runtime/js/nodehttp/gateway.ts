@@ -11,6 +11,7 @@ import { type SecureOptions, TLSSocket } from '../net/tls';
 import { type Chunk, callBack, joinAddress, joined, type Received, type Wire } from '../net/wire';
 import { nodeError } from '../node/errors';
 import type { Done } from '../node/stream_base';
+import timers from '../node/timers';
 import { FixedLengthStream, IdentityTransformStream, type ReadableStream } from '../streams';
 import { chunked, type Head, type Listener, Parser } from './parser';
 
@@ -34,7 +35,7 @@ class Gateway implements Wire, Listener {
     private readonly protocol: string,
     private readonly target: Target,
     private readonly ignoresHost = false,
-    private readonly beforeSending?: () => void,
+    private readonly beforeSending?: () => Promise<void> | undefined,
   ) {}
 
   head(head: Head): void {
@@ -60,7 +61,8 @@ class Gateway implements Wire, Listener {
   /** Yields the bytes of the response, whose body lasts until their end. */
   async *#respond(): AsyncGenerator<Uint8Array, null> {
     const [{ method, url, headers }, content] = await this.#request.promise;
-    this.beforeSending?.();
+    const checking = this.beforeSending?.();
+    if (checking) await checking;
     if (this.#aborter.signal.aborted) return null;
     const list = headers.map((text, n) => (n % 2 === 0 ? text.toLowerCase() : text));
     if (list.some((text, n) => n % 2 === 0 && text === 'expect')) yield joined(['HTTP/1.1 100 Continue\r\n\r\n']);
@@ -133,7 +135,7 @@ export class SecureGateway extends TLSSocket {
     super(undefined, options);
     this.authorized = true;
     this.#offerCertificate(undefined);
-    open(this, options, new Gateway('https:', options, ignoresHost, () => this.#announce(options))).on('newListener', (event) => {
+    open(this, options, new Gateway('https:', options, ignoresHost, () => this.#check(options))).on('newListener', (event) => {
       if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
     });
   }
@@ -152,7 +154,16 @@ export class SecureGateway extends TLSSocket {
     if (this.#reads) this._read();
   }
 
-  /** A listener that only takes the time is content with this. One that asks for the certificate ends the request. */
+  /** Lets the listeners and their microtasks run. */
+  #check(target: Target): Promise<void> | undefined {
+    this.#announce(target);
+    return this.getPeerCertificate === undefined ? undefined : new Promise((resolve) => timers.setImmediate(resolve));
+  }
+
+  /**
+   * A listener that only takes the time is content with this. One that asks for the certificate
+   * before the response arrives ends the request.
+   */
   #announce(target: Target): void {
     if (!this.#awaited) return;
     this.#awaited = false;
@@ -166,12 +177,22 @@ export class SecureGateway extends TLSSocket {
     } catch (error) {
       this.destroy(error as Error);
     }
-    this.#offerCertificate(undefined);
+    if (this.destroyed || this.bytesRead > 0) this.#offerCertificate(undefined);
   }
 
   /** Apps that merely report the certificate test whether the method exists. */
   #offerCertificate(getPeerCertificate: (() => object) | undefined): void {
     Object.assign(this, { getPeerCertificate });
+  }
+
+  override push(chunk: unknown, encoding?: string): boolean {
+    if (this.#shared) this.#offerCertificate(undefined);
+    return super.push(chunk, encoding);
+  }
+
+  override _destroy(error: unknown, done: Done): void {
+    if (#shared in this && this.#shared) this.#offerCertificate(undefined); // a signal can abort the constructor
+    super._destroy(error, done);
   }
 
   override _read(): void {

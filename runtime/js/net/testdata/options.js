@@ -56,6 +56,16 @@ test("a pin that can't be checked fails although its listener catches the error"
   has(await ask(`https://${WEB}`, {}, (s) => s.on('secureConnect', () => check(s).catch(() => {}))), `grant tcp:connect:${WEB}`);
 });
 
+test('a pin may wait for microtasks before the request is sent', async ({ SECURE, WEB, ROOTS: ca }) => {
+  const check = async (s) => {
+    for (let n = 0; n < 20; n++) await n;
+    if (s.getPeerCertificate?.()) s.destroy(new Error('wrong key'));
+  };
+  const pin = (s) => s.on('secureConnect', () => check(s).catch(() => {}));
+  has(await ask(`https://${SECURE}/secret`, { ca, headers }, pin), 'wrong key');
+  has(await ask(`https://${WEB}`, {}, pin), `grant tcp:connect:${WEB}`);
+});
+
 test('a shared connection has no certificate to report', async ({ WEB }) => {
   for (const event of ['secureConnect', 'close']) {
     let socket;
