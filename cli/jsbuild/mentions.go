@@ -29,6 +29,9 @@ func mentions(source []byte, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(source, []byte(text)) })
 }
 
+const compilesBytes = "the app or a package mentions WebAssembly, but imports no .wasm file; " +
+	"nothing is compiled from bytes, so that code throws if it runs"
+
 // mentionedTrouble returns notes on code that fails or crawls if it runs. Packages may have a
 // fallback.
 func mentionedTrouble(s *script.Script) (notes []string) {
@@ -38,8 +41,7 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 		}
 	}
 	if s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
-		notes = append(notes, "the app or a package mentions WebAssembly, but imports no .wasm file; "+
-			"nothing is compiled from bytes, so that code throws if it runs")
+		notes = append(notes, compilesBytes)
 	}
 	for _, lacking := range [][2]string{
 		{"ctx.facets", "facets of Durable Objects"}, {"$RpcTarget=", "RpcTarget as the argument or result of a call"},

@@ -49,6 +49,9 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 		return nil, fmt.Errorf("bundle %s: %w", b.Entry, context.Cause(ctx))
 	}
 	result, err := b.checked(built)
+	if err == nil {
+		err = b.addEmbedded(result)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,7 @@
 
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
-import { asInterface, internal } from '../core/idl';
+import { asInterface, bytesOf, internal, isBufferSource } from '../core/idl';
 import { type Entity, i32, Live, type Outline, Pages, pageBytes, RuntimeError, type Signature } from './live';
 
 class CompileError extends Error {}
@@ -18,6 +18,9 @@ function refuseBytes(): never {
   );
 }
 
+const fileWith = (bytes: unknown): string | undefined =>
+  isBufferSource(bytes) ? host.wasmFind(bytesOf('bytes', bytes)) : undefined;
+
 function fileOf(module: unknown): [name: string, outline: Outline] {
   const file = files.get(module as object);
   if (!file) throw new TypeError('the first argument must be a WebAssembly.Module');
@@ -25,8 +28,8 @@ function fileOf(module: unknown): [name: string, outline: Outline] {
 }
 
 class Module {
-  constructor(key: unknown, file: string) {
-    if (key !== internal) refuseBytes();
+  constructor(bytes: unknown, imported?: string) {
+    const file = (bytes === internal ? imported : fileWith(bytes)) ?? refuseBytes();
     files.set(this, [file, host.wasmOutline(file)]);
   }
 
@@ -163,10 +166,14 @@ for (const [name, type] of Object.entries(errors)) type.prototype.name = name;
 
 const value = {
   ...{ ...classes, ...errors, [Symbol.toStringTag]: 'WebAssembly' },
-  instantiate: async (module: unknown, imports?: Imports) =>
-    module instanceof Module ? new Instance(module, imports) : refuseBytes(),
-  compile: async () => refuseBytes(),
-  validate: () => false, // no bytes can become a module
+  async instantiate(source: unknown, imports?: Imports): Promise<object> {
+    if (source instanceof Module) return new Instance(source, imports);
+    const module = new Module(source);
+    await undefined; // the caller goes on before the module starts
+    return { module, instance: new Instance(module, imports) };
+  },
+  compile: async (bytes: unknown) => new Module(bytes),
+  validate: (bytes: unknown) => Boolean(fileWith(bytes)), // no other bytes can become a module
 };
 Object.defineProperty(globalThis, 'WebAssembly', { value, writable: true, configurable: true });
 

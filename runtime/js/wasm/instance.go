@@ -2,7 +2,10 @@ package wasm
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"slices"
 
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
@@ -20,7 +23,7 @@ var Functions = native.Functions{
 		}
 		return native.AsJSON(code.outline)
 	},
-	"wasmInstantiate": instantiate, "wasmClose": ofInstance(closeInstance), "wasmCall": ofInstance(callExport),
+	"wasmFind": find, "wasmInstantiate": instantiate, "wasmClose": ofInstance(closeInstance), "wasmCall": ofInstance(callExport),
 	"wasmGrow": ofInstance(grow), "wasmSave": ofInstance(save), "wasmGlobal": ofInstance(accessGlobal),
 	"wasmTable": ofInstance(accessTable),
 }
@@ -75,6 +78,20 @@ type instance struct {
 	// initial has the tables of functions as they were at first.
 	initial [][]uintptr
 	fatal   any // what the engine has panicked with, while this instance waited for it
+}
+
+// find returns the name under which the deploy has imported a module with the given bytes, or nil.
+// See cli/jsbuild/embedded.go.
+func find(c *native.Call) (any, error) {
+	hash := sha256.New()
+	for part := range slices.Chunk(c.Bytes(0), pageBytes) {
+		hash.Write(part)
+		c.Yield()
+	}
+	if name := "sha256:" + hex.EncodeToString(hash.Sum(nil)); c.Guest.(Host).Imported(name) != nil {
+		return name, nil
+	}
+	return nil, nil
 }
 
 func codeOf(c *native.Call) (*Code, error) {
