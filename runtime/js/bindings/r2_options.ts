@@ -49,7 +49,11 @@ function quoted(etag: string | undefined): string[] | undefined {
 export function conditionOf(onlyIf: GetOptions['onlyIf']): Condition | undefined {
   if (!onlyIf) return undefined;
   if (onlyIf instanceof Headers) {
-    const etags = (name: string): string[] | undefined => onlyIf.get(name)?.split(/\s*,\s*/);
+    const etags = (name: string): string[] | undefined =>
+      onlyIf
+        .get(name)
+        ?.split(',')
+        .map((part) => part.trim());
     const time = (name: string): number | undefined => timeOf(onlyIf.get(name));
     return {
       match: etags('if-match'),

@@ -1,5 +1,6 @@
 // Shows any value as text, in the form that Node.js uses.
 
+import { splitAt } from '../core/lastmatch';
 import { host } from '../core/host';
 import { interfaces } from '../core/idl';
 import { isA } from '../core/realms';
@@ -84,7 +85,7 @@ class Inspector {
     const text = whole.slice(0, maxStringLength ?? Infinity);
     const rest = text === whole ? '' : `... ${count(whole.length - text.length, 'more character')}`;
     const long = text.length > 16 && text.length > breakLength - this.#indent - 4 && text.includes('\n');
-    const lines = long ? text.split(/(?<=\n)/) : [text];
+    const lines = long ? splitAt(text, /(?<=\n)/) : [text];
     return lines.map((line) => this.#paint(quote(line), 'string')).join(` +${this.#newline()}  `) + rest;
   }
 

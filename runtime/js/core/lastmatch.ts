@@ -1,5 +1,7 @@
 // RegExp.$1 and its relatives, which the engine lacks.
 
+let kept: unknown[] | undefined;
+
 /** Returns the array in which the engine keeps the last match. See quickjs/regexp.go. */
 export function offerLastMatch(): unknown[] {
   const [Pattern, { exec }] = [RegExp, RegExp.prototype];
@@ -25,5 +27,32 @@ export function offerLastMatch(): unknown[] {
   offer('lastParen $+', (match) => match.slice(1).pop());
   offer('leftContext $`', (match) => match.input.slice(0, match.index));
   offer("rightContext $'", (match) => match.input.slice(match.index + match[0].length));
+  kept = last;
   return last;
+}
+
+// The library's literals leave the last match alone, but other patterns don't. That includes the
+// copies that split and matchAll make of a literal, so the library uses these functions instead.
+
+/** Calls a function, and restores the app's last match. */
+export function unrecorded<T>(f: () => T): T {
+  if (!kept) return f();
+  const { 0: match, 1: pattern } = kept;
+  const result = f();
+  kept[0] = match;
+  kept[1] = pattern;
+  return result;
+}
+
+export const splitAt = (text: string, pattern: RegExp): string[] => unrecorded(() => text.split(pattern));
+
+/** Is like matchAll, for a literal that never matches the empty string. */
+export function* matchesIn(text: string, literal: RegExp): Generator<RegExpExecArray> {
+  for (let at = 0; ; ) {
+    literal.lastIndex = at;
+    const match = literal.exec(text);
+    if (!match) return;
+    at = literal.lastIndex;
+    yield match;
+  }
 }

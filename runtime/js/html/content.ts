@@ -1,5 +1,6 @@
 // What handlers get. As at Cloudflare, texts and values of attributes keep their entities.
 
+import { matchesIn } from '../core/lastmatch';
 import type { Callback } from '../core/context';
 import { isResponse, Response } from '../http';
 import { isReadableStream } from '../streams';
@@ -59,7 +60,7 @@ export class Tag {
   }
 
   get attributes(): Attribute[] {
-    this.#attributes ??= Array.from(this.raw.slice(this.name.length + 1).matchAll(attributePattern), (m) => ({
+    this.#attributes ??= Array.from(matchesIn(this.raw.slice(this.name.length + 1), attributePattern), (m) => ({
       name: m[1],
       value: m[2] ?? m[3] ?? m[4] ?? '',
       raw: m[0],

@@ -1,5 +1,6 @@
 // One document on its way through the handlers.
 
+import { matchesIn } from '../core/lastmatch';
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { Comment, type Content, Element, EndTag, type Markup, markupOf, Tag, Text } from './content';
@@ -99,7 +100,7 @@ export class Rewriting {
 
   *#doctype(raw: string): Steps {
     const [, name, kind = ''] = /^<!doctype\s*([^\s>]+)?\s*(public|system)?/i.exec(raw)!;
-    const ids = Array.from(raw.matchAll(/"([^"]*)"|'([^']*)'/g), (m) => m[1] ?? m[2]);
+    const ids = Array.from(matchesIn(raw, /"([^"]*)"|'([^']*)'/g), (m) => m[1] ?? m[2]);
     const [publicId = null, systemId = null] = kind.toLowerCase() === 'system' ? [null, ...ids] : ids;
     for (const { handlers } of this.#open[0].rules)
       yield handlers.doctype?.({ name: name?.toLowerCase() ?? null, publicId, systemId });

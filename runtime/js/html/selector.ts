@@ -1,5 +1,6 @@
 // The selectors that can be decided when a start tag arrives.
 
+import { splitAt, unrecorded } from '../core/lastmatch';
 import type { Tag } from './content';
 
 export type Matcher = (tag: Tag) => boolean;
@@ -22,7 +23,7 @@ const operators: Record<string, (value: string, wanted: string) => boolean> = {
   '': () => true,
   '=': (value, wanted) => value === wanted,
   '|=': (value, wanted) => `${value}-`.startsWith(`${wanted}-`),
-  '~=': (value, wanted) => wanted !== '' && value.split(/\s+/).includes(wanted),
+  '~=': (value, wanted) => wanted !== '' && splitAt(value, /\s+/).includes(wanted),
   '^=': (value, wanted) => wanted !== '' && value.startsWith(wanted),
   '$=': (value, wanted) => wanted !== '' && value.endsWith(wanted),
   '*=': (value, wanted) => wanted !== '' && value.includes(wanted),
@@ -44,7 +45,7 @@ export function parseSelector(given: string): Matcher {
 
   function take(pattern: RegExp): RegExpExecArray | null {
     pattern.lastIndex = at;
-    const match = pattern.exec(text);
+    const match = unrecorded(() => pattern.exec(text));
     at += match?.[0].length ?? 0;
     return match;
   }

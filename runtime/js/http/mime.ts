@@ -1,5 +1,7 @@
 // Media types, as the MIME Sniffing and Fetch standards read them.
 
+import { matchesIn } from '../core/lastmatch';
+
 export interface MediaType {
   /** The type and the subtype in lower case, such as text/plain. */
   essence: string;
@@ -17,7 +19,7 @@ export function parseMediaType(text: string): MediaType | undefined {
   if (!head || !isToken(head[1]!) || !isToken(head[2]!)) return undefined;
   const parameters = new Map<string, string>();
   const rest = text.slice(head[0].length).replace(/[\t\n\r ]+$/, '');
-  for (const [, name, quoted, plain] of rest.matchAll(/;[\t\n\r ]*([^;=]*)(?:="((?:[^"\\]|\\.?)*)[^;]*|=([^;]*))?/gs)) {
+  for (const [, name, quoted, plain] of matchesIn(rest, /;[\t\n\r ]*([^;=]*)(?:="((?:[^"\\]|\\.?)*)[^;]*|=([^;]*))?/gs)) {
     const value = quoted?.replace(/\\(.)/gs, '$1') ?? (plain?.replace(/[\t\n\r ]+$/, '') || undefined);
     const valid = value !== undefined && isToken(name!) && /^[\t -~\x80-\xff]*$/.test(value);
     if (valid && !parameters.has(name!.toLowerCase())) parameters.set(name!.toLowerCase(), value);

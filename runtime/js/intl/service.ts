@@ -56,7 +56,7 @@ const optionsOf = {
 export type Kind = keyof typeof optionsOf;
 
 const namesOf = Object.fromEntries(
-  Object.entries(optionsOf).map(([kind, names]) => [kind, `localeMatcher ${names}`.split(/\s+/)]),
+  Object.entries(optionsOf).map(([kind, names]) => [kind, `localeMatcher ${names}`.match(/\S+/g)!]),
 );
 
 /** The default time zone, unless it is UTC. See local.ts. */

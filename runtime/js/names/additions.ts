@@ -1,5 +1,6 @@
 // The exports that work, by module. Larger ones have files of their own, which load on demand.
 
+import { splitAt } from '../core/lastmatch';
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { loadModule } from '../core/modules';
@@ -23,7 +24,7 @@ const moreConstants = (module: Exports, more: Exports): Exports => ({ constants:
 
 function dns(): Exports {
   const codes = `ADDRGETNETWORKPARAMS BADFAMILY BADFLAGS BADHINTS BADNAME BADQUERY BADRESP BADSTR CANCELLED DESTRUCTION FILE
-    FORMERR LOADIPHLPAPI NOMEM NONAME NOTINITIALIZED`.split(/\s+/);
+    FORMERR LOADIPHLPAPI NOMEM NONAME NOTINITIALIZED`.match(/\S+/g)!;
   return { ...Object.fromEntries(codes.map((code) => [code, `E${code}`])), EOF: 'EOF', getDefaultResultOrder: () => 'verbatim' };
 }
 
@@ -37,7 +38,7 @@ function transcode(source: Uint8Array, from: string, to: string): Buffer {
 }
 
 function unescapeBuffer(text: string, decodeSpaces = false): Buffer {
-  const parts = (decodeSpaces ? text.replaceAll('+', ' ') : text).split(/%([0-9a-f]{2})/i);
+  const parts = splitAt(decodeSpaces ? text.replaceAll('+', ' ') : text, /%([0-9a-f]{2})/i);
   return Buffer.concat(parts.map((part, n) => encode(part, n % 2 ? 'hex' : 'latin1')));
 }
 

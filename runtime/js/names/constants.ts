@@ -1,9 +1,10 @@
 // The numbers of Linux and OpenSSL, as Node.js has them on x64.
 
+import { matchesIn } from '../core/lastmatch';
 import { constants } from '../fs/constants';
 
 function table(text: string): Record<string, number> {
-  return Object.fromEntries(Array.from(text.matchAll(/(\w+)=(\S+)/g), ([, name, value]) => [name, Number(value)]));
+  return Object.fromEntries(Array.from(matchesIn(text, /(\w+)=(\S+)/g), ([, name, value]) => [name, Number(value)]));
 }
 
 const dlopen = table(`RTLD_LAZY=1 RTLD_NOW=2 RTLD_GLOBAL=256 RTLD_LOCAL=0 RTLD_DEEPBIND=8`);

@@ -30,10 +30,9 @@ export const throwing: Names = {
   readline: 'clearScreenDown',
   'readline/promises': 'Readline',
   repl: 'REPLServer Recoverable isValidSyntax start writer',
-  stream: 'compose',
   tls: 'convertALPNProtocols createSecurePair getCiphers',
   trace_events: 'createTracing',
-  util: 'MIMEParams MIMEType diff setTraceSigInt transferableAbortController transferableAbortSignal',
+  util: 'diff setTraceSigInt transferableAbortController transferableAbortSignal',
   v8: `DefaultDeserializer DefaultSerializer Deserializer Serializer cachedDataVersionTag getCppHeapStatistics
     getHeapCodeStatistics getHeapSnapshot isStringOneByteRepresentation queryObjects setFlagsFromString
     setHeapSnapshotNearHeapLimit stopCoverage takeCoverage`,

@@ -4,6 +4,7 @@ import { extendModule, loadModule, offeredModules, offerModule } from '../core/m
 import standIn, { lacks } from '../node/lacking';
 import { additions, type Exports } from './additions';
 import { throwing, unset } from './gaps';
+import './weakref';
 
 declare function require(path: string): Exports;
 

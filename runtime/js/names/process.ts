@@ -25,7 +25,7 @@ function cpuUsage({ user, system }: Usage = { user: 0, system: 0 }): Usage {
 
 function resourceUsage(): object {
   const uncounted = `systemCPUTime sharedMemorySize unsharedDataSize unsharedStackSize minorPageFault majorPageFault swappedOut
-    fsRead fsWrite ipcSent ipcReceived signalsCount voluntaryContextSwitches involuntaryContextSwitches`.split(/\s+/);
+    fsRead fsWrite ipcSent ipcReceived signalsCount voluntaryContextSwitches involuntaryContextSwitches`.match(/\S+/g)!;
   const maxRSS = host.processMemory()[0] / 1024;
   return { userCPUTime: host.processCPU(), maxRSS, ...Object.fromEntries(uncounted.map((name) => [name, 0])) };
 }

@@ -1,23 +1,26 @@
 // The further exports of node:stream, and the further methods of its classes.
 
 import type { Callback } from '../core/context';
-import type { AbortSignal } from '../events';
 import { abortError, checkFunction, nodeError } from '../node/errors';
-import { Readable } from '../node/stream';
+import streams, { Readable } from '../node/stream';
 import { addAbortSignal, Closable, fail } from '../node/stream_base';
 import { finished } from '../node/stream_finished';
-
-type Options = { signal?: AbortSignal };
+import { compose, duplexFrom } from './compose';
+import { abortable, type Options, operators, resultsOf } from './operators';
 
 /** Returns the first chunk for which a function has the wanted result, in an array. */
-async function search(stream: Readable, f: Callback, wanted: boolean, { signal }: Options = {}): Promise<unknown[]> {
-  checkFunction('fn', f);
-  if (signal) addAbortSignal(signal, stream);
-  for await (const chunk of stream) if (Boolean(await f(chunk, { signal })) === wanted) return [chunk];
+async function search(stream: Readable, f: Callback, wanted: boolean, options?: Options): Promise<unknown[]> {
+  for await (const { chunk, value } of resultsOf(stream, f, options)) if (Boolean(value) === wanted) return [chunk];
   return [];
 }
 
-Object.assign(Readable.prototype, {
+Object.assign(streams.Duplex, { from: duplexFrom });
+
+Object.assign(Readable.prototype, operators, {
+  compose(this: Readable, next: unknown, options?: Options): Readable {
+    return abortable(compose(this, next), options);
+  },
+
   async find(this: Readable, f: Callback, options?: Options): Promise<unknown> {
     return (await search(this, f, true, options))[0];
   },
@@ -72,6 +75,7 @@ Object.assign(Closable.prototype, {
 });
 
 export default {
+  compose,
   destroy: (stream: Closable, error: unknown = abortError()) => void stream.destroy(error),
   isDestroyed: (stream?: Closable) => (typeof stream?.on === 'function' ? Boolean(stream.destroyed) : null),
 };

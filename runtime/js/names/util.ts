@@ -1,5 +1,6 @@
 // The further exports of node:util.
 
+import { matchesIn } from '../core/lastmatch';
 import { console, format } from '../console';
 import type { AbortSignal } from '../events';
 import { Buffer } from '../node/buffer';
@@ -7,6 +8,7 @@ import { checkInteger, checkString } from '../node/errors';
 import { listen } from '../node/events';
 import types from '../node/types';
 import { parseArgs } from './arguments';
+import { MIMEParams, MIMEType } from './mime';
 
 declare function require(path: './constants'): typeof import('./constants');
 
@@ -14,7 +16,7 @@ function parseEnv(text: string): object {
   checkString('content', text);
   const assignment = /^[ \t]*(?:export )?([^\s#=]+)[ \t]*=[ \t]*(?:(["'`])(.*?)\2|([^#\n]*))/gms;
   return Object.fromEntries(
-    Array.from(text.replaceAll('\r', '').matchAll(assignment), ([, name, quote, quoted, bare]) => [
+    Array.from(matchesIn(text.replaceAll('\r', ''), assignment), ([, name, quote, quoted, bare]) => [
       name,
       quote === '"' ? quoted.replaceAll('\\n', '\n') : (quoted ?? bare.trim()),
     ]),
@@ -52,6 +54,8 @@ const tests: Record<string, (value: unknown) => boolean> = {
 
 export default {
   ...tests,
+  MIMEParams,
+  MIMEType,
   aborted: (signal: AbortSignal) =>
     new Promise<void>((resolve) => (signal.aborted ? resolve() : listen(signal, 'abort', resolve))),
   getSystemErrorName,

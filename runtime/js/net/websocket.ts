@@ -71,7 +71,13 @@ dialing.dial = (given, protocols) => {
 
 fetching.upgrade = async (url, list, signal) => {
   signal?.throwIfAborted();
-  const [connection, answer] = open(socketURL(url), headerValue(list, 'sec-websocket-protocol')?.split(/\s*,\s*/) ?? [], list);
+  const [connection, answer] = open(
+    socketURL(url),
+    headerValue(list, 'sec-websocket-protocol')
+      ?.split(',')
+      .map((part) => part.trim()) ?? [],
+    list,
+  );
   const unwatch = signal && onAbort(signal, () => connection.close());
   const [status, received, body] = await answer.finally(() => {
     unwatch?.();

@@ -70,7 +70,7 @@ const exported: Record<string, unknown> = {
 const missing = `Certificate DiffieHellman DiffieHellmanGroup ECDH X509Certificate argon2 argon2Sync checkPrime checkPrimeSync
 createDiffieHellman createDiffieHellmanGroup createECDH decapsulate encapsulate generatePrime generatePrimeSync getCipherInfo
 getDiffieHellman privateEncrypt publicDecrypt secureHeapUsed setEngine setFips`;
-for (const name of missing.split(/\s/)) {
+for (const name of missing.match(/\S+/g)!) {
   exported[name] = function unavailable(): never {
     throw absent(name);
   };

@@ -1,5 +1,6 @@
 // KeyObject, and the many ways in which the functions of node:crypto take keys.
 
+import { matchesIn } from '../core/lastmatch';
 import { host } from '../core/host';
 import { isBufferSource } from '../core/idl';
 import { type Buffer, wrap } from './buffer';
@@ -143,7 +144,7 @@ export function secretBytes(key: unknown, encoding?: string): Bytes {
 
 /** Returns the first key of a text that has the type, or from which a key of that type follows. */
 function readPEM(text: string, type: 'public' | 'private'): Described {
-  for (const [, label, body] of text.matchAll(/-----BEGIN ([A-Z ]+)-----(.*?)-----END \1-----/gs)) {
+  for (const [, label, body] of matchesIn(text, /-----BEGIN ([A-Z ]+)-----(.*?)-----END \1-----/gs)) {
     if (label!.startsWith('ENCRYPTED') || body!.includes(',ENCRYPTED')) throw encrypted();
     const format = (Object.keys(labels) as KeyFormat[]).find((name) => labels[name] === label);
     if (!format || (type === 'private' && !label!.includes('PRIVATE'))) continue;

@@ -12,7 +12,7 @@ export function lacks(module: string, names: string): Record<string, Callback> {
     function lacking() {
       throw nodeError(Error, 'ERR_METHOD_NOT_IMPLEMENTED', `wasmatrix lacks ${name} of node:${module}`);
     };
-  return Object.fromEntries(names.split(/\s+/).map((name) => [name, absent(name)]));
+  return Object.fromEntries(names.match(/\S+/g)!.map((name) => [name, absent(name)]));
 }
 
 const functions: Record<string, string | undefined> = {

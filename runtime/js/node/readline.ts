@@ -1,5 +1,6 @@
 // node:readline, for the lines of a stream. There is no terminal.
 
+import { splitAt } from '../core/lastmatch';
 import { EventEmitter, listen } from './events';
 import { lacks } from './lacking';
 import { Readable } from './stream';
@@ -18,7 +19,7 @@ class Interface extends EventEmitter {
     this.#stops = [
       listen(this.input, 'error', (error) => this.emit('error', error)),
       listen(this.input, 'data', (chunk) => {
-        const lines = (rest + decoder.write(chunk)).split(/\r?\n|\r(?!$)/);
+        const lines = splitAt(rest + decoder.write(chunk), /\r?\n|\r(?!$)/);
         rest = lines.pop()!;
         for (const line of lines) this.emit('line', line);
       }),

@@ -1,5 +1,6 @@
 import { callable } from './callable';
 import type { Callback } from '../core/context';
+import { isReadableStream, readableOf } from '../streams/readable-stream';
 import { checkFunction, checkInteger } from './errors';
 import events, { initEmitter } from './events';
 import { addAbortSignal, Closable, type Done, highWaterMarks, Stream } from './stream_base';
@@ -90,6 +91,8 @@ function duplexPair(): Duplex[] {
   });
 }
 
+const ofWeb = (value: unknown) => (isReadableStream(value) ? readableOf(value) : undefined);
+
 const stream = callable('Stream', Stream, initEmitter);
 Object.defineProperty(Closable.prototype, 'constructor', { value: stream });
 
@@ -113,10 +116,11 @@ export default Object.assign(stream, {
   promises,
   addAbortSignal,
   duplexPair,
-  isReadable: (value?: Readable): boolean => value?.readable === true,
+  isReadable: (value?: Readable): boolean => value?.readable === true || ofWeb(value)?.state === 'readable',
   isWritable: (value?: Writable): boolean => value?.writable === true,
-  isErrored: (value?: Closable): boolean => Boolean(value?.errored),
-  isDisturbed: (value?: Readable): boolean => Boolean(value?._readableState?.dataEmitted || value?.readableAborted),
+  isErrored: (value?: Closable): boolean => Boolean(value?.errored) || ofWeb(value)?.state === 'errored',
+  isDisturbed: (value?: Readable): boolean =>
+    Boolean(value?._readableState?.dataEmitted || value?.readableAborted || ofWeb(value)?.disturbed),
   getDefaultHighWaterMark: (objectMode: boolean): number => highWaterMarks[objectMode ? 'objects' : 'bytes'],
 
   setDefaultHighWaterMark(objectMode: boolean, value: number): void {

@@ -20,6 +20,7 @@ export interface Options extends Partial<Record<Method, Callback> & Record<Flag,
   encoding?: string;
   defaultEncoding?: string;
   signal?: AbortSignal;
+  captureRejections?: boolean;
   allowHalfOpen?: boolean;
   readable?: boolean;
   writable?: boolean;
@@ -96,6 +97,10 @@ export class Closable extends Stream {
     done(error);
   }
 
+  [Symbol.for('nodejs.rejection')](error: unknown): void {
+    this.destroy(error);
+  }
+
   get destroyed(): boolean {
     return stateOf(this)?.destroyed ?? false;
   }
@@ -127,7 +132,7 @@ function update(stream: Stream, fields: Partial<State>): void {
 
 /** Finishes the constructor of a stream that has its states. */
 export function initStream(stream: Closable, options: Options, methods: Method[]): void {
-  initEmitter(stream);
+  initEmitter(stream, options);
   for (const name of ['construct', 'destroy', ...methods] as const) {
     if (typeof options[name] === 'function') Reflect.set(stream, `_${name}`, options[name]);
   }

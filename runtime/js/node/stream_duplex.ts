@@ -1,3 +1,4 @@
+import { nextTick } from '../core/ticks';
 import { notImplemented } from './errors';
 import { type Done, initStream, type Options } from './stream_base';
 import { later, Readable, ReadableState, readWhenConstructed } from './stream_readable';
@@ -54,8 +55,9 @@ export class Transform extends Duplex {
     this._transform(chunk, encoding, (error, result) => {
       if (error) return done(error);
       if (result !== undefined && result !== null) this.push(result);
-      if (this._writableState.ended || reading.ended || reading.length === before || reading.length < reading.highWaterMark)
-        done();
+      // An endless source must not keep the event end from being emitted.
+      if (reading.ended) nextTick(done);
+      else if (this._writableState.ended || reading.length === before || reading.length < reading.highWaterMark) done();
       else this[held] = done;
     });
   }

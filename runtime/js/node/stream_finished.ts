@@ -1,8 +1,9 @@
 import type { AbortSignal } from '../events';
 import { nextTick } from '../core/ticks';
+import { isReadableStream, type ReadableStream, readableOf } from '../streams/readable-stream';
 import { abortError, checkFunction, invalidType, nodeError } from './errors';
 import { listen } from './events';
-import type { Done, Stream } from './stream_base';
+import { type Done, Stream } from './stream_base';
 
 export interface Sides {
   readable?: boolean;
@@ -12,6 +13,7 @@ export interface Sides {
 
 /** Calls done once, when a stream has ended or failed. The result removes the listeners. */
 export function finished(stream: Stream & Sides, options: Sides, done: Done): () => void {
+  if (isReadableStream(stream)) return finished(eventsOf(stream), options, done);
   if (typeof stream?.on !== 'function') throw invalidType('stream', 'an instance of Stream', stream);
   checkFunction('callback', done);
   const { _readableState: reading, _writableState: writing } = stream;
@@ -22,7 +24,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
     writes && options.writable !== false && !(stream as { writableFinished?: boolean }).writableFinished && !writing?.finished;
   // The stream's own clean-up may still fail, so its close counts if it is sure to come.
   const ignoresSide = (reads && options.readable === false) || (writes && options.writable === false);
-  const closes = state?.autoDestroy && state.emitClose && !ignoresSide;
+  let closes = state?.autoDestroy && state.emitClose && !ignoresSide;
   let called = false;
   const settle = (error?: unknown): void => {
     if (called) return;
@@ -39,6 +41,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   const stops = [
     listen(stream, 'end', () => {
       toEnd = false;
+      closes &&= !reading?.destroyed; // old packages set that themselves, and never close
       check();
     }),
     listen(stream, 'finish', () => {
@@ -57,4 +60,17 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
     called = true;
     for (const stop of [...stops, stopSignal]) stop?.();
   };
+}
+
+/** Returns an emitter for the end of a stream of the web, which stays unlocked. */
+function eventsOf(stream: ReadableStream): Stream {
+  const [web, events] = [readableOf(stream), new Stream().on('error', () => {})];
+  const earlier = web.onEnd;
+  const emit = (): void => nextTick(() => events.emit(web.state === 'errored' ? 'error' : 'close', web.storedError));
+  if (web.state !== 'readable') emit();
+  web.onEnd = () => {
+    earlier?.();
+    emit();
+  };
+  return events;
 }

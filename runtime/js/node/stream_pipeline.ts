@@ -4,7 +4,7 @@ import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
 import { abortError, nodeError } from './errors';
 import { listen } from './events';
-import type { Closable, Sink } from './stream_base';
+import { Closable, type Done, type Sink } from './stream_base';
 import { finished } from './stream_finished';
 import { type Readable, readableFrom } from './stream_readable';
 import { duplexFromWeb, readableFromWeb, writableFromWeb } from './stream_web';
@@ -14,9 +14,9 @@ export interface PipelineOptions {
   end?: boolean;
 }
 
-const isStream = (value: unknown): value is Closable => typeof (value as Closable | undefined)?.on === 'function';
+export const isStream = (value: unknown): value is Closable => typeof (value as Closable | undefined)?.on === 'function';
 
-function fromWeb(stage: unknown): unknown {
+export function fromWeb(stage: unknown): unknown {
   if (stage instanceof ReadableStream) return readableFromWeb(stage);
   if (stage instanceof WritableStream) return writableFromWeb(stage);
   const isPair = stage instanceof TransformStream || Object(stage).readable instanceof ReadableStream;
@@ -40,16 +40,30 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
     stopSignal?.();
     if (error) {
       controller.abort();
-      for (const stream of streams) stream.destroy?.(error);
-    }
-    nextTick(() => done(error || undefined, result));
+      destroyAll(streams, error, () => done(error, result));
+    } else nextTick(() => done(undefined, result));
   };
   const { signal } = options;
   const stopSignal = signal && listen(signal, 'abort', () => settle(abortError(signal)));
-  const watch = (stream: Closable, readable: boolean, writable: boolean): void => {
-    streams.push(stream);
+  // A function that throws in its loop aborts its source first. That must not hide its own error,
+  // so the abort waits for the last stage.
+  let aborted: unknown;
+  let last: Done | undefined;
+  const expect = (feedsFunction = false): Done => {
+    const report: Done = (error) => {
+      if (report === last) {
+        last = undefined;
+        settle(error ?? aborted);
+      } else if (last && feedsFunction && (error as Error | undefined)?.name === 'AbortError') aborted = error;
+      else settle(error);
+    };
     open++;
-    finished(stream, { readable, writable }, settle);
+    last = report;
+    return report;
+  };
+  const watch = (stream: Closable, readable: boolean, writable: boolean, next?: unknown): void => {
+    streams.push(stream);
+    finished(stream, { readable, writable }, expect(typeof next === 'function'));
   };
 
   let previous: unknown;
@@ -59,23 +73,30 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
     if (typeof stage === 'function') {
       previous = n === 0 ? stage({ signal: controller.signal }) : stage(previous, { signal: controller.signal });
       if (!isLast) continue;
-      open++;
-      consume(previous).then(
+      if (Symbol.asyncIterator in Object(previous)) {
+        const output = readableFrom(previous as AsyncIterable<unknown>);
+        watch(output, true, false);
+        nextTick(() => output._readableState.flowing ?? output.resume()); // unless the caller reads it
+        previous = output;
+        continue;
+      }
+      const report = expect();
+      Promise.resolve(previous).then(
         (value) => {
           result = value;
-          settle();
+          report();
         },
-        (error) => settle(error ?? abortError()),
+        (error) => report(error ?? abortError()),
       );
     } else if (n === 0) {
-      if (isStream(stage)) watch(stage, true, false);
+      if (isStream(stage)) watch(stage, true, false, stages[1]);
       previous = stage;
     } else {
       const source = isStream(previous) ? (previous as Readable) : readableFrom(previous as Iterable<unknown>);
       if (source !== previous) watch(source, true, false);
       // The output of the process has no end.
       const end = !isLast || (options.end !== false && typeof (stage as Sink).end === 'function');
-      if (end) watch(stage as Closable, !isLast, true);
+      if (end) watch(stage as Closable, !isLast, true, stages[n + 1]);
       previous = source.pipe(stage as Sink, { end });
     }
   }
@@ -83,9 +104,19 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
   return previous;
 }
 
-/** Waits for the result of the last function, which is a promise or an iterable. */
-async function consume(result: unknown): Promise<unknown> {
-  if (!(Symbol.asyncIterator in Object(result))) return result;
-  for await (const _ of result as AsyncIterable<unknown>);
-  return undefined;
+/** Calls done when the targets have closed, so that it can delete an incomplete file. */
+function destroyAll(streams: Closable[], error: unknown, done: () => void): void {
+  let open = 1;
+  const closed = (): unknown => --open === 0 && done();
+  for (const stream of streams) {
+    // After an AbortError, a server can still answer its request. A client's response gets no error,
+    // because its request would emit that, too.
+    if ('_consuming' in stream) stream.destroy(Reflect.get(stream, 'method') ? abortError() : undefined);
+    else stream.destroy?.(error);
+    const state = stream._writableState;
+    if (stream.destroy !== Closable.prototype.destroy || !state?.emitClose || state.closed) continue;
+    open++;
+    stream.once('close', closed);
+  }
+  nextTick(closed);
 }

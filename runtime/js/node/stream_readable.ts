@@ -23,6 +23,10 @@ export class ReadableState extends State {
   /** The reader has found too little, and waits for the event readable. */
   needReadable = false;
   emittedReadable = false;
+  /** It stays set until the next tick, so a listener that adds itself again waits for new data. */
+  readableListening = false;
+  /** pause was called after the last resume. */
+  paused = false;
   readingMore = false;
   resumeScheduled = false;
   decoder: StringDecoder | null = null;
@@ -60,6 +64,7 @@ export class Readable extends Closable {
     const state = this._readableState;
     state.reading = false;
     if (chunk === null) end(this);
+    else if (state.ended && !state.objectMode && !(chunk as Buffer | undefined)?.length) return false;
     else if (state.ended) fail(this, nodeError(Error, 'ERR_STREAM_PUSH_AFTER_EOF', 'stream.push() after EOF'));
     else if (state.destroyed || state.errored) return false;
     else add(this, chunk, encoding, false);
@@ -76,14 +81,16 @@ export class Readable extends Closable {
 
   read(size?: number): unknown {
     const state = this._readableState;
-    if (size !== undefined && size > state.highWaterMark && !state.objectMode) state.highWaterMark = size;
+    if (size !== undefined && size > state.highWaterMark && !state.objectMode)
+      state.highWaterMark = 2 ** Math.ceil(Math.log2(size));
+    const mayEnd = size !== 0 || state.ended; // filling the buffer must not end a paused stream
     if (size !== 0) state.emittedReadable = false;
     const after = state.length - available(state, size);
-    if (state.needReadable || after === 0 || after < state.highWaterMark) fill(this, size === 0);
+    if (state.needReadable || state.length === 0 || after < state.highWaterMark) fill(this, size === 0);
     const count = available(state, size);
     const chunk = count > 0 ? take(state, count) : null;
     if (state.length === 0 || (chunk === null && size !== 0)) state.needReadable = !state.ended;
-    if (state.length === 0 && state.ended && !state.endEmitted) nextTick(() => emitEnd(this));
+    if (mayEnd && state.length === 0 && state.ended && !state.endEmitted) nextTick(() => emitEnd(this));
     if (chunk !== null && !state.errorEmitted && !state.closeEmitted) emitData(this, chunk);
     return chunk;
   }
@@ -100,8 +107,8 @@ export class Readable extends Closable {
     super.on(name, listener);
     const state = this._readableState;
     if (name === 'data' && state.flowing !== false) this.resume();
-    if (name === 'readable' && !state.endEmitted && this.listenerCount(name) === 1) {
-      Object.assign(state, { flowing: false, needReadable: true, emittedReadable: false });
+    if (name === 'readable' && !state.endEmitted && (!state.readableListening || state.flowing)) {
+      Object.assign(state, { readableListening: true, flowing: false, needReadable: true, emittedReadable: false });
       if (state.length > 0) announce(this);
       else if (!state.reading) nextTick(() => this.read(0));
     }
@@ -110,17 +117,19 @@ export class Readable extends Closable {
 
   override removeListener(name: string | symbol, listener: Callback): this {
     super.removeListener(name, listener);
-    if (name !== 'readable') return this;
-    nextTick(() => {
-      if (this.listenerCount('readable') > 0) return;
-      if (this.listenerCount('data') > 0) this.resume();
-      else if (!this._readableState.flowing) this._readableState.flowing = null;
-    });
+    if (name === 'readable') nextTick(() => stopListening(this));
+    return this;
+  }
+
+  override removeAllListeners(...name: [name?: string | symbol]): this {
+    super.removeAllListeners(...name);
+    if (this._readableState?.readableListening) nextTick(() => stopListening(this));
     return this;
   }
 
   resume(): this {
     const state = this._readableState;
+    state.paused = false;
     if (state.flowing) return this;
     state.flowing = this.listenerCount('readable') === 0;
     if (state.resumeScheduled) return this;
@@ -136,6 +145,7 @@ export class Readable extends Closable {
   }
 
   pause(): this {
+    this._readableState.paused = true;
     if (this._readableState.flowing === false) return this;
     this._readableState.flowing = false;
     this.emit('pause');
@@ -143,7 +153,7 @@ export class Readable extends Closable {
   }
 
   isPaused(): boolean {
-    return this._readableState.flowing === false;
+    return this._readableState.paused || this._readableState.flowing === false;
   }
 
   override pipe<T extends Sink>(target: T, options?: { end?: boolean }): T {
@@ -264,6 +274,15 @@ export function readWhenConstructed(stream: Readable): void {
   if (stream._construct) stream.once(constructed, () => stream._readableState.needReadable && readMore(stream));
 }
 
+/** Returns to the event data after the last listener for readable has gone. */
+function stopListening(stream: Readable): void {
+  const state = stream._readableState;
+  if (stream.listenerCount('readable') > 0) return;
+  state.readableListening = false;
+  if (stream.listenerCount('data') > 0) stream.resume();
+  else if (!state.flowing) state.flowing = null;
+}
+
 /** Asks the implementation for more, if it can be asked. */
 function fill(stream: Readable, onlyIfRoom: boolean): void {
   const state = stream._readableState;
@@ -319,7 +338,8 @@ function add(stream: Readable, given: unknown, encoding: string | undefined, fir
     fail(stream, invalidType('chunk', 'of type string or an instance of Buffer, TypedArray, or DataView', given));
     return;
   }
-  const chunk = state.objectMode ? given : convert(state, given, encoding, first);
+  const chunk =
+    state.objectMode && !(state.decoder && ArrayBuffer.isView(given)) ? given : convert(state, given, encoding, first);
   const size = state.objectMode ? 1 : (chunk as Buffer).length;
   if (size > 0 && state.flowing && state.length === 0 && !state.sync && stream.listenerCount('data') > 0) {
     emitData(stream, chunk);
@@ -387,7 +407,7 @@ function readMore(stream: Readable): void {
 
 function drained(stream: Readable, target: Sink): void {
   const state = stream._readableState;
-  if (state.awaitDrain.delete(target) && state.awaitDrain.size === 0 && state.pipes.length > 0) stream.resume();
+  if (state.awaitDrain.delete(target) && state.awaitDrain.size === 0 && stream.listenerCount('data') > 0) stream.resume();
 }
 
 function emitEnd(stream: Readable & { allowHalfOpen?: boolean; writable?: boolean; end?(): void }): void {

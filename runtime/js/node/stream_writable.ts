@@ -209,6 +209,7 @@ function advance(stream: Writable): void {
   if (!isOpen() || !state.ending || state.finalCalled || state.buffered.length > 0) return;
   state.finalCalled = true;
   callHook(stream, stream._final ?? ((done: Done) => done()), [], (error) => {
+    if (!error && !state.destroyed) stream.emit('prefinish');
     if (!error) return nextTick(() => emitFinish(stream));
     fail(stream, error);
     state.abandon();

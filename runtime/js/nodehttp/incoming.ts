@@ -94,7 +94,7 @@ export function initIncoming(message: IncomingMessage, socket: Socket): void {
 /** Only the first value of these headers counts. */
 const single = new Set(
   `age authorization content-length content-type etag expires from host if-modified-since if-unmodified-since
-  last-modified location max-forwards proxy-authorization referer retry-after server user-agent`.split(/\s+/),
+  last-modified location max-forwards proxy-authorization referer retry-after server user-agent`.match(/\S+/g)!,
 );
 
 function merged(list: string[]): Fields {

@@ -19,7 +19,7 @@ const replacements: Record<string, unknown> = {};
 export function replacementOf(name: string, file: string): unknown {
   if (name === 'better-sqlite3') return loadModule('wasmatrix:better-sqlite3');
   if (name !== 'bcrypt' && name !== 'bcryptjs') return undefined;
-  const dir = new RegExp(`.*/node_modules/${name}(?=/)`).exec(file)?.[0] ?? directoryOf(file);
+  const dir = /.*\/node_modules\/bcrypt(js)?(?=\/)/.exec(file)?.[0] ?? directoryOf(file);
   const major = Number.parseInt(packageAround(dir)?.version ?? '', 10);
   replacements[dir] ??= (loadModule('wasmatrix:bcrypt') as Callback)(name, major);
   return replacements[dir];

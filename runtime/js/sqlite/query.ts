@@ -1,5 +1,7 @@
 // What the text of a statement says. The voters can't describe one without running it.
 
+import { matchesIn } from '../core/lastmatch';
+
 const token = /--.*|\/\*[\s\S]*?(?:\*\/|$)|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|\?\d*|[:@$]?[\w$\x80-\uffff]+|[();=]/g;
 const verbs = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
 /** The pragmas that answer when they are set. */
@@ -22,7 +24,7 @@ export class Query {
   constructor(source: string) {
     const words = this.#words;
     let [depth, end, hasMore, text] = [0, source.length, false, source];
-    for (const { 0: word, index } of source.matchAll(token)) {
+    for (const { 0: word, index } of matchesIn(source, token)) {
       if (word[0] === '-' || word[0] === '/' || (word === ';' && (words.length === 0 || index > end))) continue;
       hasMore = index > end;
       if (hasMore) break;

@@ -24,6 +24,8 @@ export abstract class Readable<R> {
   reader: Reader<R> | undefined;
   /** How many bytes the stream has in all, if that is known. */
   length: number | undefined;
+  /** It is called when the stream closes or fails. Only node:stream sets it. */
+  declare onEnd?: () => void;
 
   protected readonly queue = new Queue<R>();
   protected closeRequested = false;
@@ -85,6 +87,7 @@ export abstract class Readable<R> {
     this.source = undefined;
     this.state = 'errored';
     this.storedError = error;
+    this.onEnd?.();
     this.reader?.closed.reject(error);
     this.reader?.failRequests(error);
   }
@@ -112,6 +115,7 @@ export abstract class Readable<R> {
   protected finish(): void {
     this.source = undefined;
     this.state = 'closed';
+    this.onEnd?.();
     this.reader?.closed.resolve();
     if (this.reader && !this.reader.byob) this.reader.closeRequests();
   }

@@ -54,12 +54,15 @@ test('RegExp has the parts of the last successful match', () => {
   assert.equal('ab'.replace(/(b)/, () => RegExp.$1.toUpperCase()), 'aB');
 });
 
-test('neither the library nor a change of the result affects the last match', () => {
+test('neither the library nor a change of the result affects the last match', async () => {
   const pattern = /(\w)(\d)/g;
   pattern.lastIndex = 2;
   pattern.exec('a1 b2 c3').shift();
   new Blob([], { type: 'text/plain' });
   new Headers({ name: ' value ' });
   new Request('http://a.test/', { method: 'REPORT' });
+  const route = new URLPattern('http://a.test/:id');
+  assert.ok(route.test('http://a.test/1') && route.exec('http://a.test/1'));
+  await new Response('', { headers: { 'Content-Type': 'text/plain; charset=utf-8' } }).blob();
   assert.deepEqual([RegExp.$1, RegExp.$2, RegExp.lastMatch, pattern.lastIndex], ['b', '2', 'b2', 5]);
 });

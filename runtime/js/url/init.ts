@@ -1,5 +1,6 @@
 // The components of a URL or of a pattern, and their normal forms.
 
+import { unrecorded } from '../core/lastmatch';
 import { usvString } from '../core/idl';
 import { type Component, compile, escapePattern } from './component';
 import { host, type Part } from './host';
@@ -80,7 +81,7 @@ export function compileAs(encoding: Encoding, pattern: string, ignoreCase = fals
 }
 
 export function matchesSpecialScheme({ expression }: Component): boolean {
-  return !expression || [...defaultPorts.keys()].some((scheme) => expression.test(scheme));
+  return !expression || [...defaultPorts.keys()].some((scheme) => unrecorded(() => expression.test(scheme)));
 }
 
 /** Adds what the base URL contributes. The components of a URL also get their normal form. */

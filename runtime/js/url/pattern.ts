@@ -1,3 +1,4 @@
+import { unrecorded } from '../core/lastmatch';
 import { dictionary, usvString } from '../core/idl';
 import type { Component } from './component';
 import {
@@ -87,14 +88,14 @@ export class URLPattern {
     for (const name of names) {
       const { expression, names: groups } = this.#components[name];
       const text = values[name] ?? '';
-      const found = expression?.exec(text) ?? [text, text];
+      const found = (expression && unrecorded(() => expression.exec(text))) ?? [text, text];
       result[name] = { input: text, groups: Object.fromEntries(groups.map((group, i) => [group, found[i + 1]])) };
     }
     return result;
   }
 
   #matches(values: Init): boolean {
-    return names.every((name) => this.#components[name].expression?.test(values[name] ?? '') ?? true);
+    return unrecorded(() => names.every((name) => this.#components[name].expression?.test(values[name] ?? '') ?? true));
   }
 }
 

@@ -61,7 +61,44 @@ async function useStreams() {
   old.emit('end');
   await disposed[Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')]();
   show(await wrapped.toArray(), disposed.errored.name);
+  show((await new WeakRef({ kept: true })).deref());
+  await composeStreams();
+  await refuseUpload();
 }
+
+async function composeStreams() {
+  const { compose, Duplex, PassThrough, Readable, promises } = require('node:stream');
+  async function* double(source) {
+    for await (const chunk of source) yield `${chunk}`.repeat(chunk === 'bad' ? -1 : 2);
+  }
+  const joined = (stream) => stream.toArray().then((chunks) => chunks.join(''), (error) => error.name);
+  show(await joined(compose(new PassThrough(), double).end('a')), await joined(compose(Readable.from(['bad']), double)));
+  show((await joined(Readable.from(Array(100).fill('a')).compose(double))).length, await joined(Duplex.from(Promise.resolve('b'))));
+  await promises.pipeline(['c'], compose(double, async (source) => show(await joined(Readable.from(source)))));
+  let release;
+  const meet = (n, { signal }) => (n === 1 ? new Promise((resolve) => (release = resolve)) : (release(signal.aborted), n));
+  show(await joined(Readable.from([1, 2, 3]).map(meet, { concurrency: 2 })));
+  show(await joined(Readable.from([1]).filter(Boolean, { signal: AbortSignal.abort() })));
+}
+
+// A failed pipeline closed the connection, so the client got no answer.
+async function refuseUpload() {
+  const [http, { pipeline, Writable }] = [require('node:http'), require('node:stream')];
+  const server = http.createServer((request, response) => {
+    const full = new Writable({ write: (_chunk, _encoding, done) => done(new Error('full')) });
+    pipeline(request, full, () => response.writeHead(413).end());
+  });
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const upload = http.request({ host: '127.0.0.1', port: server.address().port, method: 'POST' });
+  show((await new Promise((resolve) => upload.on('response', resolve).on('error', resolve).write('a'))).statusCode);
+  upload.destroy();
+  server.close().closeAllConnections();
+}
+
+const mime = new util.MIMEType('Text/HTML; Charset="utf-8"; a=1; a=2');
+mime.subtype = 'Plain';
+mime.params.set('name', 'a "b"');
+show(mime, mime.essence, [...mime.params], mime.params.get('none') === null, outcome(() => new util.MIMEType('text')));
 
 new hooks.PerformanceObserver((list, observer) => {
   show(list.getEntries().map((entry) => entry.name));

@@ -176,3 +176,58 @@ test('streams convert to and from those of the web', async () => {
   assert.ok(source.destroyed);
   await assert.rejects(text(Readable.fromWeb(new ReadableStream({ pull: (c) => c.error(new RangeError('x')) }))), RangeError);
 });
+
+// The listener was called again at once, so the missing bytes never arrived.
+test('a reader that waits for more bytes lets other tasks run', async () => {
+  const stream = new PassThrough();
+  stream.write('a');
+  setImmediate(() => stream.write('b'));
+  let tries = 0;
+  const got = await new Promise(function read(resolve) {
+    const chunk = stream.read(2);
+    if (chunk || ++tries > 10) resolve(chunk);
+    else stream.once('readable', () => read(resolve));
+  });
+  assert.equal(`${got}`, 'ab');
+});
+
+test('an empty stream does not end while it is paused', async () => {
+  const stream = new Readable({ read: () => (stream.push(null), stream.push('')) }).resume().pause();
+  await tick();
+  assert.equal(stream.readableEnded, false);
+  await once(stream.resume(), 'end');
+});
+
+test('a stream flows again after its other readers have left', async () => {
+  const [first, second] = [Readable.from(['a', 'b']), Readable.from(['a', 'b'])];
+  const full = first.on('data', Date.now).pipe(new Writable({ highWaterMark: 1, write() {} }));
+  second.on('readable', Date.now).on('data', Date.now);
+  await tick();
+  await Promise.all([finished(first.unpipe(full)), finished(second.removeAllListeners('readable'))]);
+});
+
+test('a pipeline returns the output of its last generator', async () => {
+  async function* double(source) {
+    for await (const chunk of source) yield chunk + chunk;
+  }
+  assert.equal(await text(withCallback(Readable.from(['a', 'b']), double, () => {})), 'aabb');
+});
+
+test("a pipeline reports the error of a generator, and not the abort of the generator's source", async () => {
+  async function* parse(source) {
+    for await (const chunk of source) yield JSON.parse(chunk);
+  }
+  const source = new PassThrough();
+  source.write('{');
+  assert.equal(await pipeline(source, parse, sink([])).catch((error) => error.name), 'SyntaxError');
+});
+
+// The fetch of undici relies on these.
+test('finished and the predicates take a stream of the web', async () => {
+  const facts = (stream) => [Stream.isReadable(stream), Stream.isDisturbed(stream), Stream.isErrored(stream)];
+  const [good, bad] = [Imported.from(['a']), new Imported({ start: (controller) => controller.error('lost') })];
+  assert.deepEqual(facts(good), [true, false, false]);
+  await Promise.all([finished(good), finished(good), text(good)]);
+  assert.equal(await finished(bad).catch(String), 'lost');
+  assert.deepEqual([facts(good), facts(bad)], [[false, true, false], [false, false, true]]);
+});

@@ -1,0 +1,27 @@
+// The target of a WeakRef must last until the microtasks have run, but the engine frees it with its
+// last reference. undici's fetch would lose its response.
+
+import { nextTick } from '../core/ticks';
+
+const [kept, { deref }, enqueue] = [new Set<unknown>(), WeakRef.prototype, queueMicrotask];
+
+function keep(target: unknown): void {
+  if (kept.size === 0) enqueue(() => nextTick(() => kept.clear()));
+  kept.add(target);
+}
+
+globalThis.WeakRef = new Proxy(WeakRef, {
+  construct(type, args, subclass): object {
+    keep(args[0]);
+    return Reflect.construct(type, args, subclass);
+  },
+});
+
+Object.assign(WeakRef.prototype, {
+  constructor: WeakRef,
+  deref(this: unknown): unknown {
+    const target = deref.call(this);
+    keep(target);
+    return target;
+  },
+});
