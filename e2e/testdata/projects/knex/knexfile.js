@@ -1,0 +1,6 @@
+module.exports = {
+  client: 'better-sqlite3',
+  connection: { filename: './db.sqlite' },
+  useNullAsDefault: true,
+  migrations: { loadExtensions: ['.js', '.mjs'] },
+};

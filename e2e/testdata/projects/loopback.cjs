@@ -1,0 +1,8 @@
+// Makes a server listen on a free port of 127.0.0.1, and print its URL.
+const { Server } = require('node:net');
+
+const { listen } = Server.prototype;
+Server.prototype.listen = function (...args) {
+  this.once('listening', () => console.log(`serving http://127.0.0.1:${this.address().port}/`));
+  return listen.call(this, 0, '127.0.0.1', ...args.filter((arg) => typeof arg === 'function'));
+};
