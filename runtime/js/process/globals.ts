@@ -17,6 +17,9 @@ process.env = new Proxy(process.env, {
 });
 setLocalZone(process.env.TZ);
 
+// The fetch of undici calls this. Observers get no entries for resources.
+Object.assign(Reflect.get(globalThis, 'performance'), { markResourceTiming(): void {} });
+
 // Some apps send the text of a function to browsers, which lack the bundler's helper for names.
 const setName = '((f,value)=>Object.defineProperty(f,"name",{value,configurable:true}))';
 const { toString: textOf } = Function.prototype;
