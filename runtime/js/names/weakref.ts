@@ -5,6 +5,11 @@ import { nextTick } from '../core/ticks';
 
 const [kept, { deref }, enqueue] = [new Set<unknown>(), WeakRef.prototype, queueMicrotask];
 
+const Plain = WeakRef;
+
+/** Returns a function that gives the target until its last reference has gone, even in this task. */
+export const weakly = <T extends object>(target: T): (() => T | undefined) => deref.bind(new Plain(target));
+
 function keep(target: unknown): void {
   if (kept.size === 0) enqueue(() => nextTick(() => kept.clear()));
   kept.add(target);

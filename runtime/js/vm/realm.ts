@@ -1,5 +1,6 @@
 // A realm whose global variables are the properties of an object.
 
+import { weakly } from '../names/weakref';
 import { host } from '../core/host';
 import { startTimer } from '../core/timers';
 
@@ -112,9 +113,9 @@ let collectAt = leastGarbage;
 function retain(anchor: object): void {
   if (retained.push(anchor) !== collectAt) return;
   startTimer(() => {
-    const all = retained.splice(0).map((one) => new WeakRef(one));
+    const all = retained.splice(0).map(weakly);
     host.vmCollect();
-    retained = all.flatMap((one) => one.deref() ?? []);
+    retained = all.flatMap((one) => one() ?? []);
     collectAt = 2 * retained.length + leastGarbage;
   }, 0);
 }
