@@ -333,7 +333,9 @@ func (b *bank) checkSecretURLs() {
 			return contains(answer(http.DefaultClient.Do(r)), status)
 		})
 		prints(b.t, b.leader, logged, "logs", "--status", status, "bank")
-		prints(b.t, b.leader, logged, "routes", "bank.test/")
+		if status != "503" { // maintenance is no failure of the route
+			prints(b.t, b.leader, logged, "routes", "bank.test/")
+		}
 	}
 	send(b.leader, "500", "/hook/n1/[secret]")
 	send(b.agent, "500", "/hook/agent/[secret]")

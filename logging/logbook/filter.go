@@ -125,7 +125,8 @@ func foldASCII(to, from []byte) []byte {
 }
 
 func (f *filter) onlyNotable() bool {
-	return f.level == Error || f.GetSlow() || f.GetStatus() == 5 || f.GetStatus() >= 500
+	const maintenance = 503 // such answers are routine
+	return f.level == Error || f.GetSlow() || f.GetStatus() == 5 || f.GetStatus() >= 500 && f.GetStatus() != maintenance
 }
 
 // hasSource reports whether the entries of a source count. Gaps of a whole track have no name.
