@@ -4,11 +4,8 @@ package chaos
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -28,18 +25,18 @@ func (a *album) newestRestore() (*pb.Restore, error) {
 }
 
 // awaitPhase waits until a restore other than the previous one has at least reached a phase.
-func (a *album) awaitPhase(previous *pb.Restore, phase pb.Restore_Phase) (r *pb.Restore) {
+func (a *album) awaitPhase(previous *pb.Restore, phase pb.Restore_Phase) *pb.Restore {
 	a.t.Helper()
-	rig.Wait(a.t, "the restore", 5*time.Minute, func() (err error) {
-		for last := (*pb.Restore)(nil); ; last = r { // phases are shorter than the pauses of Wait
-			r, err = a.newestRestore()
-			reached := r.GetRestoreId() != previous.GetRestoreId() && r.GetPhase() >= phase
-			if err != nil || reached || proto.Equal(r, last) {
-				return cmp.Or(err, rig.Want(fmt.Sprint(phase, " of ", r), reached, true))
-			}
+	look := time.Tick(5 * time.Millisecond) // phases are shorter than the pauses of rig.Wait
+	for began := time.Now(); ; <-look {
+		r, err := a.newestRestore()
+		if r.GetRestoreId() != previous.GetRestoreId() && r.GetPhase() >= phase {
+			return r
 		}
-	})
-	return r
+		if time.Since(began) > 5*time.Minute {
+			a.t.Fatalf("the restore has not reached %v: %v, %v", phase, r, err)
+		}
+	}
 }
 
 // interrupt kills the command and the leader when a restore has reached one of some phases. It
