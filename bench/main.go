@@ -112,6 +112,8 @@ var figures = []figure{
 	{"apps/script/memory", runMoreScripts},
 	{"apps/script/large", deployLargeBundle},
 	{"apps/script/node", serveExpress},
+	{"apps/project/deploy", redeployProjects},
+	{"apps/project/bundle", compareProjectToBundle},
 	{"apps/first", startFirstApp},
 	{"apps/update", updateApps},
 	{"apps/dev", editInDev},

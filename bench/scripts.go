@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
 // writeScript writes a version of an app in TypeScript. It contains Hono, Preact and Zod.
@@ -79,14 +81,7 @@ func runMoreScripts(b *bench) {
 	}
 	usage := func() float64 {
 		settle(130 * time.Second) // an idle node collects its garbage every two minutes
-		// RSS lacks the pages of snapshots that no guest maps.
-		const sum = `{ awk '/RssAnon/ { print $2 * 1024 }' status; find fd -lname '/memfd:*' -exec stat -L -c '%b * %B' {} +; } |
-			awk '{ sum += NF == 3 ? $1 * $3 : $1 } END { print sum }'`
-		bytes, err := strconv.ParseFloat(strings.TrimSpace(runIn(b, fmt.Sprint("/proc/", c.Any().PID()), "sh", "-c", sum)), 64)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return bytes / mib
+		return ownMemory(b, c.Any())
 	}
 	start("0", writeScript)
 	first := usage()
@@ -99,6 +94,18 @@ func runMoreScripts(b *bench) {
 		start(fmt.Sprint("large", n), writeScript)
 	}
 	report(b, "the same with Hono, Preact and Zod", (usage()-small)/moreApps, 5, "MiB")
+}
+
+// ownMemory returns the MiB of a node that no file backs.
+func ownMemory(b *bench, n *rig.Node) float64 {
+	// RSS lacks the pages of snapshots that no guest maps.
+	const sum = `{ awk '/RssAnon/ { print $2 * 1024 }' status; find fd -lname '/memfd:*' -exec stat -L -c '%b * %B' {} +; } |
+		awk '{ sum += NF == 3 ? $1 * $3 : $1 } END { print sum }'`
+	bytes, err := strconv.ParseFloat(strings.TrimSpace(runIn(b, fmt.Sprint("/proc/", n.PID()), "sh", "-c", sum)), 64)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return bytes / mib
 }
 
 // deriveKeys compares a whole request to a script with the function alone.
