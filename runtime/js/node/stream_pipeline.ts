@@ -104,7 +104,7 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
   return previous;
 }
 
-/** Calls done when the targets have closed, so that it can delete an incomplete file. */
+/** Calls done when the written files have closed, so that it can delete them. Other targets may never close. */
 function destroyAll(streams: Closable[], error: unknown, done: () => void): void {
   let open = 1;
   const closed = (): unknown => --open === 0 && done();
@@ -114,7 +114,7 @@ function destroyAll(streams: Closable[], error: unknown, done: () => void): void
     if ('_consuming' in stream) stream.destroy(Reflect.get(stream, 'method') ? abortError() : undefined);
     else stream.destroy?.(error);
     const state = stream._writableState;
-    if (stream.destroy !== Closable.prototype.destroy || !state?.emitClose || state.closed) continue;
+    if (!('fd' in stream) || stream.destroy !== Closable.prototype.destroy || !state?.emitClose || state.closed) continue;
     open++;
     stream.once('close', closed);
   }

@@ -231,3 +231,13 @@ test('finished and the predicates take a stream of the web', async () => {
   assert.equal(await finished(bad).catch(String), 'lost');
   assert.deepEqual([facts(good), facts(bad)], [[false, true, false], [false, false, true]]);
 });
+
+test('an aborted pipeline does not wait for a target that has stalled', async () => {
+  for (const target of [new TransformStream().writable, new Writable({ construct() {} })]) {
+    const controller = new AbortController();
+    const result = pipeline(Readable.from(['a']), target, { signal: controller.signal }).catch((error) => error.name);
+    await tick();
+    controller.abort();
+    assert.equal(await result, 'AbortError');
+  }
+});
