@@ -18,3 +18,10 @@ func TestContextsAreFreedUnlessTheyAreInUse(t *testing.T) {
 			assert(all.filter((one) => one.deref()).length < 25 && kept() === '1');
 		})()`)
 }
+
+func TestContextWithMuchDataIsFreedSoon(t *testing.T) {
+	t.Parallel()
+	run(t, `import vm from 'node:vm'; import assert from 'node:assert';
+		const ref = new WeakRef(vm.runInNewContext('Array', { data: new ArrayBuffer(5 << 20) }));
+		setTimeout(() => assert(!ref.deref()), 1)`)
+}

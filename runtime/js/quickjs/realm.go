@@ -6,15 +6,15 @@ import "bytes"
 type Work func(*Engine) Value
 
 // NewRealm creates another global object with its own built-in classes. It returns an array of the
-// realm's address and that object. The realm lasts as long as one of its functions does.
+// realm's address, that object and the heap's size. A realm lasts as long as one of its functions.
 func (e *Engine) NewRealm() Value {
 	realm := uint64(uint32(e.call(jsNewContext, e.runtime)))
 	if realm == 0 {
 		return e.do(jsThrowOutOfMemory)
 	}
-	both := []Value{Number(float64(realm)), Value(e.call(jsGetGlobalObject, realm))}
+	all := []Value{Number(float64(realm)), Value(e.call(jsGetGlobalObject, realm)), Number(float64(e.allocated()))}
 	e.call(jsFreeContext, realm)
-	return e.withValues(both, func(at uint64) Value { return e.do(jsNewArrayFrom, uint64(len(both)), at) })
+	return e.withValues(all, func(at uint64) Value { return e.do(jsNewArrayFrom, uint64(len(all)), at) })
 }
 
 // RunIn runs a script in the realm at an address. Zero stands for the first realm.
@@ -40,8 +40,8 @@ func (e *Engine) isRealm(at uint32) bool {
 	return ok && bytes.Equal(other, pointer)
 }
 
-// Collect frees the objects and realms that nothing refers to. It returns undefined.
+// Collect frees the objects and realms that nothing refers to. It returns the heap's size.
 func (e *Engine) Collect() Value {
 	e.collect()
-	return Undefined
+	return Number(float64(e.allocated()))
 }

@@ -9,8 +9,9 @@ type Key = string | symbol;
 
 declare module '../core/host' {
   interface Host {
-    vmCreate(): [address: number, global: Global];
-    vmCollect(): void;
+    vmCreate(): [address: number, global: Global, heapBytes: number];
+    /** Returns the bytes that are left in the heap. */
+    vmCollect(): number;
     /** Throws if a script has a syntax error. */
     vmCheck(file: string, source: string): void;
     /** The address of the process's own realm is 0. */
@@ -30,10 +31,12 @@ export class Realm {
 
   /** Without a sandbox, the global object stands for itself. */
   constructor(sandbox?: object) {
-    [this.#address, this.global] = host.vmCreate();
+    const [address, global, heapBytes] = host.vmCreate();
+    this.#address = address;
+    this.global = global;
     this.#sandbox = sandbox ?? this.global;
     this.anchor = this.global.Object;
-    retain(this.anchor);
+    retain(this.anchor, heapBytes);
     equip(this.global);
     this.#builtIn = new Set(Reflect.ownKeys(this.global));
   }
@@ -78,7 +81,10 @@ export class Realm {
       const value = Reflect.get(to, key);
       return value === this.#sandbox ? this.global : value; // as for `window`
     };
-    const set = (value: unknown): void => void Reflect.set(to, key, value);
+    function set(this: object, value: unknown): void {
+      const inherits = Object.prototype.isPrototypeOf.call(from, this); // then it gets its own property
+      Reflect.set(to, key, value, inherits ? this : to);
+    }
     const enumerable = Object.prototype.propertyIsEnumerable.call(to, key);
     if (Reflect.defineProperty(from, key, { get, set, enumerable, configurable: true })) this.#shared.set(key, get);
   }
@@ -108,14 +114,18 @@ function equip(global: Global): void {
 // freed only at the start of a task, when no microtask waits.
 let retained: object[] = [];
 const leastGarbage = 16;
+const leastGarbageBytes = 4 << 20;
 let collectAt = leastGarbage;
+let collectAtBytes = leastGarbageBytes;
 
-function retain(anchor: object): void {
-  if (retained.push(anchor) !== collectAt) return;
+function retain(anchor: object, heapBytes: number): void {
+  if (retained.push(anchor) < collectAt && heapBytes < collectAtBytes) return;
+  [collectAt, collectAtBytes] = [Infinity, Infinity]; // one timer is enough
   startTimer(() => {
     const all = retained.splice(0).map(weakly);
-    host.vmCollect();
+    const alive = host.vmCollect();
     retained = all.flatMap((one) => one() ?? []);
     collectAt = 2 * retained.length + leastGarbage;
+    collectAtBytes = alive + Math.max(alive / 4, leastGarbageBytes);
   }, 0);
 }

@@ -31,3 +31,6 @@ throws(() => vm.runInContext('1', {}), { code: 'ERR_INVALID_ARG_TYPE' });
 const script = new vm.Script('var seen = (seen ?? 0) + 1; new Error().stack', { filename: 'a.js', lineOffset: 2 });
 for (const stack of [script.runInThisContext(), script.runInContext(box), script.runInContext(box)]) match(stack, /a\.js:3:/);
 same([globalThis.seen, box.seen, vm.compileFunction('return a + count', ['a'], { parsingContext: box })(1)], [1, 2, 3]);
+
+const heirs = [1, 2].map((declared) => vm.createContext(Object.assign(Object.create(box), { declared })));
+same([...heirs, box].map((one) => vm.runInContext('declared', one)), [1, 2, 11]);
