@@ -2,6 +2,7 @@
 // so the events come from its own calls of the host. Handlers don't load this file.
 
 import { type Callback, carry } from '../core/context';
+import { report as reportUncaught } from '../core/errors';
 import type { AbortSignal } from '../events';
 import { Buffer } from '../node/buffer';
 import { checkFunction, checkInteger, invalidType } from '../node/errors';
@@ -51,7 +52,11 @@ class FSWatcher extends EventEmitter {
     const encoding = this.#options.encoding ?? 'utf8';
     for (const [kind, name] of this.#waiting.splice(0)) {
       const bytes = Buffer.from(name);
-      if (watchers.has(this)) this.emit('change', kind, encoding === 'buffer' ? bytes : bytes.toString(encoding));
+      try {
+        if (watchers.has(this)) this.emit('change', kind, encoding === 'buffer' ? bytes : bytes.toString(encoding));
+      } catch (error) {
+        reportUncaught(error);
+      }
     }
   });
 

@@ -15,7 +15,7 @@ type Result = { chunk: unknown; value: unknown };
 
 /** Yields the results of a function in the order of the chunks. Several calls may run at once. */
 export function resultsOf(source: Readable, f: Callback, options?: Options): AsyncGenerator<Result> {
-  const [concurrency, controller] = [options?.concurrency ?? 1, new AbortController()];
+  const [concurrency, controller] = [Math.floor(options?.concurrency ?? 1), new AbortController()];
   checkFunction('fn', f);
   checkInteger('options.concurrency', concurrency, 1, Number.MAX_SAFE_INTEGER);
   const abort = (): void => controller.abort();

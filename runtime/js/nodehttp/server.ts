@@ -101,7 +101,8 @@ class Client implements Listener {
     const { server, socket } = this;
     const request = beginMessage(new server._options.IncomingMessage(socket), head);
     if (socket._handle?.tellsScheme) {
-      Reflect.set(socket, 'encrypted', request.headers['x-forwarded-proto'] === 'https' || undefined);
+      const [scheme] = String(request.headers['x-forwarded-proto']).split(','); // the first is the client's
+      Reflect.set(socket, 'encrypted', scheme.trim().toLowerCase() === 'https' || undefined);
     }
     if (head.method === 'CONNECT' || (head.upgrade && server.listenerCount('upgrade') > 0)) {
       this.#handOver(request);

@@ -31,7 +31,7 @@ func TestSocketOfAProjectIsEncryptedForHTTPS(t *testing.T) {
 			return
 		}
 		defer process.Post(live.Terminate, 0)
-		for _, scheme := range []string{"https", "http"} {
+		for _, scheme := range []string{"https", "http", "HTTPS , http", "http, https"} {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)
 			r.Header.Set("X-Forwarded-Proto", scheme)
 			if err := process.Serve(t.Context(), recorder{httptest.NewRecorder()}, r); err != nil {
@@ -43,7 +43,7 @@ func TestSocketOfAProjectIsEncryptedForHTTPS(t *testing.T) {
 		Source:   `require('node:http').createServer((q, r) => r.end(console.log(q.socket.encrypted))).listen(1)`,
 		Settings: script.Settings{Project: true}, Spec: runtime.Spec{Process: process},
 	})
-	if want := "true\nundefined\n"; output != want {
+	if want := "true\nundefined\ntrue\nundefined\n"; output != want {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }

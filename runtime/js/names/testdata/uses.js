@@ -77,7 +77,7 @@ async function composeStreams() {
   await promises.pipeline(['c'], compose(double, async (source) => show(await joined(Readable.from(source)))));
   let release;
   const meet = (n, { signal }) => (n === 1 ? new Promise((resolve) => (release = resolve)) : (release(signal.aborted), n));
-  show(await joined(Readable.from([1, 2, 3]).map(meet, { concurrency: 2 })));
+  show(await joined(Readable.from([1, 2, 3]).map(meet, { concurrency: '2.5' })));
   show(await joined(Readable.from([1]).filter(Boolean, { signal: AbortSignal.abort() })));
 }
 
