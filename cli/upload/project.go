@@ -79,7 +79,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 		}
 	}
 	if len(replaced) > 0 { // process.loadEnvFile throws without its file
-		file, err := packEmpty(c, replaced)
+		file, err := p.packReplacements(c, replaced, req.Spec)
 		if err != nil {
 			return packed, err
 		}

@@ -84,16 +84,44 @@ func (p *project) replacedEnvFiles(guest *pb.InstanceSpec) []string {
 	})
 }
 
-// packEmpty packs files without content.
-func packEmpty(c *client.Client, names []string) (*File, error) {
+// switchedOff returns the lines with which an env file empties the defaults that travel beside it.
+// Other lines without a value stay out, because the end of a key in Base64 looks the same.
+func (p *project) switchedOff(name string, guest *pb.InstanceSpec) ([]byte, error) {
+	variables, err := PeekAtEnvFile(p.local(name))
+	if err != nil {
+		return nil, err
+	}
+	var lines []string
+	for _, f := range p.own {
+		if base := path.Base(f.name); path.Dir(f.name) != path.Dir(name) ||
+			!strings.HasSuffix(base, "defaults") || !templateName.MatchString(base) {
+			continue
+		}
+		defaults, err := PeekAtEnvFile(p.local(f.name))
+		if err != nil {
+			return nil, err
+		}
+		for variable, value := range variables {
+			if value == "" && defaults[variable] != "" && guest.GetEnv()[variable] == "" && guest.GetSecrets()[variable] == "" {
+				lines = append(lines, variable+"=\n")
+			}
+		}
+	}
+	slices.Sort(lines)
+	return []byte(strings.Join(lines, "")), nil
+}
+
+// packReplacements packs env files without their values.
+func (p *project) packReplacements(c *client.Client, names []string, guest *pb.InstanceSpec) (*File, error) {
 	dir, err := os.MkdirTemp("", "wasmatrix-files-*")
 	if err != nil {
 		return nil, fmt.Errorf("pack the project: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it has been packed
 	for _, name := range names {
+		text, err := p.switchedOff(name, guest)
 		name = filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600)); err != nil {
+		if err := errors.Join(err, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, text, 0o600)); err != nil {
 			return nil, fmt.Errorf("pack the project: %w", err)
 		}
 	}
