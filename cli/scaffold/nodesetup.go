@@ -33,7 +33,9 @@ func (n *nodeProject) takeMigrations() {
 		if step, err = n.programOf(c); err != nil {
 			break
 		}
-		if slices.ContainsFunc(n.steps, func(other program) bool { return other.module == step.module }) {
+		if slices.ContainsFunc(n.steps, func(other program) bool {
+			return other.module == step.module && (other.migrates || slices.Equal(other.args, step.args))
+		}) {
 			return // the start script migrates
 		}
 		step.onRequest = len(all) > 1 || !step.migrates
@@ -51,10 +53,11 @@ func (n *nodeProject) takeMigrations() {
 		}
 		if line := shellLine(all[i].Args); step.onRequest {
 			n.notef("if the app needs `%s` of the script %s, run `%s` after the deploy", line, scripts[0], n.execLine(len(n.steps), step))
+			n.steps = append(n.steps, step)
 		} else {
 			n.notef("`%s` of the script %s runs once for each release", line, scripts[0])
+			n.steps = slices.Insert(n.steps, 0, step) // the other steps may need its tables
 		}
-		n.steps = append(n.steps, step)
 	}
 }
 

@@ -15,6 +15,7 @@ func TestScriptForMigrationsBecomesAStep(t *testing.T) {
 			`/app/a.db # wasmatrix exec shop.step-1 -- migrate:latest … step-1: … DB: "a" … release-step`, "count",
 		},
 		{"npm run migrate && node web", "knex migrate:latest", "exec shop.step-1 … step-1:", "step-2"},
+		{"knex seed:run && node web", "knex migrate:latest", "step-1: … migrate:latest … step-2: … seed:run", "count"},
 		{"node web", "node reset", "run `wasmatrix exec shop.step-1` … step-1: … count: 0", "# wasmatrix exec"},
 		{"node web", "knex migrate:rollback && knex migrate:latest", "count: 0 … count: 0", "# wasmatrix exec"},
 		{"node web", "prisma migrate deploy", "may lack its tables", "step-1"},
