@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
@@ -75,8 +77,26 @@ func redeployProjects(b *bench) {
 	report(b, "a project with 30,000 files: the first deploy", took[1][0], 0, "")
 	report(b, "a changed line, until it answers", again, 0, "")
 	report(b, "the same, compared to a project without packages", again.Seconds()/quantile(took[0][1:], 0.5).Seconds(), 3, "times")
-	settle(130 * time.Second) // an idle node collects its garbage every two minutes
-	report(b, "memory for those files, which it never reads", ownMemory(b, large.node)-ownMemory(b, small.node), 0, "MiB")
+	live := liveHeaps(b, small.node, large.node)
+	report(b, "live heap of the node for those files, which are never read", live[1]-live[0], 0, "MiB")
+	report(b, "resident memory, with what the upload has left free", ownMemory(b, large.node)-ownMemory(b, small.node), 0, "MiB")
+}
+
+// liveHeaps returns the MiB that idle nodes use just after they have collected their garbage, which
+// they do every two minutes.
+func liveHeaps(b *bench, nodes ...*rig.Node) []float64 {
+	least := slices.Repeat([]float64{math.Inf(1)}, len(nodes))
+	for range 130 {
+		for i, n := range nodes {
+			used, err := n.Metric("go_memstats_heap_alloc_bytes")
+			if err != nil {
+				b.Fatal(err)
+			}
+			least[i] = min(least[i], used/mib)
+		}
+		settle(time.Second)
+	}
+	return least
 }
 
 // compareProjectToBundle runs one server with Preact and Zod in both ways.
