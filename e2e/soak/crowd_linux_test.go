@@ -37,7 +37,7 @@ func TestLargeSixteenAppsFitOnRentedHosts(t *testing.T) {
 	}
 	m.deployAllInUse()
 	m.waitReady()
-	m.do(nil, "status", "--check")
+	m.wantNoProblems(0)
 
 	lost := m.cluster.Get(m.cluster.Any().Inspect("pocketbase.web").NodeName)
 	m.web.without(lost, func() {

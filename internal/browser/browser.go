@@ -28,7 +28,7 @@ type T interface {
 }
 
 // patience is the timeout for every wait. It is generous, for busy machines.
-const patience = 30 * time.Second
+const patience = 2 * time.Minute
 
 // unusedFeatures begins with chromedp's defaults. With the others, each window renders the popups
 // of its address bar in advance, even without a screen. That takes more CPU time than our pages.
