@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"runtime/debug"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -19,7 +20,7 @@ import (
 const maxOpenVolumes = 8
 
 // useVolume lets a function open a volume with the user's token, as `wasmatrix volume` does.
-func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes.Cluster) error) error {
+func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes.Cluster) error) (err error) {
 	select {
 	case v.s.disks <- struct{}{}:
 		defer func() { <-v.s.disks }()
@@ -28,8 +29,15 @@ func (v *visit) useVolume(ctx context.Context, use func(context.Context, volumes
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer func() {
+		if p := recover(); p != nil { // users can edit the tables, and net/http doesn't guard a download's goroutine
+			v.s.cfg.Log.ErrorContext(ctx, "using a volume in the console panicked", "name", v.app.GetName(),
+				"err", fmt.Sprint(p), "stack", string(debug.Stack()))
+			err = rpc.Errorf(rpc.Internal, `internal error; search this node's log for "panicked", and please report it`)
+		}
+	}()
 	var remark atomic.Value
-	err := use(ctx, volumes.Cluster{
+	err = use(ctx, volumes.Cluster{
 		Conn: userConn{v.s.cfg.Console.Conn, v.token}, Timeout: electionTimeout, Memory: v.s.cfg.Console.Memory,
 		Remark: func(format string, args ...any) { remark.Store(fmt.Sprintf(format, args...)) },
 	})

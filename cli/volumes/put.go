@@ -72,9 +72,11 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 
 // Remove deletes a file or an empty directory of a process, which stops meanwhile.
 func Remove(ctx context.Context, c Cluster, name, file string) error {
+	reading, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	d, err := findDisk(ctx, c, name)
 	if err == nil {
-		err = d.mount(ctx, 0)
+		err = d.mount(reading, 0)
 	}
 	if err != nil {
 		return err
@@ -87,6 +89,7 @@ func Remove(ctx context.Context, c Cluster, name, file string) error {
 	if database := d.catalog.Name("/" + file); database != "" {
 		return rpc.Errorf(rpc.InvalidRequest, "/%s is the database %s; delete that with `wasmatrix sql --delete`", file, database)
 	}
+	hangUp() // each mount holds all names in memory
 	return d.alone(ctx, func(ctx context.Context) error {
 		if info.Kind == files.Directory {
 			return d.failed(file, d.root.RemoveDirectory(file))

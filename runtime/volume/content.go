@@ -179,9 +179,11 @@ func (v *Volume) chunkLocked(f *file, at int64) (c *chunk, err error) {
 	}
 	delete(v.loads.current, place{f, at})
 	if c = (&chunk{file: f, at: at}); at < min(f.valid, f.size) {
-		v.mu.Unlock()
-		c.data, err = v.load(v.life, v.cfg.Read, f, at)
-		v.mu.Lock()
+		func() {
+			v.mu.Unlock()
+			defer v.mu.Lock() // after a panic, the caller's deferred Unlock must not end the node
+			c.data, err = v.load(v.life, v.cfg.Read, f, at)
+		}()
 	}
 	return c, v.addLocked(c, err)
 }
@@ -194,7 +196,7 @@ func (v *Volume) load(ctx context.Context, run Run, f *file, at int64) (data []b
 		case err != nil:
 		case r[1].Int == 0:
 			data, err = v.loadBlob(ctx, string(content))
-		case from < 0 || from+len(content) > chunkSize:
+		case from < 0 || from > chunkSize-len(content):
 			err = fmt.Errorf("file %d has an invalid page", f.number)
 		default:
 			data = overwrite(data, from, content)

@@ -9,6 +9,8 @@ import (
 const (
 	// nameMemory is about what a name takes here and in the guest's file system, in bytes.
 	nameMemory = 1 << 10
+	// nameText is how many bytes of a name and its target nameMemory includes.
+	nameText = 256
 	// dirtyCopies is how often changed contents are in memory: a batch has its own copy.
 	dirtyCopies = 2
 )

@@ -53,17 +53,18 @@ type Volume struct {
 	writing  sync.Mutex // held during the transaction of a batch
 	note     uint64     // the file with the catalog's update, or 0; see rename.go
 
-	mu       sync.Mutex // guards the fields below, and all files
-	files    map[uint64]*file
-	last     uint64
-	used     int64 // bytes
-	names    int
-	forNames *ram.Account
-	unstored changes
-	cache    cache
-	loads    loads
-	forLoads *ram.Account
-	room     room
+	mu        sync.Mutex // guards the fields below, and all files
+	files     map[uint64]*file
+	last      uint64
+	used      int64 // bytes
+	names     int
+	forNames  *ram.Account
+	longTexts int64 // the bytes beyond nameText that Open has read
+	unstored  changes
+	cache     cache
+	loads     loads
+	forLoads  *ram.Account
+	room      room
 
 	// Changes are numbered: the last one, the last one that a commit must wait for, and the last
 	// stored one.
@@ -143,9 +144,14 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 	rows, err := v.cfg.Read.rows(ctx, `SELECT dir, name, file, kind, size, modified, target FROM names JOIN files USING (file)
 		WHERE (dir, name) > (?, ?) AND kind BETWEEN 0 AND 2 AND size >= 0 AND file > 1 ORDER BY dir, name LIMIT ?`,
 		after.dir, after.text, page)
-	if err := cmp.Or(err, v.forNames.Take(ctx, int64(len(rows))*nameMemory)); err != nil {
+	var long int64
+	for _, r := range rows {
+		long += int64(max(0, len(r[1].Bytes)+len(r[6].Bytes)-nameText))
+	}
+	if err := cmp.Or(err, v.forNames.Take(ctx, int64(len(rows))*nameMemory+long)); err != nil {
 		return last, false, err
 	}
+	v.longTexts += long
 	for _, r := range rows {
 		last = name{uint64(r[0].Int), string(r[1].Bytes)}
 		s := files.Stored{
@@ -221,7 +227,7 @@ func (v *Volume) setName(n name, file uint64, more int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.unstored.names[n], v.names = file, v.names+more
-	v.forNames.Set(int64(v.names) * nameMemory)
+	v.forNames.Set(int64(v.names)*nameMemory + v.longTexts)
 	v.touchLocked(v.files[n.dir])
 	v.closed = v.changed
 }
