@@ -78,12 +78,13 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 		}
 	}
 	all := append(s.warnings(members), problem.OfNodes(status, expected)...)
-	earlier := s.problems.recent()
+	var reported problem.List
 	if s.cfg.Reported != nil { // maybe by an earlier leader
-		earlier = slices.Concat(earlier, s.cfg.Reported())
+		reported = s.cfg.Reported()
 	}
+	earlier := slices.Concat(s.problems.recent(), reported)
 	if from.lead != nil {
-		ofApps, err := s.problemsOfApps(ctx, status, earlier)
+		ofApps, err := s.problemsOfApps(ctx, status, earlier, reported)
 		if err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 	return nil
 }
 
-func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier problem.List) (problem.List, error) {
+func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier, reported problem.List) (problem.List, error) {
 	providers, providersErr := (&providerService{server: s}).ListProviders(ctx, &pb.ListProvidersRequest{})
 	routed, routesErr := s.ListRoutes(ctx, &pb.ListRoutesRequest{})
 	listed, appsErr := (&appService{server: s}).ListApps(ctx, &pb.ListAppsRequest{})
@@ -125,7 +126,7 @@ func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier 
 		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
 		s.problemsOfData(ctx, records, apps),
 	)
-	all.MutePaused(records, now)
+	all.MutePaused(records, reported, now)
 	return all, cmp.Or(providersErr, routesErr, appsErr)
 }
 

@@ -87,6 +87,8 @@ func sendMail(ctx context.Context, address string, recipients []string, m messag
 	c, err := connect(ctx, u, m.Node, roots)
 	if err == nil {
 		err = submit(c, u, m, recipients, results)
+	} else if errors.As(err, new(*tls.CertificateVerificationError)) { // the advice is first, since long errors are cut
+		err = fmt.Errorf("the certificate is invalid (replace it, or add &insecure=true to the URL to accept any): %w", err)
 	}
 	if err != nil {
 		err = cmp.Or(ctx.Err(), err)
@@ -112,10 +114,9 @@ func connect(ctx context.Context, u *url.URL, node string, roots *x509.CertPool)
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	conn, secure := raw, &tls.Config{ServerName: u.Hostname(), RootCAs: roots, MinVersion: tls.VersionTLS12}
-	if u.Scheme == "smtps" || port == "465" {
+	secure.InsecureSkipVerify = skipsVerification(u) //nolint:gosec,nolintlint // see skipsVerification
+	if beginsWithTLS(u) {
 		conn = tls.Client(raw, secure)
-	} else {
-		secure.InsecureSkipVerify = tlsIsOptional(u, ipOf(raw.RemoteAddr())) //nolint:gosec,nolintlint // see tlsIsOptional
 	}
 	c, err := smtp.NewClient(conn, u.Hostname())
 	if err != nil {
@@ -126,9 +127,14 @@ func connect(ctx context.Context, u *url.URL, node string, roots *x509.CertPool)
 
 func ipOf(tcp net.Addr) netip.Addr { return tcp.(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("") }
 
-// tlsIsOptional reports whether no password would leave this host. A server that offers no STARTTLS
-// then gets the mail anyway, so checking certificates would only shut out self-signed relays.
-func tlsIsOptional(u *url.URL, server netip.Addr) bool { return u.User == nil || server.IsLoopback() }
+// skipsVerification reports whether a URL accepts any certificate, and a declined STARTTLS. The
+// address that a name resolves to doesn't count, because DNS can be forged.
+func skipsVerification(u *url.URL) bool {
+	local := strings.EqualFold(u.Hostname(), "localhost") || net.ParseIP(u.Hostname()).IsLoopback()
+	return local && !beginsWithTLS(u) || u.Query().Get("insecure") == "true"
+}
+
+func beginsWithTLS(u *url.URL) bool { return u.Scheme == "smtps" || u.Port() == "465" }
 
 // greeting returns the name for EHLO. Strict servers want a full name that resolves, or an address.
 func greeting(ctx context.Context, node string, own netip.Addr) string {
@@ -152,8 +158,10 @@ func signIn(c *smtp.Client, u *url.URL, name string, secure *tls.Config) error {
 	}
 	if offered, _ := c.Extension("STARTTLS"); offered {
 		// Postfix also offers STARTTLS if it can't read its certificate, and then declines.
-		if err := c.StartTLS(secure); err != nil && (!isReply(err) || !secure.InsecureSkipVerify) {
+		if err := c.StartTLS(secure); err != nil && !isReply(err) {
 			return err
+		} else if err != nil && !secure.InsecureSkipVerify {
+			return fmt.Errorf("the server declines STARTTLS (repair it, or add &insecure=true to the URL to do without): %w", err)
 		}
 	}
 	if u.User == nil {

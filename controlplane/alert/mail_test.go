@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http/httptest"
 	"net/mail"
-	"net/netip"
 	"net/textproto"
 	"net/url"
 	"regexp"
@@ -63,7 +62,7 @@ func TestMailReachesTheRecipientsThatAStrictServerAccepts(t *testing.T) {
 		{"smtp://me:p%2Fw@", "LOGIN", trusted, partly},
 		{"smtps://me:p%2Fw@", "PLAIN", trusted, partly},
 		{"smtp://", "PLAIN", unknown, partly},
-		{"smtps://", "PLAIN", unknown, "(.*unknown authority){3}"},
+		{"smtps://", "PLAIN", unknown, "(.*insecure=true.*unknown authority){3}"},
 	} {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -96,8 +95,15 @@ func TestMailReachesTheRecipientsThatAStrictServerAccepts(t *testing.T) {
 	}
 }
 
-func TestPasswordForAnotherHostNeedsAValidCertificate(t *testing.T) {
-	if tlsIsOptional(&url.URL{User: url.User("me")}, netip.MustParseAddr("192.0.2.1")) {
-		t.Error("any certificate is accepted")
+func TestOnlyTheURLTurnsOffTheCheckOfCertificates(t *testing.T) {
+	for address, want := range map[string]bool{
+		"smtp://localhost": true, "smtp://me:p@127.0.0.2:25": true, "smtp://[::1]": true,
+		"smtp://example.com?to=a@example.com&insecure=true": true, "smtps://example.com?insecure=true": true,
+		"smtp://example.com": false, "smtp://me:p@localhost.example.com": false, "smtp://192.0.2.1?insecure=false": false,
+		"smtps://localhost": false, "smtp://localhost:465": false,
+	} {
+		if u, err := url.Parse(address); err != nil || skipsVerification(u) != want {
+			t.Errorf("%s: want %t (%v)", address, want, err)
+		}
 	}
 }

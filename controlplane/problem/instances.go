@@ -55,17 +55,25 @@ func OfInstances(status api.Status, records []*pb.Instance, apps []api.App) (all
 }
 
 // MutePaused turns the problems of a process into notes while a command has its volume, and until
-// the process can have started again.
-func (l List) MutePaused(records []*pb.Instance, now time.Time) {
+// the process can have started again. Reported problems stay, since a note would resolve them.
+func (l List) MutePaused(records []*pb.Instance, reported List, now time.Time) {
+	overdue := map[string]bool{} // by the name of each paused process
 	for _, i := range records {
-		if !fact.PausesProcess(i.GetSpec()) || !fact.Live(i.GetStatus()) && now.Sub(i.GetFinishedAt().AsTime()) > soon {
-			continue
+		if live := fact.Live(i.GetStatus()); fact.PausesProcess(i.GetSpec()) && (live || now.Sub(i.GetFinishedAt().AsTime()) <= soon) {
+			name := fact.DataName(i.GetSpec())
+			overdue[name] = overdue[name] || live && now.Sub(i.GetCreatedAt().AsTime()) > restoreTakes
 		}
-		name := fact.DataName(i.GetSpec())
-		if p := l.find(App, name); p != nil {
+	}
+	for name, late := range overdue {
+		switch p := l.find(App, name); {
+		case p == nil, reported.find(App, name).GetLevel() == Critical:
+		case late:
+			p.Level, p.Text = Warning, textOf("%s has been paused for over %.0f minutes for a command that uses its volume: "+
+				"find the command with `wasmatrix ps`, and stop it if it hangs", name, restoreTakes.Minutes())
+		default:
 			p.Level, p.Text = Note, name+" is paused for a command that uses its volume"
 		}
-		if p := l.find(Instance, "restarting "+name); p != nil {
+		if p := l.find(Instance, "restarting "+name); p != nil && reported.find(Instance, p.GetSubject()) == nil {
 			p.Level = Note
 		}
 	}

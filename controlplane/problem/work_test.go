@@ -91,14 +91,17 @@ func TestPlannedChangesAlertNobody(t *testing.T) {
 		all.AwaitRestarts(parse[pb.Member](`name:"n2" ` + text))
 		return all
 	}
-	exec := func(text string) (all List) {
+	exec := func(text string, seconds int64, reported ...*pb.Problem) (all List) {
 		all.Add(Critical, App, "shop.web", "", "down")
-		all.MutePaused(parse[pb.Instance](text+`spec{exec:true volume:"/" acts_for:"shop.web"}`), noon)
+		all.MutePaused(parse[pb.Instance](text+`spec{exec:true volume:"/" acts_for:"shop.web"}`), reported, time.Unix(seconds, 0))
 		return all
 	}
 	cases{
-		"during exec":     {exec(running), "note shop.web is paused.*"},
-		"after exec":      {exec(""), "critical down"},
+		"during exec":     {exec(running, 60), "note shop.web is paused.*"},
+		"after exec":      {exec("", 60), "critical down"},
+		"it was down":     {exec(running, 60, exec("", 60)...), "critical down"},
+		"a long exec":     {exec(running, 3000), "warning .*15 minutes.*"},
+		"it goes on":      {exec(running, 4000, exec(running, 3000)...), "warning .*15 minutes.*"},
 		"a clone":         {OfData(full, nil, nil), "note .*"},
 		"another uses it": {OfData(full, parse[pb.Instance](running+`grants{permissions:"sql:database:sh*"}`), nil), "warning .*"},
 		"a removed app":   {jobs(), "note .*"},
