@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// continuedWithin is how soon the next line of an error must follow.
+	// continuedWithin is how soon all lines of an error must follow the first. Ordinary output may be
+	// indented, too.
 	continuedWithin = 5 * time.Second
 	// mostOpen is how many requests of an instance may be printing errors at once.
 	mostOpen = 16
@@ -28,7 +29,7 @@ type Lines struct{ open []openError }
 type openError struct {
 	kind    pb.LogKind
 	request string
-	last    time.Time
+	began   time.Time
 	reader  errtext.Reader
 	inCall  bool // the guest's current call has written a part of it, other than an empty line
 }
@@ -40,14 +41,14 @@ func (l *Lines) Classify(e *Entry, together bool) {
 	if e.Level = cmp.Or(named, fallback); len(l.open) == 0 && e.Level != Error {
 		return
 	}
-	l.open = slices.DeleteFunc(l.open, func(o openError) bool { return e.Time.Sub(o.last) > continuedWithin })
+	l.open = slices.DeleteFunc(l.open, func(o openError) bool { return e.Time.Sub(o.began) > continuedWithin })
 	if n := slices.IndexFunc(l.open, func(o openError) bool { return o.kind == e.Kind && o.request == e.RequestID }); n >= 0 {
 		o := &l.open[n]
 		o.inCall = o.inCall && together
 		// Loggers with a buffer write several records at once. These have levels, and aren't indented.
 		oneMessage := o.inCall && e.Kind == Stderr && (named == 0 || named == fallback && named == Error && e.Text[0] != '{')
 		if part := o.reader.Next(e.Text); oneMessage || part != errtext.Unrelated && !isPaddedRecord(e.Text) {
-			e.Level, e.continues, o.last, o.inCall = Error, true, e.Time, o.inCall || len(e.Text) > 0
+			e.Level, e.continues, o.inCall = Error, true, o.inCall || len(e.Text) > 0
 			return
 		}
 		l.open = slices.Delete(l.open, n, n+1)

@@ -99,3 +99,15 @@ func FuzzSummaryIsOneLine(f *testing.F) {
 		}
 	})
 }
+
+func TestIndentedOutputDoesNotProlongAnError(t *testing.T) {
+	var lines Lines
+	began := time.Now()
+	lines.Classify(&Entry{Time: began, Kind: Stderr, Level: Warn, Text: []byte("ERROR a")}, false)
+	for after := time.Second; after < 2*continuedWithin; after += time.Second {
+		e := Entry{Time: began.Add(after), Kind: Stderr, Level: Warn, Text: []byte("  <-- GET /")}
+		if lines.Classify(&e, false); (e.Level == Error) != (after <= continuedWithin) {
+			t.Errorf("after %s, the level is %s", after, e.Level)
+		}
+	}
+}
