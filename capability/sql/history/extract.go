@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -25,6 +26,7 @@ const (
 // nothing behind. An extract that is lost is made again.
 type extract struct {
 	log   *Log
+	app   string
 	room  int64        // of the log, when the extract was made
 	bytes atomic.Int64 // of its file
 
@@ -41,8 +43,8 @@ type extract struct {
 	excerpt *excerpt
 }
 
-func (l *Log) newExtractLocked(keep bool) *extract {
-	e := &extract{log: l, room: l.cfg.Room(l.bytes), turn: make(chan struct{}, 1)}
+func (l *Log) newExtractLocked(app string, keep bool) *extract {
+	e := &extract{log: l, app: app, room: l.cfg.Room(l.bytes), turn: make(chan struct{}, 1)}
 	e.space = &workspace{dir: l.cfg.Dir, cached: extractBlocks}
 	if l.closed {
 		return e
@@ -52,11 +54,29 @@ func (l *Log) newExtractLocked(keep bool) *extract {
 		return e
 	}
 	if len(l.extracts) == mostExtracts {
-		oldest := slices.MinFunc(l.extracts, func(a, b *extract) int { return a.usedAt.Compare(b.usedAt) })
-		l.forgetLocked(func(other *extract) bool { return other == oldest })
+		spare := l.spareLocked()
+		if spare == nil {
+			return e
+		}
+		l.forgetLocked(func(other *extract) bool { return other == spare })
 	}
 	l.extracts = append(l.extracts, e)
 	return e
+}
+
+// spareLocked returns the extract that gives up its place, or nil if all are in use. It prefers the
+// app that has the most, because a running restore leaves its extract idle between calls.
+func (l *Log) spareLocked() (spare *extract) {
+	places := map[string]int{}
+	for _, e := range l.extracts {
+		places[e.app]++
+	}
+	for _, e := range l.extracts {
+		if e.users == 0 && (spare == nil || cmp.Or(places[spare.app]-places[e.app], e.usedAt.Compare(spare.usedAt)) < 0) {
+			spare = e
+		}
+	}
+	return spare
 }
 
 // useExtract finds an extract, or else takes that of create, which may be nil. It waits for the
@@ -88,34 +108,39 @@ func (e *extract) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.users, e.usedAt = e.users-1, time.Now(); e.users == 0 && !slices.Contains(l.extracts, e) {
-		l.forgotten = append(l.forgotten, e)
+		l.retireLocked(e)
 	}
 }
 
 // fits reports whether the disk has room for what the extract holds. The caller has the turn.
 func (e *extract) fits() bool {
-	blocks := int64(e.space.used)
-	if blocks <= extractBlocks || blocks*pages.BlockSize < e.bytes.Load()+segmentBytes {
-		return true
-	}
-	e.bytes.Store(blocks * pages.BlockSize)
+	grown := e.size() - e.bytes.Load()
+	return grown >= 0 && grown < segmentBytes || e.fitsExactly()
+}
+
+// fitsExactly is like fits, but also checks after a small change.
+func (e *extract) fitsExactly() bool {
 	e.log.mu.Lock()
 	defer e.log.mu.Unlock()
+	e.log.extracted += e.size() - e.bytes.Swap(e.size())
 	return e.fitsLocked()
+}
+
+// size returns the bytes of the blocks in use, or 0 if they would fit into memory.
+func (e *extract) size() int64 {
+	if blocks := int64(e.space.used) - int64(len(e.space.free)); blocks > extractBlocks {
+		return blocks * pages.BlockSize
+	}
+	return 0
 }
 
 // fitsLocked allows all extracts together as much room as the log has. That room shrinks when the
 // disk fills, and then they must not displace any segment.
 func (e *extract) fitsLocked() bool {
-	l, all := e.log, e.bytes.Load()
-	if all == 0 {
+	if e.bytes.Load() == 0 {
 		return true
 	}
-	for _, other := range l.extracts {
-		if other != e {
-			all += other.bytes.Load()
-		}
-	}
+	l, all := e.log, e.log.extracted
 	room := l.cfg.Room(l.bytes)
 	return all <= room-l.bytes || all <= room && room >= e.room
 }
@@ -134,10 +159,14 @@ func (l *Log) forgetLocked(which func(*extract) bool) {
 		if !which(e) {
 			kept = append(kept, e)
 		} else if e.users == 0 {
-			l.forgotten = append(l.forgotten, e)
+			l.retireLocked(e)
 		}
 	}
 	l.extracts = kept
+}
+
+func (l *Log) retireLocked(e *extract) {
+	l.forgotten, l.extracted = append(l.forgotten, e), l.extracted-e.bytes.Load()
 }
 
 // closeForgotten frees the files of dropped extracts. That takes long for a large one, so it
@@ -156,7 +185,6 @@ func anyExtract(*extract) bool { return true }
 
 // excerpt is an extract with chosen records.
 type excerpt struct {
-	app    string
 	after  uint64
 	chunks []chunk
 }
@@ -172,10 +200,10 @@ type chunk struct {
 // to be damaged, use gets the whole range again.
 func (l *Log) EachNeeded(ctx context.Context, app string, in Range, use func(*pb.DatabaseChange) (needed bool, _ error)) error {
 	e, err := l.useExtract(ctx,
-		func(e *extract) bool { return e.excerpt != nil && e.excerpt.app == app && e.excerpt.after == in.After },
+		func(e *extract) bool { return e.excerpt != nil && e.app == app && e.excerpt.after == in.After },
 		func() *extract {
-			e := l.newExtractLocked(true)
-			e.excerpt, e.last = &excerpt{app: app, after: in.After}, in.After
+			e := l.newExtractLocked(app, true)
+			e.excerpt, e.last = &excerpt{after: in.After}, in.After
 			return e
 		})
 	if err != nil {
@@ -183,13 +211,14 @@ func (l *Log) EachNeeded(ctx context.Context, app string, in Range, use func(*pb
 	}
 	defer e.release()
 	defer e.endTurn()
+	pass := func(c *pb.DatabaseChange) error { _, err := use(c); return err }
 	for _, c := range e.excerpt.chunks {
 		kept, ok := c.read(e.space)
-		if !ok {
-			e.excerpt.chunks, e.last = nil, in.After
-			break
+		if !ok { // use may not need the records that it has just seen, so this call can't choose any
+			l.forget(func(other *extract) bool { return other == e })
+			return l.Each(ctx, in, pass)
 		}
-		if err := kept.each(in, func(c *pb.DatabaseChange) error { _, err := use(c); return err }); err != nil {
+		if err := kept.each(in, pass); err != nil {
 			return err
 		}
 	}

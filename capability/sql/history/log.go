@@ -54,6 +54,7 @@ type Log struct {
 
 	extracts  []*extract
 	forgotten []*extract // until they are closed
+	extracted int64      // the bytes of all extracts that are kept or in use
 }
 
 // Open opens the history of a replica that will apply the entries after one. No entry up to that

@@ -42,6 +42,7 @@ type rewound struct {
 
 // Selection chooses the databases of a [Rewind].
 type Selection struct {
+	App    string // empty for a single database
 	To     time.Time
 	Needed []Key
 	// Covers reports the databases of a new rewind, which include the needed ones. If it is nil, no
@@ -62,7 +63,7 @@ func (l *Log) Rewind(ctx context.Context, s Selection, applied func() uint64) (*
 		},
 		func() (e *extract) {
 			if s.Covers != nil {
-				e = l.newExtractLocked(s.Keep)
+				e = l.newExtractLocked(s.App, s.Keep)
 				e.rewind = &Rewind{extract: e, to: s.To, covers: s.Covers}
 			}
 			return e
@@ -123,7 +124,7 @@ func (r *Rewind) note(c *pb.DatabaseChange) *rewound {
 	return d
 }
 
-// apply adds a delta. If the disk lacks room, the largest database gives up its blocks.
+// apply adds a delta. If the disk lacks room, the largest databases give up their blocks.
 func (r *Rewind) apply(d *rewound, c *pb.DatabaseChange, unused []byte) error {
 	err := applyDelta(c.GetDelta(), func(n uint64) ([]byte, error) {
 		if n >= uint64(d.delta.limit) {
@@ -134,12 +135,15 @@ func (r *Rewind) apply(d *rewound, c *pb.DatabaseChange, unused []byte) error {
 	if err != nil {
 		return err
 	}
-	for fits := r.fits(); !fits && !d.dropped; fits = len(r.space.free)*pages.BlockSize >= segmentBytes {
+	for fits := r.fits(); !fits; fits = r.fitsExactly() {
 		largest := d
 		for _, other := range r.changed {
 			if len(other.delta.slots) > len(largest.delta.slots) {
 				largest = other
 			}
+		}
+		if largest.dropped { // none has blocks left
+			break
 		}
 		largest.drop()
 	}

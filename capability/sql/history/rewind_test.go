@@ -104,6 +104,12 @@ func TestRewindWithoutRoomGivesUpTheLargestDatabase(t *testing.T) {
 			t.Errorf("with room for %d bytes, it has the large one: %v, and read %d bytes", room, rewind.Has(large), r.BytesRead()-read)
 		}
 		rewind.Close()
+		if r.Tidy(time.Now()); len(r.extracts) != 1 {
+			t.Errorf("with room for %d bytes, the rewind isn't kept", room)
+		}
+		if r.forget(anyExtract); r.extracted != 0 {
+			t.Errorf("%d bytes still count", r.extracted)
+		}
 		r.Close()
 	}
 }
@@ -127,4 +133,42 @@ func TestNeededRecordsAreReadOnce(t *testing.T) {
 	want(7, 2, 4, 6)
 	r.extracts[0].space.lines[0].block[0]++
 	want(5, 2, 3, 4, 5)
+}
+
+func TestPartlyDamagedExcerptLosesNoRecords(t *testing.T) {
+	r := newReplica(t)
+	r.commit(9)
+	for call, last := range []uint64{5, 9, 9, 9} {
+		if call == 2 {
+			r.extracts[0].excerpt.chunks[1].checksum++
+		}
+		seen := map[uint64]bool{}
+		err := r.EachNeeded(t.Context(), "shop", Range{1, last}, func(c *pb.DatabaseChange) (bool, error) {
+			first := !seen[c.GetIndex()]
+			seen[c.GetIndex()] = true
+			return first, nil
+		})
+		if err != nil || uint64(len(seen)) != last-1 {
+			t.Errorf("call %d got %v, %v", call, seen, err)
+		}
+	}
+}
+
+func TestPreviewsDisplaceNoRewindOfAnotherAppOrInUse(t *testing.T) {
+	r := newReplica(t)
+	r.commit(9)
+	s := Selection{App: "blog", To: at(1), Covers: func(Key) bool { return true }, Keep: true}
+	idle, err := r.Rewind(t.Context(), s, r.applied)
+	if err != nil {
+		t.Fatal(err)
+	}
+	idle.Close()
+	open := r.rewind(2)
+	defer open.Close()
+	for to := range uint64(mostExtracts) {
+		r.rewind(to + 3).Close()
+	}
+	if !slices.Contains(r.extracts, idle.extract) || !slices.Contains(r.extracts, open.extract) {
+		t.Error("one was displaced")
+	}
 }

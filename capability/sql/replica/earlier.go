@@ -103,7 +103,7 @@ func (c *Comparison) findChanges(
 // selection chooses some databases, and all that are named after an app, which may be empty.
 func (g *Group) selection(at time.Time, app string, some map[history.Key]int64) history.Selection {
 	return history.Selection{
-		To: at, Needed: slices.Collect(maps.Keys(some)), Keep: app != "" && !at.After(g.Now()),
+		App: app, To: at, Needed: slices.Collect(maps.Keys(some)), Keep: app != "" && !at.After(g.Now()),
 		Covers: func(k history.Key) bool {
 			_, ok := some[k]
 			return ok || app != "" && fact.NamedAfter(app, k.Name)
