@@ -108,11 +108,14 @@ func (t *translator) nameStores(all []*store, kind script.Kind, permission strin
 	for _, rule := range []func(*store) (name string, ok bool){
 		func(s *store) (name string, _ bool) {
 			for _, id := range s.ids {
-				name = cmp.Or(name, t.Earlier.Stores[id])
+				name = cmp.Or(name, t.recorded(id, permission))
 			}
 			return name, true
 		},
-		func(s *store) (string, bool) { name := t.Earlier.Stores[permission+s.binding]; return name, free(name) },
+		func(s *store) (string, bool) {
+			name := t.recorded(permission+s.binding, permission)
+			return name, free(name)
+		},
 		func(s *store) (string, bool) { return usual(s), unrecorded(permission + usual(s)) },
 		func(s *store) (string, bool) { return usual(s), usual(s) == t.File.App && unrecorded("sql:read") },
 		func(s *store) (name string, _ bool) {
@@ -132,6 +135,15 @@ func (t *translator) nameStores(all []*store, kind script.Kind, permission strin
 			}
 		}
 	}
+}
+
+// recorded returns the name that an id had before, or "". A token for the app can write the record,
+// so that must not lead to a new grant for the data of another app.
+func (t *translator) recorded(id, permission string) string {
+	if name := t.Earlier.Stores[id]; fact.NamedAfter(t.File.App, name) || slices.Contains(t.Earlier.Permissions, permission+name) {
+		return name
+	}
+	return ""
 }
 
 // assigned returns the name that the key wasmatrix gives the data or the queue of a binding, or "".

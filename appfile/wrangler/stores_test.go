@@ -23,6 +23,14 @@ func TestDataFollowsItsIDThroughEdits(t *testing.T) {
 		"reordered since 0.3": {
 			Earlier{Permissions: []string{"sql:read", "sql:database:shop.A"}}, []string{"DB=a A=a: shop.A,shop.A,shop.A"},
 		},
+		"forged record": {
+			Earlier{Stores: map[string]string{"sql:database:DB": "blog", "database_name=b": "shopping.B"}},
+			[]string{"DB=a B=b: shop,shop.B,shop"},
+		},
+		"granted already": {
+			Earlier{Stores: map[string]string{"database_name=b": "blog"}, Permissions: []string{"sql:database:blog"}},
+			[]string{"DB=a B=b: shop,blog,shop"},
+		},
 		"own database of 0.3": {Earlier{Permissions: []string{"sql:read"}}, []string{"A=a DB=a: shop,shop,shop"}},
 	} {
 		for _, step := range c.steps {
