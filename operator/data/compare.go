@@ -13,9 +13,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// mostSummaries is for how many databases a comparison has the migrations and jobs.
-const mostSummaries = 100
-
 // CompareDatabases implements the RPC.
 func (s *Service) CompareDatabases(ctx context.Context, req *pb.CompareDatabasesRequest) (*pb.CompareDatabasesResponse, error) {
 	resp := &pb.CompareDatabasesResponse{Now: timestamppb.New(s.cfg.Databases.Time())}
@@ -45,53 +42,49 @@ func (s *Service) CompareDatabases(ctx context.Context, req *pb.CompareDatabases
 func (s *Service) lookInto(ctx context.Context, req *pb.CompareDatabasesRequest, c *replica.Comparison) error {
 	var catalog *pb.DatabaseComparison
 	var described []*pb.DatabaseComparison
-	inspector, summaries := inspect.New(c.Dir()), 0
-	read := func(d *pb.DatabaseComparison, look func(now, then pages.Reader) error) error {
-		return c.Read(ctx, d, func(now, then pages.Reader) {
-			if err := look(now, then); err != nil { // people replace or delete damaged databases
-				s.cfg.Log.DebugContext(ctx, "can't look into a database", "database", d.GetName(), "err", err)
-			}
-		})
-	}
+	inspector, others := inspect.New(c.Dir()), &summaries{}
 	for _, d := range c.Databases {
 		kind, asked := inspect.KindOf(d), d.GetName() == cmp.Or(req.GetApp(), req.GetDatabase())
 		if kind == inspect.Catalog && !asked {
 			catalog = d
 			continue
 		}
-		affected := d.GetChanged() && (asked || c.Prepared(d)) || req.GetAt() == nil && req.GetDetails()
-		summarize := asked || affected && kind == inspect.Tables && summaries < mostSummaries
-		describe := affected && req.GetDetails() && inspector.Takes(d)
-		if !summarize && !describe {
+		previewed := req.GetDetails() && (d.GetChanged() || req.GetAt() == nil)
+		if previewed && !asked && kind == inspect.Tables {
+			if err := others.add(ctx, d, func(ctx context.Context) error { return s.summarizeOther(ctx, c, d) }); err != nil {
+				return err
+			}
+		}
+		describe := previewed && (asked || !d.GetChanged() || c.Prepared(d)) && inspector.Takes(d)
+		if !asked && !describe {
 			continue
 		}
-		if err := read(d, func(now, then pages.Reader) (err error) {
-			if summarize {
-				summaries, err = summaries+1, summarizeBoth(ctx, d, now, then, c.Dir())
+		var unreadable error
+		err := c.Read(ctx, d, func(now, then pages.Reader) {
+			if asked {
+				s.tolerate(ctx, d, summarize(ctx, now, c.Dir(), d.GetNow()))
+				unreadable = summarizeEarlier(ctx, then, c.Dir(), d)
 			}
 			if describe {
-				described, err = append(described, d), errors.Join(err, inspector.Describe(ctx, d, now, then))
+				described = append(described, d)
+				s.tolerate(ctx, d, inspector.Describe(ctx, d, now, then))
 			}
-			return err
-		}); err != nil {
+		})
+		if err := cmp.Or(err, unreadable); err != nil {
 			return err
 		}
 	}
 	if catalog == nil || len(described) == 0 {
 		return nil
 	}
-	return read(catalog, func(now, then pages.Reader) error {
-		return errors.Join(inspector.Label(ctx, described, now), inspector.Label(ctx, described, then))
+	return c.Read(ctx, catalog, func(now, then pages.Reader) {
+		s.tolerate(ctx, catalog, errors.Join(inspector.Label(ctx, described, now), inspector.Label(ctx, described, then)))
 	})
 }
 
-func summarizeBoth(ctx context.Context, d *pb.DatabaseComparison, now, then pages.Reader, dir string) (err error) {
-	if now != nil {
-		err = replica.Summarize(ctx, now, dir, d.GetNow())
+// tolerate only logs an error, because people replace or delete damaged databases.
+func (s *Service) tolerate(ctx context.Context, d *pb.DatabaseComparison, err error) {
+	if err != nil {
+		s.cfg.Log.DebugContext(ctx, "can't look into a database", "database", d.GetName(), "err", err)
 	}
-	if then != nil {
-		err = errors.Join(err, replica.Summarize(ctx, then, dir, d.GetThen()))
-	}
-	inspect.FindUndoneMigrations(d)
-	return err
 }

@@ -61,8 +61,10 @@ func KindOf(d *pb.DatabaseComparison) Kind {
 
 // FindUndoneMigrations compares the migrations in the two summaries of a database.
 func FindUndoneMigrations(d *pb.DatabaseComparison) {
+	then := slices.Sorted(slices.Values(d.GetThen().GetMigrations()))
 	d.UndoneMigrations = slices.DeleteFunc(slices.Clone(d.GetNow().GetMigrations()), func(name string) bool {
-		return slices.Contains(d.GetThen().GetMigrations(), name)
+		_, found := slices.BinarySearch(then, name)
+		return found
 	})
 }
 
