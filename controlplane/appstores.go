@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -21,7 +22,7 @@ func (r *releaseRollout) keepStoreNames(h release.History) {
 		return
 	}
 	if _, err := rpc.Ask(r.term.ctx, storeNamesPatience, r.data().SetStoreNames, req); err != nil && r.term.ctx.Err() == nil {
-		r.log.Warn("could not keep the names of a removed Worker's stores", "err", err)
+		r.log.Warn("could not keep the names of a removed Worker's stores", "err", fmt.Errorf("%w; they were %q", err, req.GetStores()))
 	}
 }
 
