@@ -141,7 +141,7 @@ func (r *restoration) noteEffects(ctx context.Context, c *client.Client, then *p
 		if then == nil && (!d.GetChanged() || d.GetThen().GetSizeBytes() == 0) {
 			continue
 		}
-		for _, effect := range database.Effects(d.GetNow(), cmp.Or(then, d.GetThen())) {
+		for _, effect := range database.Effects(d.GetNow(), cmp.Or(then, d.GetThen()), false) {
 			c.IO.Remark("%s", effect)
 		}
 	}

@@ -22,7 +22,7 @@ func (p *plan) describe() {
 	var effects []string
 	for _, d := range p.Databases {
 		if d.GetChanged() && !p.At.IsZero() {
-			for _, effect := range database.Effects(d.GetNow(), d.GetThen()) {
+			for _, effect := range database.Effects(d.GetNow(), d.GetThen(), p.c.Bool("with-release")) {
 				if d.GetName() != p.App {
 					effect = "in database " + d.GetName() + ", " + effect
 				}

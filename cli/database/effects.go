@@ -21,14 +21,17 @@ func Compare(
 	return resp, err
 }
 
-// Effects says what happens to migrations and jobs if a database gets other content.
-func Effects(now, then *pb.DatabaseSummary) (all []string) {
+// Effects says what happens to migrations and jobs if a database gets other content. withCode
+// means that the code returns to that time, too.
+func Effects(now, then *pb.DatabaseSummary, withCode bool) (all []string) {
 	only := func(in, not *pb.DatabaseSummary) string {
 		return restore.List(slices.DeleteFunc(slices.Clone(in.GetMigrations()), func(name string) bool {
 			return slices.Contains(not.GetMigrations(), name)
 		}))
 	}
-	if names := only(now, then); names != "" {
+	if names := only(now, then); names != "" && withCode {
+		all = append(all, "these migrations are undone until the next deploy: "+output.Clean(names))
+	} else if names != "" {
 		all = append(all, "these migrations are undone until the next deploy, so roll back the code that needs them: "+
 			output.Clean(names))
 	}
