@@ -26,6 +26,9 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 	}
 	slices.Sort(req.GetDatabases())
 	return &pb.EraseHistoryResponse{}, l.rollouts.exclusively(ctx, func() error {
+		if err := a.server.apps.checkNotRestoring(req.GetApp()); err != nil {
+			return err
+		}
 		now := a.server.cfg.HistoryTime()
 		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
 			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept

@@ -132,6 +132,16 @@ func (x *appIndex) preparing(ctx context.Context, starting []*pb.Instance) (*pb.
 // these releases, such as "release 3 of shop".
 func (x *appIndex) stored() map[string]string {
 	all := map[string]string{}
+	for _, r := range x.fsm.AppRestores() {
+		if r.GetRelease() == 0 || r.GetPhase() == pb.Restore_PHASE_ENDED {
+			continue
+		}
+		if target, err := x.history(r.GetApp()).Target(r.GetRelease()); err == nil { // the resume reports an error
+			for hash, number := range (release.History{target}).Stored() {
+				all[hash] = fmt.Sprintf("release %d of %s", number, r.GetApp())
+			}
+		}
+	}
 	for _, newest := range x.fsm.NewestReleases() {
 		for hash, number := range x.history(newest.GetApp()).Stored() {
 			all[hash] = fmt.Sprintf("release %d of %s", number, newest.GetApp())

@@ -42,6 +42,9 @@ func (a *appService) RestoreApp(ctx context.Context, req *pb.RestoreAppRequest) 
 	resp, missing := &pb.RestoreAppResponse{}, saved
 	switch {
 	case len(h) == 0:
+		if err := s.apps.checkNotRestoring(req.GetApp()); err != nil {
+			return nil, err
+		}
 		next, err := a.restored(ctx, l, saved, req)
 		if err != nil {
 			return nil, err

@@ -82,6 +82,9 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if known != nil || req.GetRemoval() && len(h) == 0 {
 		return &pb.StartReleaseResponse{Release: release.Shown(known)}, nil
 	}
+	if err := s.checkMigrationsKept(req); err != nil {
+		return nil, err
+	}
 	if other := h.Active(); other != nil {
 		// A request that can't succeed must not end a release. It gets its error when that has ended.
 		switch next, err := a.requested(ctx, h, req); {

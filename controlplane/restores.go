@@ -180,10 +180,16 @@ func (rs *restoreService) moment(ctx context.Context, req *pb.StartRestoreReques
 // releaseAt returns the number of the release that ran at a time, or 0 if the app has that code. It
 // returns an error if the caller couldn't roll back to that release.
 func (rs *restoreService) releaseAt(ctx context.Context, l *lead, h release.History, at time.Time) (uint32, error) {
+	if r := h.StepsAt(at); r != nil {
+		return 0, rpc.Errorf(rpc.InvalidRequest,
+			`the steps of release %d may not have ended by then; choose "before release %[1]d", or a time after %s`,
+			r.GetNumber(), moment.Exactly(r.GetEndedAt().AsTime()))
+	}
 	then, err := h.CodeAt(at)
 	if err != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest, "%w; restore only the data, and deploy that version again", err)
-	} else if then == nil {
+	}
+	if then = cmp.Or(then, h.Disrupted(rs.server.apps.records)); then == nil {
 		return 0, nil
 	}
 	next := &pb.Release{App: then.GetApp(), Components: then.GetComponents(), RollbackTo: then.GetNumber()}
@@ -292,6 +298,18 @@ func (x *appIndex) checkNotRestoring(app string) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has ended", busy)
 	}
 	return err
+}
+
+// checkMigrationsKept returns an error if the app's last restore has undone a deploy's migrations.
+// A restore to a later moment doesn't count: every new try of a failed deploy names the same time.
+func (s *Server) checkMigrationsKept(req *pb.StartReleaseRequest) error {
+	r, began := s.findRestore(req.GetApp(), ""), req.GetMigratedAfter().AsTime()
+	if r.GetOutcome() != pb.Restore_OUTCOME_RESTORED || r.GetSource() != "" ||
+		began.Before(r.GetAt().AsTime()) || !began.Before(r.GetUndoAt().AsTime()) {
+		return nil
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "%s has restored %s to a time before the migrations of this deploy; deploy again",
+		r.GetStartedBy(), r.GetApp()).With("restore", r.GetRestoreId())
 }
 
 // occupied names an update or a command that the next release of an app must wait for, if any.

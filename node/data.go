@@ -21,7 +21,7 @@ func (n *node) dataService() *data.Service {
 	cfg := data.Config{
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Control: n.control, Keys: keys{n.replicas},
 		Databases: databases{n.databases}, Blobs: blobs{n.blobs, n.providers}, Providers: n.providers, Peers: n.peers,
-		Log: n.cfg.Log, Queues: n.providers.Queues(), Settings: n.providers.Settings,
+		Log: n.cfg.Log, Queues: n.providers.Queues(), Settings: n.providers.Settings, ActiveRestore: n.fsm.ActiveRestore,
 		History: data.History{
 			View: n.replicas.View, Link: n.blobs.Link, Content: n.blobs.OpenContent, Fits: n.fitsQuota, Undoable: n.budget.Undoable,
 		},

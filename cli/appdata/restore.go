@@ -72,7 +72,8 @@ func (p *plan) restore(
 	p.describe()
 	p.noteLeftOut(planned.GetLeftOut())
 	number, what := p.chooseRelease(req, planned), "its data"
-	if req.WithRelease = number != 0; number != 0 {
+	if number != 0 { // otherwise the flag stays, because a deploy may end before the restore begins
+		req.WithRelease = true
 		what = fmt.Sprintf("its code to release %d and its data", number)
 	}
 	if p.c.Bool("plan") {

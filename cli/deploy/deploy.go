@@ -57,6 +57,8 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if err == nil {
 		settleMigrations(ctx, c, work)
 		err = r.deleteObjects(ctx, c)
+	} else if rpc.FromError(err).Details["restore"] != "" {
+		settleMigrations(ctx, c, work) // or a database that wasn't restored would fail the next try, too
 	} else if len(o.Undo) > 0 {
 		c.IO.Remark("the migrations that have run stay in the database")
 		err = rpc.FromError(err).With("undo", strings.Join(o.Undo, " && "))

@@ -24,6 +24,8 @@ func (h History) Before(app string, number uint32) (time.Time, error) {
 			app, number)
 	case r.GetCause() == Resume && r.GetRestoredTo() != nil: // lists show a restore with this number
 		return h.Before(app, number-1)
+	case Pauses(r) && r.GetPausedAt() != nil: // the app may write until it has stopped
+		return r.GetPausedAt().AsTime(), nil
 	}
 	return cmp.Or(r.GetMigratedAfter(), r.GetStartedAt()).AsTime(), nil
 }
@@ -44,9 +46,7 @@ func (h History) CodeAt(at time.Time) (*pb.Release, error) {
 	deployed := func(r *pb.Release) bool { return succeeded(r) && setsCode(r) }
 	earlier := func(r *pb.Release) bool { return r.GetStartedAt().AsTime().Before(at) }
 	// The undo of a restore names the time of its pause. That is by another clock than the releases.
-	if pause := h.first(func(r *pb.Release) bool {
-		return Pauses(r) && r.GetPausedAt().AsTime().Sub(at).Abs() < time.Microsecond
-	}); pause != nil {
+	if pause := h.pausedExactly(at); pause != nil {
 		earlier = func(r *pb.Release) bool { return r.GetNumber() < pause.GetNumber() }
 	}
 	then := h.first(func(r *pb.Release) bool { return deployed(r) && earlier(r) })
@@ -57,6 +57,33 @@ func (h History) CodeAt(at time.Time) (*pb.Release, error) {
 		return nil, nil
 	}
 	return then, nil
+}
+
+func (h History) pausedExactly(at time.Time) *pb.Release {
+	return h.first(func(r *pb.Release) bool {
+		return Pauses(r) && r.GetPausedAt().AsTime().Sub(at).Abs() < time.Microsecond
+	})
+}
+
+// StepsAt returns the successful release whose steps may have been unfinished at a time, or nil.
+func (h History) StepsAt(at time.Time) *pb.Release {
+	if h.pausedExactly(at) != nil {
+		return nil
+	}
+	return h.first(func(r *pb.Release) bool {
+		return succeeded(r) && len(r.GetSteps()) > 0 && at.After(r.GetStartedAt().AsTime()) && at.Before(r.GetEndedAt().AsTime())
+	})
+}
+
+// Disrupted returns the release that the app should run, if a later one has failed and the
+// instances differ from it. Otherwise, it returns nil.
+func (h History) Disrupted(records Records) *pb.Release {
+	n := slices.IndexFunc(h, func(r *pb.Release) bool { return succeeded(r) && setsCode(r) })
+	failed := func(r *pb.Release) bool { return r.GetCause() == 0 && r.GetFailure() != nil }
+	if n < 0 || h[:n].first(failed) == nil || !h.Plan(&pb.Release{App: h[n].GetApp(), Components: h[n].GetComponents()}, records) {
+		return nil
+	}
+	return h[n]
 }
 
 // ResumeWith changes a planned resume, so that it starts the components of an earlier release. As

@@ -66,3 +66,33 @@ func TestReleaseOfAMomentIsTheLastThatHadBegun(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedReleaseCanLeaveAnAppWithoutItsCode(t *testing.T) {
+	h, w := deployedProcess()
+	w.instances[0].Grants = w.instances[0].GetSpec().GetGrants()
+	failed := append(History{{State: pb.UpdateState_UPDATE_STATE_FAILED, Failure: &pb.StartFailure{}}}, h...)
+	if failed.Disrupted(w.records) != nil {
+		t.Error("a release that was undone counts")
+	}
+	w.instances = nil
+	if failed.Disrupted(w.records) != h[0] || h.Disrupted(w.records) != nil {
+		t.Error("missing instances must count after a failed release, and only then")
+	}
+}
+
+func TestMomentsAroundStepsAndPauses(t *testing.T) {
+	at := func(second int64) *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: second} }
+	h := History{
+		{Number: 3, Cause: Resume, RestoredTo: at(5)},
+		{Number: 2, Cause: Pause, StartedAt: at(30), PausedAt: at(35)},
+		{Number: 1, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED, StartedAt: at(10), EndedAt: at(20), Steps: []*pb.Step{{}}},
+	}
+	if before, err := h.Before("a", 3); err != nil || before.Unix() != 35 {
+		t.Errorf("before the restore is %d, %v; want the end of its pause", before.Unix(), err)
+	}
+	for second, want := range map[int64]uint32{10: 0, 15: 1, 20: 0} {
+		if got := h.StepsAt(time.Unix(second, 0)).GetNumber(); got != want {
+			t.Errorf("at %d: the steps of release %d, want %d", second, got, want)
+		}
+	}
+}

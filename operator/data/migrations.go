@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/operator/data/migrate"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -32,6 +33,9 @@ func (s *Service) ApplyMigration(ctx context.Context, req *pb.ApplyMigrationRequ
 	}
 	resp := &pb.ApplyMigrationResponse{}
 	err := s.migrating(ctx, req, func(run migrate.Run) (err error) {
+		if err := s.checkNotRestoring(ctx, req.GetDatabase()); err != nil {
+			return err
+		}
 		resp.Notes, err = migrate.Apply(run, req)
 		if failed, ok := errors.AsType[*migrate.Failure](err); ok {
 			resp.Error, resp.Line = strings.ToValidUTF8(failed.Message, "\uFFFD"), failed.Line
@@ -43,6 +47,19 @@ func (s *Service) ApplyMigration(ctx context.Context, req *pb.ApplyMigrationRequ
 		return err
 	})
 	return resp, err
+}
+
+// checkNotRestoring returns an error while the app that a database is named after is restored.
+func (s *Service) checkNotRestoring(ctx context.Context, database string) error {
+	app, _, _ := strings.Cut(database, ".")
+	r := s.cfg.ActiveRestore(app)
+	if r == nil || r.GetSource() != "" {
+		return nil
+	}
+	if s.checkFence(ctx, restorer.FenceOf(r)) != nil { // this node's copy may be behind
+		return rpc.Errorf(rpc.NoLeader, "node %s can't tell yet whether the restore of %s has ended; try again", s.cfg.NodeName, app)
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "%s is restoring %s", r.GetStartedBy(), app)
 }
 
 // SettleMigrations implements the RPC.

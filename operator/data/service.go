@@ -36,6 +36,8 @@ type Config struct {
 	// Settings returns those of a provider, if this node knows them.
 	Settings func(providerID string) (capability.Settings, bool)
 	Peers    *rpc.Peers
+	// ActiveRestore returns the restore of an app by this node's copy of the metadata, or nil.
+	ActiveRestore func(app string) *pb.Restore
 	// Audit records that a user has changed something; nil for nothing.
 	Audit func(context.Context, rpc.Audited)
 	Log   *slog.Logger
