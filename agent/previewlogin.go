@@ -35,9 +35,9 @@ func (i *instance) admitsToPreview(w http.ResponseWriter, r *http.Request) bool 
 	}
 	app, set := fact.AppOf(spec.GetName()), ""
 	if i.needsLogin() && !i.isOwnPreview(r.Header.Get(fact.CallerHeader)) {
-		logins := i.secrets.now.Load().logins
-		value := fmt.Sprintf("%x", sha256.Sum256([]byte(app+"\n"+logins)))
-		known := logins != "" && slices.ContainsFunc(r.CookiesNamed(previewCookie), func(c *http.Cookie) bool {
+		env := i.secrets.now.Load() // guests see the cookie; without the salt, they could guess the logins
+		value := fmt.Sprintf("%x", sha256.Sum256([]byte(app+"\n"+env.logins+env.salt)))
+		known := env.logins != "" && slices.ContainsFunc(r.CookiesNamed(previewCookie), func(c *http.Cookie) bool {
 			return subtle.ConstantTimeCompare([]byte(c.Value), []byte(value)) == 1
 		})
 		if i.hasLogin(r) {

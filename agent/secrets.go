@@ -43,7 +43,8 @@ type secrets struct {
 type environment struct {
 	variables map[string]string
 	logins    string            // the secret of --basic-auth, which guests don't get
-	versions  map[string]string // of these secrets, by name
+	salt      string            // see [rpc.PreviewSalt]
+	versions  map[string]string // of the secrets, by name
 }
 
 func newSecrets(spec *pb.InstanceSpec) *secrets {
@@ -107,6 +108,7 @@ func (a *Agent) fetchSecrets(ctx context.Context, i *instance) (*environment, er
 		env.versions[name], values = secret.GetVersion(), append(values, secret.GetValue())
 	}
 	env.logins = resp.GetSecrets()[spec.GetBasicAuth()].GetValue()
+	env.salt = resp.GetSecrets()[rpc.PreviewSalt].GetValue()
 	for variable, name := range spec.GetSecrets() {
 		env.variables[variable] = resp.GetSecrets()[name].GetValue()
 		if now := i.secrets.now.Load(); now != nil { // the instance may have to keep it

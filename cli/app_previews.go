@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -76,6 +77,11 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if !proto.Equal(rules, before) {
+		if domain := preview.Domain(rules); domain != before.GetDomain() && domain != preview.DefaultDomain {
+			if err := noteTakenHosts(ctx, c, preview.Hosts(args[0], rules)); err != nil {
+				return err
+			}
+		}
 		req := &pb.SetPreviewRulesRequest{App: args[0], Rules: rules}
 		if _, err := client.Ask(ctx, c, c.Previews.SetPreviewRules, req); err != nil {
 			return err
@@ -85,6 +91,20 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return printPreviews(c, rules, resp.GetPreviews())
+}
+
+// noteTakenHosts warns if a route for several hosts serves those that previews are about to get.
+func noteTakenHosts(ctx context.Context, c *client.Client, hosts string) error {
+	resp, err := client.Ask(ctx, c, c.Control.ListRoutes, &pb.ListRoutesRequest{})
+	for _, r := range resp.GetRoutes() {
+		suffix, open := strings.CutPrefix(cmp.Or(r.GetRoute().GetHost(), "*"), "*")
+		if open && strings.HasSuffix(hosts, suffix) && !fact.IsInternal(r.GetRoute()) {
+			c.IO.Note("this domain takes %s from the route %s of %s, and lets previews serve them; "+
+				"if such a host is in use, choose another domain", hosts, fact.RouteText(r.GetRoute()), r.GetName())
+			break
+		}
+	}
+	return err
 }
 
 func editPreviewRules(c *cli.Context, rules *pb.PreviewRules) (err error) {

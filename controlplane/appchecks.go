@@ -34,7 +34,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		return err
 	}
 	if previewOf(next) == "" { // the rules of a preview take the place of a token's
-		if err := scope.Of(ctx).WithPreviews(a.server.fsm).CheckRelease(next, h.Current(), routed); err != nil {
+		if err := scope.Of(ctx).CheckRealRelease(a.server.fsm, next, h.Current(), routed); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,7 @@ func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneSer
 		return err
 	}
 	i := found.GetInstance()
-	if err := cmp.Or(scope.Of(ctx).WithPreviews(s.fsm).CheckInstance(i), checkLogReader(ctx, i.GetNodeId())); err != nil {
+	if err := cmp.Or(scope.Of(ctx).CheckInstance(i), checkLogReader(ctx, i.GetNodeId())); err != nil {
 		return err
 	}
 	if i.GetNodeId() == "" {

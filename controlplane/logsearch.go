@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -32,6 +33,7 @@ func (l *logService) SearchLogs(ctx context.Context, req *pb.SearchLogsRequest) 
 	if err := logbook.Validate(req); err != nil {
 		return nil, err
 	}
+	l.server.apps.hideFormerApp(scope.Of(ctx), req)
 	within := searchTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		within = time.Until(deadline) * 4 / 5

@@ -108,7 +108,7 @@ func (x *appIndex) restorePreview(l *lead, next *pb.Release) error {
 		return nil
 	}
 	p.ExpiresAt = timestamppb.New(time.Now().Add(preview.TTL(x.limitsOf(p).Rules)))
-	return l.apply(raftfsm.PutPreview(p))
+	return l.putNewPreview(p)
 }
 
 // previewHosts returns the field of that name for a table of routes.
@@ -118,4 +118,18 @@ func previewHosts(fsm *raftfsm.FSM) (all []string) {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// hideFormerApp limits a search to the time of a preview's releases, unless a user owns its name.
+func (x *appIndex) hideFormerApp(apps scope.Apps, req *pb.SearchLogsRequest) {
+	if apps.Own(req.GetApp()) {
+		return
+	}
+	since := timestamppb.Now()
+	if h := x.history(req.GetApp()); len(h) > 0 {
+		since = h[len(h)-1].GetStartedAt()
+	}
+	if req.GetSince().AsTime().Before(since.AsTime()) {
+		req.Since = since
+	}
 }

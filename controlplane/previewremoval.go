@@ -135,3 +135,11 @@ func (s *Server) deletePreviewData(ctx context.Context, p *pb.Preview) error {
 		}
 	}
 }
+
+// resetPreviewRules keeps a later app from inheriting the exceptions of a removed one. The domain
+// stays, because pages of previews may still be open. It returns false if the leadership ends.
+func (ro *rollouts) resetPreviewRules(app string) bool {
+	rules := ro.fsm.PreviewRules()[app]
+	put := func(r *pb.PreviewRules) (*pb.Command, error) { return raftfsm.PutPreviewRules(app, r) }
+	return rules == nil || store(ro.term, ro.log, put, &pb.PreviewRules{Domain: rules.GetDomain()})
+}

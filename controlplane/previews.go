@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
@@ -157,7 +160,26 @@ func (v *previewService) create(l *lead, p *pb.Preview) error {
 	if err != nil {
 		return err
 	}
+	return l.putNewPreview(p)
+}
+
+// settingPreviewKey has the random value from which the salts of all previews are derived.
+const settingPreviewKey = "preview.key"
+
+// putNewPreview stores a preview. The caller has the token for updates.
+func (l *lead) putNewPreview(p *pb.Preview) error {
+	if l.fsm.Setting(settingPreviewKey) == "" {
+		if err := l.cluster.Apply(l.ctx, raftfsm.PutSetting(settingPreviewKey, rand.Text())); err != nil {
+			return err
+		}
+	}
 	return l.apply(raftfsm.PutPreview(p))
+}
+
+// previewSalt returns the [rpc.PreviewSalt] of a preview.
+func previewSalt(fsm *raftfsm.FSM, app string) *pb.Secret {
+	sum := sha256.Sum256([]byte(fsm.Preview(app).GetPreviewId() + fsm.Setting(settingPreviewKey)))
+	return &pb.Secret{Value: hex.EncodeToString(sum[:])}
 }
 
 // apply tries once to store the result of a function of package raftfsm.
@@ -259,6 +281,9 @@ func (v *previewService) SetPreviewRules(
 	ctx context.Context, req *pb.SetPreviewRulesRequest,
 ) (*pb.SetPreviewRulesResponse, error) {
 	s, of, rules := v.server, req.GetApp(), cmp.Or(req.GetRules(), &pb.PreviewRules{})
+	if proto.Size(rules) == 0 && fact.ValidateAppName(of) == nil && v.isGone(of) {
+		return &pb.SetPreviewRulesResponse{}, v.dropRules(ctx, of)
+	}
 	l, err := v.lead(ctx, of)
 	if err != nil {
 		return nil, err
@@ -274,5 +299,24 @@ func (v *previewService) SetPreviewRules(
 	defer l.router.again()
 	return &pb.SetPreviewRulesResponse{}, l.rollouts.exclusively(ctx, func() error {
 		return l.apply(raftfsm.PutPreviewRules(of, rules))
+	})
+}
+
+func (v *previewService) isGone(app string) bool {
+	return len(v.server.apps.history(app)) == 0 && len(v.previewsOf(app)) == 0
+}
+
+// dropRules frees the hosts that the previews of a removed app had.
+func (v *previewService) dropRules(ctx context.Context, of string) error {
+	l, err := (&appService{server: v.server}).open(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.router.again()
+	return l.rollouts.exclusively(ctx, func() error {
+		if !v.isGone(of) {
+			return rpc.Errorf(rpc.InvalidRequest, "%s was deployed meanwhile; try again", of)
+		}
+		return l.apply(raftfsm.PutPreviewRules(of, nil))
 	})
 }

@@ -85,7 +85,8 @@ func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.Star
 	if rel.GetRemoval() && state == pb.UpdateState_UPDATE_STATE_SUCCEEDED {
 		r.keepStoreNames(history)
 		ended := raftfsm.PutSetting(raftfsm.SettingMaintenance(rel.GetApp()), "")
-		if store(r.term, r.log, func(c *pb.Command) (*pb.Command, error) { return c, nil }, ended) && r.drop(history) {
+		if store(r.term, r.log, func(c *pb.Command) (*pb.Command, error) { return c, nil }, ended) &&
+			r.resetPreviewRules(rel.GetApp()) && r.drop(history) {
 			r.announce("app.removed")
 		}
 		return

@@ -174,6 +174,9 @@ func (c *secretService) FetchSecrets(ctx context.Context, req *pb.FetchSecretsRe
 		return nil, err
 	}
 	secrets, err := c.secretsOf(i.GetSpec())
+	if len(secrets) > 0 && i.GetSpec().GetPreviewOf() != "" {
+		secrets[rpc.PreviewSalt] = previewSalt(c.server.fsm, fact.AppOf(i.GetSpec().GetName()))
+	}
 	return &pb.FetchSecretsResponse{Secrets: secrets}, err
 }
 

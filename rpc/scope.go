@@ -1,10 +1,15 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
 	"path"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -38,7 +43,7 @@ func (a *Access) scopeUnary(ctx context.Context, req any, info *grpc.UnaryServer
 
 func (a *Access) scopeStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if c, _ := CallerOf(ss.Context()); len(c.User.GetApps()) > 0 {
-		ss = scopedStream{ss, a, info.FullMethod}
+		ss = &scopedStream{ServerStream: ss, access: a, method: info.FullMethod}
 	}
 	return handler(srv, ss)
 }
@@ -48,21 +53,41 @@ type scopedStream struct {
 
 	access *Access
 	method string
+	first  atomic.Pointer[proto.Message] // it names what the stream uses
 }
 
-func (s scopedStream) RecvMsg(message any) error {
-	if err := s.ServerStream.RecvMsg(message); err != nil {
+func (s *scopedStream) RecvMsg(message any) error {
+	err := s.ServerStream.RecvMsg(message)
+	if err == nil || errors.Is(err, io.EOF) { // the end commits an upload
+		err = cmp.Or(s.checkAgain(), err)
+	}
+	if err != nil {
 		return err
+	}
+	if m, ok := message.(proto.Message); ok && s.first.Load() == nil {
+		m = proto.Clone(m)
+		s.first.Store(&m)
 	}
 	return s.access.checkScope(s.Context(), s.method, message)
 }
 
-func (s scopedStream) SendMsg(message any) error {
+func (s *scopedStream) SendMsg(message any) error {
 	c, _ := CallerOf(s.Context())
 	if err := s.access.Scope.Response(c.User, message); err != nil {
 		return err
 	}
-	return s.ServerStream.SendMsg(message)
+	if err := s.ServerStream.SendMsg(message); err != nil {
+		return err
+	}
+	return s.checkAgain() // a user who doesn't read can delay the handler's next step
+}
+
+// checkAgain returns an error if the user has lost what the stream uses, such as a preview.
+func (s *scopedStream) checkAgain() error {
+	if first := s.first.Load(); first != nil {
+		return s.access.checkScope(s.Context(), s.method, *first)
+	}
+	return nil
 }
 
 func (a *Access) checkScope(ctx context.Context, method string, req any) error {

@@ -60,9 +60,9 @@ func (apps Apps) Check(what, name string) error {
 	return apps.refusal("can't use %s %.80q, but only what is named APP or APP.NAME", what, name)
 }
 
-// CheckInstance returns an error unless an instance belongs to the apps.
+// CheckInstance returns an error unless an instance belongs to the apps or their previews.
 func (apps Apps) CheckInstance(i *pb.Instance) error {
-	if apps.Own(i.GetSpec().GetApp()) {
+	if apps.ownInstance(i) {
 		return nil
 	}
 	return apps.refusal("can't see this instance")

@@ -130,7 +130,7 @@ func (apps Apps) checkDatabase(req database) error {
 
 // Response removes from a response what a user with apps may not see, or returns an error.
 func (c Calls) Response(user *pb.User, message any) error {
-	apps := Apps(user.GetApps()).WithPreviews(c.Metadata)
+	apps, given := c.appsFor(user, message), Apps(user.GetApps())
 	switch resp := message.(type) {
 	case *pb.ListPreviewsResponse:
 		resp.Previews = owned(apps, resp.GetPreviews(), (*pb.Preview).GetApp)
@@ -150,7 +150,8 @@ func (c Calls) Response(user *pb.User, message any) error {
 		resp.Databases = owned(apps, resp.GetDatabases(), (*pb.Database).GetName)
 		resp.Total = uint32(len(resp.GetDatabases()))
 	case *pb.ListInstancesResponse:
-		resp.Instances = owned(apps, resp.GetInstances(), func(i *pb.Instance) string { return i.GetSpec().GetApp() })
+		foreign := func(i *pb.Instance) bool { return !given.ownInstance(i) }
+		resp.Instances = slices.DeleteFunc(slices.Clone(resp.GetInstances()), foreign)
 		resp.Total = uint32(len(resp.GetInstances()))
 	case *pb.ListProvidersResponse: // `sql` asks for its provider
 		resp.Providers = slices.DeleteFunc(resp.GetProviders(), func(p *pb.ProviderStatus) bool {
@@ -163,7 +164,7 @@ func (c Calls) Response(user *pb.User, message any) error {
 			}
 		}
 	case *pb.QueryInstanceResponse:
-		return apps.CheckInstance(resp.GetInstance())
+		return given.CheckInstance(resp.GetInstance())
 	case *pb.ListMembersResponse:
 		resp.Warnings = nil // they may be about any app
 		for _, m := range resp.GetMembers() {

@@ -1,6 +1,7 @@
 package scope
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -48,7 +49,7 @@ func OutsideProviders(metadata *raftfsm.FSM) (ids []string) {
 	return ids
 }
 
-// appsFor returns the apps of a user, with their previews if those count for a request. They don't
+// appsFor returns the apps of a user, with their previews if those count for a message. They don't
 // for the history, which may have the data of a former app with the same name.
 func (c Calls) appsFor(user *pb.User, message any) Apps {
 	apps := Apps(user.GetApps())
@@ -60,12 +61,45 @@ func (c Calls) appsFor(user *pb.User, message any) Apps {
 			return apps
 		}
 	case database:
-		if id := req.GetProviderId(); c.Metadata != nil && slices.Contains(OutsideProviders(c.Metadata), id) {
-			of := c.Metadata.Preview(req.GetDatabase()).GetOf()
-			if !slices.Contains(c.Metadata.PreviewRules()[of].GetProviders(), id) {
-				return apps
-			}
-		}
+		return apps.withPreviewsAt(c.Metadata, req.GetProviderId())
+	case interface{ GetTarget() *pb.KeyTarget }:
+		return apps.withPreviewsAt(c.Metadata, req.GetTarget().GetProviderId())
+	case interface{ GetTarget() *pb.BlobTarget }:
+		return apps.withPreviewsAt(c.Metadata, req.GetTarget().GetProviderId())
+	case *pb.ListDatabasesResponse:
+		return apps.withPreviewsAt(c.Metadata, capability.TypeSQL)
+	case *pb.ListKeyBucketsResponse:
+		return apps.withPreviewsAt(c.Metadata, capability.TypeKV)
+	case *pb.ListBlobBucketsResponse:
+		return apps.withPreviewsAt(c.Metadata, capability.TypeBlob)
 	}
 	return apps.WithPreviews(c.Metadata)
+}
+
+// withPreviewsAt adds the previews that may use a default provider. Outside of the cluster, data
+// with a preview's name may be somebody else's.
+func (apps Apps) withPreviewsAt(metadata *raftfsm.FSM, providerID string) Apps {
+	all := apps.WithPreviews(metadata)
+	if len(all) == len(apps) || !slices.Contains(OutsideProviders(metadata), providerID) {
+		return all
+	}
+	rules := metadata.PreviewRules()
+	return slices.DeleteFunc(all, func(app string) bool {
+		return !slices.Contains(apps, app) && !slices.Contains(rules[metadata.Preview(app).GetOf()].GetProviders(), providerID)
+	})
+}
+
+// CheckRealRelease is [Apps.CheckRelease] for an app that is no preview, although it may have been
+// one when the call arrived. It may share hosts with previews, but gets no rights for their names,
+// which real apps may have later.
+func (apps Apps) CheckRealRelease(metadata *raftfsm.FSM, next, current *pb.Release, routed []*pb.Instance) error {
+	all := apps.WithPreviews(metadata)
+	foreign := slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool { return all.Own(i.GetSpec().GetApp()) })
+	return cmp.Or(apps.Check("the app", next.GetApp()), apps.CheckRelease(next, current, foreign))
+}
+
+// ownInstance reports whether an instance belongs to the apps or their previews. The stopped
+// instances of a former app may have the name of a preview.
+func (apps Apps) ownInstance(i *pb.Instance) bool {
+	return apps.Own(i.GetSpec().GetApp()) || apps.ownPreviewsOf(i.GetSpec().GetPreviewOf())
 }

@@ -56,6 +56,7 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	p.types("wasmatrix secret set test-key test && wasmatrix app previews shop --secret KEY=test-key", 0, "shop-7 +ready")
 	p.types(ci+"sql shop-7 'INSERT INTO t VALUES (100)' && wasmatrix deploy --preview 7 && wasmatrix app ls", 0, "shop +in [67]d")
 	gets("/", password, "", "200 111,test")
+	p.types(ci+"logs shop-7.worker && wasmatrix logs shop-7 --status 200", 0, "/self")
 
 	p.types(ci+"app rm shop --preview 7 && wasmatrix app rm shop --preview eu", 0, "was removed … no preview")
 	gets("/", password, "", "404 ")
@@ -63,4 +64,8 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	if left := p.types("wasmatrix sql --list && wasmatrix secret ls", 0, "(?s).*shop-eu.*"); strings.Contains(left, "shop-7") {
 		t.Errorf("the preview has left something:\n%s", left)
 	}
+
+	p.types("wasmatrix app previews shop --public --domain shop.test 2>&1", 0, "takes shop-.+ from the route")
+	p.types("wasmatrix app rm shop && wasmatrix app previews shop", 0, "shop.test … public:? +false")
+	p.types("wasmatrix app previews shop --domain ''", 0, "localhost")
 }
