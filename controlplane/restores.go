@@ -308,7 +308,8 @@ func (s *Server) checkMigrationsKept(req *pb.StartReleaseRequest) error {
 		began.Before(r.GetAt().AsTime()) || !began.Before(r.GetUndoAt().AsTime()) {
 		return nil
 	}
-	return rpc.Errorf(rpc.InvalidRequest, "%s has restored %s to a time before the migrations of this deploy; deploy again",
+	return rpc.Errorf(rpc.InvalidRequest, "%s has restored %s to a time before the migrations of this deploy; deploy again, "+
+		"with a command line newer than version 0.4 if this error repeats",
 		r.GetStartedBy(), r.GetApp()).With("restore", r.GetRestoreId())
 }
 

@@ -55,7 +55,7 @@ func (n *nodeProject) takeMigrations() {
 			n.notef("if the app needs `%s` of the script %s, run `%s` after the deploy", line, scripts[0], n.execLine(len(n.steps), step))
 			n.steps = append(n.steps, step)
 		} else {
-			n.notef("`%s` of the script %s runs once for each release", line, scripts[0])
+			n.notef("`%s` of the script %s runs once for each release, before any other step", line, scripts[0])
 			n.steps = slices.Insert(n.steps, 0, step) // the other steps may need its tables
 		}
 	}

@@ -70,6 +70,10 @@ func (s *Service) lookInto(ctx context.Context, req *pb.CompareDatabasesRequest,
 				s.tolerate(ctx, d, inspector.Describe(ctx, d, now, then))
 			}
 		})
+		if req.GetApp() != "" && !req.GetDetails() { // the undo of a restore may return to a damaged database
+			s.tolerate(ctx, d, unreadable)
+			unreadable = nil
+		}
 		if err := cmp.Or(err, unreadable); err != nil {
 			return err
 		}
