@@ -8,9 +8,12 @@ import (
 // FoldRestores returns releases as people see them. The pause and the resume of a restore become
 // one entry, with the cause "restore" and the later number.
 func FoldRestores(releases []Release) (all []Release) {
+	later := "" // the cause of the release after r
 	for n, r := range releases {
+		resumed := later == "resume"
+		later = r.Cause
 		switch {
-		case (r.Cause == "pause" || r.Cause == "resume" && r.State == "failed") && n > 0 && releases[n-1].Cause == "resume":
+		case (r.Cause == "pause" || r.Cause == "resume" && r.State == "failed") && resumed:
 			all[len(all)-1].StartedAt = r.StartedAt
 			continue
 		case r.Cause == "pause" && r.State == "succeeded" && n == 0:

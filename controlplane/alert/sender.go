@@ -143,9 +143,10 @@ func (s *Service) sent(d *delivery, results []error) {
 	if complete {
 		s.notices.hear(receiverOf(d.to, ""), d.news)
 	}
-	for n, recipient := range d.recipients {
-		d.lanes[n].release(results[n])
-		if s.senderLocked(d.to, recipient).failed = results[n]; results[n] == nil && !complete {
+	for n, err := range results {
+		recipient := d.recipients[n]
+		d.lanes[n].release(err)
+		if s.senderLocked(d.to, recipient).failed = err; err == nil && !complete {
 			s.notices.hear(receiverOf(d.to, recipient), d.news)
 		}
 	}

@@ -76,7 +76,7 @@ func (c *cluster) step(do func() error) (err error) {
 }
 
 func (c *cluster) whole() bool {
-	return c.data["a"] == c.data["a.more"] && c.data["a"] == c.data["keys"]
+	return c.data["a"] == c.data["a.more"] && c.data["a.more"] == c.data["keys"]
 }
 
 func (c *cluster) Find(_, _ string) (*pb.Restore, release.History, <-chan struct{}) {

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// Provider and Bucket have the records as keys, by app. No guest can reach them, because that is
-	// not a valid id of a provider. Snapshots and backups include them.
-	Provider, Bucket = "wasmatrix:apps", "stores"
+	// Provider is not a valid id of a provider, so no guest can reach the records.
+	Provider = "wasmatrix:apps"
+	// Bucket has the records as keys, by app. Snapshots and backups include them.
+	Bucket = "stores"
 	// MaxBytes is the greatest size of a record, which may combine those of two releases.
 	MaxBytes = 256 << 10
 )

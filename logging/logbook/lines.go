@@ -46,7 +46,7 @@ func (l *Lines) Classify(e *Entry, together bool) {
 		o := &l.open[n]
 		o.inCall = o.inCall && together
 		// Loggers with a buffer write several records at once. These have levels, and aren't indented.
-		oneMessage := o.inCall && e.Kind == Stderr && (named == 0 || named == fallback && named == Error && e.Text[0] != '{')
+		oneMessage := o.inCall && e.Kind == Stderr && (named == 0 || fallback == Error && named == Error && e.Text[0] != '{')
 		if part := o.reader.Next(e.Text); oneMessage || part != errtext.Unrelated && !isPaddedRecord(e.Text) {
 			e.Level, e.continues, o.inCall = Error, true, o.inCall || len(e.Text) > 0
 			return
