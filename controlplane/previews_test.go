@@ -96,6 +96,18 @@ func TestPreviewGivesATokenNothingElseWithItsName(t *testing.T) {
 	}
 }
 
+func TestTokenOwnsOnlyThePreviewsOfItsApp(t *testing.T) {
+	n := leadsWithOlder(t)
+	if err := n.putNewPreview(&pb.Preview{App: "shop-1", Of: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	for token, want := range map[string]bool{"shop": true, "shop/previews": true, "blog": false, "blog/previews": false} {
+		if got := (scope.Apps{token}).WithPreviews(n.fsm).Own("shop-1"); got != want {
+			t.Errorf("a token for %s owns the preview: got %t, want %t", token, got, want)
+		}
+	}
+}
+
 func TestPreviewKeepsASaltOfItsOwn(t *testing.T) {
 	saltAfter := func(n notarized, app, id string) string {
 		if err := n.putNewPreview(&pb.Preview{App: app, PreviewId: id}); err != nil {

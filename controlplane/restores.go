@@ -275,7 +275,7 @@ func (s *Server) findRestore(app, id string) *pb.Restore {
 	return nil
 }
 
-// restoring says who is changing the data of an app, if somebody is. It returns an error instead if
+// restoring describes the active restore or clone of an app, if any. It returns an error if
 // waiting may not help.
 func (x *appIndex) restoring(app string) (busy string, _ error) {
 	switch r := x.fsm.ActiveRestore(app); {

@@ -160,7 +160,7 @@ func CarryOutRelease(
 	return r, true, nil
 }
 
-// LocalUser names a user who has no token.
+// LocalUser returns the name to record for a caller without a token.
 func LocalUser() string {
 	name := os.Getenv("SUDO_USER")
 	if u, err := osuser.Current(); name == "" && err == nil {

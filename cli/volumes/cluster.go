@@ -21,7 +21,7 @@ type Cluster struct {
 	Timeout time.Duration            // how long the cluster may not answer
 	// Memory is charged for an open volume until the context of the call ends. It may be nil.
 	Memory *ram.Budget
-	// Remark tells the user something that is no error.
+	// Remark shows a note to the user.
 	Remark func(format string, args ...any)
 	// Progress shows how far a copy is. It may be nil.
 	Progress func(*Copied)

@@ -112,7 +112,7 @@ func (c *cluster) CopyStoreNames(context.Context, *pb.Restore) error {
 	return c.step(func() error { return nil })
 }
 
-// Heard is a caller who has sent one database, and is gone.
+// Heard simulates a command that uploads one database and then disconnects.
 func (c *cluster) Heard(string) bool {
 	c.data["a"] = wanted
 	return false

@@ -15,7 +15,7 @@ import (
 
 // Calls implements [rpc.Scope].
 type Calls struct {
-	// Metadata says which apps are previews. With nil, none is.
+	// Metadata holds the records of previews. If it is nil, no app counts as a preview.
 	Metadata *raftfsm.FSM
 }
 

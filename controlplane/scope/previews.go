@@ -89,9 +89,9 @@ func (apps Apps) withPreviewsAt(metadata *raftfsm.FSM, providerID string) Apps {
 	})
 }
 
-// CheckRealRelease is [Apps.CheckRelease] for an app that is no preview, although it may have been
-// one when the call arrived. It may share hosts with previews, but gets no rights for their names,
-// which real apps may have later.
+// CheckRealRelease is [Apps.CheckRelease] for an ordinary app. It checks the name again, because a
+// preview may have been removed since the call arrived. The app may share hosts with its previews,
+// but gets no rights for their names, which real apps may have later.
 func (apps Apps) CheckRealRelease(metadata *raftfsm.FSM, next, current *pb.Release, routed []*pb.Instance) error {
 	all := apps.WithPreviews(metadata)
 	foreign := slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool { return all.Own(i.GetSpec().GetApp()) })
