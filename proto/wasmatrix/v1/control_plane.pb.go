@@ -1760,6 +1760,199 @@ func (x *DrainNodeResponse) GetUnmoved() []*StartFailure {
 	return nil
 }
 
+type RebalanceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only return the moves, without making them.
+	Plan          bool `protobuf:"varint,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceRequest) Reset() {
+	*x = RebalanceRequest{}
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceRequest) ProtoMessage() {}
+
+func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
+func (*RebalanceRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RebalanceRequest) GetPlan() bool {
+	if x != nil {
+		return x.Plan
+	}
+	return false
+}
+
+type RebalanceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Moves []*InstanceMove        `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// The names whose instances were left out, because they are being deployed, restored or started.
+	Busy          []string `protobuf:"bytes,2,rep,name=busy,proto3" json:"busy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceResponse) Reset() {
+	*x = RebalanceResponse{}
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceResponse) ProtoMessage() {}
+
+func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
+func (*RebalanceResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *RebalanceResponse) GetMoves() []*InstanceMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *RebalanceResponse) GetBusy() []string {
+	if x != nil {
+		return x.Busy
+	}
+	return nil
+}
+
+type InstanceMove struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Name       string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The names of the nodes.
+	From string `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	To   string `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
+	// What the move gains.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Set if the move has failed.
+	ErrorCode     string `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	Message       string `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstanceMove) Reset() {
+	*x = InstanceMove{}
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstanceMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstanceMove) ProtoMessage() {}
+
+func (x *InstanceMove) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstanceMove.ProtoReflect.Descriptor instead.
+func (*InstanceMove) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *InstanceMove) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
+}
+
+func (x *InstanceMove) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type WatchEventsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Follow bool                   `protobuf:"varint,1,opt,name=follow,proto3" json:"follow,omitempty"`
@@ -1775,7 +1968,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1980,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1993,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{25}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WatchEventsRequest) GetFollow() bool {
@@ -1842,7 +2035,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2047,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2060,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{26}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *WatchEventsResponse) GetEvents() []*Event {
@@ -1894,7 +2087,7 @@ type GetClusterStatusRequest struct {
 
 func (x *GetClusterStatusRequest) Reset() {
 	*x = GetClusterStatusRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2099,7 @@ func (x *GetClusterStatusRequest) String() string {
 func (*GetClusterStatusRequest) ProtoMessage() {}
 
 func (x *GetClusterStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2112,7 @@ func (x *GetClusterStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetClusterStatusRequest) GetCheck() bool {
@@ -1967,7 +2160,7 @@ type GetClusterStatusResponse struct {
 
 func (x *GetClusterStatusResponse) Reset() {
 	*x = GetClusterStatusResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2172,7 @@ func (x *GetClusterStatusResponse) String() string {
 func (*GetClusterStatusResponse) ProtoMessage() {}
 
 func (x *GetClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2185,7 @@ func (x *GetClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetClusterStatusResponse) GetClusterId() string {
@@ -2131,7 +2324,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2336,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2349,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListMembersRequest) GetLocal() bool {
@@ -2177,7 +2370,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2382,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2395,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -2250,7 +2443,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2455,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2468,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Member) GetNodeId() string {
@@ -2400,7 +2593,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2605,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2618,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetHistoryRequest) GetRoutes() []*HTTPRoute {
@@ -2451,7 +2644,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2656,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2669,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetHistoryResponse) GetSamples() []*HistorySample {
@@ -2530,7 +2723,7 @@ type HistorySample struct {
 
 func (x *HistorySample) Reset() {
 	*x = HistorySample{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2735,7 @@ func (x *HistorySample) String() string {
 func (*HistorySample) ProtoMessage() {}
 
 func (x *HistorySample) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2748,7 @@ func (x *HistorySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistorySample.ProtoReflect.Descriptor instead.
 func (*HistorySample) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HistorySample) GetTime() *timestamppb.Timestamp {
@@ -2628,7 +2821,7 @@ type CallRates struct {
 
 func (x *CallRates) Reset() {
 	*x = CallRates{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2640,7 +2833,7 @@ func (x *CallRates) String() string {
 func (*CallRates) ProtoMessage() {}
 
 func (x *CallRates) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2653,7 +2846,7 @@ func (x *CallRates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallRates.ProtoReflect.Descriptor instead.
 func (*CallRates) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CallRates) GetCallsPerSecond() float64 {
@@ -2698,7 +2891,7 @@ type CheckNodeRequest struct {
 
 func (x *CheckNodeRequest) Reset() {
 	*x = CheckNodeRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2903,7 @@ func (x *CheckNodeRequest) String() string {
 func (*CheckNodeRequest) ProtoMessage() {}
 
 func (x *CheckNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2916,7 @@ func (x *CheckNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNodeRequest.ProtoReflect.Descriptor instead.
 func (*CheckNodeRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{36}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckNodeRequest) GetNodeId() string {
@@ -2775,7 +2968,7 @@ type CheckNodeResponse struct {
 
 func (x *CheckNodeResponse) Reset() {
 	*x = CheckNodeResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2980,7 @@ func (x *CheckNodeResponse) String() string {
 func (*CheckNodeResponse) ProtoMessage() {}
 
 func (x *CheckNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2993,7 @@ func (x *CheckNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNodeResponse.ProtoReflect.Descriptor instead.
 func (*CheckNodeResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{37}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckNodeResponse) GetAlive() bool {
@@ -2860,7 +3053,7 @@ type CheckTermRequest struct {
 
 func (x *CheckTermRequest) Reset() {
 	*x = CheckTermRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +3065,7 @@ func (x *CheckTermRequest) String() string {
 func (*CheckTermRequest) ProtoMessage() {}
 
 func (x *CheckTermRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +3078,7 @@ func (x *CheckTermRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTermRequest.ProtoReflect.Descriptor instead.
 func (*CheckTermRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{38}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{41}
 }
 
 type CheckTermResponse struct {
@@ -2898,7 +3091,7 @@ type CheckTermResponse struct {
 
 func (x *CheckTermResponse) Reset() {
 	*x = CheckTermResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3103,7 @@ func (x *CheckTermResponse) String() string {
 func (*CheckTermResponse) ProtoMessage() {}
 
 func (x *CheckTermResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3116,7 @@ func (x *CheckTermResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTermResponse.ProtoReflect.Descriptor instead.
 func (*CheckTermResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{39}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CheckTermResponse) GetTerm() uint64 {
@@ -2942,7 +3135,7 @@ type ListCopiesRequest struct {
 
 func (x *ListCopiesRequest) Reset() {
 	*x = ListCopiesRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3147,7 @@ func (x *ListCopiesRequest) String() string {
 func (*ListCopiesRequest) ProtoMessage() {}
 
 func (x *ListCopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3160,7 @@ func (x *ListCopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCopiesRequest.ProtoReflect.Descriptor instead.
 func (*ListCopiesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{40}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListCopiesRequest) GetNodeIds() []string {
@@ -3003,7 +3196,7 @@ type ListCopiesResponse struct {
 
 func (x *ListCopiesResponse) Reset() {
 	*x = ListCopiesResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3208,7 @@ func (x *ListCopiesResponse) String() string {
 func (*ListCopiesResponse) ProtoMessage() {}
 
 func (x *ListCopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3221,7 @@ func (x *ListCopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCopiesResponse.ProtoReflect.Descriptor instead.
 func (*ListCopiesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{41}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListCopiesResponse) GetNodeId() string {
@@ -3107,7 +3300,7 @@ type KeptCopies struct {
 
 func (x *KeptCopies) Reset() {
 	*x = KeptCopies{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3312,7 @@ func (x *KeptCopies) String() string {
 func (*KeptCopies) ProtoMessage() {}
 
 func (x *KeptCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3325,7 @@ func (x *KeptCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptCopies.ProtoReflect.Descriptor instead.
 func (*KeptCopies) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{42}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeptCopies) GetWrittenAt() *timestamppb.Timestamp {
@@ -3171,7 +3364,7 @@ type FollowLogsRequest struct {
 
 func (x *FollowLogsRequest) Reset() {
 	*x = FollowLogsRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3376,7 @@ func (x *FollowLogsRequest) String() string {
 func (*FollowLogsRequest) ProtoMessage() {}
 
 func (x *FollowLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3196,7 +3389,7 @@ func (x *FollowLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowLogsRequest.ProtoReflect.Descriptor instead.
 func (*FollowLogsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{43}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FollowLogsRequest) GetRef() string {
@@ -3236,7 +3429,7 @@ type FollowLogsResponse struct {
 
 func (x *FollowLogsResponse) Reset() {
 	*x = FollowLogsResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3441,7 @@ func (x *FollowLogsResponse) String() string {
 func (*FollowLogsResponse) ProtoMessage() {}
 
 func (x *FollowLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3454,7 @@ func (x *FollowLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowLogsResponse.ProtoReflect.Descriptor instead.
 func (*FollowLogsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{44}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FollowLogsResponse) GetEntries() []*LogEntry {
@@ -3291,7 +3484,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3496,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3509,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{45}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogEntry) GetTime() *timestamppb.Timestamp {
@@ -3369,7 +3562,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[46]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3574,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[46]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3587,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{46}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{49}
 }
 
 type ListRoutesResponse struct {
@@ -3409,7 +3602,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[47]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3614,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[47]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3627,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{47}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -3476,7 +3669,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[48]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3681,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[48]
+	mi := &file_wasmatrix_v1_control_plane_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3694,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{48}
+	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RouteStatus) GetRoute() *HTTPRoute {
@@ -3700,7 +3893,22 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\runtil_resumed\x18\x04 \x01(\bR\funtilResumed\"w\n" +
 	"\x11DrainNodeResponse\x12,\n" +
 	"\x05moved\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\x05moved\x124\n" +
-	"\aunmoved\x18\x02 \x03(\v2\x1a.wasmatrix.v1.StartFailureR\aunmoved\"\x98\x01\n" +
+	"\aunmoved\x18\x02 \x03(\v2\x1a.wasmatrix.v1.StartFailureR\aunmoved\"&\n" +
+	"\x10RebalanceRequest\x12\x12\n" +
+	"\x04plan\x18\x01 \x01(\bR\x04plan\"Y\n" +
+	"\x11RebalanceResponse\x120\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1a.wasmatrix.v1.InstanceMoveR\x05moves\x12\x12\n" +
+	"\x04busy\x18\x02 \x03(\tR\x04busy\"\xb8\x01\n" +
+	"\fInstanceMove\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\x06 \x01(\tR\terrorCode\x12\x18\n" +
+	"\amessage\x18\a \x01(\tR\amessage\"\x98\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06follow\x18\x01 \x01(\bR\x06follow\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1f\n" +
@@ -3885,7 +4093,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x16INSTANCE_SORT_RESTARTS\x10\x06\x12\x18\n" +
 	"\x14INSTANCE_SORT_MEMORY\x10\a\x12\x18\n" +
 	"\x14INSTANCE_SORT_MODULE\x10\b\x12\x15\n" +
-	"\x11INSTANCE_SORT_CPU\x10\t2\xdb\x0f\n" +
+	"\x11INSTANCE_SORT_CPU\x10\t2\xb4\x10\n" +
 	"\x13ControlPlaneService\x12c\n" +
 	"\rStartInstance\x12\".wasmatrix.v1.StartInstanceRequest\x1a#.wasmatrix.v1.StartInstanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12`\n" +
 	"\fStopInstance\x12!.wasmatrix.v1.StopInstanceRequest\x1a\".wasmatrix.v1.StopInstanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12i\n" +
@@ -3898,7 +4106,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\fRenewContact\x12!.wasmatrix.v1.RenewContactRequest\x1a\".wasmatrix.v1.RenewContactResponse\"\r\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\xb8\xbb\x18\x01\x12`\n" +
 	"\fReportStatus\x12!.wasmatrix.v1.ReportStatusRequest\x1a\".wasmatrix.v1.ReportStatusResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01\x12X\n" +
 	"\tDrainNode\x12\x1e.wasmatrix.v1.DrainNodeRequest\x1a\x1f.wasmatrix.v1.DrainNodeResponse\"\n" +
-	"\xa2\xbb\x18\x02\x04\x05\xa8\xbb\x18\x01\x12d\n" +
+	"\xa2\xbb\x18\x02\x04\x05\xa8\xbb\x18\x01\x12W\n" +
+	"\tRebalance\x12\x1e.wasmatrix.v1.RebalanceRequest\x1a\x1f.wasmatrix.v1.RebalanceResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12d\n" +
 	"\vWatchEvents\x12 .wasmatrix.v1.WatchEventsRequest\x1a!.wasmatrix.v1.WatchEventsResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x010\x01\x12q\n" +
 	"\x10GetClusterStatus\x12%.wasmatrix.v1.GetClusterStatusRequest\x1a&.wasmatrix.v1.GetClusterStatusResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12Z\n" +
 	"\vListMembers\x12 .wasmatrix.v1.ListMembersRequest\x1a!.wasmatrix.v1.ListMembersResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12_\n" +
@@ -3927,7 +4136,7 @@ func file_wasmatrix_v1_control_plane_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_control_plane_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(InstanceSort)(0),                // 0: wasmatrix.v1.InstanceSort
 	(*Copy)(nil),                     // 1: wasmatrix.v1.Copy
@@ -3955,194 +4164,200 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*ReportStatusResponse)(nil),     // 23: wasmatrix.v1.ReportStatusResponse
 	(*DrainNodeRequest)(nil),         // 24: wasmatrix.v1.DrainNodeRequest
 	(*DrainNodeResponse)(nil),        // 25: wasmatrix.v1.DrainNodeResponse
-	(*WatchEventsRequest)(nil),       // 26: wasmatrix.v1.WatchEventsRequest
-	(*WatchEventsResponse)(nil),      // 27: wasmatrix.v1.WatchEventsResponse
-	(*GetClusterStatusRequest)(nil),  // 28: wasmatrix.v1.GetClusterStatusRequest
-	(*GetClusterStatusResponse)(nil), // 29: wasmatrix.v1.GetClusterStatusResponse
-	(*ListMembersRequest)(nil),       // 30: wasmatrix.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),      // 31: wasmatrix.v1.ListMembersResponse
-	(*Member)(nil),                   // 32: wasmatrix.v1.Member
-	(*GetHistoryRequest)(nil),        // 33: wasmatrix.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),       // 34: wasmatrix.v1.GetHistoryResponse
-	(*HistorySample)(nil),            // 35: wasmatrix.v1.HistorySample
-	(*CallRates)(nil),                // 36: wasmatrix.v1.CallRates
-	(*CheckNodeRequest)(nil),         // 37: wasmatrix.v1.CheckNodeRequest
-	(*CheckNodeResponse)(nil),        // 38: wasmatrix.v1.CheckNodeResponse
-	(*CheckTermRequest)(nil),         // 39: wasmatrix.v1.CheckTermRequest
-	(*CheckTermResponse)(nil),        // 40: wasmatrix.v1.CheckTermResponse
-	(*ListCopiesRequest)(nil),        // 41: wasmatrix.v1.ListCopiesRequest
-	(*ListCopiesResponse)(nil),       // 42: wasmatrix.v1.ListCopiesResponse
-	(*KeptCopies)(nil),               // 43: wasmatrix.v1.KeptCopies
-	(*FollowLogsRequest)(nil),        // 44: wasmatrix.v1.FollowLogsRequest
-	(*FollowLogsResponse)(nil),       // 45: wasmatrix.v1.FollowLogsResponse
-	(*LogEntry)(nil),                 // 46: wasmatrix.v1.LogEntry
-	(*ListRoutesRequest)(nil),        // 47: wasmatrix.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),       // 48: wasmatrix.v1.ListRoutesResponse
-	(*RouteStatus)(nil),              // 49: wasmatrix.v1.RouteStatus
-	nil,                              // 50: wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	nil,                              // 51: wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
-	nil,                              // 52: wasmatrix.v1.RenewContactRequest.WaitingEntry
-	nil,                              // 53: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	nil,                              // 54: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	nil,                              // 55: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	nil,                              // 56: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
-	nil,                              // 57: wasmatrix.v1.Member.LabelsEntry
-	nil,                              // 58: wasmatrix.v1.HistorySample.InstancesEntry
-	nil,                              // 59: wasmatrix.v1.KeptCopies.SilentForEntry
-	(*durationpb.Duration)(nil),      // 60: google.protobuf.Duration
-	(*InstanceSpec)(nil),             // 61: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                 // 62: wasmatrix.v1.Instance
-	(*Update)(nil),                   // 63: wasmatrix.v1.Update
-	(*Preparation)(nil),              // 64: wasmatrix.v1.Preparation
-	(InstanceStatus)(0),              // 65: wasmatrix.v1.InstanceStatus
-	(*Grant)(nil),                    // 66: wasmatrix.v1.Grant
-	(*Node)(nil),                     // 67: wasmatrix.v1.Node
-	(*JournalState)(nil),             // 68: wasmatrix.v1.JournalState
-	(*Fence)(nil),                    // 69: wasmatrix.v1.Fence
-	(*Event)(nil),                    // 70: wasmatrix.v1.Event
-	(*NodeLoad)(nil),                 // 71: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),            // 72: wasmatrix.v1.InstanceUsage
-	(*timestamppb.Timestamp)(nil),    // 73: google.protobuf.Timestamp
-	(*DataCopies)(nil),               // 74: wasmatrix.v1.DataCopies
-	(*BackupStatus)(nil),             // 75: wasmatrix.v1.BackupStatus
-	(*Problems)(nil),                 // 76: wasmatrix.v1.Problems
-	(*NodeLimits)(nil),               // 77: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 78: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 79: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 80: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 81: wasmatrix.v1.HostCertificate
-	(*DiskBudget)(nil),               // 82: wasmatrix.v1.DiskBudget
-	(*MemoryBudget)(nil),             // 83: wasmatrix.v1.MemoryBudget
+	(*RebalanceRequest)(nil),         // 26: wasmatrix.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),        // 27: wasmatrix.v1.RebalanceResponse
+	(*InstanceMove)(nil),             // 28: wasmatrix.v1.InstanceMove
+	(*WatchEventsRequest)(nil),       // 29: wasmatrix.v1.WatchEventsRequest
+	(*WatchEventsResponse)(nil),      // 30: wasmatrix.v1.WatchEventsResponse
+	(*GetClusterStatusRequest)(nil),  // 31: wasmatrix.v1.GetClusterStatusRequest
+	(*GetClusterStatusResponse)(nil), // 32: wasmatrix.v1.GetClusterStatusResponse
+	(*ListMembersRequest)(nil),       // 33: wasmatrix.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),      // 34: wasmatrix.v1.ListMembersResponse
+	(*Member)(nil),                   // 35: wasmatrix.v1.Member
+	(*GetHistoryRequest)(nil),        // 36: wasmatrix.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),       // 37: wasmatrix.v1.GetHistoryResponse
+	(*HistorySample)(nil),            // 38: wasmatrix.v1.HistorySample
+	(*CallRates)(nil),                // 39: wasmatrix.v1.CallRates
+	(*CheckNodeRequest)(nil),         // 40: wasmatrix.v1.CheckNodeRequest
+	(*CheckNodeResponse)(nil),        // 41: wasmatrix.v1.CheckNodeResponse
+	(*CheckTermRequest)(nil),         // 42: wasmatrix.v1.CheckTermRequest
+	(*CheckTermResponse)(nil),        // 43: wasmatrix.v1.CheckTermResponse
+	(*ListCopiesRequest)(nil),        // 44: wasmatrix.v1.ListCopiesRequest
+	(*ListCopiesResponse)(nil),       // 45: wasmatrix.v1.ListCopiesResponse
+	(*KeptCopies)(nil),               // 46: wasmatrix.v1.KeptCopies
+	(*FollowLogsRequest)(nil),        // 47: wasmatrix.v1.FollowLogsRequest
+	(*FollowLogsResponse)(nil),       // 48: wasmatrix.v1.FollowLogsResponse
+	(*LogEntry)(nil),                 // 49: wasmatrix.v1.LogEntry
+	(*ListRoutesRequest)(nil),        // 50: wasmatrix.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),       // 51: wasmatrix.v1.ListRoutesResponse
+	(*RouteStatus)(nil),              // 52: wasmatrix.v1.RouteStatus
+	nil,                              // 53: wasmatrix.v1.RegisterNodeRequest.ResumingEntry
+	nil,                              // 54: wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
+	nil,                              // 55: wasmatrix.v1.RenewContactRequest.WaitingEntry
+	nil,                              // 56: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	nil,                              // 57: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	nil,                              // 58: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	nil,                              // 59: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	nil,                              // 60: wasmatrix.v1.Member.LabelsEntry
+	nil,                              // 61: wasmatrix.v1.HistorySample.InstancesEntry
+	nil,                              // 62: wasmatrix.v1.KeptCopies.SilentForEntry
+	(*durationpb.Duration)(nil),      // 63: google.protobuf.Duration
+	(*InstanceSpec)(nil),             // 64: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                 // 65: wasmatrix.v1.Instance
+	(*Update)(nil),                   // 66: wasmatrix.v1.Update
+	(*Preparation)(nil),              // 67: wasmatrix.v1.Preparation
+	(InstanceStatus)(0),              // 68: wasmatrix.v1.InstanceStatus
+	(*Grant)(nil),                    // 69: wasmatrix.v1.Grant
+	(*Node)(nil),                     // 70: wasmatrix.v1.Node
+	(*JournalState)(nil),             // 71: wasmatrix.v1.JournalState
+	(*Fence)(nil),                    // 72: wasmatrix.v1.Fence
+	(*Event)(nil),                    // 73: wasmatrix.v1.Event
+	(*NodeLoad)(nil),                 // 74: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),            // 75: wasmatrix.v1.InstanceUsage
+	(*timestamppb.Timestamp)(nil),    // 76: google.protobuf.Timestamp
+	(*DataCopies)(nil),               // 77: wasmatrix.v1.DataCopies
+	(*BackupStatus)(nil),             // 78: wasmatrix.v1.BackupStatus
+	(*Problems)(nil),                 // 79: wasmatrix.v1.Problems
+	(*NodeLimits)(nil),               // 80: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 81: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 82: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 83: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 84: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 85: wasmatrix.v1.DiskBudget
+	(*MemoryBudget)(nil),             // 86: wasmatrix.v1.MemoryBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
-	60,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
+	63,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
 	2,   // 1: wasmatrix.v1.Copy.silent_nodes:type_name -> wasmatrix.v1.SilentNode
-	60,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
-	61,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
-	62,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	63,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
+	64,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	65,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
 	5,   // 5: wasmatrix.v1.StartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	63,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
-	63,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
-	62,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	62,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	62,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	64,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	66,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
+	66,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
+	65,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	65,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	65,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	67,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
 	1,   // 12: wasmatrix.v1.QueryInstanceResponse.copy:type_name -> wasmatrix.v1.Copy
-	65,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
+	68,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
 	0,   // 14: wasmatrix.v1.ListInstancesRequest.sort:type_name -> wasmatrix.v1.InstanceSort
-	62,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	65,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
 	1,   // 16: wasmatrix.v1.ListInstancesResponse.copy:type_name -> wasmatrix.v1.Copy
-	66,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
-	62,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	62,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	67,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
-	50,  // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	68,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
-	51,  // 23: wasmatrix.v1.RegisterNodeRequest.resuming_names:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
-	62,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
-	52,  // 25: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
-	69,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
-	60,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
-	62,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
-	70,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
-	71,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
-	72,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
-	68,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
-	62,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
+	69,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
+	65,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	65,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	70,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
+	53,  // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
+	71,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
+	54,  // 23: wasmatrix.v1.RegisterNodeRequest.resuming_names:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
+	65,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
+	55,  // 25: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
+	72,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
+	63,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
+	65,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
+	73,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
+	74,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
+	75,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
+	71,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
+	65,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
 	5,   // 34: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
-	73,  // 35: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
-	70,  // 36: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
-	1,   // 37: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
-	53,  // 38: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	54,  // 39: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	1,   // 40: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	74,  // 41: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
-	75,  // 42: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
-	55,  // 43: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	76,  // 44: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
-	56,  // 45: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
-	32,  // 46: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	57,  // 47: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	77,  // 48: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	78,  // 49: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	79,  // 50: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	35,  // 51: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	60,  // 52: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	60,  // 53: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	73,  // 54: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	73,  // 55: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	60,  // 56: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	58,  // 57: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36,  // 58: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	36,  // 59: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	60,  // 60: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	60,  // 61: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	60,  // 62: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	60,  // 63: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	60,  // 64: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	62,  // 65: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	72,  // 66: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	68,  // 67: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	73,  // 68: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42,  // 69: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	59,  // 70: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46,  // 71: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	73,  // 72: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	73,  // 73: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49,  // 74: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,   // 75: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	79,  // 76: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36,  // 77: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	80,  // 78: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	81,  // 79: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	82,  // 80: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
-	83,  // 81: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
-	60,  // 82: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,   // 83: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,   // 84: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,   // 85: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10,  // 86: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12,  // 87: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14,  // 88: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16,  // 89: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18,  // 90: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20,  // 91: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22,  // 92: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24,  // 93: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26,  // 94: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28,  // 95: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30,  // 96: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47,  // 97: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33,  // 98: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37,  // 99: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39,  // 100: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41,  // 101: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44,  // 102: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,   // 103: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,   // 104: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,   // 105: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11,  // 106: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13,  // 107: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15,  // 108: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17,  // 109: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19,  // 110: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21,  // 111: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23,  // 112: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25,  // 113: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27,  // 114: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29,  // 115: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31,  // 116: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48,  // 117: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34,  // 118: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38,  // 119: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40,  // 120: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42,  // 121: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45,  // 122: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	103, // [103:123] is the sub-list for method output_type
-	83,  // [83:103] is the sub-list for method input_type
-	83,  // [83:83] is the sub-list for extension type_name
-	83,  // [83:83] is the sub-list for extension extendee
-	0,   // [0:83] is the sub-list for field type_name
+	28,  // 35: wasmatrix.v1.RebalanceResponse.moves:type_name -> wasmatrix.v1.InstanceMove
+	76,  // 36: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
+	73,  // 37: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
+	1,   // 38: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
+	56,  // 39: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	57,  // 40: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	1,   // 41: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
+	77,  // 42: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	78,  // 43: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
+	58,  // 44: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	79,  // 45: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
+	59,  // 46: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	35,  // 47: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	60,  // 48: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	80,  // 49: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	81,  // 50: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	82,  // 51: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	38,  // 52: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	63,  // 53: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	63,  // 54: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	76,  // 55: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	76,  // 56: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	63,  // 57: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	61,  // 58: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	39,  // 59: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	39,  // 60: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	63,  // 61: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	63,  // 62: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	63,  // 63: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	63,  // 64: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	63,  // 65: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	65,  // 66: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	75,  // 67: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	71,  // 68: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	76,  // 69: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	45,  // 70: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	62,  // 71: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	49,  // 72: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	76,  // 73: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	76,  // 74: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	52,  // 75: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 76: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	82,  // 77: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	39,  // 78: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	83,  // 79: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	84,  // 80: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	85,  // 81: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	86,  // 82: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
+	63,  // 83: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 84: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 85: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 86: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 87: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 88: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 89: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 90: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 91: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 92: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 93: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 94: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 95: wasmatrix.v1.ControlPlaneService.Rebalance:input_type -> wasmatrix.v1.RebalanceRequest
+	29,  // 96: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	31,  // 97: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	33,  // 98: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	50,  // 99: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	36,  // 100: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	40,  // 101: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	42,  // 102: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	44,  // 103: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	47,  // 104: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 105: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 106: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 107: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 108: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 109: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 110: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 111: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 112: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 113: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 114: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 115: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 116: wasmatrix.v1.ControlPlaneService.Rebalance:output_type -> wasmatrix.v1.RebalanceResponse
+	30,  // 117: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	32,  // 118: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	34,  // 119: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	51,  // 120: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	37,  // 121: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	41,  // 122: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	43,  // 123: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	45,  // 124: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	48,  // 125: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	105, // [105:126] is the sub-list for method output_type
+	84,  // [84:105] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4163,7 +4378,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_control_plane_proto_rawDesc), len(file_wasmatrix_v1_control_plane_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   59,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

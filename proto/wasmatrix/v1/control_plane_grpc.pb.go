@@ -30,6 +30,7 @@ const (
 	ControlPlaneService_RenewContact_FullMethodName     = "/wasmatrix.v1.ControlPlaneService/RenewContact"
 	ControlPlaneService_ReportStatus_FullMethodName     = "/wasmatrix.v1.ControlPlaneService/ReportStatus"
 	ControlPlaneService_DrainNode_FullMethodName        = "/wasmatrix.v1.ControlPlaneService/DrainNode"
+	ControlPlaneService_Rebalance_FullMethodName        = "/wasmatrix.v1.ControlPlaneService/Rebalance"
 	ControlPlaneService_WatchEvents_FullMethodName      = "/wasmatrix.v1.ControlPlaneService/WatchEvents"
 	ControlPlaneService_GetClusterStatus_FullMethodName = "/wasmatrix.v1.ControlPlaneService/GetClusterStatus"
 	ControlPlaneService_ListMembers_FullMethodName      = "/wasmatrix.v1.ControlPlaneService/ListMembers"
@@ -78,6 +79,8 @@ type ControlPlaneServiceClient interface {
 	// DrainNode stops placing instances on a node and moves its instances to other nodes. It can also
 	// undo that.
 	DrainNode(ctx context.Context, in *DrainNodeRequest, opts ...grpc.CallOption) (*DrainNodeResponse, error)
+	// Rebalance moves instances so that they are spread over the nodes, and near their data.
+	Rebalance(ctx context.Context, in *RebalanceRequest, opts ...grpc.CallOption) (*RebalanceResponse, error)
 	// WatchEvents streams past events and, with follow, new ones.
 	WatchEvents(ctx context.Context, in *WatchEventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchEventsResponse], error)
 	// GetClusterStatus returns an overview of the cluster.
@@ -228,6 +231,16 @@ func (c *controlPlaneServiceClient) DrainNode(ctx context.Context, in *DrainNode
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DrainNodeResponse)
 	err := c.cc.Invoke(ctx, ControlPlaneService_DrainNode_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlPlaneServiceClient) Rebalance(ctx context.Context, in *RebalanceRequest, opts ...grpc.CallOption) (*RebalanceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RebalanceResponse)
+	err := c.cc.Invoke(ctx, ControlPlaneService_Rebalance_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -388,6 +401,8 @@ type ControlPlaneServiceServer interface {
 	// DrainNode stops placing instances on a node and moves its instances to other nodes. It can also
 	// undo that.
 	DrainNode(context.Context, *DrainNodeRequest) (*DrainNodeResponse, error)
+	// Rebalance moves instances so that they are spread over the nodes, and near their data.
+	Rebalance(context.Context, *RebalanceRequest) (*RebalanceResponse, error)
 	// WatchEvents streams past events and, with follow, new ones.
 	WatchEvents(*WatchEventsRequest, grpc.ServerStreamingServer[WatchEventsResponse]) error
 	// GetClusterStatus returns an overview of the cluster.
@@ -454,6 +469,9 @@ func (UnimplementedControlPlaneServiceServer) ReportStatus(grpc.BidiStreamingSer
 }
 func (UnimplementedControlPlaneServiceServer) DrainNode(context.Context, *DrainNodeRequest) (*DrainNodeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DrainNode not implemented")
+}
+func (UnimplementedControlPlaneServiceServer) Rebalance(context.Context, *RebalanceRequest) (*RebalanceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Rebalance not implemented")
 }
 func (UnimplementedControlPlaneServiceServer) WatchEvents(*WatchEventsRequest, grpc.ServerStreamingServer[WatchEventsResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchEvents not implemented")
@@ -683,6 +701,24 @@ func _ControlPlaneService_DrainNode_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlPlaneService_Rebalance_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RebalanceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlPlaneServiceServer).Rebalance(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlPlaneService_Rebalance_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlPlaneServiceServer).Rebalance(ctx, req.(*RebalanceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlPlaneService_WatchEvents_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(WatchEventsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -866,6 +902,10 @@ var ControlPlaneService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DrainNode",
 			Handler:    _ControlPlaneService_DrainNode_Handler,
+		},
+		{
+			MethodName: "Rebalance",
+			Handler:    _ControlPlaneService_Rebalance_Handler,
 		},
 		{
 			MethodName: "GetClusterStatus",
