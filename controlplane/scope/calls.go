@@ -173,7 +173,7 @@ func (c Calls) Response(user *pb.User, message any) error {
 			}
 		}
 	case *pb.GetClusterStatusResponse:
-		resp.Warnings, resp.Backup, resp.Disks, resp.MemoryBudgets = nil, nil, nil, nil
+		resp.Warnings, resp.Backup, resp.Disks, resp.MemoryBudgets, resp.BlobStorage = nil, nil, nil, nil, nil
 		resp.Problems = &pb.Problems{All: owned(apps, resp.GetProblems().GetAll(), (*pb.Problem).GetApp)}
 	}
 	return nil

@@ -184,6 +184,8 @@ var doors = []door{
 	{name: "BackupService/GetBackupStatus", who: "viewer operator admin voter"},
 	{name: "BackupService/FlushBackup", who: "admin voter"},
 	{name: "BackupService/StopBackup", who: "admin voter"},
+	{name: "BlobStorageService/MoveBlobs", who: "admin voter"},
+	{name: "BlobStorageService/GetBlobStorage", who: "viewer operator admin voter"},
 
 	{name: "IngressService/SetRoutes", who: "voter"},
 

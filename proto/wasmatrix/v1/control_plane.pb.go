@@ -2154,6 +2154,8 @@ type GetClusterStatusResponse struct {
 	Problems *Problems `protobuf:"bytes,17,opt,name=problems,proto3" json:"problems,omitempty"`
 	// Of the live nodes that report one, by name.
 	MemoryBudgets map[string]*MemoryBudget `protobuf:"bytes,18,rep,name=memory_budgets,json=memoryBudgets,proto3" json:"memory_budgets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Missing without a leader, and while the contents of blobs are only on the disks.
+	BlobStorage   *BlobStorage `protobuf:"bytes,19,opt,name=blob_storage,json=blobStorage,proto3" json:"blob_storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2310,6 +2312,13 @@ func (x *GetClusterStatusResponse) GetProblems() *Problems {
 func (x *GetClusterStatusResponse) GetMemoryBudgets() map[string]*MemoryBudget {
 	if x != nil {
 		return x.MemoryBudgets
+	}
+	return nil
+}
+
+func (x *GetClusterStatusResponse) GetBlobStorage() *BlobStorage {
+	if x != nil {
+		return x.BlobStorage
 	}
 	return nil
 }
@@ -3757,7 +3766,7 @@ var File_wasmatrix_v1_control_plane_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
-	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/alert.proto\x1a\x19wasmatrix/v1/backup.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
+	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/alert.proto\x1a\x19wasmatrix/v1/backup.proto\x1a\x1ewasmatrix/v1/blobstorage.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
 	"\x04Copy\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12@\n" +
 	"\x0eleaderless_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\rleaderlessFor\x12;\n" +
@@ -3919,7 +3928,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x06events\x18\x01 \x03(\v2\x13.wasmatrix.v1.EventR\x06events\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"/\n" +
 	"\x17GetClusterStatusRequest\x12\x14\n" +
-	"\x05check\x18\x01 \x01(\bR\x05check\"\xfe\b\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\xbc\t\n" +
 	"\x18GetClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3943,7 +3952,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x06backup\x18\x0f \x01(\v2\x1a.wasmatrix.v1.BackupStatusR\x06backup\x12G\n" +
 	"\x05disks\x18\x10 \x03(\v21.wasmatrix.v1.GetClusterStatusResponse.DisksEntryR\x05disks\x122\n" +
 	"\bproblems\x18\x11 \x01(\v2\x16.wasmatrix.v1.ProblemsR\bproblems\x12`\n" +
-	"\x0ememory_budgets\x18\x12 \x03(\v29.wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntryR\rmemoryBudgets\x1a:\n" +
+	"\x0ememory_budgets\x18\x12 \x03(\v29.wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntryR\rmemoryBudgets\x12<\n" +
+	"\fblob_storage\x18\x13 \x01(\v2\x19.wasmatrix.v1.BlobStorageR\vblobStorage\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
@@ -4218,13 +4228,14 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*DataCopies)(nil),               // 77: wasmatrix.v1.DataCopies
 	(*BackupStatus)(nil),             // 78: wasmatrix.v1.BackupStatus
 	(*Problems)(nil),                 // 79: wasmatrix.v1.Problems
-	(*NodeLimits)(nil),               // 80: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 81: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 82: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 83: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 84: wasmatrix.v1.HostCertificate
-	(*DiskBudget)(nil),               // 85: wasmatrix.v1.DiskBudget
-	(*MemoryBudget)(nil),             // 86: wasmatrix.v1.MemoryBudget
+	(*BlobStorage)(nil),              // 80: wasmatrix.v1.BlobStorage
+	(*NodeLimits)(nil),               // 81: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 82: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 83: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 84: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 85: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 86: wasmatrix.v1.DiskBudget
+	(*MemoryBudget)(nil),             // 87: wasmatrix.v1.MemoryBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	63,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
@@ -4274,90 +4285,91 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	58,  // 44: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
 	79,  // 45: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
 	59,  // 46: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
-	35,  // 47: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	60,  // 48: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	80,  // 49: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	81,  // 50: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	82,  // 51: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	38,  // 52: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	63,  // 53: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	63,  // 54: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	76,  // 55: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	76,  // 56: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	63,  // 57: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	61,  // 58: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	39,  // 59: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	39,  // 60: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	63,  // 61: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	63,  // 62: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	63,  // 63: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	63,  // 64: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	63,  // 65: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	65,  // 66: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	75,  // 67: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	71,  // 68: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	76,  // 69: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	45,  // 70: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	62,  // 71: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	49,  // 72: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	76,  // 73: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	76,  // 74: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	52,  // 75: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,   // 76: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	82,  // 77: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	39,  // 78: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	83,  // 79: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	84,  // 80: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	85,  // 81: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
-	86,  // 82: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
-	63,  // 83: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,   // 84: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,   // 85: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,   // 86: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10,  // 87: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12,  // 88: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14,  // 89: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16,  // 90: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18,  // 91: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20,  // 92: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22,  // 93: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24,  // 94: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26,  // 95: wasmatrix.v1.ControlPlaneService.Rebalance:input_type -> wasmatrix.v1.RebalanceRequest
-	29,  // 96: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	31,  // 97: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	33,  // 98: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	50,  // 99: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	36,  // 100: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	40,  // 101: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	42,  // 102: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	44,  // 103: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	47,  // 104: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,   // 105: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,   // 106: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,   // 107: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11,  // 108: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13,  // 109: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15,  // 110: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17,  // 111: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19,  // 112: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21,  // 113: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23,  // 114: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25,  // 115: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27,  // 116: wasmatrix.v1.ControlPlaneService.Rebalance:output_type -> wasmatrix.v1.RebalanceResponse
-	30,  // 117: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	32,  // 118: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	34,  // 119: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	51,  // 120: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	37,  // 121: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	41,  // 122: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	43,  // 123: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	45,  // 124: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	48,  // 125: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	105, // [105:126] is the sub-list for method output_type
-	84,  // [84:105] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	80,  // 47: wasmatrix.v1.GetClusterStatusResponse.blob_storage:type_name -> wasmatrix.v1.BlobStorage
+	35,  // 48: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	60,  // 49: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	81,  // 50: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	82,  // 51: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	83,  // 52: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	38,  // 53: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	63,  // 54: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	63,  // 55: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	76,  // 56: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	76,  // 57: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	63,  // 58: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	61,  // 59: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	39,  // 60: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	39,  // 61: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	63,  // 62: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	63,  // 63: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	63,  // 64: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	63,  // 65: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	63,  // 66: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	65,  // 67: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	75,  // 68: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	71,  // 69: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	76,  // 70: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	45,  // 71: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	62,  // 72: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	49,  // 73: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	76,  // 74: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	76,  // 75: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	52,  // 76: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 77: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	83,  // 78: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	39,  // 79: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	84,  // 80: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	85,  // 81: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	86,  // 82: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	87,  // 83: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
+	63,  // 84: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 85: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 86: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 87: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 88: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 89: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 90: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 91: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 92: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 93: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 94: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 95: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 96: wasmatrix.v1.ControlPlaneService.Rebalance:input_type -> wasmatrix.v1.RebalanceRequest
+	29,  // 97: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	31,  // 98: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	33,  // 99: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	50,  // 100: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	36,  // 101: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	40,  // 102: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	42,  // 103: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	44,  // 104: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	47,  // 105: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 106: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 107: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 108: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 109: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 110: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 111: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 112: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 113: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 114: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 115: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 116: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 117: wasmatrix.v1.ControlPlaneService.Rebalance:output_type -> wasmatrix.v1.RebalanceResponse
+	30,  // 118: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	32,  // 119: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	34,  // 120: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	51,  // 121: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	37,  // 122: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	41,  // 123: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	43,  // 124: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	45,  // 125: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	48,  // 126: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	106, // [106:127] is the sub-list for method output_type
+	85,  // [85:106] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4368,6 +4380,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_alert_proto_init()
 	file_wasmatrix_v1_backup_proto_init()
+	file_wasmatrix_v1_blobstorage_proto_init()
 	file_wasmatrix_v1_certificate_proto_init()
 	file_wasmatrix_v1_datacopy_proto_init()
 	file_wasmatrix_v1_types_proto_init()
