@@ -281,7 +281,9 @@ type SavedBlob struct {
 	Bucket     string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Blob       *BlobInfo              `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"`
 	// Only in a node's copy for a bootstrap: no content follows, because this later blob has the same.
-	SameAs        *SavedBlob `protobuf:"bytes,4,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
+	SameAs *SavedBlob `protobuf:"bytes,4,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
+	// Only in temporary copies: no content follows, because it has stayed at this place in the source.
+	LeftAt        string `protobuf:"bytes,5,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +344,13 @@ func (x *SavedBlob) GetSameAs() *SavedBlob {
 		return x.SameAs
 	}
 	return nil
+}
+
+func (x *SavedBlob) GetLeftAt() string {
+	if x != nil {
+		return x.LeftAt
+	}
+	return ""
 }
 
 type ListBlobBucketsRequest struct {
@@ -1126,13 +1135,14 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x05 \x01(\x03R\tusedBytes\x12\x1f\n" +
 	"\vquota_bytes\x18\x06 \x01(\x03R\n" +
-	"quotaBytes\"\xa2\x01\n" +
+	"quotaBytes\"\xbb\x01\n" +
 	"\tSavedBlob\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12*\n" +
 	"\x04blob\x18\x03 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\x120\n" +
-	"\asame_as\x18\x04 \x01(\v2\x17.wasmatrix.v1.SavedBlobR\x06sameAs\"\x18\n" +
+	"\asame_as\x18\x04 \x01(\v2\x17.wasmatrix.v1.SavedBlobR\x06sameAs\x12\x17\n" +
+	"\aleft_at\x18\x05 \x01(\tR\x06leftAt\"\x18\n" +
 	"\x16ListBlobBucketsRequest\"M\n" +
 	"\x17ListBlobBucketsResponse\x122\n" +
 	"\abuckets\x18\x01 \x03(\v2\x18.wasmatrix.v1.BlobBucketR\abuckets\"p\n" +
