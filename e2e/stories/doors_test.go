@@ -67,7 +67,7 @@ var doors = []door{
 	{name: "ControlPlaneService/ListRoutes", who: "viewer operator admin agent voter"},
 	{name: "ControlPlaneService/FollowLogs", who: "viewer operator admin agent:own voter token:own"},
 	{name: "ControlPlaneService/DrainNode", who: "admin agent:own voter"},
-	{name: "ControlPlaneService/Rebalance", who: "admin"},
+	{name: "ControlPlaneService/Rebalance", who: "admin voter"},
 	{name: "ControlPlaneService/RegisterNode", who: "agent:own voter"},
 	{name: "ControlPlaneService/RenewContact", who: "agent:own voter"},
 	{name: "ControlPlaneService/ReportStatus", who: "agent:own voter"},

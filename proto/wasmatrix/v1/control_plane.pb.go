@@ -1808,8 +1808,8 @@ func (x *RebalanceRequest) GetPlan() bool {
 type RebalanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Moves []*InstanceMove        `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
-	// The names whose instances were left out, because they are being deployed, restored or started.
-	Busy          []string `protobuf:"bytes,2,rep,name=busy,proto3" json:"busy,omitempty"`
+	// Why instances were left out, by their name.
+	Skipped       map[string]string `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1851,9 +1851,9 @@ func (x *RebalanceResponse) GetMoves() []*InstanceMove {
 	return nil
 }
 
-func (x *RebalanceResponse) GetBusy() []string {
+func (x *RebalanceResponse) GetSkipped() map[string]string {
 	if x != nil {
-		return x.Busy
+		return x.Skipped
 	}
 	return nil
 }
@@ -3904,10 +3904,13 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x05moved\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\x05moved\x124\n" +
 	"\aunmoved\x18\x02 \x03(\v2\x1a.wasmatrix.v1.StartFailureR\aunmoved\"&\n" +
 	"\x10RebalanceRequest\x12\x12\n" +
-	"\x04plan\x18\x01 \x01(\bR\x04plan\"Y\n" +
+	"\x04plan\x18\x01 \x01(\bR\x04plan\"\xc9\x01\n" +
 	"\x11RebalanceResponse\x120\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1a.wasmatrix.v1.InstanceMoveR\x05moves\x12\x12\n" +
-	"\x04busy\x18\x02 \x03(\tR\x04busy\"\xb8\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1a.wasmatrix.v1.InstanceMoveR\x05moves\x12F\n" +
+	"\askipped\x18\x02 \x03(\v2,.wasmatrix.v1.RebalanceResponse.SkippedEntryR\askipped\x1a:\n" +
+	"\fSkippedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x01\n" +
 	"\fInstanceMove\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -4146,7 +4149,7 @@ func file_wasmatrix_v1_control_plane_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_control_plane_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(InstanceSort)(0),                // 0: wasmatrix.v1.InstanceSort
 	(*Copy)(nil),                     // 1: wasmatrix.v1.Copy
@@ -4204,172 +4207,174 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	nil,                              // 53: wasmatrix.v1.RegisterNodeRequest.ResumingEntry
 	nil,                              // 54: wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
 	nil,                              // 55: wasmatrix.v1.RenewContactRequest.WaitingEntry
-	nil,                              // 56: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	nil,                              // 57: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	nil,                              // 58: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	nil,                              // 59: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
-	nil,                              // 60: wasmatrix.v1.Member.LabelsEntry
-	nil,                              // 61: wasmatrix.v1.HistorySample.InstancesEntry
-	nil,                              // 62: wasmatrix.v1.KeptCopies.SilentForEntry
-	(*durationpb.Duration)(nil),      // 63: google.protobuf.Duration
-	(*InstanceSpec)(nil),             // 64: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                 // 65: wasmatrix.v1.Instance
-	(*Update)(nil),                   // 66: wasmatrix.v1.Update
-	(*Preparation)(nil),              // 67: wasmatrix.v1.Preparation
-	(InstanceStatus)(0),              // 68: wasmatrix.v1.InstanceStatus
-	(*Grant)(nil),                    // 69: wasmatrix.v1.Grant
-	(*Node)(nil),                     // 70: wasmatrix.v1.Node
-	(*JournalState)(nil),             // 71: wasmatrix.v1.JournalState
-	(*Fence)(nil),                    // 72: wasmatrix.v1.Fence
-	(*Event)(nil),                    // 73: wasmatrix.v1.Event
-	(*NodeLoad)(nil),                 // 74: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),            // 75: wasmatrix.v1.InstanceUsage
-	(*timestamppb.Timestamp)(nil),    // 76: google.protobuf.Timestamp
-	(*DataCopies)(nil),               // 77: wasmatrix.v1.DataCopies
-	(*BackupStatus)(nil),             // 78: wasmatrix.v1.BackupStatus
-	(*Problems)(nil),                 // 79: wasmatrix.v1.Problems
-	(*BlobStorage)(nil),              // 80: wasmatrix.v1.BlobStorage
-	(*NodeLimits)(nil),               // 81: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 82: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 83: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 84: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 85: wasmatrix.v1.HostCertificate
-	(*DiskBudget)(nil),               // 86: wasmatrix.v1.DiskBudget
-	(*MemoryBudget)(nil),             // 87: wasmatrix.v1.MemoryBudget
+	nil,                              // 56: wasmatrix.v1.RebalanceResponse.SkippedEntry
+	nil,                              // 57: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	nil,                              // 58: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	nil,                              // 59: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	nil,                              // 60: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	nil,                              // 61: wasmatrix.v1.Member.LabelsEntry
+	nil,                              // 62: wasmatrix.v1.HistorySample.InstancesEntry
+	nil,                              // 63: wasmatrix.v1.KeptCopies.SilentForEntry
+	(*durationpb.Duration)(nil),      // 64: google.protobuf.Duration
+	(*InstanceSpec)(nil),             // 65: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                 // 66: wasmatrix.v1.Instance
+	(*Update)(nil),                   // 67: wasmatrix.v1.Update
+	(*Preparation)(nil),              // 68: wasmatrix.v1.Preparation
+	(InstanceStatus)(0),              // 69: wasmatrix.v1.InstanceStatus
+	(*Grant)(nil),                    // 70: wasmatrix.v1.Grant
+	(*Node)(nil),                     // 71: wasmatrix.v1.Node
+	(*JournalState)(nil),             // 72: wasmatrix.v1.JournalState
+	(*Fence)(nil),                    // 73: wasmatrix.v1.Fence
+	(*Event)(nil),                    // 74: wasmatrix.v1.Event
+	(*NodeLoad)(nil),                 // 75: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),            // 76: wasmatrix.v1.InstanceUsage
+	(*timestamppb.Timestamp)(nil),    // 77: google.protobuf.Timestamp
+	(*DataCopies)(nil),               // 78: wasmatrix.v1.DataCopies
+	(*BackupStatus)(nil),             // 79: wasmatrix.v1.BackupStatus
+	(*Problems)(nil),                 // 80: wasmatrix.v1.Problems
+	(*BlobStorage)(nil),              // 81: wasmatrix.v1.BlobStorage
+	(*NodeLimits)(nil),               // 82: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 83: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 84: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 85: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 86: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 87: wasmatrix.v1.DiskBudget
+	(*MemoryBudget)(nil),             // 88: wasmatrix.v1.MemoryBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
-	63,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
+	64,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
 	2,   // 1: wasmatrix.v1.Copy.silent_nodes:type_name -> wasmatrix.v1.SilentNode
-	63,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
-	64,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
-	65,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	64,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
+	65,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	66,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
 	5,   // 5: wasmatrix.v1.StartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	66,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
-	66,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
-	65,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	65,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	65,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	67,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	67,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
+	67,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
+	66,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	66,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	66,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	68,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
 	1,   // 12: wasmatrix.v1.QueryInstanceResponse.copy:type_name -> wasmatrix.v1.Copy
-	68,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
+	69,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
 	0,   // 14: wasmatrix.v1.ListInstancesRequest.sort:type_name -> wasmatrix.v1.InstanceSort
-	65,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	66,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
 	1,   // 16: wasmatrix.v1.ListInstancesResponse.copy:type_name -> wasmatrix.v1.Copy
-	69,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
-	65,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	65,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	70,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
+	70,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
+	66,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	66,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	71,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
 	53,  // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	71,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
+	72,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
 	54,  // 23: wasmatrix.v1.RegisterNodeRequest.resuming_names:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
-	65,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
+	66,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
 	55,  // 25: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
-	72,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
-	63,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
-	65,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
-	73,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
-	74,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
-	75,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
-	71,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
-	65,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
+	73,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
+	64,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
+	66,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
+	74,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
+	75,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
+	76,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
+	72,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
+	66,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
 	5,   // 34: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
 	28,  // 35: wasmatrix.v1.RebalanceResponse.moves:type_name -> wasmatrix.v1.InstanceMove
-	76,  // 36: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
-	73,  // 37: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
-	1,   // 38: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
-	56,  // 39: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	57,  // 40: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	1,   // 41: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	77,  // 42: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
-	78,  // 43: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
-	58,  // 44: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	79,  // 45: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
-	59,  // 46: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
-	80,  // 47: wasmatrix.v1.GetClusterStatusResponse.blob_storage:type_name -> wasmatrix.v1.BlobStorage
-	35,  // 48: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	60,  // 49: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	81,  // 50: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	82,  // 51: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	83,  // 52: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	38,  // 53: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	63,  // 54: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	63,  // 55: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	76,  // 56: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	76,  // 57: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	63,  // 58: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	61,  // 59: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	39,  // 60: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	39,  // 61: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	63,  // 62: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	63,  // 63: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	63,  // 64: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	63,  // 65: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	63,  // 66: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	65,  // 67: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	75,  // 68: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	71,  // 69: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	76,  // 70: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	45,  // 71: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	62,  // 72: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	49,  // 73: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	76,  // 74: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	76,  // 75: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	52,  // 76: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,   // 77: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	83,  // 78: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	39,  // 79: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	84,  // 80: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	85,  // 81: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	86,  // 82: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
-	87,  // 83: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
-	63,  // 84: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,   // 85: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,   // 86: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,   // 87: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10,  // 88: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12,  // 89: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14,  // 90: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16,  // 91: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18,  // 92: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20,  // 93: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22,  // 94: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24,  // 95: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26,  // 96: wasmatrix.v1.ControlPlaneService.Rebalance:input_type -> wasmatrix.v1.RebalanceRequest
-	29,  // 97: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	31,  // 98: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	33,  // 99: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	50,  // 100: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	36,  // 101: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	40,  // 102: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	42,  // 103: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	44,  // 104: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	47,  // 105: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,   // 106: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,   // 107: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,   // 108: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11,  // 109: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13,  // 110: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15,  // 111: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17,  // 112: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19,  // 113: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21,  // 114: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23,  // 115: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25,  // 116: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27,  // 117: wasmatrix.v1.ControlPlaneService.Rebalance:output_type -> wasmatrix.v1.RebalanceResponse
-	30,  // 118: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	32,  // 119: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	34,  // 120: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	51,  // 121: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	37,  // 122: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	41,  // 123: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	43,  // 124: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	45,  // 125: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	48,  // 126: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	106, // [106:127] is the sub-list for method output_type
-	85,  // [85:106] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	56,  // 36: wasmatrix.v1.RebalanceResponse.skipped:type_name -> wasmatrix.v1.RebalanceResponse.SkippedEntry
+	77,  // 37: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
+	74,  // 38: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
+	1,   // 39: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
+	57,  // 40: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	58,  // 41: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	1,   // 42: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
+	78,  // 43: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	79,  // 44: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
+	59,  // 45: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	80,  // 46: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
+	60,  // 47: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	81,  // 48: wasmatrix.v1.GetClusterStatusResponse.blob_storage:type_name -> wasmatrix.v1.BlobStorage
+	35,  // 49: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	61,  // 50: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	82,  // 51: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	83,  // 52: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	84,  // 53: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	38,  // 54: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	64,  // 55: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	64,  // 56: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	77,  // 57: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	77,  // 58: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	64,  // 59: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	62,  // 60: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	39,  // 61: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	39,  // 62: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	64,  // 63: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	64,  // 64: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	64,  // 65: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	64,  // 66: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	64,  // 67: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	66,  // 68: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	76,  // 69: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	72,  // 70: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	77,  // 71: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	45,  // 72: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	63,  // 73: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	49,  // 74: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	77,  // 75: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	77,  // 76: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	52,  // 77: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 78: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	84,  // 79: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	39,  // 80: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	85,  // 81: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	86,  // 82: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	87,  // 83: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	88,  // 84: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
+	64,  // 85: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 86: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 87: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 88: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 89: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 90: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 91: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 92: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 93: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 94: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 95: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 96: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 97: wasmatrix.v1.ControlPlaneService.Rebalance:input_type -> wasmatrix.v1.RebalanceRequest
+	29,  // 98: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	31,  // 99: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	33,  // 100: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	50,  // 101: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	36,  // 102: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	40,  // 103: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	42,  // 104: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	44,  // 105: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	47,  // 106: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 107: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 108: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 109: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 110: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 111: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 112: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 113: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 114: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 115: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 116: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 117: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 118: wasmatrix.v1.ControlPlaneService.Rebalance:output_type -> wasmatrix.v1.RebalanceResponse
+	30,  // 119: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	32,  // 120: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	34,  // 121: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	51,  // 122: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	37,  // 123: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	41,  // 124: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	43,  // 125: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	45,  // 126: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	48,  // 127: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	107, // [107:128] is the sub-list for method output_type
+	86,  // [86:107] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4391,7 +4396,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_control_plane_proto_rawDesc), len(file_wasmatrix_v1_control_plane_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
