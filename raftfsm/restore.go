@@ -17,7 +17,7 @@ func (f *FSM) Backup() *pb.Metadata {
 	m := f.Metadata()
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
 		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, appRestorePrefix) ||
-			strings.HasPrefix(key, stagedPrefix) || key == SettingCompleted || key == SettingBackupMissed ||
+			strings.HasPrefix(key, stagedPrefix) || key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
 			key == settingBootstrap || key == settingBackup || key == settingErasures
 	})
 	return m
@@ -32,7 +32,7 @@ func KeepCurrent(now, saved *pb.Metadata) {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, appRestorePrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingCompleted || key == SettingBackupMissed ||
+			key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
 			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||
 			strings.HasPrefix(key, stagedPrefix) || strings.HasPrefix(key, previewPrefix) // a real app may have its name by now
 	}

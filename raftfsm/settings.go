@@ -28,6 +28,10 @@ func SettingDrained(nodeID string) string { return drainedPrefix + nodeID }
 
 const drainedPrefix = "node.drained/"
 
+// SettingDisplaced is the setting that lists the instances that drains have moved, until they have
+// returned to their nodes.
+const SettingDisplaced = "node.displaced"
+
 // SettingLeastVoters is the setting with the number of voters below which the cluster doesn't go by
 // itself. Without it, the number is 1.
 const SettingLeastVoters = "voters.least"
