@@ -23,6 +23,10 @@ const (
 // blobs under the result. No grant can reach them as keys, because that is not a valid id.
 const BlobNames = "blob:"
 
+// BlobCatalog is the provider under which the replicated keys record which contents are in S3.
+// These keys are valid only in the cluster that wrote them, so nothing may restore them.
+const BlobCatalog = "wasmatrix:contents"
+
 // DefaultBlobQuota applies to a provider of blobs whose configuration sets none.
 var DefaultBlobQuota = Quota{Provider: 64 << 30, Bucket: 16 << 30}
 

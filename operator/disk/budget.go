@@ -36,7 +36,10 @@ const (
 	Keys
 	Blobs
 	Logs
-	histories
+	// Cache is the contents of blobs that S3 has, too. It gives way to all others.
+	Cache
+
+	histories = Cache
 )
 
 // Budget divides one disk. It is safe for concurrent use.
@@ -50,7 +53,7 @@ type Budget struct {
 	dir     string
 	space   func(dir string) (free, size uint64)
 	modules func() int64
-	used    [histories]atomic.Int64
+	used    [Cache + 1]atomic.Int64
 	wanted  atomic.Pointer[want]
 	short   chan struct{}
 }
@@ -99,9 +102,15 @@ func (b *Budget) NearlyFull() string {
 
 // Spare returns a function that returns how large a history may be, given its size. Each gets up to
 // a tenth of the disk. If there is less to borrow, each is sure of an equal share.
+//
+// The cache gets what is free beyond three reserves, so that everything else can grow while it
+// shrinks. Its limit is negative if less would be free even without it.
 func (b *Budget) Spare(of History) func(used int64) int64 {
 	return func(used int64) int64 {
-		b.used[of].Store(used)
+		if b.used[of].Store(used); of == Cache {
+			s := b.look()
+			return used + s.free - 3*s.reserve
+		}
 		return b.share(used, b.Restoring.Load() && of != Logs)
 	}
 }
@@ -114,7 +123,7 @@ func (b *Budget) share(used int64, restoring bool) int64 {
 	} else if w != nil && time.Since(w.at) < wantedFor {
 		all -= w.bytes
 	}
-	return max(0, min(most, max(all/int64(histories), all-(s.history-used))))
+	return max(0, min(most, max(all/int64(histories), all-(s.history-b.used[Cache].Load()-used))))
 }
 
 // ForUnsaved returns how large a history may be, given its size, while the backup still needs it.
@@ -150,6 +159,17 @@ func (b *Budget) ForBlobs(bytes int64) error {
 				sizeOf(s.free), sizeOf(2*s.reserve))
 		}
 	}
+}
+
+// FitsBlobs returns an error unless the disk would have room for more blobs without the cache and
+// the histories.
+func (b *Budget) FitsBlobs(bytes int64) error {
+	s := b.look()
+	if room := max(0, s.free+s.history-2*s.reserve); room < bytes {
+		return fmt.Errorf("its disk has room for %s of blobs, and needs %s; delete blobs, or enlarge the disk",
+			sizeOf(room), sizeOf(bytes))
+	}
+	return nil
 }
 
 // ForResults returns an error unless the disk has room for the temporary file of a query's rows.

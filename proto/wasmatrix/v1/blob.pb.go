@@ -22,6 +22,65 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// BlobContentsState says where the contents of the backend raft: are.
+type BlobContentsState int32
+
+const (
+	BlobContentsState_BLOB_CONTENTS_STATE_UNSPECIFIED BlobContentsState = 0
+	BlobContentsState_BLOB_CONTENTS_STATE_DISKS       BlobContentsState = 1
+	// They are copied to S3, and the disks are a cache.
+	BlobContentsState_BLOB_CONTENTS_STATE_S3 BlobContentsState = 2
+	// The voters fetch them from S3.
+	BlobContentsState_BLOB_CONTENTS_STATE_RETURNING BlobContentsState = 3
+	// They are on the disks, and the objects in S3 are being deleted.
+	BlobContentsState_BLOB_CONTENTS_STATE_EMPTYING BlobContentsState = 4
+)
+
+// Enum value maps for BlobContentsState.
+var (
+	BlobContentsState_name = map[int32]string{
+		0: "BLOB_CONTENTS_STATE_UNSPECIFIED",
+		1: "BLOB_CONTENTS_STATE_DISKS",
+		2: "BLOB_CONTENTS_STATE_S3",
+		3: "BLOB_CONTENTS_STATE_RETURNING",
+		4: "BLOB_CONTENTS_STATE_EMPTYING",
+	}
+	BlobContentsState_value = map[string]int32{
+		"BLOB_CONTENTS_STATE_UNSPECIFIED": 0,
+		"BLOB_CONTENTS_STATE_DISKS":       1,
+		"BLOB_CONTENTS_STATE_S3":          2,
+		"BLOB_CONTENTS_STATE_RETURNING":   3,
+		"BLOB_CONTENTS_STATE_EMPTYING":    4,
+	}
+)
+
+func (x BlobContentsState) Enum() *BlobContentsState {
+	p := new(BlobContentsState)
+	*p = x
+	return p
+}
+
+func (x BlobContentsState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BlobContentsState) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_blob_proto_enumTypes[0].Descriptor()
+}
+
+func (BlobContentsState) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_blob_proto_enumTypes[0]
+}
+
+func (x BlobContentsState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BlobContentsState.Descriptor instead.
+func (BlobContentsState) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{0}
+}
+
 // BlobTarget names a bucket, or a blob in it.
 type BlobTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -1097,6 +1156,164 @@ func (x *PrepareBlobsResponse) GetEmpty() bool {
 	return false
 }
 
+// BlobContentsStatus describes those contents, as the leader of the keys last counted them.
+type BlobContentsStatus struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	State    BlobContentsState      `protobuf:"varint,1,opt,name=state,proto3,enum=wasmatrix.v1.BlobContentsState" json:"state,omitempty"`
+	Location string                 `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"`
+	// The cluster's folder below the location.
+	Folder string `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
+	// What the names of blobs need.
+	Contents int64 `protobuf:"varint,4,opt,name=contents,proto3" json:"contents,omitempty"`
+	Bytes    int64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The part that isn't in S3 yet, or that hasn't returned to the leader's disk.
+	PendingContents int64 `protobuf:"varint,6,opt,name=pending_contents,json=pendingContents,proto3" json:"pending_contents,omitempty"`
+	PendingBytes    int64 `protobuf:"varint,7,opt,name=pending_bytes,json=pendingBytes,proto3" json:"pending_bytes,omitempty"`
+	// What S3 has, also for the history.
+	S3Contents int64 `protobuf:"varint,8,opt,name=s3_contents,json=s3Contents,proto3" json:"s3_contents,omitempty"`
+	S3Bytes    int64 `protobuf:"varint,9,opt,name=s3_bytes,json=s3Bytes,proto3" json:"s3_bytes,omitempty"`
+	// What the leader's disk has, and could evict.
+	CachedBytes int64 `protobuf:"varint,10,opt,name=cached_bytes,json=cachedBytes,proto3" json:"cached_bytes,omitempty"`
+	// Contents that names need, and whose objects are missing or damaged.
+	MissingContents int64 `protobuf:"varint,11,opt,name=missing_contents,json=missingContents,proto3" json:"missing_contents,omitempty"`
+	// Why the last attempt to move contents has failed.
+	Error string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
+	// Folders from before a recovery. The cluster copies its contents from them, and never deletes them.
+	FormerFolders []string `protobuf:"bytes,13,rep,name=former_folders,json=formerFolders,proto3" json:"former_folders,omitempty"`
+	// All contents that existed when the move began are in S3.
+	Moved         bool `protobuf:"varint,14,opt,name=moved,proto3" json:"moved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlobContentsStatus) Reset() {
+	*x = BlobContentsStatus{}
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlobContentsStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlobContentsStatus) ProtoMessage() {}
+
+func (x *BlobContentsStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlobContentsStatus.ProtoReflect.Descriptor instead.
+func (*BlobContentsStatus) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *BlobContentsStatus) GetState() BlobContentsState {
+	if x != nil {
+		return x.State
+	}
+	return BlobContentsState_BLOB_CONTENTS_STATE_UNSPECIFIED
+}
+
+func (x *BlobContentsStatus) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *BlobContentsStatus) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *BlobContentsStatus) GetContents() int64 {
+	if x != nil {
+		return x.Contents
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetPendingContents() int64 {
+	if x != nil {
+		return x.PendingContents
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetPendingBytes() int64 {
+	if x != nil {
+		return x.PendingBytes
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetS3Contents() int64 {
+	if x != nil {
+		return x.S3Contents
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetS3Bytes() int64 {
+	if x != nil {
+		return x.S3Bytes
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetCachedBytes() int64 {
+	if x != nil {
+		return x.CachedBytes
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetMissingContents() int64 {
+	if x != nil {
+		return x.MissingContents
+	}
+	return 0
+}
+
+func (x *BlobContentsStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *BlobContentsStatus) GetFormerFolders() []string {
+	if x != nil {
+		return x.FormerFolders
+	}
+	return nil
+}
+
+func (x *BlobContentsStatus) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
+}
+
 var File_wasmatrix_v1_blob_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_blob_proto_rawDesc = "" +
@@ -1191,7 +1408,30 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"providerId\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\",\n" +
 	"\x14PrepareBlobsResponse\x12\x14\n" +
-	"\x05empty\x18\x01 \x01(\bR\x05empty2\x8c\x05\n" +
+	"\x05empty\x18\x01 \x01(\bR\x05empty\"\xde\x03\n" +
+	"\x12BlobContentsStatus\x125\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.BlobContentsStateR\x05state\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12\x16\n" +
+	"\x06folder\x18\x03 \x01(\tR\x06folder\x12\x1a\n" +
+	"\bcontents\x18\x04 \x01(\x03R\bcontents\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12)\n" +
+	"\x10pending_contents\x18\x06 \x01(\x03R\x0fpendingContents\x12#\n" +
+	"\rpending_bytes\x18\a \x01(\x03R\fpendingBytes\x12\x1f\n" +
+	"\vs3_contents\x18\b \x01(\x03R\n" +
+	"s3Contents\x12\x19\n" +
+	"\bs3_bytes\x18\t \x01(\x03R\as3Bytes\x12!\n" +
+	"\fcached_bytes\x18\n" +
+	" \x01(\x03R\vcachedBytes\x12)\n" +
+	"\x10missing_contents\x18\v \x01(\x03R\x0fmissingContents\x12\x14\n" +
+	"\x05error\x18\f \x01(\tR\x05error\x12%\n" +
+	"\x0eformer_folders\x18\r \x03(\tR\rformerFolders\x12\x14\n" +
+	"\x05moved\x18\x0e \x01(\bR\x05moved*\xb8\x01\n" +
+	"\x11BlobContentsState\x12#\n" +
+	"\x1fBLOB_CONTENTS_STATE_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19BLOB_CONTENTS_STATE_DISKS\x10\x01\x12\x1a\n" +
+	"\x16BLOB_CONTENTS_STATE_S3\x10\x02\x12!\n" +
+	"\x1dBLOB_CONTENTS_STATE_RETURNING\x10\x03\x12 \n" +
+	"\x1cBLOB_CONTENTS_STATE_EMPTYING\x10\x042\x8c\x05\n" +
 	"\vBlobService\x12f\n" +
 	"\x0fListBlobBuckets\x12$.wasmatrix.v1.ListBlobBucketsRequest\x1a%.wasmatrix.v1.ListBlobBucketsResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12T\n" +
 	"\tListBlobs\x12\x1e.wasmatrix.v1.ListBlobsRequest\x1a\x1f.wasmatrix.v1.ListBlobsResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12Q\n" +
@@ -1217,68 +1457,72 @@ func file_wasmatrix_v1_blob_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_blob_proto_rawDescData
 }
 
-var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wasmatrix_v1_blob_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wasmatrix_v1_blob_proto_goTypes = []any{
-	(*BlobTarget)(nil),              // 0: wasmatrix.v1.BlobTarget
-	(*BlobInfo)(nil),                // 1: wasmatrix.v1.BlobInfo
-	(*BlobBucket)(nil),              // 2: wasmatrix.v1.BlobBucket
-	(*SavedBlob)(nil),               // 3: wasmatrix.v1.SavedBlob
-	(*ListBlobBucketsRequest)(nil),  // 4: wasmatrix.v1.ListBlobBucketsRequest
-	(*ListBlobBucketsResponse)(nil), // 5: wasmatrix.v1.ListBlobBucketsResponse
-	(*ListBlobsRequest)(nil),        // 6: wasmatrix.v1.ListBlobsRequest
-	(*ListBlobsResponse)(nil),       // 7: wasmatrix.v1.ListBlobsResponse
-	(*HeadBlobRequest)(nil),         // 8: wasmatrix.v1.HeadBlobRequest
-	(*HeadBlobResponse)(nil),        // 9: wasmatrix.v1.HeadBlobResponse
-	(*OpenBlobRequest)(nil),         // 10: wasmatrix.v1.OpenBlobRequest
-	(*OpenBlobResponse)(nil),        // 11: wasmatrix.v1.OpenBlobResponse
-	(*PutBlobRequest)(nil),          // 12: wasmatrix.v1.PutBlobRequest
-	(*PutBlobResponse)(nil),         // 13: wasmatrix.v1.PutBlobResponse
-	(*DeleteBlobRequest)(nil),       // 14: wasmatrix.v1.DeleteBlobRequest
-	(*DeleteBlobResponse)(nil),      // 15: wasmatrix.v1.DeleteBlobResponse
-	(*PrepareBlobsRequest)(nil),     // 16: wasmatrix.v1.PrepareBlobsRequest
-	(*PrepareBlobsResponse)(nil),    // 17: wasmatrix.v1.PrepareBlobsResponse
-	nil,                             // 18: wasmatrix.v1.BlobInfo.MetadataEntry
-	nil,                             // 19: wasmatrix.v1.PutBlobRequest.MetadataEntry
-	(*CapabilityCaller)(nil),        // 20: wasmatrix.v1.CapabilityCaller
-	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
+	(BlobContentsState)(0),          // 0: wasmatrix.v1.BlobContentsState
+	(*BlobTarget)(nil),              // 1: wasmatrix.v1.BlobTarget
+	(*BlobInfo)(nil),                // 2: wasmatrix.v1.BlobInfo
+	(*BlobBucket)(nil),              // 3: wasmatrix.v1.BlobBucket
+	(*SavedBlob)(nil),               // 4: wasmatrix.v1.SavedBlob
+	(*ListBlobBucketsRequest)(nil),  // 5: wasmatrix.v1.ListBlobBucketsRequest
+	(*ListBlobBucketsResponse)(nil), // 6: wasmatrix.v1.ListBlobBucketsResponse
+	(*ListBlobsRequest)(nil),        // 7: wasmatrix.v1.ListBlobsRequest
+	(*ListBlobsResponse)(nil),       // 8: wasmatrix.v1.ListBlobsResponse
+	(*HeadBlobRequest)(nil),         // 9: wasmatrix.v1.HeadBlobRequest
+	(*HeadBlobResponse)(nil),        // 10: wasmatrix.v1.HeadBlobResponse
+	(*OpenBlobRequest)(nil),         // 11: wasmatrix.v1.OpenBlobRequest
+	(*OpenBlobResponse)(nil),        // 12: wasmatrix.v1.OpenBlobResponse
+	(*PutBlobRequest)(nil),          // 13: wasmatrix.v1.PutBlobRequest
+	(*PutBlobResponse)(nil),         // 14: wasmatrix.v1.PutBlobResponse
+	(*DeleteBlobRequest)(nil),       // 15: wasmatrix.v1.DeleteBlobRequest
+	(*DeleteBlobResponse)(nil),      // 16: wasmatrix.v1.DeleteBlobResponse
+	(*PrepareBlobsRequest)(nil),     // 17: wasmatrix.v1.PrepareBlobsRequest
+	(*PrepareBlobsResponse)(nil),    // 18: wasmatrix.v1.PrepareBlobsResponse
+	(*BlobContentsStatus)(nil),      // 19: wasmatrix.v1.BlobContentsStatus
+	nil,                             // 20: wasmatrix.v1.BlobInfo.MetadataEntry
+	nil,                             // 21: wasmatrix.v1.PutBlobRequest.MetadataEntry
+	(*CapabilityCaller)(nil),        // 22: wasmatrix.v1.CapabilityCaller
+	(*timestamppb.Timestamp)(nil),   // 23: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_blob_proto_depIdxs = []int32{
-	20, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	18, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
-	21, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
-	1,  // 3: wasmatrix.v1.SavedBlob.blob:type_name -> wasmatrix.v1.BlobInfo
-	3,  // 4: wasmatrix.v1.SavedBlob.same_as:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 5: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
-	0,  // 6: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 7: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 8: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 9: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 10: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 11: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 12: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	19, // 13: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
-	21, // 14: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
-	1,  // 15: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 16: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	4,  // 17: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
-	6,  // 18: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
-	8,  // 19: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
-	10, // 20: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
-	12, // 21: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
-	14, // 22: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
-	16, // 23: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
-	5,  // 24: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
-	7,  // 25: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
-	9,  // 26: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
-	11, // 27: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
-	13, // 28: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
-	15, // 29: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
-	17, // 30: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
-	24, // [24:31] is the sub-list for method output_type
-	17, // [17:24] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	22, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	20, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
+	23, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
+	2,  // 3: wasmatrix.v1.SavedBlob.blob:type_name -> wasmatrix.v1.BlobInfo
+	4,  // 4: wasmatrix.v1.SavedBlob.same_as:type_name -> wasmatrix.v1.SavedBlob
+	3,  // 5: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
+	1,  // 6: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	2,  // 7: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
+	1,  // 8: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	2,  // 9: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	1,  // 10: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	2,  // 11: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	1,  // 12: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	21, // 13: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
+	23, // 14: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
+	2,  // 15: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	1,  // 16: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	0,  // 17: wasmatrix.v1.BlobContentsStatus.state:type_name -> wasmatrix.v1.BlobContentsState
+	5,  // 18: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
+	7,  // 19: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
+	9,  // 20: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
+	11, // 21: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
+	13, // 22: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
+	15, // 23: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
+	17, // 24: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
+	6,  // 25: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
+	8,  // 26: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
+	10, // 27: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
+	12, // 28: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
+	14, // 29: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
+	16, // 30: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
+	18, // 31: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
+	25, // [25:32] is the sub-list for method output_type
+	18, // [18:25] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blob_proto_init() }
@@ -1294,13 +1538,14 @@ func file_wasmatrix_v1_blob_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_blob_proto_rawDesc), len(file_wasmatrix_v1_blob_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   20,
+			NumEnums:      1,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_wasmatrix_v1_blob_proto_goTypes,
 		DependencyIndexes: file_wasmatrix_v1_blob_proto_depIdxs,
+		EnumInfos:         file_wasmatrix_v1_blob_proto_enumTypes,
 		MessageInfos:      file_wasmatrix_v1_blob_proto_msgTypes,
 	}.Build()
 	File_wasmatrix_v1_blob_proto = out.File

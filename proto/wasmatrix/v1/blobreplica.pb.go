@@ -43,6 +43,14 @@ const (
 	BlobNamesOperation_BLOB_NAMES_OPERATION_PUT BlobNamesOperation = 9
 	// Tell whether the put of the version has taken effect. If not, it never will.
 	BlobNamesOperation_BLOB_NAMES_OPERATION_SETTLE BlobNamesOperation = 10
+	// Tell where the contents are.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_STATUS BlobNamesOperation = 11
+	// Copy contents to S3 at once, because a write waits for room. Tell whether that is worthwhile.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_HURRY BlobNamesOperation = 12
+	// Tell whether a write waits for room on any node.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_WAITING BlobNamesOperation = 13
+	// Record that an object in S3 is missing or damaged. The key is its name, and the version has its hash.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_DOUBT BlobNamesOperation = 14
 )
 
 // Enum value maps for BlobNamesOperation.
@@ -59,6 +67,10 @@ var (
 		8:  "BLOB_NAMES_OPERATION_DELETE",
 		9:  "BLOB_NAMES_OPERATION_PUT",
 		10: "BLOB_NAMES_OPERATION_SETTLE",
+		11: "BLOB_NAMES_OPERATION_STATUS",
+		12: "BLOB_NAMES_OPERATION_HURRY",
+		13: "BLOB_NAMES_OPERATION_WAITING",
+		14: "BLOB_NAMES_OPERATION_DOUBT",
 	}
 	BlobNamesOperation_value = map[string]int32{
 		"BLOB_NAMES_OPERATION_UNSPECIFIED": 0,
@@ -72,6 +84,10 @@ var (
 		"BLOB_NAMES_OPERATION_DELETE":      8,
 		"BLOB_NAMES_OPERATION_PUT":         9,
 		"BLOB_NAMES_OPERATION_SETTLE":      10,
+		"BLOB_NAMES_OPERATION_STATUS":      11,
+		"BLOB_NAMES_OPERATION_HURRY":       12,
+		"BLOB_NAMES_OPERATION_WAITING":     13,
+		"BLOB_NAMES_OPERATION_DOUBT":       14,
 	}
 )
 
@@ -405,7 +421,10 @@ type UseBlobNamesResponse struct {
 	ClaimedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=claimed_at,json=claimedAt,proto3" json:"claimed_at,omitempty"`
 	Existed   bool                   `protobuf:"varint,6,opt,name=existed,proto3" json:"existed,omitempty"`
 	// When a put has taken effect. Not set if the upload needs a claim.
-	StoredAt      *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
+	StoredAt *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
+	Status   *BlobContentsStatus    `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
+	// Contents are on their way to S3, and a write waits for their room.
+	Waiting       bool `protobuf:"varint,9,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,6 +506,20 @@ func (x *UseBlobNamesResponse) GetStoredAt() *timestamppb.Timestamp {
 		return x.StoredAt
 	}
 	return nil
+}
+
+func (x *UseBlobNamesResponse) GetStatus() *BlobContentsStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *UseBlobNamesResponse) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
 }
 
 type WriteBlobContentRequest struct {
@@ -601,7 +634,9 @@ type ReadBlobContentRequest struct {
 	Sha256    []byte `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	SizeBytes int64  `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	// As in OpenBlobRequest.
-	Piece         int64 `protobuf:"varint,3,opt,name=piece,proto3" json:"piece,omitempty"`
+	Piece int64 `protobuf:"varint,3,opt,name=piece,proto3" json:"piece,omitempty"`
+	// Only in the first request: don't read from S3 what the disk lacks.
+	OnlyDisk      bool `protobuf:"varint,4,opt,name=only_disk,json=onlyDisk,proto3" json:"only_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -657,6 +692,13 @@ func (x *ReadBlobContentRequest) GetPiece() int64 {
 	return 0
 }
 
+func (x *ReadBlobContentRequest) GetOnlyDisk() bool {
+	if x != nil {
+		return x.OnlyDisk
+	}
+	return false
+}
+
 type ReadBlobContentResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
@@ -702,7 +744,11 @@ func (x *ReadBlobContentResponse) GetData() []byte {
 }
 
 type FetchBlobContentsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Fail unless this node has room for the contents that are in S3.
+	CheckRoom bool `protobuf:"varint,1,opt,name=check_room,json=checkRoom,proto3" json:"check_room,omitempty"`
+	// Fail unless this node can do without S3.
+	LeaveS3       bool `protobuf:"varint,2,opt,name=leave_s3,json=leaveS3,proto3" json:"leave_s3,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +781,20 @@ func (x *FetchBlobContentsRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FetchBlobContentsRequest.ProtoReflect.Descriptor instead.
 func (*FetchBlobContentsRequest) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FetchBlobContentsRequest) GetCheckRoom() bool {
+	if x != nil {
+		return x.CheckRoom
+	}
+	return false
+}
+
+func (x *FetchBlobContentsRequest) GetLeaveS3() bool {
+	if x != nil {
+		return x.LeaveS3
+	}
+	return false
 }
 
 type FetchBlobContentsResponse struct {
@@ -778,7 +838,9 @@ type KeepBlobContentsRequest struct {
 	// Only with their hashes and sizes.
 	Contents []*BlobVersion `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"`
 	// Only tell which ones this node has.
-	OnlyAsk       bool `protobuf:"varint,2,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
+	OnlyAsk bool `protobuf:"varint,2,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
+	// Only tell which ones this node's history names.
+	AskHistory    bool `protobuf:"varint,3,opt,name=ask_history,json=askHistory,proto3" json:"ask_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +885,13 @@ func (x *KeepBlobContentsRequest) GetContents() []*BlobVersion {
 func (x *KeepBlobContentsRequest) GetOnlyAsk() bool {
 	if x != nil {
 		return x.OnlyAsk
+	}
+	return false
+}
+
+func (x *KeepBlobContentsRequest) GetAskHistory() bool {
+	if x != nil {
+		return x.AskHistory
 	}
 	return false
 }
@@ -872,6 +941,174 @@ func (x *KeepBlobContentsResponse) GetKept() []bool {
 	return nil
 }
 
+// BlobCatalog is what the replicated keys store while S3 has contents.
+type BlobCatalog struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	State    BlobContentsState      `protobuf:"varint,1,opt,name=state,proto3,enum=wasmatrix.v1.BlobContentsState" json:"state,omitempty"`
+	Location string                 `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"`
+	// The only folder in which the cluster writes and deletes, and the founding of the keys that chose it.
+	Folder        string   `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
+	Founding      string   `protobuf:"bytes,4,opt,name=founding,proto3" json:"founding,omitempty"`
+	FormerFolders []string `protobuf:"bytes,5,rep,name=former_folders,json=formerFolders,proto3" json:"former_folders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlobCatalog) Reset() {
+	*x = BlobCatalog{}
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlobCatalog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlobCatalog) ProtoMessage() {}
+
+func (x *BlobCatalog) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlobCatalog.ProtoReflect.Descriptor instead.
+func (*BlobCatalog) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *BlobCatalog) GetState() BlobContentsState {
+	if x != nil {
+		return x.State
+	}
+	return BlobContentsState_BLOB_CONTENTS_STATE_UNSPECIFIED
+}
+
+func (x *BlobCatalog) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *BlobCatalog) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *BlobCatalog) GetFounding() string {
+	if x != nil {
+		return x.Founding
+	}
+	return ""
+}
+
+func (x *BlobCatalog) GetFormerFolders() []string {
+	if x != nil {
+		return x.FormerFolders
+	}
+	return nil
+}
+
+// BlobCatalogEntry is what the replicated keys store for a content in S3. Objects are named FOLDER/NONCE.
+type BlobCatalogEntry struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	SizeBytes int64                  `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// The object that has the content, if there is one.
+	Object string `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
+	// The object that is being written.
+	Next string `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	// Objects to delete. They are never used again.
+	Trash []string `protobuf:"bytes,4,rep,name=trash,proto3" json:"trash,omitempty"`
+	// Nothing seemed to need the content.
+	Unused bool `protobuf:"varint,5,opt,name=unused,proto3" json:"unused,omitempty"`
+	// The object seemed to be missing or damaged.
+	Doubted       bool `protobuf:"varint,6,opt,name=doubted,proto3" json:"doubted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlobCatalogEntry) Reset() {
+	*x = BlobCatalogEntry{}
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlobCatalogEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlobCatalogEntry) ProtoMessage() {}
+
+func (x *BlobCatalogEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlobCatalogEntry.ProtoReflect.Descriptor instead.
+func (*BlobCatalogEntry) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *BlobCatalogEntry) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *BlobCatalogEntry) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *BlobCatalogEntry) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *BlobCatalogEntry) GetTrash() []string {
+	if x != nil {
+		return x.Trash
+	}
+	return nil
+}
+
+func (x *BlobCatalogEntry) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+func (x *BlobCatalogEntry) GetDoubted() bool {
+	if x != nil {
+		return x.Doubted
+	}
+	return false
+}
+
 var File_wasmatrix_v1_blobreplica_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
@@ -911,7 +1148,7 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"claimed_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\tclaimedAt\x12\x1d\n" +
 	"\n" +
 	"holder_ids\x18\r \x03(\tR\tholderIds\x12\x1d\n" +
-	"\acontent\x18\x0e \x01(\fB\x03\x80\x01\x01R\acontent\"\xb9\x02\n" +
+	"\acontent\x18\x0e \x01(\fB\x03\x80\x01\x01R\acontent\"\x8d\x03\n" +
 	"\x14UseBlobNamesResponse\x12,\n" +
 	"\x05blobs\x18\x01 \x03(\v2\x16.wasmatrix.v1.BlobInfoR\x05blobs\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x122\n" +
@@ -921,28 +1158,50 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\n" +
 	"claimed_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tclaimedAt\x12\x18\n" +
 	"\aexisted\x18\x06 \x01(\bR\aexisted\x127\n" +
-	"\tstored_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bstoredAt\"\x85\x01\n" +
+	"\tstored_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bstoredAt\x128\n" +
+	"\x06status\x18\b \x01(\v2 .wasmatrix.v1.BlobContentsStatusR\x06status\x12\x18\n" +
+	"\awaiting\x18\t \x01(\bR\awaiting\"\x85\x01\n" +
 	"\x17WriteBlobContentRequest\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x03R\tsizeBytes\x12\x17\n" +
 	"\x04data\x18\x02 \x01(\fB\x03\x80\x01\x01R\x04data\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12\x1a\n" +
 	"\bchecksum\x18\x04 \x01(\aR\bchecksum\"\x1a\n" +
-	"\x18WriteBlobContentResponse\"e\n" +
+	"\x18WriteBlobContentResponse\"\x82\x01\n" +
 	"\x16ReadBlobContentRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\x12\x14\n" +
-	"\x05piece\x18\x03 \x01(\x03R\x05piece\"2\n" +
+	"\x05piece\x18\x03 \x01(\x03R\x05piece\x12\x1b\n" +
+	"\tonly_disk\x18\x04 \x01(\bR\bonlyDisk\"2\n" +
 	"\x17ReadBlobContentResponse\x12\x17\n" +
-	"\x04data\x18\x01 \x01(\fB\x03\x80\x01\x01R\x04data\"\x1a\n" +
-	"\x18FetchBlobContentsRequest\"\x1b\n" +
-	"\x19FetchBlobContentsResponse\"k\n" +
+	"\x04data\x18\x01 \x01(\fB\x03\x80\x01\x01R\x04data\"T\n" +
+	"\x18FetchBlobContentsRequest\x12\x1d\n" +
+	"\n" +
+	"check_room\x18\x01 \x01(\bR\tcheckRoom\x12\x19\n" +
+	"\bleave_s3\x18\x02 \x01(\bR\aleaveS3\"\x1b\n" +
+	"\x19FetchBlobContentsResponse\"\x8c\x01\n" +
 	"\x17KeepBlobContentsRequest\x125\n" +
 	"\bcontents\x18\x01 \x03(\v2\x19.wasmatrix.v1.BlobVersionR\bcontents\x12\x19\n" +
-	"\bonly_ask\x18\x02 \x01(\bR\aonlyAsk\".\n" +
+	"\bonly_ask\x18\x02 \x01(\bR\aonlyAsk\x12\x1f\n" +
+	"\vask_history\x18\x03 \x01(\bR\n" +
+	"askHistory\".\n" +
 	"\x18KeepBlobContentsResponse\x12\x12\n" +
-	"\x04kept\x18\x01 \x03(\bR\x04kept*\xfb\x02\n" +
+	"\x04kept\x18\x01 \x03(\bR\x04kept\"\xbb\x01\n" +
+	"\vBlobCatalog\x125\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.BlobContentsStateR\x05state\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12\x16\n" +
+	"\x06folder\x18\x03 \x01(\tR\x06folder\x12\x1a\n" +
+	"\bfounding\x18\x04 \x01(\tR\bfounding\x12%\n" +
+	"\x0eformer_folders\x18\x05 \x03(\tR\rformerFolders\"\xa5\x01\n" +
+	"\x10BlobCatalogEntry\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x03R\tsizeBytes\x12\x16\n" +
+	"\x06object\x18\x02 \x01(\tR\x06object\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\tR\x04next\x12\x14\n" +
+	"\x05trash\x18\x04 \x03(\tR\x05trash\x12\x16\n" +
+	"\x06unused\x18\x05 \x01(\bR\x06unused\x12\x18\n" +
+	"\adoubted\x18\x06 \x01(\bR\adoubted*\xfe\x03\n" +
 	"\x12BlobNamesOperation\x12$\n" +
 	" BLOB_NAMES_OPERATION_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19BLOB_NAMES_OPERATION_HEAD\x10\x01\x12\x1d\n" +
@@ -955,7 +1214,11 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b\x12\x1c\n" +
 	"\x18BLOB_NAMES_OPERATION_PUT\x10\t\x12\x1f\n" +
 	"\x1bBLOB_NAMES_OPERATION_SETTLE\x10\n" +
-	"2\xa8\x04\n" +
+	"\x12\x1f\n" +
+	"\x1bBLOB_NAMES_OPERATION_STATUS\x10\v\x12\x1e\n" +
+	"\x1aBLOB_NAMES_OPERATION_HURRY\x10\f\x12 \n" +
+	"\x1cBLOB_NAMES_OPERATION_WAITING\x10\r\x12\x1e\n" +
+	"\x1aBLOB_NAMES_OPERATION_DOUBT\x10\x0e2\xa8\x04\n" +
 	"\x12BlobReplicaService\x12\\\n" +
 	"\fUseBlobNames\x12!.wasmatrix.v1.UseBlobNamesRequest\x1a\".wasmatrix.v1.UseBlobNamesResponse\"\x05\xa2\xbb\x18\x01\x06\x12n\n" +
 	"\x10WriteBlobContent\x12%.wasmatrix.v1.WriteBlobContentRequest\x1a&.wasmatrix.v1.WriteBlobContentResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x02(\x01\x12m\n" +
@@ -977,7 +1240,7 @@ func file_wasmatrix_v1_blobreplica_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_blobreplica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_blobreplica_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_wasmatrix_v1_blobreplica_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wasmatrix_v1_blobreplica_proto_goTypes = []any{
 	(BlobNamesOperation)(0),           // 0: wasmatrix.v1.BlobNamesOperation
 	(*BlobName)(nil),                  // 1: wasmatrix.v1.BlobName
@@ -992,39 +1255,45 @@ var file_wasmatrix_v1_blobreplica_proto_goTypes = []any{
 	(*FetchBlobContentsResponse)(nil), // 10: wasmatrix.v1.FetchBlobContentsResponse
 	(*KeepBlobContentsRequest)(nil),   // 11: wasmatrix.v1.KeepBlobContentsRequest
 	(*KeepBlobContentsResponse)(nil),  // 12: wasmatrix.v1.KeepBlobContentsResponse
-	nil,                               // 13: wasmatrix.v1.BlobVersion.MetadataEntry
-	(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
-	(*BlobInfo)(nil),                  // 15: wasmatrix.v1.BlobInfo
-	(*BlobBucket)(nil),                // 16: wasmatrix.v1.BlobBucket
+	(*BlobCatalog)(nil),               // 13: wasmatrix.v1.BlobCatalog
+	(*BlobCatalogEntry)(nil),          // 14: wasmatrix.v1.BlobCatalogEntry
+	nil,                               // 15: wasmatrix.v1.BlobVersion.MetadataEntry
+	(*timestamppb.Timestamp)(nil),     // 16: google.protobuf.Timestamp
+	(*BlobInfo)(nil),                  // 17: wasmatrix.v1.BlobInfo
+	(*BlobBucket)(nil),                // 18: wasmatrix.v1.BlobBucket
+	(*BlobContentsStatus)(nil),        // 19: wasmatrix.v1.BlobContentsStatus
+	(BlobContentsState)(0),            // 20: wasmatrix.v1.BlobContentsState
 }
 var file_wasmatrix_v1_blobreplica_proto_depIdxs = []int32{
 	2,  // 0: wasmatrix.v1.BlobName.current:type_name -> wasmatrix.v1.BlobVersion
 	2,  // 1: wasmatrix.v1.BlobName.claims:type_name -> wasmatrix.v1.BlobVersion
-	13, // 2: wasmatrix.v1.BlobVersion.metadata:type_name -> wasmatrix.v1.BlobVersion.MetadataEntry
-	14, // 3: wasmatrix.v1.BlobVersion.modified_at:type_name -> google.protobuf.Timestamp
+	15, // 2: wasmatrix.v1.BlobVersion.metadata:type_name -> wasmatrix.v1.BlobVersion.MetadataEntry
+	16, // 3: wasmatrix.v1.BlobVersion.modified_at:type_name -> google.protobuf.Timestamp
 	0,  // 4: wasmatrix.v1.UseBlobNamesRequest.operation:type_name -> wasmatrix.v1.BlobNamesOperation
 	2,  // 5: wasmatrix.v1.UseBlobNamesRequest.version:type_name -> wasmatrix.v1.BlobVersion
-	14, // 6: wasmatrix.v1.UseBlobNamesRequest.claimed_at:type_name -> google.protobuf.Timestamp
-	15, // 7: wasmatrix.v1.UseBlobNamesResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
-	16, // 8: wasmatrix.v1.UseBlobNamesResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
-	14, // 9: wasmatrix.v1.UseBlobNamesResponse.claimed_at:type_name -> google.protobuf.Timestamp
-	14, // 10: wasmatrix.v1.UseBlobNamesResponse.stored_at:type_name -> google.protobuf.Timestamp
-	2,  // 11: wasmatrix.v1.KeepBlobContentsRequest.contents:type_name -> wasmatrix.v1.BlobVersion
-	3,  // 12: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
-	5,  // 13: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
-	7,  // 14: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
-	9,  // 15: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
-	11, // 16: wasmatrix.v1.BlobReplicaService.KeepBlobContents:input_type -> wasmatrix.v1.KeepBlobContentsRequest
-	4,  // 17: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
-	6,  // 18: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
-	8,  // 19: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
-	10, // 20: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
-	12, // 21: wasmatrix.v1.BlobReplicaService.KeepBlobContents:output_type -> wasmatrix.v1.KeepBlobContentsResponse
-	17, // [17:22] is the sub-list for method output_type
-	12, // [12:17] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 6: wasmatrix.v1.UseBlobNamesRequest.claimed_at:type_name -> google.protobuf.Timestamp
+	17, // 7: wasmatrix.v1.UseBlobNamesResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
+	18, // 8: wasmatrix.v1.UseBlobNamesResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
+	16, // 9: wasmatrix.v1.UseBlobNamesResponse.claimed_at:type_name -> google.protobuf.Timestamp
+	16, // 10: wasmatrix.v1.UseBlobNamesResponse.stored_at:type_name -> google.protobuf.Timestamp
+	19, // 11: wasmatrix.v1.UseBlobNamesResponse.status:type_name -> wasmatrix.v1.BlobContentsStatus
+	2,  // 12: wasmatrix.v1.KeepBlobContentsRequest.contents:type_name -> wasmatrix.v1.BlobVersion
+	20, // 13: wasmatrix.v1.BlobCatalog.state:type_name -> wasmatrix.v1.BlobContentsState
+	3,  // 14: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
+	5,  // 15: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
+	7,  // 16: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
+	9,  // 17: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
+	11, // 18: wasmatrix.v1.BlobReplicaService.KeepBlobContents:input_type -> wasmatrix.v1.KeepBlobContentsRequest
+	4,  // 19: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
+	6,  // 20: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
+	8,  // 21: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
+	10, // 22: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
+	12, // 23: wasmatrix.v1.BlobReplicaService.KeepBlobContents:output_type -> wasmatrix.v1.KeepBlobContentsResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blobreplica_proto_init() }
@@ -1040,7 +1309,7 @@ func file_wasmatrix_v1_blobreplica_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_blobreplica_proto_rawDesc), len(file_wasmatrix_v1_blobreplica_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
