@@ -18,7 +18,7 @@ func (f *FSM) Backup() *pb.Metadata {
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
 		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, appRestorePrefix) ||
 			strings.HasPrefix(key, stagedPrefix) || key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
-			key == settingBootstrap || key == settingBackup || key == settingErasures
+			key == settingBootstrap || key == settingBackup || key == settingErasures || key == settingDNS
 	})
 	return m
 }
