@@ -162,10 +162,10 @@ if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
 	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace python3-venv \
-		rustc cargo libstd-rust-dev-wasm32 redis-server etcd-server postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
+		rustc cargo libstd-rust-dev-wasm32 redis-server etcd-server knot postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
 	have_registry || registry_from_apt
 elif command -v dnf >/dev/null; then
-	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust cargo rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
+	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust cargo rust-std-static-wasm32-wasip1 redis etcd knot postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then
 	as_root apk add python3 clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust cargo rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
 elif command -v brew >/dev/null; then

@@ -64,6 +64,10 @@ type Config struct {
 	Lifetime time.Duration
 	// The key of the external account [ExternalID], which it then requires. Default: none.
 	ExternalKey string
+	// The address of the DNS server that it asks. Default: its own, which [Authority.Name] fills.
+	Resolver string
+	// It asks for the answers to challenges at the ports 80 and 443.
+	StandardPorts bool
 }
 
 // Front handles a request to the authority. It may pass it on to next.
@@ -83,6 +87,7 @@ type Authority struct {
 	t        T
 	lifetime time.Duration
 	external string
+	standard bool   // it uses the standard ports
 	resolver string // the address of its DNS server
 
 	mu       sync.Mutex // guards the fields below
@@ -101,7 +106,7 @@ func Start(t T, cfg Config) *Authority {
 	}
 	a := &Authority{Roots: x509.NewCertPool(), Own: x509.NewCertPool(), names: map[string]net.IP{}}
 	a.t, a.lifetime, a.external = t, cfg.Lifetime, cfg.ExternalKey
-	a.resolver = a.serveDNS(t)
+	a.resolver, a.standard = cmp.Or(cfg.Resolver, a.serveDNS(t)), cfg.StandardPorts
 	a.Reinstall()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(a.serve))
 	if cfg.Listener != nil {
@@ -125,7 +130,11 @@ func (a *Authority) Reinstall() {
 	store := db.NewMemoryStore()
 	profile := ca.Profile{ValidityPeriod: uint64(cmp.Or(a.lifetime, 90*24*time.Hour).Seconds())}
 	signer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": profile})
-	validator := va.New(quiet, HTTPPort, TLSPort, false, a.resolver, store)
+	plain, secure := HTTPPort, TLSPort
+	if a.standard {
+		plain, secure = 80, 443
+	}
+	validator := va.New(quiet, plain, secure, false, a.resolver, store)
 	api := wfe.New(quiet, store, validator, signer, []string{"pebble.test"}, false, a.external != "", 0, 0)
 	if a.external != "" {
 		if err := store.AddExternalAccountKeyByID(ExternalID, a.external); err != nil {
