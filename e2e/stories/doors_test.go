@@ -197,6 +197,7 @@ var doors = []door{
 	{name: "OperatorService/RemoveVoter", who: "admin voter"},
 	{name: "OperatorService/RemoveNode", who: "admin voter"},
 	{name: "OperatorService/VerifyCopies", who: "admin voter"},
+	{name: "OperatorService/ConfirmCopies", who: "voter"},
 	{name: "OperatorService/FoundGroups", who: "voter"},
 	{name: "OperatorService/HandOverGroup", who: "admin voter"},
 	{name: "OperatorService/TransferLeadership", who: "admin voter"},

@@ -2584,6 +2584,97 @@ func (x *CollectDebugResponse) GetError() string {
 	return ""
 }
 
+// ConfirmCopiesRequest is the request of ConfirmCopies.
+type ConfirmCopiesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also read all files, at the pace of the regular search for damage.
+	Read          bool `protobuf:"varint,1,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmCopiesRequest) Reset() {
+	*x = ConfirmCopiesRequest{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmCopiesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmCopiesRequest) ProtoMessage() {}
+
+func (x *ConfirmCopiesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmCopiesRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmCopiesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ConfirmCopiesRequest) GetRead() bool {
+	if x != nil {
+		return x.Read
+	}
+	return false
+}
+
+// ConfirmCopiesResponse describes the confirmed copies.
+type ConfirmCopiesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         *RaftState             `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmCopiesResponse) Reset() {
+	*x = ConfirmCopiesResponse{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmCopiesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmCopiesResponse) ProtoMessage() {}
+
+func (x *ConfirmCopiesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmCopiesResponse.ProtoReflect.Descriptor instead.
+func (*ConfirmCopiesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ConfirmCopiesResponse) GetState() *RaftState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_operator_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_operator_proto_rawDesc = "" +
@@ -2787,13 +2878,18 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error2\xcb\v\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"*\n" +
+	"\x14ConfirmCopiesRequest\x12\x12\n" +
+	"\x04read\x18\x01 \x01(\bR\x04read\"F\n" +
+	"\x15ConfirmCopiesResponse\x12-\n" +
+	"\x05state\x18\x01 \x01(\v2\x17.wasmatrix.v1.RaftStateR\x05state2\xac\f\n" +
 	"\x0fOperatorService\x12Q\n" +
 	"\bListRaft\x12\x1d.wasmatrix.v1.ListRaftRequest\x1a\x1e.wasmatrix.v1.ListRaftResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vRemoveVoter\x12 .wasmatrix.v1.RemoveVoterRequest\x1a!.wasmatrix.v1.RemoveVoterResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
 	"\n" +
 	"RemoveNode\x12\x1f.wasmatrix.v1.RemoveNodeRequest\x1a .wasmatrix.v1.RemoveNodeResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12\\\n" +
-	"\fVerifyCopies\x12!.wasmatrix.v1.VerifyCopiesRequest\x1a\".wasmatrix.v1.VerifyCopiesResponse\"\x05\xa2\xbb\x18\x01\x04\x12n\n" +
+	"\fVerifyCopies\x12!.wasmatrix.v1.VerifyCopiesRequest\x1a\".wasmatrix.v1.VerifyCopiesResponse\"\x05\xa2\xbb\x18\x01\x04\x12_\n" +
+	"\rConfirmCopies\x12\".wasmatrix.v1.ConfirmCopiesRequest\x1a#.wasmatrix.v1.ConfirmCopiesResponse\"\x05\xa2\xbb\x18\x01\x06\x12n\n" +
 	"\x12TransferLeadership\x12'.wasmatrix.v1.TransferLeadershipRequest\x1a(.wasmatrix.v1.TransferLeadershipResponse\"\x05\xa2\xbb\x18\x01\x04\x12_\n" +
 	"\rHandOverGroup\x12\".wasmatrix.v1.HandOverGroupRequest\x1a#.wasmatrix.v1.HandOverGroupResponse\"\x05\xa2\xbb\x18\x01\x04\x12`\n" +
 	"\fSaveSnapshot\x12!.wasmatrix.v1.SaveSnapshotRequest\x1a\".wasmatrix.v1.SaveSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
@@ -2821,7 +2917,7 @@ func file_wasmatrix_v1_operator_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_operator_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(Bootstrap_Phase)(0),               // 0: wasmatrix.v1.Bootstrap.Phase
 	(*ListRaftRequest)(nil),            // 1: wasmatrix.v1.ListRaftRequest
@@ -2862,78 +2958,83 @@ var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(*ChangeLogLevelResponse)(nil),     // 36: wasmatrix.v1.ChangeLogLevelResponse
 	(*CollectDebugRequest)(nil),        // 37: wasmatrix.v1.CollectDebugRequest
 	(*CollectDebugResponse)(nil),       // 38: wasmatrix.v1.CollectDebugResponse
-	(*DataCopy)(nil),                   // 39: wasmatrix.v1.DataCopy
-	(*durationpb.Duration)(nil),        // 40: google.protobuf.Duration
-	(*Damage)(nil),                     // 41: wasmatrix.v1.Damage
-	(*timestamppb.Timestamp)(nil),      // 42: google.protobuf.Timestamp
-	(*Metadata)(nil),                   // 43: wasmatrix.v1.Metadata
-	(*Release)(nil),                    // 44: wasmatrix.v1.Release
-	(*Security)(nil),                   // 45: wasmatrix.v1.Security
+	(*ConfirmCopiesRequest)(nil),       // 39: wasmatrix.v1.ConfirmCopiesRequest
+	(*ConfirmCopiesResponse)(nil),      // 40: wasmatrix.v1.ConfirmCopiesResponse
+	(*DataCopy)(nil),                   // 41: wasmatrix.v1.DataCopy
+	(*durationpb.Duration)(nil),        // 42: google.protobuf.Duration
+	(*Damage)(nil),                     // 43: wasmatrix.v1.Damage
+	(*timestamppb.Timestamp)(nil),      // 44: google.protobuf.Timestamp
+	(*Metadata)(nil),                   // 45: wasmatrix.v1.Metadata
+	(*Release)(nil),                    // 46: wasmatrix.v1.Release
+	(*Security)(nil),                   // 47: wasmatrix.v1.Security
 }
 var file_wasmatrix_v1_operator_proto_depIdxs = []int32{
 	3,  // 0: wasmatrix.v1.ListRaftResponse.state:type_name -> wasmatrix.v1.RaftState
 	4,  // 1: wasmatrix.v1.ListRaftResponse.servers:type_name -> wasmatrix.v1.RaftServer
-	39, // 2: wasmatrix.v1.RaftState.copies:type_name -> wasmatrix.v1.DataCopy
-	40, // 3: wasmatrix.v1.RaftState.majority_round_trip:type_name -> google.protobuf.Duration
+	41, // 2: wasmatrix.v1.RaftState.copies:type_name -> wasmatrix.v1.DataCopy
+	42, // 3: wasmatrix.v1.RaftState.majority_round_trip:type_name -> google.protobuf.Duration
 	3,  // 4: wasmatrix.v1.RaftServer.raft:type_name -> wasmatrix.v1.RaftState
 	11, // 5: wasmatrix.v1.VerifyCopiesResponse.copies:type_name -> wasmatrix.v1.VerifiedCopy
-	41, // 6: wasmatrix.v1.VerifiedCopy.damage:type_name -> wasmatrix.v1.Damage
-	42, // 7: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
-	43, // 8: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
+	43, // 6: wasmatrix.v1.VerifiedCopy.damage:type_name -> wasmatrix.v1.Damage
+	44, // 7: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
+	45, // 8: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
 	17, // 9: wasmatrix.v1.Snapshot.apps:type_name -> wasmatrix.v1.SavedApp
-	44, // 10: wasmatrix.v1.SavedApp.releases:type_name -> wasmatrix.v1.Release
+	46, // 10: wasmatrix.v1.SavedApp.releases:type_name -> wasmatrix.v1.Release
 	16, // 11: wasmatrix.v1.SaveSnapshotResponse.snapshot:type_name -> wasmatrix.v1.Snapshot
 	17, // 12: wasmatrix.v1.ExportAppsResponse.apps:type_name -> wasmatrix.v1.SavedApp
 	0,  // 13: wasmatrix.v1.Bootstrap.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
-	42, // 14: wasmatrix.v1.Bootstrap.taken_at:type_name -> google.protobuf.Timestamp
-	42, // 15: wasmatrix.v1.Bootstrap.changed_at:type_name -> google.protobuf.Timestamp
-	42, // 16: wasmatrix.v1.Bootstrap.followed_by:type_name -> google.protobuf.Timestamp
+	44, // 14: wasmatrix.v1.Bootstrap.taken_at:type_name -> google.protobuf.Timestamp
+	44, // 15: wasmatrix.v1.Bootstrap.changed_at:type_name -> google.protobuf.Timestamp
+	44, // 16: wasmatrix.v1.Bootstrap.followed_by:type_name -> google.protobuf.Timestamp
 	0,  // 17: wasmatrix.v1.TrackBootstrapRequest.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
-	42, // 18: wasmatrix.v1.TrackBootstrapRequest.taken_at:type_name -> google.protobuf.Timestamp
+	44, // 18: wasmatrix.v1.TrackBootstrapRequest.taken_at:type_name -> google.protobuf.Timestamp
 	25, // 19: wasmatrix.v1.TrackBootstrapResponse.bootstrap:type_name -> wasmatrix.v1.Bootstrap
 	16, // 20: wasmatrix.v1.RestoreSnapshotRequest.snapshot:type_name -> wasmatrix.v1.Snapshot
 	25, // 21: wasmatrix.v1.RestoreSnapshotRequest.bootstrap:type_name -> wasmatrix.v1.Bootstrap
-	45, // 22: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
+	47, // 22: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
 	32, // 23: wasmatrix.v1.RecoverQuorumResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
 	32, // 24: wasmatrix.v1.FoundGroupsResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
-	40, // 25: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
-	42, // 26: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
-	40, // 27: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
-	1,  // 28: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
-	5,  // 29: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
-	7,  // 30: wasmatrix.v1.OperatorService.RemoveNode:input_type -> wasmatrix.v1.RemoveNodeRequest
-	9,  // 31: wasmatrix.v1.OperatorService.VerifyCopies:input_type -> wasmatrix.v1.VerifyCopiesRequest
-	12, // 32: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
-	14, // 33: wasmatrix.v1.OperatorService.HandOverGroup:input_type -> wasmatrix.v1.HandOverGroupRequest
-	19, // 34: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
-	21, // 35: wasmatrix.v1.OperatorService.ExportApps:input_type -> wasmatrix.v1.ExportAppsRequest
-	23, // 36: wasmatrix.v1.OperatorService.ExportModule:input_type -> wasmatrix.v1.ExportModuleRequest
-	26, // 37: wasmatrix.v1.OperatorService.TrackBootstrap:input_type -> wasmatrix.v1.TrackBootstrapRequest
-	28, // 38: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
-	30, // 39: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
-	33, // 40: wasmatrix.v1.OperatorService.FoundGroups:input_type -> wasmatrix.v1.FoundGroupsRequest
-	35, // 41: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
-	37, // 42: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
-	2,  // 43: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
-	6,  // 44: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
-	8,  // 45: wasmatrix.v1.OperatorService.RemoveNode:output_type -> wasmatrix.v1.RemoveNodeResponse
-	10, // 46: wasmatrix.v1.OperatorService.VerifyCopies:output_type -> wasmatrix.v1.VerifyCopiesResponse
-	13, // 47: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
-	15, // 48: wasmatrix.v1.OperatorService.HandOverGroup:output_type -> wasmatrix.v1.HandOverGroupResponse
-	20, // 49: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
-	22, // 50: wasmatrix.v1.OperatorService.ExportApps:output_type -> wasmatrix.v1.ExportAppsResponse
-	24, // 51: wasmatrix.v1.OperatorService.ExportModule:output_type -> wasmatrix.v1.ExportModuleResponse
-	27, // 52: wasmatrix.v1.OperatorService.TrackBootstrap:output_type -> wasmatrix.v1.TrackBootstrapResponse
-	29, // 53: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
-	31, // 54: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
-	34, // 55: wasmatrix.v1.OperatorService.FoundGroups:output_type -> wasmatrix.v1.FoundGroupsResponse
-	36, // 56: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
-	38, // 57: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
-	43, // [43:58] is the sub-list for method output_type
-	28, // [28:43] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	42, // 25: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
+	44, // 26: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
+	42, // 27: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
+	3,  // 28: wasmatrix.v1.ConfirmCopiesResponse.state:type_name -> wasmatrix.v1.RaftState
+	1,  // 29: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
+	5,  // 30: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
+	7,  // 31: wasmatrix.v1.OperatorService.RemoveNode:input_type -> wasmatrix.v1.RemoveNodeRequest
+	9,  // 32: wasmatrix.v1.OperatorService.VerifyCopies:input_type -> wasmatrix.v1.VerifyCopiesRequest
+	39, // 33: wasmatrix.v1.OperatorService.ConfirmCopies:input_type -> wasmatrix.v1.ConfirmCopiesRequest
+	12, // 34: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
+	14, // 35: wasmatrix.v1.OperatorService.HandOverGroup:input_type -> wasmatrix.v1.HandOverGroupRequest
+	19, // 36: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
+	21, // 37: wasmatrix.v1.OperatorService.ExportApps:input_type -> wasmatrix.v1.ExportAppsRequest
+	23, // 38: wasmatrix.v1.OperatorService.ExportModule:input_type -> wasmatrix.v1.ExportModuleRequest
+	26, // 39: wasmatrix.v1.OperatorService.TrackBootstrap:input_type -> wasmatrix.v1.TrackBootstrapRequest
+	28, // 40: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
+	30, // 41: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
+	33, // 42: wasmatrix.v1.OperatorService.FoundGroups:input_type -> wasmatrix.v1.FoundGroupsRequest
+	35, // 43: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
+	37, // 44: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
+	2,  // 45: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
+	6,  // 46: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
+	8,  // 47: wasmatrix.v1.OperatorService.RemoveNode:output_type -> wasmatrix.v1.RemoveNodeResponse
+	10, // 48: wasmatrix.v1.OperatorService.VerifyCopies:output_type -> wasmatrix.v1.VerifyCopiesResponse
+	40, // 49: wasmatrix.v1.OperatorService.ConfirmCopies:output_type -> wasmatrix.v1.ConfirmCopiesResponse
+	13, // 50: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
+	15, // 51: wasmatrix.v1.OperatorService.HandOverGroup:output_type -> wasmatrix.v1.HandOverGroupResponse
+	20, // 52: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
+	22, // 53: wasmatrix.v1.OperatorService.ExportApps:output_type -> wasmatrix.v1.ExportAppsResponse
+	24, // 54: wasmatrix.v1.OperatorService.ExportModule:output_type -> wasmatrix.v1.ExportModuleResponse
+	27, // 55: wasmatrix.v1.OperatorService.TrackBootstrap:output_type -> wasmatrix.v1.TrackBootstrapResponse
+	29, // 56: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
+	31, // 57: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
+	34, // 58: wasmatrix.v1.OperatorService.FoundGroups:output_type -> wasmatrix.v1.FoundGroupsResponse
+	36, // 59: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
+	38, // 60: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
+	45, // [45:61] is the sub-list for method output_type
+	29, // [29:45] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_operator_proto_init() }
@@ -2951,7 +3052,7 @@ func file_wasmatrix_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_operator_proto_rawDesc), len(file_wasmatrix_v1_operator_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

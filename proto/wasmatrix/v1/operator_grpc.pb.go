@@ -23,6 +23,7 @@ const (
 	OperatorService_RemoveVoter_FullMethodName        = "/wasmatrix.v1.OperatorService/RemoveVoter"
 	OperatorService_RemoveNode_FullMethodName         = "/wasmatrix.v1.OperatorService/RemoveNode"
 	OperatorService_VerifyCopies_FullMethodName       = "/wasmatrix.v1.OperatorService/VerifyCopies"
+	OperatorService_ConfirmCopies_FullMethodName      = "/wasmatrix.v1.OperatorService/ConfirmCopies"
 	OperatorService_TransferLeadership_FullMethodName = "/wasmatrix.v1.OperatorService/TransferLeadership"
 	OperatorService_HandOverGroup_FullMethodName      = "/wasmatrix.v1.OperatorService/HandOverGroup"
 	OperatorService_SaveSnapshot_FullMethodName       = "/wasmatrix.v1.OperatorService/SaveSnapshot"
@@ -53,6 +54,9 @@ type OperatorServiceClient interface {
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
 	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
 	VerifyCopies(ctx context.Context, in *VerifyCopiesRequest, opts ...grpc.CallOption) (*VerifyCopiesResponse, error)
+	// ConfirmCopies fails unless the called node has good, current copies of all data. A former voter
+	// asks that before it deletes its own.
+	ConfirmCopies(ctx context.Context, in *ConfirmCopiesRequest, opts ...grpc.CallOption) (*ConfirmCopiesResponse, error)
 	// TransferLeadership makes another voter the leader of all groups, and returns when it is.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
 	// HandOverGroup is how the node that serves TransferLeadership asks the leader of one group to hand
@@ -124,6 +128,16 @@ func (c *operatorServiceClient) VerifyCopies(ctx context.Context, in *VerifyCopi
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(VerifyCopiesResponse)
 	err := c.cc.Invoke(ctx, OperatorService_VerifyCopies_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) ConfirmCopies(ctx context.Context, in *ConfirmCopiesRequest, opts ...grpc.CallOption) (*ConfirmCopiesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConfirmCopiesResponse)
+	err := c.cc.Invoke(ctx, OperatorService_ConfirmCopies_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -275,6 +289,9 @@ type OperatorServiceServer interface {
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
 	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
 	VerifyCopies(context.Context, *VerifyCopiesRequest) (*VerifyCopiesResponse, error)
+	// ConfirmCopies fails unless the called node has good, current copies of all data. A former voter
+	// asks that before it deletes its own.
+	ConfirmCopies(context.Context, *ConfirmCopiesRequest) (*ConfirmCopiesResponse, error)
 	// TransferLeadership makes another voter the leader of all groups, and returns when it is.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
 	// HandOverGroup is how the node that serves TransferLeadership asks the leader of one group to hand
@@ -323,6 +340,9 @@ func (UnimplementedOperatorServiceServer) RemoveNode(context.Context, *RemoveNod
 }
 func (UnimplementedOperatorServiceServer) VerifyCopies(context.Context, *VerifyCopiesRequest) (*VerifyCopiesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method VerifyCopies not implemented")
+}
+func (UnimplementedOperatorServiceServer) ConfirmCopies(context.Context, *ConfirmCopiesRequest) (*ConfirmCopiesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ConfirmCopies not implemented")
 }
 func (UnimplementedOperatorServiceServer) TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeadership not implemented")
@@ -446,6 +466,24 @@ func _OperatorService_VerifyCopies_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServiceServer).VerifyCopies(ctx, req.(*VerifyCopiesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_ConfirmCopies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfirmCopiesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).ConfirmCopies(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_ConfirmCopies_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).ConfirmCopies(ctx, req.(*ConfirmCopiesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -656,6 +694,10 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "VerifyCopies",
 			Handler:    _OperatorService_VerifyCopies_Handler,
+		},
+		{
+			MethodName: "ConfirmCopies",
+			Handler:    _OperatorService_ConfirmCopies_Handler,
 		},
 		{
 			MethodName: "TransferLeadership",

@@ -847,7 +847,9 @@ type GossipMeta struct {
 	// The node joined with an agent token, so it can't become a voter.
 	AgentOnly bool `protobuf:"varint,18,opt,name=agent_only,json=agentOnly,proto3" json:"agent_only,omitempty"`
 	// The node takes no part in Raft, because its disk hangs or fails.
-	DiskFails     bool `protobuf:"varint,19,opt,name=disk_fails,json=diskFails,proto3" json:"disk_fails,omitempty"`
+	DiskFails bool `protobuf:"varint,19,opt,name=disk_fails,json=diskFails,proto3" json:"disk_fails,omitempty"`
+	// The voter is about to stop, so the leader must not wait for another one that is missing.
+	Stopping      bool `protobuf:"varint,20,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,6 +1017,13 @@ func (x *GossipMeta) GetDiskFails() bool {
 	return false
 }
 
+func (x *GossipMeta) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
 var File_wasmatrix_v1_raft_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_raft_proto_rawDesc = "" +
@@ -1075,7 +1084,7 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\bsecurity\x18\x05 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xda\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\x04\n" +
 	"\n" +
 	"GossipMeta\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
@@ -1102,7 +1111,8 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\n" +
 	"agent_only\x18\x12 \x01(\bR\tagentOnly\x12\x1d\n" +
 	"\n" +
-	"disk_fails\x18\x13 \x01(\bR\tdiskFailsB\xad\x01\n" +
+	"disk_fails\x18\x13 \x01(\bR\tdiskFails\x12\x1a\n" +
+	"\bstopping\x18\x14 \x01(\bR\bstoppingB\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tRaftProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (

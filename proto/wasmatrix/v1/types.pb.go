@@ -3371,6 +3371,8 @@ type DiskBudget struct {
 	Warning string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
 	// How far back the histories reach that have filled their room, by "databases", "keys" or "blobs".
 	FullHistories map[string]*durationpb.Duration `protobuf:"bytes,8,rep,name=full_histories,json=fullHistories,proto3" json:"full_histories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Not set until it is measured, and by versions up to 0.4.
+	Copy          *CopySize `protobuf:"bytes,20,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3459,6 +3461,102 @@ func (x *DiskBudget) GetFullHistories() map[string]*durationpb.Duration {
 		return x.FullHistories
 	}
 	return nil
+}
+
+func (x *DiskBudget) GetCopy() *CopySize {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
+// CopySize describes a node's copy of the keys, databases and blobs, in bytes.
+type CopySize struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What a new voter would need of this copy, and the part of that which is blobs.
+	Data  int64 `protobuf:"varint,1,opt,name=data,proto3" json:"data,omitempty"`
+	Blobs int64 `protobuf:"varint,2,opt,name=blobs,proto3" json:"blobs,omitempty"`
+	// The files of the copy, with its logs and histories.
+	Held int64 `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
+	// How large these files can become until only the disk's reserve is free, and that reserve.
+	Room    int64 `protobuf:"varint,4,opt,name=room,proto3" json:"room,omitempty"`
+	Reserve int64 `protobuf:"varint,5,opt,name=reserve,proto3" json:"reserve,omitempty"`
+	// Why a former voter has not deleted its copy, if that has lasted for minutes.
+	KeptBecause   string `protobuf:"bytes,6,opt,name=kept_because,json=keptBecause,proto3" json:"kept_because,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopySize) Reset() {
+	*x = CopySize{}
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopySize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopySize) ProtoMessage() {}
+
+func (x *CopySize) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopySize.ProtoReflect.Descriptor instead.
+func (*CopySize) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CopySize) GetData() int64 {
+	if x != nil {
+		return x.Data
+	}
+	return 0
+}
+
+func (x *CopySize) GetBlobs() int64 {
+	if x != nil {
+		return x.Blobs
+	}
+	return 0
+}
+
+func (x *CopySize) GetHeld() int64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *CopySize) GetRoom() int64 {
+	if x != nil {
+		return x.Room
+	}
+	return 0
+}
+
+func (x *CopySize) GetReserve() int64 {
+	if x != nil {
+		return x.Reserve
+	}
+	return 0
+}
+
+func (x *CopySize) GetKeptBecause() string {
+	if x != nil {
+		return x.KeptBecause
+	}
+	return ""
 }
 
 var File_wasmatrix_v1_types_proto protoreflect.FileDescriptor
@@ -3813,7 +3911,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +
 	"\tAppsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe1\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8d\x03\n" +
 	"\n" +
 	"DiskBudget\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
@@ -3823,10 +3921,18 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\areserve\x18\x05 \x01(\x03R\areserve\x12\x12\n" +
 	"\x04free\x18\x06 \x01(\x03R\x04free\x12\x18\n" +
 	"\awarning\x18\a \x01(\tR\awarning\x12R\n" +
-	"\x0efull_histories\x18\b \x03(\v2+.wasmatrix.v1.DiskBudget.FullHistoriesEntryR\rfullHistories\x1a[\n" +
+	"\x0efull_histories\x18\b \x03(\v2+.wasmatrix.v1.DiskBudget.FullHistoriesEntryR\rfullHistories\x12*\n" +
+	"\x04copy\x18\x14 \x01(\v2\x16.wasmatrix.v1.CopySizeR\x04copy\x1a[\n" +
 	"\x12FullHistoriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01*\xfd\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x99\x01\n" +
+	"\bCopySize\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\x03R\x04data\x12\x14\n" +
+	"\x05blobs\x18\x02 \x01(\x03R\x05blobs\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\x03R\x04held\x12\x12\n" +
+	"\x04room\x18\x04 \x01(\x03R\x04room\x12\x18\n" +
+	"\areserve\x18\x05 \x01(\x03R\areserve\x12!\n" +
+	"\fkept_because\x18\x06 \x01(\tR\vkeptBecause*\xfd\x01\n" +
 	"\x0eInstanceStatus\x12\x1f\n" +
 	"\x1bINSTANCE_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x1b\n" +
@@ -3885,7 +3991,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3921,98 +4027,100 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(*Fence)(nil),                 // 31: wasmatrix.v1.Fence
 	(*MemoryBudget)(nil),          // 32: wasmatrix.v1.MemoryBudget
 	(*DiskBudget)(nil),            // 33: wasmatrix.v1.DiskBudget
-	nil,                           // 34: wasmatrix.v1.InstanceSpec.EnvEntry
-	nil,                           // 35: wasmatrix.v1.InstanceSpec.ConstraintsEntry
-	nil,                           // 36: wasmatrix.v1.InstanceSpec.SecretsEntry
-	nil,                           // 37: wasmatrix.v1.InstanceSpec.HeadersEntry
-	nil,                           // 38: wasmatrix.v1.InstanceSpec.ObjectsEntry
-	nil,                           // 39: wasmatrix.v1.SecretState.VersionsEntry
-	nil,                           // 40: wasmatrix.v1.SecretState.FailedVersionsEntry
-	nil,                           // 41: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 42: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 43: wasmatrix.v1.NodeLoad.VolumeBytesEntry
-	nil,                           // 44: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 45: wasmatrix.v1.Provider.ConstraintsEntry
-	nil,                           // 46: wasmatrix.v1.MemoryBudget.PurposesEntry
-	nil,                           // 47: wasmatrix.v1.MemoryBudget.AppsEntry
-	nil,                           // 48: wasmatrix.v1.DiskBudget.FullHistoriesEntry
-	(*durationpb.Duration)(nil),   // 49: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 50: google.protobuf.Timestamp
+	(*CopySize)(nil),              // 34: wasmatrix.v1.CopySize
+	nil,                           // 35: wasmatrix.v1.InstanceSpec.EnvEntry
+	nil,                           // 36: wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	nil,                           // 37: wasmatrix.v1.InstanceSpec.SecretsEntry
+	nil,                           // 38: wasmatrix.v1.InstanceSpec.HeadersEntry
+	nil,                           // 39: wasmatrix.v1.InstanceSpec.ObjectsEntry
+	nil,                           // 40: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 41: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 42: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 43: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 44: wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	nil,                           // 45: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 46: wasmatrix.v1.Provider.ConstraintsEntry
+	nil,                           // 47: wasmatrix.v1.MemoryBudget.PurposesEntry
+	nil,                           // 48: wasmatrix.v1.MemoryBudget.AppsEntry
+	nil,                           // 49: wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	(*durationpb.Duration)(nil),   // 50: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 51: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	49, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
-	34, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
+	50, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	35, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
-	35, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	36, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	49, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	50, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
-	36, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
-	37, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
+	37, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
+	38, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
-	38, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
+	39, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
 	9,  // 15: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
 	0,  // 16: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
 	3,  // 17: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	50, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	50, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	50, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	50, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	50, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	51, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	51, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	51, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	51, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	51, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
 	13, // 23: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
 	19, // 24: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	49, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	50, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
 	17, // 26: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
 	16, // 27: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
 	15, // 28: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	39, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	40, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	50, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	50, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	50, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	50, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	40, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	41, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	51, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	51, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	51, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	51, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
 	4,  // 35: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
 	7,  // 36: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	49, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	50, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
 	19, // 38: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	50, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	41, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	42, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	51, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	42, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	43, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
 	23, // 42: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
 	5,  // 43: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	50, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	49, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	49, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	51, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	50, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	50, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
 	28, // 47: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	49, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	50, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
 	26, // 49: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
 	33, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
 	32, // 51: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	43, // 52: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	44, // 52: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
 	12, // 53: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
 	27, // 54: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	50, // 55: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	49, // 56: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	49, // 57: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	49, // 58: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	51, // 55: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	50, // 56: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	50, // 57: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	50, // 58: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
 	33, // 59: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
 	32, // 60: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	44, // 61: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	45, // 61: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
 	6,  // 62: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	45, // 63: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	46, // 64: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
-	47, // 65: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
-	48, // 66: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
-	49, // 67: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	46, // 63: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	47, // 64: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
+	48, // 65: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
+	49, // 66: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	34, // 67: wasmatrix.v1.DiskBudget.copy:type_name -> wasmatrix.v1.CopySize
+	50, // 68: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -4028,7 +4136,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
