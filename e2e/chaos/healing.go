@@ -81,6 +81,9 @@ func (r *run) overlappingRound(ctx context.Context, round Round) error {
 	if err := r.bank.open(ctx, r.FormsWithin); err != nil {
 		return err
 	}
+	if r.BeforeRound != nil {
+		r.BeforeRound(round.Number, r.field.nodes)
+	}
 	closeBank := r.bank.serve(ctx, round.Number)
 	loaded, end := context.WithCancel(ctx)
 	var clients sync.WaitGroup
@@ -89,6 +92,9 @@ func (r *run) overlappingRound(ctx context.Context, round Round) error {
 	clients.Go(func() { r.counters.during(loaded, round.Number) })
 	for n, c := range r.clerks {
 		clients.Go(func() { c.Work(loaded, rand.New(rand.NewPCG(r.Seed, uint64(round.Number)<<32|0xc10000|uint64(n)))) })
+	}
+	if r.DuringFaults != nil {
+		clients.Go(func() { r.DuringFaults(loaded, rand.New(rand.NewPCG(r.Seed, uint64(round.Number)<<32|0xc30000))) })
 	}
 	err := r.nemesis.strike(ctx, round)
 	r.field.history.Add(Event{What: Healed})

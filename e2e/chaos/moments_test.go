@@ -48,7 +48,11 @@ type albumPut struct {
 // its command and its leader.
 func TestStormOfMoments(t *testing.T) {
 	t.Parallel()
-	a := startAlbum(t)
+	startAlbum(t).play()
+}
+
+func (a *album) play() {
+	t := a.t
 	for round := range max(1, *rounds) {
 		snapshot := filepath.Join(t.TempDir(), "snapshot")
 		inWork, inRestore := true, true

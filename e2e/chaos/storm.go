@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -53,6 +54,9 @@ type Storm struct {
 	Process string
 	// Whether such a storm first makes the voters take snapshots, which takes about a minute.
 	Snapshots bool
+	// If set, such a storm calls BeforeRound, and runs DuringFaults until its clients stop.
+	BeforeRound  func(round int, nodes []*rig.Node)
+	DuringFaults func(context.Context, *rand.Rand)
 	// The longest pause of a customer between two requests; 0 for 300 ms.
 	OrdersEvery time.Duration
 	// Faults of the leader strike the one of the databases, which may be another node.
