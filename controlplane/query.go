@@ -120,6 +120,9 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 	if s.cfg.Backup != nil {
 		resp.Backup = s.cfg.Backup()
 	}
+	if s.cfg.BlobStorage != nil {
+		resp.BlobStorage = s.cfg.BlobStorage()
+	}
 	if resp.Copies, _ = s.cfg.DataCopies(); req.GetCheck() {
 		if err := s.checkProblems(ctx, from, resp, members); err != nil {
 			return nil, err

@@ -64,6 +64,8 @@ type Config struct {
 	Data func(context.Context) (problem.Data, error)
 	// Backup describes the continuous backup; nil for none.
 	Backup func() *pb.BackupStatus
+	// BlobStorage describes the contents of blobs in S3; nil for none.
+	BlobStorage func() *pb.BlobStorage
 	// Standbys returns the ids of the nodes that keep a copy of the data without a vote; nil for none.
 	Standbys func() []string
 	// Restoring returns an error while a new cluster is still getting its data from a snapshot.
