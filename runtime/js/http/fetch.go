@@ -183,7 +183,7 @@ func send(c *native.Call) (any, error) {
 func failed(r *capability.HTTPRequest, err error) error {
 	if capability.FromError(err).Status == capability.UnknownGrant {
 		return native.TypeError("fetch %s: %v: allow requests with --capability http=http:request, "+
-			"or in the app file with capability: {http: [http:request]}", r, err)
+			"or in the app file with capability: {http: [http:request]}; a preview also needs `wasmatrix app previews --allow`", r, err)
 	}
 	return native.TypeError("fetch %s: %v", r, err)
 }

@@ -42,5 +42,6 @@ func refused(address string, err error) error {
 		return coded(err)
 	}
 	return native.Coded("EACCES", "%v: allow the connection with --capability tcp=tcp:connect:%.300[2]s, "+
-		`or in the app file with capability: {tcp: ["tcp:connect:%.300[2]s"]}`, err, address)
+		`or in the app file with capability: {tcp: ["tcp:connect:%.300[2]s"]}`+
+		"; a preview also needs `wasmatrix app previews --allow`", err, address)
 }
