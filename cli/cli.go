@@ -32,7 +32,7 @@ type Build = agent.Build
 
 // Main runs one command line and returns the exit code. args starts with the program name.
 func Main(args []string, stdout, stderr io.Writer, build Build) int {
-	cli.FlagStringer = flagHelp
+	cli.FlagStringer, cli.HelpPrinter = flagHelp, printHelp
 	app := newApp(stdout, stderr, build)
 	args, err := flags.Tidy(app, client.Flags(), args)
 	if err == nil {

@@ -5,7 +5,6 @@ import (
 	"io"
 	"strings"
 
-	"github.com/charmbracelet/x/ansi"
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -17,8 +16,10 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 		HelpName:  "wasmatrix",
 		Usage:     "run WebAssembly across hosts",
 		UsageText: "wasmatrix COMMAND [flags] [arguments]",
-		Description: "Start the first node with `wasmatrix agent` and add others with `wasmatrix agent --join ADDRESS`.\n" +
-			"Then run apps with `wasmatrix deploy`, or modules with `wasmatrix run`. Commands can ask any node.",
+		Description: "Create an app with `wasmatrix init`, and run it on this computer with `wasmatrix dev`.\n" +
+			"Set up your servers with `wasmatrix cluster up`, and then run `wasmatrix deploy`.\n\n" +
+			"`wasmatrix COMMAND --help` explains a command. The manual is in the directory docs\n" +
+			"of the source: https://github.com/wasmatrix/wasmatrix/tree/main/docs",
 		Version:     build.Version,
 		HideVersion: true,
 		Writer:      stdout,
@@ -127,16 +128,3 @@ func commandNames(commands []*cli.Command) []string {
 }
 
 const refHelp = "REF is an instance's name, its id, or the first characters of its id."
-
-// helpWidth is the width of descriptions in the help of a command.
-const helpWidth = 74
-
-var flagOnOneLine = cli.FlagStringer
-
-// flagHelp returns the help for one flag, with the description below its name, so that it fits a
-// narrow terminal.
-func flagHelp(f cli.Flag) string {
-	name, usage, _ := strings.Cut(flagOnOneLine(f), "\t")
-	name, _, _ = strings.Cut(name, " [ ") // the library repeats the name of a repeatable flag
-	return name + "\n" + ansi.Wrap(usage, helpWidth, "")
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/clitest"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
@@ -114,7 +115,8 @@ func reference() string {
 		"`CLICOLOR_FORCE=1` forces colors.\n\n" +
 		"Ctrl-C ends a command immediately, with exit code 130. `agent` leaves the cluster first and exits with 0.\n\n" +
 		"A SIZE is a number with a unit, such as 64MiB (67,108,864 bytes) or 64MB (64,000,000 bytes), or a number of bytes.\n" +
-		"A TIME is a number with a unit, such as 500ms, 10s, 2m or 1d. Without a unit, it counts seconds.\n")
+		"A TIME is a number with a unit, such as 500ms, 10s, 2m or 1d. Without a unit, it counts seconds.\n\n" +
+		"## Common flags\n\nCommands that connect to a cluster have these flags.\n" + flagTable(flagRows(client.Flags())))
 	for _, c := range tree().Commands {
 		if c.Hidden {
 			continue
@@ -142,18 +144,33 @@ func describe(b *strings.Builder, prefix string, c *cli.Command) {
 	if c.Description != "" {
 		fmt.Fprintf(b, "\n%s\n", c.Description)
 	}
-	if len(c.Flags) == 0 {
-		return
+	all, common := flagRows(c.Flags), flagRows(client.Flags())
+	own := slices.DeleteFunc(slices.Clone(all), func(row string) bool { return slices.Contains(common, row) })
+	if len(own)+len(common) == len(all) {
+		b.WriteString(flagTable(own) + "\nThe [common flags](#common-flags) apply.\n")
+	} else {
+		b.WriteString(flagTable(all))
 	}
-	b.WriteString("\n| flag | default | meaning | environment |\n| --- | --- | --- | --- |\n")
-	for _, f := range c.Flags {
-		describeFlag(b, f)
+}
+
+func flagTable(rows []string) string {
+	if len(rows) == 0 {
+		return ""
 	}
+	return "\n| flag | default | meaning | environment |\n| --- | --- | --- | --- |\n" + strings.Join(rows, "")
+}
+
+func flagRows(all []cli.Flag) []string {
+	rows := make([]string, len(all))
+	for n, f := range all {
+		rows[n] = flagRow(f)
+	}
+	return rows
 }
 
 var placeholder = regexp.MustCompile("`([^`]+)`")
 
-func describeFlag(b *strings.Builder, f cli.Flag) {
+func flagRow(f cli.Flag) string {
 	doc := f.(cli.DocGenerationFlag) // see TestEveryFlagHasHelpAndEnvironmentVariable
 	value := ""
 	if m := placeholder.FindStringSubmatch(doc.GetUsage()); m != nil {
@@ -175,6 +192,6 @@ func describeFlag(b *strings.Builder, f cli.Flag) {
 	if vars := doc.GetEnvVars(); len(vars) > 0 {
 		variable = "`" + vars[0] + "`"
 	}
-	fmt.Fprintf(b, "| %s | %s | %s | %s |\n",
+	return fmt.Sprintf("| %s | %s | %s | %s |\n",
 		strings.Join(names, ", "), fallback, placeholder.ReplaceAllString(doc.GetUsage(), "$1"), variable)
 }

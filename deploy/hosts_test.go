@@ -70,12 +70,13 @@ func TestAnsibleUsesExistingCommands(t *testing.T) {
 		t.Fatalf("%d commands found: does this test still read the role right?", len(commands))
 	}
 	for _, m := range commands {
+		common, _, _ := strings.Cut(reference, "\n## wasmatrix ")
 		_, section, found := strings.Cut(reference, "wasmatrix "+m[1]+" "+m[2])
 		if !found {
 			t.Errorf("docs/cli.md has no wasmatrix %s %s", m[1], m[2])
 		}
 		for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(m[3], -1) {
-			if !strings.Contains(section, flag) {
+			if !strings.Contains(common+section, flag) {
 				t.Errorf("wasmatrix %s %s has no %s", m[1], m[2], flag)
 			}
 		}

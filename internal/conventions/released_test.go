@@ -105,8 +105,11 @@ func matches(t *testing.T, file, expression string) [][]string {
 func publishedCommands(t *testing.T) (names []string) {
 	t.Helper()
 	placeholder := regexp.MustCompile(" [^ `,]+`")
-	command := ""
-	for _, m := range matches(t, "docs/cli.md", "(?m)^## (wasmatrix .*)$|^\\| (`-[^|]*) \\| ([^|]*) \\| .* \\| ([^|]*) \\|$") {
+	line := regexp.MustCompile("(?m)^## (wasmatrix .*)$|^\\| (`-[^|]*) \\| ([^|]*) \\| .* \\| ([^|]*) \\|$")
+	page, command := read(t, "docs/cli.md"), ""
+	first := strings.Index(page, "\n## wasmatrix ")
+	page = strings.ReplaceAll(page[first:], "The [common flags](#common-flags) apply.", page[:first])
+	for _, m := range line.FindAllStringSubmatch(page, -1) {
 		if m[1] != "" {
 			command = m[1]
 			names = append(names, "command "+command)
