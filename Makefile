@@ -55,7 +55,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data man notices package dist test-dist demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -281,7 +281,7 @@ test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	@code=0; \
 	$(TESTS_E2E) -skip $(call beginning,$(ALONE) $(LONG)) ./e2e || code=1; \
 	$(TESTS_E2E) $(call select,$(call untested,$(call files-in,./e2e/rig ./e2e/stories))) || code=1; \
-	$(TESTS_E2E) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|stories)$$|/e2e/sim') && exit $$code
+	$(TESTS_E2E) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|site|stories)$$|/e2e/sim') && exit $$code
 
 test-slow: ## run the next two targets
 	$(MAKE) -j1 -k test-long test-alone
@@ -350,6 +350,12 @@ sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases
 	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules|RulesOfLoans' ./e2e/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
+
+docs: ## build the manual as a site with search in bin/docs; needs npm
+	@scripts/docs.sh
+
+test-docs: setup docs ## serve that site from a node, and search it in a browser
+	$(TESTS_PLAIN) -count=1 ./e2e/site -site.app '$(CURDIR)/docs/site' $(SITE_FLAGS)
 
 man: build ## generate the manual pages in bin/man
 	rm -rf bin/man && bin/wasmatrix man --dir bin/man
