@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/charmbracelet/x/term"
@@ -93,7 +94,10 @@ func readHidden(ctx context.Context) (string, error) {
 }
 
 func signIn(ctx context.Context, c *client.Client) error {
-	err := destination.Greet(ctx, c.To.Addr, c.To.Token.Authority) // the call below tries again to reach the node
+	var err error
+	if len(c.To.SSH) == 0 {
+		err = destination.Greet(ctx, c.To.Addr, c.To.Token.Authority) // the call below tries again to reach the node
+	}
 	switch {
 	case errors.Is(err, identity.ErrOtherCluster):
 		return err
@@ -111,6 +115,9 @@ func signIn(ctx context.Context, c *client.Client) error {
 	}
 	s := &destination.Session{
 		Addr: c.To.Addr, Token: c.To.Token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.To.Addr),
+	}
+	if len(c.To.SSH) > 0 {
+		s.SSH = c.To.LoginHosts()
 	}
 	when := whenUsed(ctx, c, s)
 	if err := s.Write(); err != nil {
@@ -188,10 +195,15 @@ func showDestination(ctx context.Context, c *client.Client) error {
 	if c.To.Login != nil && c.To.By != destination.ByLogin {
 		other = c.To.Login.String()
 	}
+	var targets []string
+	for _, host := range c.To.SSH {
+		targets = append(targets, host.Target)
+	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "cluster", Value: shown.ClusterName},
 		{Name: "cluster id", Value: shown.ClusterID},
 		{Name: "address", Value: shown.Addr},
+		{Name: "via ssh", Value: strings.Join(targets, ", ")},
 		{Name: "chosen by", Value: reasons[c.To.By]},
 		{Name: "last login", Value: other},
 	})

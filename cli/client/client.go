@@ -141,10 +141,7 @@ func (c *Client) Dial(to destination.Destination) {
 		if err := c.confirmed(); err != nil {
 			return nil, err
 		}
-		if err := c.To.FindToken(ctx); err != nil {
-			return nil, err
-		}
-		return rpc.Dial(c.To.Addr, c.To.Token, c.To.More...)
+		return c.To.Connect(ctx, c.IO.Remark)
 	}}
 	c.Access = pb.NewAccessServiceClient(c.conn)
 	c.Alerts = pb.NewAlertServiceClient(c.conn)
@@ -167,8 +164,20 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Secrets = pb.NewSecretServiceClient(c.conn)
 }
 
+// prepare asks the user the questions that precede a call, including those of ssh. Call it before
+// a time limit begins.
+func (c *Client) prepare(ctx context.Context) error {
+	if len(c.To.SSH) == 0 {
+		return c.confirmed()
+	}
+	_, err := c.conn.get(ctx)
+	return err
+}
+
 // Conn returns the connection for another package. It first asks the questions that precede a call.
-func (c *Client) Conn() (grpc.ClientConnInterface, error) { return c.conn, c.confirmed() }
+func (c *Client) Conn() (grpc.ClientConnInterface, error) {
+	return c.conn, c.prepare(c.Context.Context)
+}
 
 // Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }
@@ -209,7 +218,7 @@ func (c *Client) AllowForData() {
 func (c *Client) WriteFile(
 	ctx context.Context, name string, write func(context.Context, *localfile.Output) error,
 ) (*localfile.Output, error) {
-	if err := c.confirmed(); err != nil {
+	if err := c.prepare(ctx); err != nil {
 		return nil, err
 	}
 	return localfile.Save(ctx, c.IO, name, write)

@@ -54,6 +54,9 @@ func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Cli
 		return err
 	}
 	f := &failover{client: c, addr: c.To.Addr, conn: first, nodes: []string{c.To.Addr}}
+	if len(c.To.SSH) > 1 {
+		f.addr = "SSH" // the first connection may lead to any host
+	}
 	moving := *c
 	moving.Previews = pb.NewPreviewServiceClient(f)
 	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
@@ -194,8 +197,5 @@ func (f *failover) change(ctx context.Context) {
 // signed in to the cluster.
 func (f *failover) dial(ctx context.Context, addr string) (*grpc.ClientConn, error) {
 	to := f.client.To.OtherNode(addr)
-	if err := to.FindToken(ctx); err != nil {
-		return nil, err
-	}
-	return rpc.Dial(to.Addr, to.Token)
+	return to.Connect(ctx, nil)
 }

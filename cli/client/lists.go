@@ -11,6 +11,9 @@ import (
 
 // FetchInstances returns the requested instances.
 func (c *Client) FetchInstances(ctx context.Context, req *pb.ListInstancesRequest) (list *api.List, err error) {
+	if err := c.prepare(ctx); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {

@@ -15,7 +15,7 @@ import (
 func Ask[Request, Response any](
 	ctx context.Context, c *Client, call func(context.Context, Request, ...grpc.CallOption) (Response, error), req Request,
 ) (resp Response, err error) {
-	if err := c.confirmed(); err != nil { // without a time limit
+	if err := c.prepare(ctx); err != nil {
 		return resp, err
 	}
 	return rpc.Ask(ctx, c.Timeout, call, req)
@@ -23,6 +23,9 @@ func Ask[Request, Response any](
 
 // Persist is [rpc.Persist] with --timeout.
 func (c *Client) Persist(ctx context.Context, attempt func(context.Context) error) error {
+	if err := c.prepare(ctx); err != nil {
+		return err
+	}
 	return rpc.Persist(ctx, c.Timeout, attempt)
 }
 
@@ -57,7 +60,7 @@ func (c *Client) Follow(ctx context.Context, once func(context.Context) (came bo
 // Transfer repeats a call that carries much data like [Ask]. It fails after patience without
 // progress. If the user has set --timeout, it fails after that and the extra time instead.
 func (c *Client) Transfer(ctx context.Context, patience, extra time.Duration, attempt func(context.Context) error) error {
-	if err := c.confirmed(); err != nil { // without a time limit
+	if err := c.prepare(ctx); err != nil {
 		return err
 	}
 	if !c.IsSet("timeout") {

@@ -15,10 +15,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 const (
@@ -31,16 +30,17 @@ const (
 // asker suggests names and ids from a cluster. If the cluster can't be reached in time, it suggests
 // nothing: errors would garble the prompt.
 type asker struct {
-	addr  string              // RPC address of a node; empty to contact none
-	token *identity.UserToken // see client
+	to destination.Destination // without an address to contact no node
 }
 
 // from connects to the node and calls ask.
 func (a asker) from(ask func(ctx context.Context, conn *grpc.ClientConn) proposals) proposals {
-	if a.addr == "" {
+	if a.to.Addr == "" {
 		return proposals{}
 	}
-	conn, err := rpc.Dial(a.addr, a.token)
+	opening, stop := context.WithTimeout(context.Background(), askAtMost)
+	defer stop()
+	conn, err := a.to.Connect(opening, nil)
 	if err != nil {
 		return proposals{}
 	}

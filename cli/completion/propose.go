@@ -2,7 +2,6 @@ package completion
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -296,11 +295,9 @@ func (l *line) asker() asker {
 	if l.command == nil || !slices.ContainsFunc(l.command.Flags, func(f cli.Flag) bool { return f.Names()[0] == "addr" }) {
 		return asker{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askAtMost)
-	defer cancel()
 	to, err := destination.Of(addr, os.Getenv(flags.EnvName("token")))
-	if err != nil || to.FindToken(ctx) != nil {
+	if err != nil {
 		return asker{}
 	}
-	return asker{addr: to.Addr, token: to.Token}
+	return asker{to}
 }

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -37,8 +38,9 @@ const (
 
 // Destination is the cluster that a command talks to.
 type Destination struct {
-	Addr  string   // of a node
-	More  []string // addresses of other nodes, which are used if that one doesn't answer
+	Addr  string        // of a node
+	More  []string      // addresses of other nodes, which are used if that one doesn't answer
+	SSH   []tunnel.Host // if not empty, connections go through one of these hosts instead
 	By    Origin
 	Login *Session            // the last one; nil if there is none
 	Token *identity.UserToken // nil through a node's socket, and for clusters without authentication
@@ -59,6 +61,9 @@ func Of(addr, token string) (Destination, error) {
 			to.Addr, to.By = local, ByHost
 			return to, nil
 		}
+		if last != nil {
+			return last.Destination()
+		}
 	}
 	if socket := strings.HasPrefix(to.Addr, rpc.SocketScheme); err != nil && !socket && (to.Addr == "" || token == "") {
 		return to, err // otherwise the login isn't needed
@@ -69,13 +74,16 @@ func Of(addr, token string) (Destination, error) {
 			to.Addr, to.More, to.By = last.Addr, last.Nodes, ByLogin
 		}
 	}
-	if token == "" && last != nil && to.Addr == last.Addr {
+	if token == "" && last != nil && (to.Addr == last.Addr || hostAt(last.SSH, to.Addr) != nil) {
 		token, to.signedIn = last.Token, true
 	}
 	if to.tokenless = token == ""; to.tokenless {
 		return to, nil
 	}
 	to.Token, err = userToken(token)
+	if to.SSH = to.LoginHosts(); to.By == ByAddr {
+		to.SSH = hostAt(to.SSH, to.Addr)
+	}
 	return to, err
 }
 
@@ -121,7 +129,7 @@ func (to *Destination) FindToken(ctx context.Context) error {
 // OtherNode returns the destination for another node of the same cluster. Without a token,
 // FindToken looks for one again.
 func (to Destination) OtherNode(addr string) Destination {
-	to.Addr, to.tokenless = addr, to.Token == nil
+	to.Addr, to.More, to.SSH, to.tokenless = addr, nil, hostAt(to.LoginHosts(), addr), to.Token == nil
 	return to
 }
 
@@ -157,6 +165,8 @@ func (to Destination) Advise(err error) error {
 	// gRPC has no codes for these.
 	said := func(words string) bool { return strings.Contains(err.Error(), words) }
 	switch code := rpc.CodeOf(err); {
+	case code == rpc.CommunicationFailure && len(to.SSH) > 0:
+		return err
 	case said("looked like an HTTP/1.1 header"), said("HTTP status code received from server"):
 		return rpc.Errorf(rpc.CommunicationFailure, "no node answers at %s; this looks like an HTTP port: --addr needs the node's "+
 			"RPC port, %s by default", to.Addr, defaultPort)

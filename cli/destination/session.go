@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
@@ -19,6 +20,8 @@ type Session struct {
 	Cluster string `json:"cluster,omitempty"`
 	// Nodes are the addresses of some other nodes, for when the one at Addr is down.
 	Nodes []string `json:"nodes,omitempty"`
+	// SSH lists the hosts of `cluster up`. If there are any, commands connect through them.
+	SSH []tunnel.Host `json:"ssh,omitempty"`
 	// Local means that another cluster on this host has come before this one since the user last
 	// confirmed a change. When that one has ended, the user may not expect commands to come here.
 	Local bool `json:"local,omitempty"`
@@ -67,6 +70,12 @@ func (s *Session) Write() error {
 		return fmt.Errorf("store the login: %w", err)
 	}
 	return nil
+}
+
+// Destination returns the cluster of the login.
+func (s *Session) Destination() (Destination, error) {
+	token, err := userToken(s.Token)
+	return Destination{Addr: s.Addr, More: s.Nodes, SSH: s.SSH, By: ByLogin, Login: s, Token: token, signedIn: true}, err
 }
 
 // SetLocal changes Local and stores it.

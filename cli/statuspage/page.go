@@ -50,16 +50,21 @@ func Open(c *client.Client, page string) error {
 // Offer listens on a port of 127.0.0.1 for the status page, and opens it. The returned function
 // serves it until ctx ends.
 func Offer(ctx context.Context, c *client.Client, addr string, token *identity.UserToken) (serve func() error, err error) {
+	transport, err := transportFor(ctx, c, token.Authority)
+	if err != nil {
+		return nil, err
+	}
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	code := rand.Text()
-	server := &http.Server{Handler: uiHandler(addr, token, code), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: uiHandler(transport, addr, token, code), ReadHeaderTimeout: 10 * time.Second}
 	if err := Open(c, fmt.Sprintf("http://%s/?code=%s", ln.Addr(), code)); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	return func() error {
+		defer transport.CloseIdleConnections()
 		defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			return err
@@ -72,9 +77,9 @@ func Offer(ctx context.Context, c *client.Client, addr string, token *identity.U
 // don't know it.
 const uiCookie = "wasmatrix-ui"
 
-func uiHandler(addr string, token *identity.UserToken, code string) http.Handler {
+func uiHandler(transport http.RoundTripper, addr string, token *identity.UserToken, code string) http.Handler {
 	proxy := &httputil.ReverseProxy{
-		Transport: &http.Transport{TLSClientConfig: identity.ToCluster(token.Authority)},
+		Transport: transport,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "https", Host: addr})
 			r.Out.Header.Del("Cookie")

@@ -11,7 +11,7 @@ import (
 
 // An app on another port of 127.0.0.1 gets the cookie, and can make the browser send forms.
 func TestCookieAloneDoesNotOpenTheConsole(t *testing.T) {
-	handler, first := uiHandler("127.0.0.1:0", &identity.UserToken{}, "code"), httptest.NewRecorder()
+	handler, first := uiHandler(&http.Transport{}, "127.0.0.1:0", &identity.UserToken{}, "code"), httptest.NewRecorder()
 	handler.ServeHTTP(first, httptest.NewRequest(http.MethodGet, "/?code=code", nil))
 	_, key, _ := strings.Cut(first.Header().Get("Location"), "#key=")
 	for _, c := range []struct {
