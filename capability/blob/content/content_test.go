@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
@@ -93,22 +92,16 @@ func TestVerifyFindsAContentUnderAnotherHash(t *testing.T) {
 	}
 }
 
-func TestSweepKeepsWhatWasPlacedOrUsedInBetween(t *testing.T) {
+func TestSweepKeepsWhatWasPlacedOrKeptSinceItBegan(t *testing.T) {
 	s := open(t)
-	unused, placed, used := put(t, s, []byte("a")), put(t, s, []byte("b")), put(t, s, []byte("c"))
-	for n, pass := range []struct {
-		unused []Hash
-		want   int
-	}{{[]Hash{placed, used}, 0}, {[]Hash{unused, placed}, 0}, {[]Hash{unused, placed, used}, 1}} {
-		began := time.Now()
-		put(t, s, []byte("b")) // after the names were read
-		if deleted, err := s.Sweep(pass.unused, nil, began); err != nil || deleted != pass.want {
-			t.Errorf("pass %d has deleted %d: %v", n, deleted, err)
-		}
-	}
-	want := slices.SortedFunc(slices.Values([]Hash{placed, used}), Hash.Compare)
-	if got, err := s.List(); err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %v, %v; want %v", got, err, want)
+	unused, placed, kept := put(t, s, []byte("a")), put(t, s, []byte("b")), put(t, s, []byte("c"))
+	sweep := s.BeginSweep()
+	defer sweep.End()
+	put(t, s, []byte("b"))
+	s.Keep(kept)
+	must(t, s.Each(func(h Hash) error { _, err := sweep.Delete(h); return err }))
+	if s.Has(unused) || !s.Has(placed) || !s.Has(kept) {
+		t.Errorf("unused: %t, placed: %t, kept: %t", s.Has(unused), s.Has(placed), s.Has(kept))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"os"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
@@ -31,6 +32,13 @@ func (s *Store) Open(h Hash, size int64) (*File, error) {
 		return nil, err
 	}
 	return &File{file: file, hash: h, size: size}, nil
+}
+
+// Touch records in the file's time that it is in use, at most every ten seconds.
+func (f *File) Touch() {
+	if info, err := f.file.Stat(); err == nil && time.Since(info.ModTime()).Abs() > 10*time.Second {
+		_ = os.Chtimes(f.file.Name(), time.Time{}, time.Now()) // the time only orders evictions
+	}
 }
 
 // Piece implements [blob.Source]. It returns a [*damage.Error] if the piece can't be read or fails

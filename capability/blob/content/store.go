@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
@@ -33,13 +34,13 @@ func (h Hash) Compare(other Hash) int { return bytes.Compare(h[:], other[:]) }
 type Store struct {
 	files atomicfile.Contents
 
-	mu     sync.Mutex         // guards unused; held while a file is deleted
-	unused map[Hash]time.Time // since when; see [Store.Sweep]
+	mu     sync.Mutex // guards sweeps and their fields; held while a file is deleted
+	sweeps map[*Sweep]bool
 }
 
 // Open returns the store in a directory, and deletes what uploads have left unfinished.
 func Open(dir string) (*Store, error) {
-	s := &Store{files: atomicfile.Contents{Dir: dir, Spread: true}, unused: map[Hash]time.Time{}}
+	s := &Store{files: atomicfile.Contents{Dir: dir, Spread: true}, sweeps: map[*Sweep]bool{}}
 	if err := os.RemoveAll(filepath.Join(dir, temporary)); err != nil {
 		return nil, fmt.Errorf("delete unfinished uploads of blobs: %w", err)
 	}
@@ -54,17 +55,13 @@ func (s *Store) Path(h Hash) string { return s.files.Path(h.String()) }
 
 // place gives a file its name. No sweep that has begun before may delete it.
 func (s *Store) place(f *os.File, h Hash) error {
-	s.mu.Lock()
-	delete(s.unused, h)
-	s.mu.Unlock()
+	s.protect(h)
 	return s.files.Place(f, h.String())
 }
 
 // Keep has the effect of placing a content again, and reports whether the store has it.
 func (s *Store) Keep(h Hash) bool {
-	s.mu.Lock()
-	delete(s.unused, h)
-	s.mu.Unlock()
+	s.protect(h)
 	return s.Has(h)
 }
 
@@ -74,62 +71,81 @@ func (s *Store) Has(h Hash) bool {
 	return err == nil
 }
 
-// List returns the hashes of all files, sorted.
-func (s *Store) List() (all []Hash, _ error) {
-	names, err := s.files.List()
-	for _, digits := range names {
-		h, _ := ParseHash(digits)
-		all = append(all, h)
+// Each calls each for the hashes of all files, in order. It holds a 256th of them in memory.
+func (s *Store) Each(each func(Hash) error) error {
+	dirs, err := readDir(s.files.Dir)
+	for _, dir := range dirs {
+		if !dir.IsDir() || len(dir.Name()) != 2 {
+			continue
+		}
+		files, err := readDir(filepath.Join(s.files.Dir, dir.Name()))
+		for _, file := range files {
+			if h, ok := ParseHash(file.Name()); err == nil && ok && file.Name()[:2] == dir.Name() {
+				err = each(h)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func readDir(dir string) ([]fs.DirEntry, error) {
+	all, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
 	return all, err
 }
 
-// Sweep takes all contents that no name needs. It deletes those that every call since before a time
-// has listed, and that were not placed again meanwhile, except for the spared ones. It returns
-// their number.
+// Sweep deletes contents, except for those that were placed since it began.
 //
-// The caller must have read the names after that time. An upload names its content before it places
-// it. So either the caller has seen that name, or the placing has kept the file.
-func (s *Store) Sweep(unused []Hash, spared map[Hash]bool, before time.Time) (deleted int, err error) {
-	since := make(map[Hash]time.Time, len(unused))
-	s.mu.Lock()
-	now := time.Now()
-	for _, h := range unused {
-		if since[h] = s.unused[h]; since[h].IsZero() {
-			since[h] = now
-		}
-	}
-	s.unused = since
-	s.mu.Unlock()
-	for _, h := range unused {
-		if spared[h] {
-			continue
-		}
-		gone, failed := s.delete(h, before)
-		if gone {
-			deleted++
-		}
-		if err == nil {
-			err = failed
-		}
-	}
-	return deleted, err
+// The caller must read the names after the beginning. An upload names its content before it places
+// it. So either the caller has seen that name, or the placing keeps the file.
+type Sweep struct {
+	store  *Store
+	placed map[Hash]bool
 }
 
-func (s *Store) delete(h Hash, before time.Time) (gone bool, _ error) {
+// BeginSweep returns a sweep, which the caller must end.
+func (s *Store) BeginSweep() *Sweep {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := &Sweep{s, map[Hash]bool{}}
+	s.sweeps[w] = true
+	return w
+}
+
+func (s *Store) protect(h Hash) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for w := range s.sweeps {
+		w.placed[h] = true
+	}
+}
+
+// Delete deletes a content, and reports whether it is gone.
+func (w *Sweep) Delete(h Hash) (gone bool, _ error) {
 	// The disk frees the blocks when the last reader closes the file. That can take seconds, so it
 	// must not happen under the lock.
 	var held *os.File
 	defer func() { _ = held.Close() }() // it was only read, or is nil
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if since, ok := s.unused[h]; !ok || !since.Before(before) {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	if w.placed[h] {
 		return false, nil
 	}
-	held, _ = os.Open(s.Path(h))
-	if err := atomicfile.Remove(s.Path(h)); err != nil {
+	held, _ = os.Open(w.store.Path(h))
+	if err := atomicfile.Remove(w.store.Path(h)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	delete(s.unused, h)
 	return true, nil
+}
+
+// End ends the sweep. A second call does nothing.
+func (w *Sweep) End() {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	delete(w.store.sweeps, w)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,21 +27,24 @@ const mostFormer = 16
 // copy.
 var errNoCopy = errors.New("no node has a good copy of the content")
 
-// download reads a content from any node that has it.
+// download reads a content from any node that has it, or from S3.
 type download struct {
 	ctx     context.Context
 	engine  *Engine
 	hash    content.Hash
 	size    int64
 	timeout time.Duration
+	caches  bool // what it reads from S3
 
 	from blob.Source // nil after an error
 	node string      // the id of the node that it is on, or was on last
 }
 
 // open returns a reader that holds a copy of a content open.
-func (e *Engine) open(ctx context.Context, hash content.Hash, size int64, timeout time.Duration) (*blob.Reader, error) {
-	d := &download{ctx: ctx, engine: e, hash: hash, size: size, timeout: timeout}
+func (e *Engine) open(
+	ctx context.Context, hash content.Hash, size int64, timeout time.Duration, caches bool,
+) (*blob.Reader, error) {
+	d := &download{ctx: ctx, engine: e, hash: hash, size: size, timeout: timeout, caches: caches}
 	if err := d.find(func() error { return nil }); err != nil {
 		return nil, err
 	}
@@ -76,8 +80,11 @@ func (d *download) read(use func() error) error {
 func (d *download) find(use func() error) error {
 	for deadline := time.Now().Add(d.timeout); ; {
 		var reasons []string
-		unsure := false
-		for n, holds := range d.nodes {
+		unsure, triedS3 := false, false
+		for n := range d.ways {
+			if n.s3 && n.ID != d.engine.cfg.NodeID && triedS3 && time.Now().After(deadline) {
+				continue
+			}
 			_ = d.Close() // it was only read
 			err := d.connect(n)
 			if err == nil {
@@ -86,9 +93,11 @@ func (d *download) find(use func() error) error {
 			if err == nil {
 				return nil
 			}
-			if holds {
-				reasons = append(reasons, fmt.Sprintf("node %s: %s", n.Name, err))
-				unsure = unsure || !blob.Is(err, capability.NotFound)
+			if reason := fmt.Sprintf("node %s: %s", n.Name, err); n.holds && !slices.Contains(reasons, reason) {
+				reasons = append(reasons, reason)
+			}
+			if n.holds && !blob.Is(err, capability.NotFound) {
+				unsure, triedS3 = true, triedS3 || n.s3
 			}
 		}
 		_ = d.Close() // it was only read
@@ -103,23 +112,41 @@ func (d *download) find(use func() error) error {
 	}
 }
 
-// nodes yields the nodes to ask, and whether they should have the content. The holder that has just
-// failed is the last of them.
-func (d *download) nodes(yield func(n Node, holds bool) bool) {
+// way is a node's file, or the object that the node can read from S3.
+type way struct {
+	Node
+
+	holds, s3 bool          // holds is true if the node should have the content
+	patience  time.Duration // 0 for the download's timeout
+}
+
+// ways yields where to look: on the disks of the live holders, in S3 through them, and on the other
+// disks. The holder that has just failed is the last of them. While S3 works, a holder asks it
+// briefly before the other disks, and so fills its own cache.
+func (d *download) ways(yield func(way) bool) {
 	holders := d.engine.holders()
 	if n := slices.IndexFunc(holders, func(h holder) bool { return h.ID == d.node }); n >= 0 {
 		holders = slices.Concat(holders[:n], holders[n+1:], holders[n:n+1])
 	}
-	for _, h := range holders {
-		if !yield(h.Node, true) {
-			return
+	failed := d.engine.s3Failed.Load()
+	early := d.caches && (failed == nil || time.Since(*failed) > awayAfter)
+	for _, step := range []struct{ alive, s3 bool }{{true, false}, {true, true}, {false, false}} {
+		for _, h := range holders {
+			self := h.ID == d.engine.cfg.NodeID
+			if (h.Alive || self) != step.alive {
+				continue
+			}
+			if !yield(way{Node: h.Node, holds: true, s3: step.s3}) ||
+				self && early && !step.s3 && !yield(way{Node: h.Node, s3: true, patience: d.timeout / 3}) {
+				return
+			}
 		}
 	}
 	former := slices.DeleteFunc(d.engine.cfg.Candidates(), func(id string) bool {
 		return slices.ContainsFunc(holders, func(h holder) bool { return h.ID == id })
 	})
 	for _, id := range former[:min(len(former), mostFormer)] {
-		if !yield(d.engine.cfg.Node(id), false) {
+		if !yield(way{Node: d.engine.cfg.Node(id)}) {
 			return
 		}
 	}
@@ -127,9 +154,15 @@ func (d *download) nodes(yield func(n Node, holds bool) bool) {
 
 // connect opens the copy of a node. It and its pieces return NotFound if they are missing or
 // damaged.
-func (d *download) connect(n Node) (err error) {
-	if d.node = n.ID; n.ID == d.engine.cfg.NodeID {
+func (d *download) connect(w way) (err error) {
+	n := w.Node
+	switch d.node = n.ID; {
+	case n.ID != d.engine.cfg.NodeID:
+	case !w.s3:
 		d.from, err = d.engine.openFile(d.hash, d.size)
+		return err
+	default:
+		d.from, err = d.engine.openObject(d.ctx, d.hash, cmp.Or(w.patience, d.timeout), d.caches)
 		return err
 	}
 	client, err := d.engine.client(n)
@@ -146,7 +179,7 @@ func (d *download) connect(n Node) (err error) {
 	var stream pb.BlobReplicaService_ReadBlobContentClient
 	err = inTime(func() (err error) {
 		if stream, err = client.ReadBlobContent(ctx, laneFor(d.size)); err == nil {
-			_, err = blob.Exchange(stream, &pb.ReadBlobContentRequest{Sha256: d.hash[:], SizeBytes: d.size})
+			_, err = blob.Exchange(stream, &pb.ReadBlobContentRequest{Sha256: d.hash[:], SizeBytes: d.size, OnlyDisk: !w.s3})
 		}
 		return err
 	})
@@ -185,10 +218,15 @@ type ownFile struct {
 func (e *Engine) openFile(hash content.Hash, size int64) (blob.Source, error) {
 	f, err := e.contents.Open(hash, size)
 	if errors.Is(err, fs.ErrNotExist) {
-		e.keeper.missed.Store(true)
-		return nil, capability.Errorf(capability.NotFound, "it has no copy")
+		if c, en, err := lookUp(e.cfg.Keys.Peek, hash); err != nil || !c.holds(en) {
+			e.keeper.missed.Store(true)
+		}
+		return nil, errNoFile
 	} else if err != nil {
 		return nil, diskError(err)
+	}
+	if e.cache.on.Load() {
+		f.Touch()
 	}
 	return ownFile{f, e.keeper, hash}, nil
 }

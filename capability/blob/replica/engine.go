@@ -2,8 +2,13 @@ package replica
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"log/slog"
+	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -29,6 +34,16 @@ type Config struct {
 	// Spare returns how many bytes the contents that only the history names may have, which have some
 	// already. nil for none.
 	Spare func(used int64) int64
+	// Wish returns the location in S3 where the contents should be, or "" for the disks. It has no
+	// secrets. known is false until this node can tell. nil for the disks, without the next three.
+	Wish func() (location string, known bool)
+	// Connect returns the place of a location that is or was wished. It is called for each operation.
+	Connect func(ctx context.Context, location string) (S3, error)
+	// Cache returns how many bytes the files that S3 has too may have, which have some already. It is
+	// negative if the disk is short of room even without them.
+	Cache func(used int64) int64
+	// Fits returns an error unless the disk would have room for more blobs without those files.
+	Fits func(bytes int64) error
 	// Event records that this node has found or healed damage.
 	Event func(kind string, details map[string]string)
 	Log   *slog.Logger
@@ -43,6 +58,7 @@ type Node struct {
 	Alive          bool
 	Outdated       bool // its version has no blobs
 	SmallBlobs     bool // it has registered [Feature]
+	S3             bool // it has registered [FeatureS3]
 }
 
 // Engine is one node's part in the replicated blobs.
@@ -51,6 +67,10 @@ type Engine struct {
 	contents *content.Store
 	names    *names
 	keeper   *keeper
+	former   former
+	cache    *cache
+	mover    *mover
+	s3Failed atomic.Pointer[time.Time] // when a read from S3 has failed, unless one has worked since
 	metrics  metrics
 	leader   raftgroup.Locator // of the keys
 }
@@ -61,13 +81,59 @@ func New(cfg Config) (*Engine, error) {
 	if cfg.Spare == nil {
 		cfg.Spare = func(int64) int64 { return 0 }
 	}
+	if cfg.Wish == nil {
+		cfg.Wish = func() (string, bool) { return "", false }
+		cfg.Connect = func(context.Context, string) (S3, error) { return S3{}, errors.ErrUnsupported }
+		cfg.Cache, cfg.Fits = func(int64) int64 { return math.MaxInt64 }, cfg.Room
+	}
 	contents, err := content.Open(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 	e := &Engine{cfg: cfg, contents: contents, names: newNames(cfg.Keys), metrics: newMetrics()}
 	e.keeper, e.leader.Leader = newKeeper(e), cfg.Keys.Leader
+	e.cache = &cache{Engine: e, turn: make(turn, 1), short: make(chan struct{}, 1)}
+	e.mover = &mover{Engine: e, hurry: make(chan struct{}, 1)}
 	return e, nil
+}
+
+// Run heals, moves and deletes contents until ctx ends.
+func (e *Engine) Run(ctx context.Context) error {
+	var loops sync.WaitGroup
+	for _, run := range []func(context.Context){e.keeper.run, e.cache.run, e.mover.run, e.runAudits} {
+		loops.Go(func() { run(ctx) })
+	}
+	loops.Wait()
+	return nil
+}
+
+// rest waits for a time or a token, and reports whether ctx still lasts.
+func (e *Engine) rest(ctx context.Context, d time.Duration, woken <-chan struct{}) bool {
+	select {
+	case <-time.After(max(e.scaled(d), 10*time.Millisecond)):
+	case <-woken:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// turn is a lock that can be waited for with a context.
+type turn chan struct{}
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t turn) give() { <-t }
+
+func (e *Engine) leads() bool {
+	_, self := e.cfg.Keys.Leader()
+	return self
 }
 
 func (e *Engine) scaled(d time.Duration) time.Duration {

@@ -54,6 +54,7 @@ func (c *chunk) release() {
 // fanout writes one content to all holders at once.
 type fanout struct {
 	ctx     context.Context
+	engine  *Engine
 	legs    []*leg
 	needed  int           // voters
 	ended   chan *leg     // has room for all
@@ -87,7 +88,7 @@ func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
 			voters++
 		}
 	}
-	f := &fanout{ctx: ctx, needed: voters/2 + 1, ended: make(chan *leg, len(holders))}
+	f := &fanout{ctx: ctx, engine: e, needed: voters/2 + 1, ended: make(chan *leg, len(holders))}
 	for _, h := range holders {
 		ctx, cancel := context.WithCancel(ctx)
 		l := &leg{holder: h, queue: make(chan *chunk, queuedChunks), cancel: cancel}
@@ -136,7 +137,7 @@ func (f *fanout) send(c *chunk) error {
 
 func (f *fanout) enqueue(l *leg, c *chunk) error {
 	c.users.Add(1)
-	for began := time.Now(); l.failure == nil && f.enough() == nil; {
+	for began, stalls := time.Now(), 0; l.failure == nil && f.enough() == nil; {
 		patience := neededStall
 		if !l.votes || f.voters(func(l *leg) bool { return l.failure == nil }) > f.needed {
 			if patience = spareStall; !l.Alive {
@@ -149,11 +150,23 @@ func (f *fanout) enqueue(l *leg, c *chunk) error {
 		case ended := <-f.ended:
 			f.note(ended)
 		case <-time.After(patience - time.Since(began)):
-			l.fail(fmt.Errorf("it has taken no data for %s", patience))
+			if began, stalls = time.Now(), stalls+1; patience != neededStall || !f.excused(stalls) {
+				l.fail(fmt.Errorf("it has taken no data for %s", patience))
+			}
 		}
 	}
 	c.release()
 	return f.enough()
+}
+
+// excused reports whether holders that have stalled so often may be waiting for room, while
+// contents are copied to S3.
+func (f *fanout) excused(stalls int) bool {
+	if wish, _ := f.engine.cfg.Wish(); wish == "" || stalls > int(longestWait/neededStall) {
+		return false
+	}
+	resp, _ := f.engine.ask(f.ctx, capability.DefaultTimeout, &request{Operation: opWaiting}) // no answer is no excuse
+	return resp.GetWaiting()
 }
 
 func (l *leg) fail(err error) {
@@ -207,8 +220,17 @@ func (f *fanout) place(hash content.Hash, checksum uint32) (ids []string, _ erro
 	for _, l := range f.legs {
 		close(l.queue)
 	}
-	if err := stall.Do(f.ctx, neededStall, f.awaitPlaced); err != nil {
-		return nil, f.enough()
+	for stalls := 1; stall.Do(f.ctx, neededStall, f.awaitPlaced) != nil; stalls++ {
+		if f.enough() == nil && !f.excused(stalls) {
+			for _, l := range f.legs {
+				if !l.placed {
+					l.fail(fmt.Errorf("it has not synced its disk within %s", neededStall))
+				}
+			}
+		}
+		if err := f.enough(); err != nil {
+			return nil, err
+		}
 	}
 	for _, l := range f.legs {
 		if l.placed {
@@ -229,11 +251,7 @@ func (f *fanout) awaitPlaced(ctx context.Context) error {
 		case l := <-f.ended:
 			f.note(l)
 		case <-ctx.Done():
-			for _, l := range f.legs {
-				if !l.placed {
-					l.fail(fmt.Errorf("it has not synced its disk within %s", neededStall))
-				}
-			}
+			return ctx.Err()
 		}
 	}
 	return nil

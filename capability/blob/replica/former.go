@@ -1,93 +1,192 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// former holds the contents that the history of the names needs.
+// formerAtOnce is how many contents of the history a pass fetches at most.
+const formerAtOnce = 4096
+
+// former holds the contents that this node's history of the names needs.
 type former struct {
+	mu       sync.Mutex // guards the fields below
 	read     keys.Cursor
-	contents map[content.Hash]*formerContent
-	missing  []*formerContent // for which the last pass has found room
+	contents []formerContent // sorted
+	partial  bool            // the last update has failed
 }
 
 type formerContent struct {
-	hash    content.Hash
-	size    int64
-	dropped time.Time // when a name last had it
-	tried   bool      // this node has deleted it, or no node has it
+	mark // with wanted and tried
+
+	size int64
+	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
+	index   uint64
+	dropped int64
 }
 
-// spare returns the unused contents that stay for the history: the last ones that were dropped, as
-// far as there is room. used says which of the stored ones a name has.
-func (k *keeper) spare(
-	ctx context.Context, view *keys.View, stored []content.Hash, used []bool, r *report,
-) (spared map[content.Hash]bool, _ error) {
-	f := &k.former
-	reset := func() { f.contents = map[content.Hash]*formerContent{} }
-	since, err := view.FormerNames(ctx, &f.read, reset, func(key keys.Key, at time.Time) error {
+// eachFormer is like [keys.View.FormerNames] for the contents of those names.
+func eachFormer(
+	ctx context.Context, view *keys.View, from *keys.Cursor, reset func(), each func(content.Hash, formerContent) error,
+) (begin uint64, _ error) {
+	return view.FormerNames(ctx, from, reset, func(key keys.Key, at *pb.DatabaseChange) error {
 		name, err := decode(key.Value)
 		if v := name.GetCurrent(); v != nil {
 			hash := content.Hash(v.GetSha256())
-			f.contents[hash] = &formerContent{hash: hash, size: v.GetSizeBytes(), dropped: at}
+			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), at.GetIndex(), at.GetTime()})
 		}
 		return err
 	})
-	if err != nil {
-		return nil, fmt.Errorf("read the history of the names of blobs: %w", err)
+}
+
+// update reads what the history has added.
+func (f *former) update(ctx context.Context, view *keys.View) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sorted := len(f.contents)
+	merge := func() {
+		slices.SortFunc(f.contents,
+			func(a, b formerContent) int { return cmp.Or(a.compare(b.mark), cmp.Compare(b.index, a.index)) })
+		f.contents = slices.CompactFunc(f.contents, func(a, b formerContent) bool { return a.compare(b.mark) == 0 })
+		sorted = len(f.contents)
 	}
-	var taken int64
-	spared, f.missing = map[content.Hash]bool{}, nil
-	for hash, c := range f.contents {
-		switch n, has := slices.BinarySearchFunc(stored, hash, content.Hash.Compare); {
-		case c.dropped.Before(since):
-			delete(f.contents, hash)
-		case has && !used[n]:
-			spared[hash], taken = true, taken+c.size+overhead
-		case has:
-			c.tried = true
+	reset := func() { f.contents, sorted = nil, 0 }
+	begin, err := eachFormer(ctx, view, &f.read, reset, func(_ content.Hash, c formerContent) error {
+		if f.contents = append(f.contents, c); len(f.contents) > 2*sorted+formerAtOnce {
+			merge()
+		}
+		return nil
+	})
+	if len(f.contents) > sorted {
+		merge()
+	}
+	if f.partial = err != nil; err != nil {
+		return fmt.Errorf("read the history of the names of blobs: %w", err)
+	}
+	f.contents = slices.DeleteFunc(f.contents, func(c formerContent) bool { return c.index <= begin })
+	return nil
+}
+
+// names reports whether the history may name a content.
+func (f *former) names(hash content.Hash) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, ok := slices.BinarySearchFunc(f.contents, markOf(hash), formerContent.compare)
+	return ok || f.partial
+}
+
+// set adds flags to a content, and returns what it was before. ok is false if the history doesn't
+// name it.
+func (f *former) set(hash content.Hash, flag mark) (before formerContent, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	n, ok := slices.BinarySearchFunc(f.contents, markOf(hash), formerContent.compare)
+	if ok {
+		before = f.contents[n]
+		f.contents[n].mark |= flag
+	}
+	return before, ok
+}
+
+// spare marks the unused contents that stay on the disk for the history: the last ones that were
+// dropped, as far as there is room. Those in S3 need none.
+func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *report) error {
+	f := &k.former
+	if err := f.update(ctx, view); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var (
+		taken  int64
+		newest []*formerContent
+	)
+	for n := range f.contents {
+		c := &f.contents[n]
+		c.mark &^= wanted
+		switch has := stored.set(c.mark, 0); {
+		case has.is(inS3):
+			c.mark &^= tried
+		case has.is(used):
+			c.mark |= tried
+		case has.is(onDisk):
+			taken += c.size + overhead
+			fallthrough
+		default:
+			newest = append(newest, c)
 		}
 	}
+	slices.SortFunc(newest, func(a, b *formerContent) int { return cmp.Compare(b.index, a.index) })
 	room := k.cfg.Spare(taken)
 	whole := room
-	for _, c := range slices.SortedFunc(maps.Values(f.contents),
-		func(a, b *formerContent) int { return b.dropped.Compare(a.dropped) }) {
+	for _, c := range newest {
 		switch size := c.size + overhead; {
 		case size > room:
-			n, has := slices.BinarySearchFunc(stored, c.hash, content.Hash.Compare)
-			if r.crowdedOut.IsZero() && size <= whole && (!has || !used[n]) {
-				r.crowdedOut = c.dropped
+			if r.crowdedOut.IsZero() && size <= whole {
+				r.crowdedOut = time.Unix(0, c.dropped)
 			}
-			c.tried = true
-			delete(spared, c.hash)
-		case spared[c.hash]:
+			if !r.returning { // until the return has ended, there may be room again
+				c.mark |= tried
+			}
+		case stored.set(c.mark, spared).is(onDisk):
 			room, r.spared = room-size, r.spared+size
-		case !c.tried:
-			room, f.missing = room-size, append(f.missing, c)
+		case !c.is(tried):
+			room, c.mark, r.formerLeft = room-size, c.mark|wanted, true
 		}
 	}
-	return spared, nil
+	if !r.formerLeft {
+		k.fetchedTo = f.read
+	}
+	return nil
 }
 
 // fetchFormer gets such contents from the other holders for a moment, and leaves the rest to the
-// next pass. So the history outlasts the voters.
-func (k *keeper) fetchFormer(ctx context.Context, r *report) {
-	for began := time.Now(); len(k.former.missing) > 0 && time.Since(began) < leastRest; k.former.missing = k.former.missing[1:] {
-		c := k.former.missing[0]
-		err := k.fetch(ctx, c.hash, c.size)
-		c.tried, r.unsettled = true, true
-		if err != nil && !errors.Is(err, errNoCopy) {
+// next pass. So the history outlasts the voters. Only the history has their whole hashes.
+func (k *keeper) fetchFormer(ctx context.Context, view *keys.View, r *report) error {
+	missing, from := map[content.Hash]int64{}, k.fetchedTo
+	_, err := eachFormer(ctx, view, &from, func() {}, func(hash content.Hash, _ formerContent) error {
+		if c, _ := k.former.set(hash, 0); c.is(wanted) {
+			if missing[hash] = c.size; len(missing) == formerAtOnce {
+				return errEnough
+			}
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	if len(missing) == 0 { // they were named earlier, or the history has ended
+		r.formerLeft, k.fetchedTo = k.fetchedTo != keys.Cursor{}, keys.Cursor{}
+	}
+	began := time.Now()
+	for hash, size := range missing {
+		if time.Since(began) > leastRest {
+			break
+		}
+		if k.contents.Has(hash) {
+			continue
+		}
+		switch err := k.fetch(ctx, hash, size); {
+		case err == nil, errors.Is(err, errNoCopy):
+		case r.returning && !blob.Is(err, capability.Exhausted):
+			return err
+		default:
 			k.cfg.Log.DebugContext(ctx, "can't fetch the content of a deleted blob; a restore tries again", "err", err)
 		}
+		k.former.set(hash, tried)
 	}
+	return nil
 }
 
 // FullHistory reports whether deleted contents have filled their room, and then returns the time
@@ -102,6 +201,7 @@ func (e *Engine) FullHistory() (since time.Time, full bool) {
 // Tidy asks for a pass, because the history may have changed. It makes one at once if the history
 // takes too much room, unless one runs.
 func (e *Engine) Tidy(ctx context.Context) error {
+	e.mover.again.Store(true)
 	last := e.keeper.report()
 	if e.keeper.missed.Store(true); last == nil || last.spared <= e.cfg.Spare(last.spared) || len(e.keeper.turn) > 0 {
 		return nil

@@ -1,16 +1,15 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -34,8 +33,8 @@ func (e *Engine) Ready() error {
 // Warnings returns what an operator should do about this node's contents.
 func (e *Engine) Warnings() (all []string) {
 	r, self := e.keeper.report(), e.cfg.Node(e.cfg.NodeID).Name
-	if r == nil {
-		return nil
+	if all = e.mover.warnings(); r == nil {
+		return all
 	}
 	if r.lost.count > 0 {
 		all = append(all, fmt.Sprintf("%s finds no good copy of %s: `wasmatrix operator verify` names them; "+
@@ -82,36 +81,35 @@ func (e *Engine) Gather(ctx context.Context) error {
 
 // Verify reads all contents of this node, and mends those that are damaged or missing. It returns
 // the blobs that were damaged, or are still missing. A voter may have missed an upload, so a copy
-// that could be fetched is no damage.
+// that could be fetched is no damage. The leader also checks that S3 has its objects.
 func (e *Engine) Verify(ctx context.Context, pace damage.Pace) (found []damage.Finding, _ error) {
+	unaudited := e.audit(ctx)
 	view, err := e.cfg.Keys.View(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the names of blobs: %w", err)
 	}
 	defer view.Close()
-	stored, err := e.contents.List()
+	stored, err := e.keeper.list(ctx, view, &report{})
 	if err != nil {
 		return nil, err
 	}
-	good := make([]bool, len(stored))
 	err = eachName(ctx, view, func(name named) error {
 		if name.GetCurrent() == nil {
 			return nil
 		}
-		n, has := slices.BinarySearchFunc(stored, name.hash(), content.Hash.Compare)
-		if has && good[n] {
+		if has := stored.of(name.hash()); has.is(handled) || has == inS3 {
 			return nil
 		}
 		f, err := e.verifyBlob(ctx, name, pace)
-		if has {
-			good[n] = f == nil || f.State == damage.Healed
+		if f == nil || f.State == damage.Healed {
+			stored.set(markOf(name.hash()), handled)
 		}
 		if f != nil && len(found) < mostFindings {
 			found = append(found, *f)
 		}
 		return err
 	})
-	return found, err
+	return found, cmp.Or(err, unaudited)
 }
 
 func (e *Engine) verifyBlob(ctx context.Context, name named, pace damage.Pace) (finding *damage.Finding, _ error) {

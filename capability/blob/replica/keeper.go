@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -43,10 +46,13 @@ type keeper struct {
 	*Engine
 
 	started  time.Time
-	turn     chan struct{} // has a token during a pass
-	missed   atomic.Bool   // a copy was placed, or found missing or damaged, since the last pass began
+	turn     turn        // held during a pass
+	missed   atomic.Bool // a copy was placed, or found missing or damaged, since the last pass began
 	fetching singleflight.Group
-	former   former // guarded by turn
+	// Guarded by turn: the files that no name needs, sorted, and up to where the contents of the
+	// history have been fetched.
+	unused    []unusedFile
+	fetchedTo keys.Cursor
 
 	mu      sync.Mutex              // guards the fields below
 	last    *report                 // nil before the first pass as a holder
@@ -54,9 +60,15 @@ type keeper struct {
 	lost    map[content.Hash]bool   // for which an event was recorded
 }
 
+type unusedFile struct {
+	mark
+
+	since time.Duration // after the start
+}
+
 func newKeeper(e *Engine) *keeper {
 	return &keeper{
-		Engine: e, started: time.Now(), turn: make(chan struct{}, 1),
+		Engine: e, started: time.Now(), turn: make(turn, 1),
 		damaged: map[content.Hash]*fault{}, lost: map[content.Hash]bool{},
 	}
 }
@@ -69,6 +81,12 @@ type report struct {
 	// How many contents that names need this node has, and their size.
 	files, bytes int64
 	spared       int64 // the size of those that only the history names
+	notInS3      int64 // the room of those files that S3 lacks
+	inS3         int64 // the room that those in S3 would take
+	returning    bool  // the contents return from S3
+	// formerLeft is true if contents of the history remain to be fetched, and formerErr may say why.
+	formerLeft bool
+	formerErr  error
 	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
 	crowdedOut time.Time
 	// unsettled is true if there are claims or unused contents, so that another pass has work.
@@ -91,9 +109,8 @@ func (t *trouble) add(text string) {
 	}
 }
 
-// Run heals and deletes this node's contents until ctx ends.
-func (e *Engine) Run(ctx context.Context) error {
-	k := e.keeper
+func (k *keeper) run(ctx context.Context) {
+	e := k.Engine
 	for rest := time.Duration(0); retry.Pause(ctx, rest); {
 		rest = e.scaled(leastRest)
 		switch last := k.report(); {
@@ -113,7 +130,6 @@ func (e *Engine) Run(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
 }
 
 func (k *keeper) due(last *report) bool {
@@ -135,13 +151,13 @@ func (k *keeper) setReport(r *report) {
 
 // pass deletes unused contents, and fetches missing and damaged ones.
 func (k *keeper) pass(ctx context.Context) (*report, error) {
-	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := k.turn.take(ctx); err != nil {
+		return nil, err
 	}
+	defer k.turn.give()
 	r := &report{stamp: k.cfg.Keys.BlobStamp(), began: time.Now()}
+	sweep := k.contents.BeginSweep()
+	defer sweep.End()
 	view, err := k.cfg.Keys.View(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the names of blobs: %w", err)
@@ -149,22 +165,48 @@ func (k *keeper) pass(ctx context.Context) (*report, error) {
 	defer view.Close()
 	k.missed.Store(false)
 	working := time.Now()
-	stored, err := k.contents.List()
+	stored, err := k.list(ctx, view, r)
 	if err != nil {
-		k.cfg.Log.WarnContext(ctx, "can't list the contents of blobs; check this node's disk", "err", err)
 		return nil, err
 	}
-	lacks, err := k.sweep(ctx, view, stored, r)
-	if err == nil && lacks {
+	lacks, err := k.sweep(ctx, view, sweep, stored, r)
+	if sweep.End(); err == nil && lacks {
 		err = k.fetchAll(ctx, view, stored, r)
 	}
 	if err != nil {
 		return nil, err
 	}
-	r.took = time.Since(working)
-	k.fetchFormer(ctx, r)
+	if r.took = time.Since(working); r.formerLeft && k.report() != nil {
+		r.unsettled, r.formerErr = true, k.fetchFormer(ctx, view, r)
+	}
 	k.setReport(r)
 	return r, nil
+}
+
+// list returns the contents that this node needn't fetch.
+func (k *keeper) list(ctx context.Context, view *keys.View, r *report) (stored census, _ error) {
+	c, err := readCatalog(view.Find)
+	switch r.returning = c.GetState() == stateReturning; {
+	case err != nil:
+	case r.returning: // an eviction may still rely on an earlier view
+		if err = k.cache.turn.take(ctx); err == nil {
+			k.cache.turn.give()
+		}
+	case c.GetState() == stateS3:
+		err = eachEntry(ctx, view, func(en entry) error {
+			if c.holds(en) {
+				stored.add(en.hash, inS3)
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err = stored.addFiles(k.contents); err != nil {
+		k.cfg.Log.WarnContext(ctx, "can't list the contents of blobs; check this node's disk", "err", err)
+	}
+	return stored, err
 }
 
 // named is the name of a blob.
@@ -192,17 +234,24 @@ func eachName(ctx context.Context, view *keys.View, each func(named) error) erro
 
 // sweep deletes unused contents and old claims. It reports whether this node lacks a good copy of a
 // blob.
-func (k *keeper) sweep(ctx context.Context, view *keys.View, stored []content.Hash, r *report) (lacks bool, _ error) {
-	used := make([]bool, len(stored))
+func (k *keeper) sweep(
+	ctx context.Context, view *keys.View, sweep *content.Sweep, stored census, r *report,
+) (lacks bool, _ error) {
 	err := eachName(ctx, view, func(name named) error {
 		for _, v := range versions(name.BlobName) {
 			hash := content.Hash(v.GetSha256())
-			n, has := slices.BinarySearchFunc(stored, hash, content.Hash.Compare)
-			if has && !used[n] {
-				used[n], r.files, r.bytes = true, r.files+1, r.bytes+v.GetSizeBytes()
+			has := stored.set(markOf(hash), used)
+			if has.is(onDisk) && !has.is(used) {
+				r.files, r.bytes = r.files+1, r.bytes+v.GetSizeBytes()
+			}
+			if has == onDisk {
+				r.notInS3 += v.GetSizeBytes() + overhead
+			}
+			if has.is(inS3) && !has.is(used) {
+				r.inS3 += blocks(content.FileSize(v.GetSizeBytes()))
 			}
 			if v == name.GetCurrent() {
-				lacks = lacks || !has || k.faultOf(hash) != nil
+				lacks = lacks || has == 0 || k.faultOf(hash) != nil
 			} else {
 				r.unsettled = true
 				k.expire(ctx, name, v)
@@ -213,32 +262,64 @@ func (k *keeper) sweep(ctx context.Context, view *keys.View, stored []content.Ha
 	if err != nil {
 		return false, err
 	}
-	var unused []content.Hash
-	for n, hash := range stored {
-		if !used[n] {
-			unused = append(unused, hash)
-			k.forget(hash)
-		}
-	}
+	k.mu.Lock()
+	maps.DeleteFunc(k.damaged, func(hash content.Hash, _ *fault) bool { return stored.of(hash)&(onDisk|used) == onDisk })
+	maps.DeleteFunc(k.lost, func(hash content.Hash, _ bool) bool { return stored.of(hash)&(onDisk|used) == onDisk })
+	k.mu.Unlock()
 	if k.report() == nil { // the node isn't ready yet, and reading the history takes time
-		r.unsettled = true
+		r.unsettled, r.formerLeft = true, true
 		return lacks, nil
 	}
-	spared, err := k.spare(ctx, view, stored, used, r)
-	if err != nil {
+	if err := k.spare(ctx, view, stored, r); err != nil {
 		return false, err
 	}
-	r.unsettled = r.unsettled || len(spared) < len(unused)
-	deleted, err := k.contents.Sweep(unused, spared, r.began.Add(-k.scaled(unusedKept)))
-	if k.metrics.deleted.Add(float64(deleted)); err != nil {
+	if err := k.deleteUnused(sweep, stored, r); err != nil {
 		k.cfg.Log.WarnContext(ctx, "can't delete an unused content of a blob; check this node's disk", "err", err)
 	}
 	return lacks, nil
 }
 
+// deleteUnused deletes the files that all passes have found unused for some time, except for the
+// spared ones.
+func (k *keeper) deleteUnused(sweep *content.Sweep, stored census, r *report) (failed error) {
+	before, earlier, due := r.began.Add(-k.scaled(unusedKept)), k.unused, false
+	k.unused = nil
+	for n, m := range stored {
+		if !m.is(onDisk) || m.is(used) {
+			continue
+		}
+		f := unusedFile{m, time.Since(k.started)}
+		if at, ok := slices.BinarySearchFunc(earlier, m, unusedFile.compare); ok {
+			f.since = earlier[at].since
+		}
+		k.unused, r.unsettled = append(k.unused, f), r.unsettled || !m.is(spared)
+		if !m.is(spared) && f.since < before.Sub(k.started) {
+			stored[n], due = m|handled, true
+		}
+	}
+	if !due {
+		return nil
+	}
+	err := k.contents.Each(func(hash content.Hash) error {
+		if !stored.of(hash).is(handled) {
+			return nil
+		}
+		if f, err := os.Stat(k.contents.Path(hash)); err == nil && f.ModTime().After(before) && f.ModTime().Before(r.began) {
+			return nil // it has had a name between two passes
+		}
+		gone, err := sweep.Delete(hash)
+		if failed = cmp.Or(failed, err); gone {
+			k.metrics.deleted.Inc()
+		}
+		return nil
+	})
+	k.cache.stamp.Store(0)
+	return cmp.Or(err, failed)
+}
+
 // expire removes an old claim, if this node leads.
 func (k *keeper) expire(ctx context.Context, name named, claim *pb.BlobVersion) {
-	if _, self := k.cfg.Keys.Leader(); !self || time.Since(claim.GetModifiedAt().AsTime()).Abs() < k.scaled(claimKept) {
+	if !k.leads() || time.Since(claim.GetModifiedAt().AsTime()).Abs() < k.scaled(claimKept) {
 		return
 	}
 	_, err := k.storeOf(name).ask(ctx, name.bucket, name.key, &request{Operation: opAbort, Version: claim})
@@ -252,14 +333,14 @@ func (k *keeper) storeOf(name named) *Store {
 }
 
 // fetchAll mends all contents that are damaged or not stored.
-func (k *keeper) fetchAll(ctx context.Context, view *keys.View, stored []content.Hash, r *report) error {
+func (k *keeper) fetchAll(ctx context.Context, view *keys.View, stored census, r *report) error {
 	var fetches errgroup.Group
 	fetches.SetLimit(fetchesAtOnce)
 	err := eachName(ctx, view, func(name named) error {
 		if name.GetCurrent() == nil {
 			return nil
 		}
-		if _, has := slices.BinarySearchFunc(stored, name.hash(), content.Hash.Compare); has && k.faultOf(name.hash()) == nil {
+		if stored.of(name.hash()) != 0 && k.faultOf(name.hash()) == nil {
 			return nil
 		}
 		fetches.Go(func() error {

@@ -28,12 +28,14 @@ func (c *cluster) sweepNow(nodes ...*node) {
 	for _, n := range append(nodes, nodes...) {
 		c.await("the first pass of "+n.id, func() bool { return n.keeper.report() != nil }) // none deletes before
 		n.keeper.turn <- struct{}{}
+		sweep := n.contents.BeginSweep()
 		view, err := n.cfg.Keys.View(c.t.Context())
 		c.must(err)
-		stored, err := n.contents.List()
+		stored, err := n.keeper.list(c.t.Context(), view, &report{})
 		c.must(err)
-		_, err = n.keeper.sweep(c.t.Context(), view, stored, &report{began: time.Now().Add(n.scaled(unusedKept))})
+		_, err = n.keeper.sweep(c.t.Context(), view, sweep, stored, &report{began: time.Now().Add(n.scaled(unusedKept))})
 		view.Close()
+		sweep.End()
 		<-n.keeper.turn
 		c.must(err)
 	}

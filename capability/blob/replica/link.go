@@ -25,7 +25,7 @@ const linksAtOnce = 256
 // takes the steps of an upload, so no content is deleted in between. It works only on the leader of
 // the keys. With dryRun, it only returns an error if a content is gone.
 func (e *Engine) Link(ctx context.Context, names []keys.Key, dryRun bool) error {
-	all, keep := make([]*request, len(names)), &pb.KeepBlobContentsRequest{OnlyAsk: dryRun}
+	all := make([]*request, len(names))
 	for n, k := range names {
 		name, err := decode(k.Value)
 		if name.GetCurrent() == nil {
@@ -37,15 +37,14 @@ func (e *Engine) Link(ctx context.Context, names []keys.Key, dryRun bool) error 
 			ProviderId: strings.TrimPrefix(k.Provider, capability.BlobNames), Bucket: k.Bucket, Key: k.Name, Version: v,
 			QuotaBytes: Unlimited.Provider, BucketQuotaBytes: Unlimited.Bucket,
 		}
-		keep.Contents = append(keep.Contents, &pb.BlobVersion{Sha256: v.GetSha256(), SizeBytes: v.GetSizeBytes()})
 	}
 	if dryRun {
-		return e.findHolders(ctx, all, keep)
+		return e.findHolders(ctx, all, true)
 	}
 	if err := e.serveAll(ctx, all, opClaim); err != nil {
 		return err
 	}
-	if err := e.findHolders(ctx, all, keep); err != nil {
+	if err := e.findHolders(ctx, all, false); err != nil {
 		return err // the claims expire
 	}
 	return e.serveAll(ctx, all, opCommit)
@@ -65,8 +64,44 @@ func (e *Engine) serveAll(ctx context.Context, all []*request, op pb.BlobNamesOp
 	return calls.Wait()
 }
 
+// findInS3 returns the requests whose contents S3 lacks. It keeps the objects of the others, which
+// stand for all holders.
+func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (rest []*request, _ error) {
+	c, err := readCatalog(e.leading(ctx))
+	if err != nil || c.GetState() != stateS3 && (!dryRun || c.GetState() != stateReturning) {
+		return all, err
+	}
+	var ids []string
+	for _, h := range e.holders() {
+		ids = append(ids, h.ID)
+	}
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(linksAtOnce)
+	for _, req := range all {
+		calls.Go(func() error {
+			en, err := e.editEntry(ctx, content.Hash(req.GetVersion().GetSha256()),
+				func(en entry) { en.Unused = en.GetUnused() && dryRun })
+			if c.readable(en) {
+				req.HolderIds = ids
+			}
+			return err
+		})
+	}
+	err = calls.Wait()
+	return slices.DeleteFunc(slices.Clone(all), func(req *request) bool { return req.GetHolderIds() != nil }), err
+}
+
 // findHolders adds to each request which live holders keep its content.
-func (e *Engine) findHolders(ctx context.Context, all []*request, keep *pb.KeepBlobContentsRequest) error {
+func (e *Engine) findHolders(ctx context.Context, all []*request, dryRun bool) error {
+	all, err := e.findInS3(ctx, all, dryRun)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	keep := &pb.KeepBlobContentsRequest{OnlyAsk: dryRun}
+	for _, req := range all {
+		v := req.GetVersion()
+		keep.Contents = append(keep.Contents, &pb.BlobVersion{Sha256: v.GetSha256(), SizeBytes: v.GetSizeBytes()})
+	}
 	var silent error
 	for _, h := range e.holders() {
 		resp, err := e.keepOn(ctx, h.Node, keep)
@@ -92,9 +127,19 @@ func (e *Engine) keepOn(ctx context.Context, n Node, req *pb.KeepBlobContentsReq
 	if n.ID == e.cfg.NodeID {
 		return service{engine: e}.KeepBlobContents(ctx, req)
 	}
+	var resp *pb.KeepBlobContentsResponse
+	err := e.whileAlive(ctx, n, func(ctx context.Context, client pb.BlobReplicaServiceClient) (err error) {
+		resp, err = client.KeepBlobContents(ctx, req)
+		return err
+	})
+	return resp, err
+}
+
+// whileAlive makes a call that may take long, and ends it if its node dies.
+func (e *Engine) whileAlive(ctx context.Context, n Node, call func(context.Context, pb.BlobReplicaServiceClient) error) error {
 	client, err := e.client(n)
 	if err != nil || !n.Alive {
-		return nil, cmp.Or(err, errors.New("it is down"))
+		return cmp.Or(err, errors.New("it is down"))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -103,8 +148,7 @@ func (e *Engine) keepOn(ctx context.Context, n Node, req *pb.KeepBlobContentsReq
 			cancel()
 		}
 	})()
-	resp, err := client.KeepBlobContents(ctx, req)
-	return resp, fromNode(n, err)
+	return fromNode(n, call(ctx, client))
 }
 
 // KeepBlobContents implements the RPC.
@@ -113,10 +157,22 @@ func (s service) KeepBlobContents(ctx context.Context, req *pb.KeepBlobContentsR
 	if slices.ContainsFunc(req.GetContents(), malformed) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "a content has no valid hash and size")
 	}
+	if req.GetAskHistory() {
+		view, err := e.cfg.Keys.View(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer view.Close()
+		if err := cmp.Or(view.Fill(ctx), e.former.update(ctx, view)); err != nil {
+			return nil, err
+		}
+	}
 	for _, v := range req.GetContents() {
 		hash := content.Hash(v.GetSha256())
 		kept := e.contents.Has(hash)
-		if !req.GetOnlyAsk() {
+		if req.GetAskHistory() {
+			kept = e.former.names(hash)
+		} else if !req.GetOnlyAsk() {
 			kept = e.contents.Keep(hash) || e.keeper.fetch(ctx, hash, v.GetSizeBytes()) == nil
 		}
 		resp.Kept = append(resp.Kept, kept)

@@ -50,13 +50,13 @@ func (k *keeper) forget(hash content.Hash) bool {
 	return was
 }
 
-// mend fetches the content of a blob, unless this node has a good copy or the blob is gone. The
-// error wraps errNoCopy if the content is lost.
+// mend fetches the content of a blob, unless this node or S3 has a good copy or the blob is gone.
+// The error wraps errNoCopy if the content is lost.
 func (k *keeper) mend(ctx context.Context, name named) error {
 	hash := name.hash()
 	_, err, _ := k.fetching.Do(hash.String(), func() (any, error) {
 		f := k.faultOf(hash)
-		if k.contents.Has(hash) && f == nil {
+		if c, en, err := lookUp(k.cfg.Keys.Peek, hash); f == nil && (k.contents.Has(hash) || err == nil && c.holds(en)) {
 			return nil, nil
 		}
 		k.tellDamage(ctx, name, f)
@@ -64,6 +64,7 @@ func (k *keeper) mend(ctx context.Context, name named) error {
 			return nil, err
 		}
 		k.metrics.fetched.Inc()
+		k.mover.arrived(stateReturning, name.GetCurrent().GetSizeBytes())
 		if k.forget(hash) {
 			k.cfg.Log.InfoContext(ctx, "this node's copy of a blob is good again", "bucket", name.bucket, "path", k.contents.Path(hash))
 			k.event("data.healed", name, "")
@@ -87,7 +88,7 @@ func (k *keeper) mend(ctx context.Context, name named) error {
 func (k *keeper) fetch(ctx context.Context, hash content.Hash, size int64) error {
 	from := &download{ctx: ctx, engine: k.Engine, hash: hash, size: size, timeout: k.scaled(capability.DefaultTimeout)}
 	defer from.Close()
-	to, err := k.create(size)
+	to, err := k.create(ctx, size)
 	if err != nil {
 		return err
 	}
@@ -106,6 +107,7 @@ func (k *keeper) fetch(ctx context.Context, hash content.Hash, size int64) error
 	if content.Hash(sum.Sum(nil)) != hash {
 		return fmt.Errorf("the copy of node %s has another hash; run `wasmatrix operator verify`", k.cfg.Node(from.node).Name)
 	}
+	defer k.mover.again.Store(true) // S3 may lack it
 	return to.place(&pb.WriteBlobContentRequest{Sha256: hash[:], Checksum: to.checksum})
 }
 

@@ -4,8 +4,8 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // metrics are those of one node.
 type metrics struct {
-	written, read, fetched, deleted prometheus.Counter
-	files, bytes, lacking           *prometheus.Desc
+	written, read, fetched, deleted, requests, evicted prometheus.Counter
+	files, bytes, lacking, cached, pending             *prometheus.Desc
 }
 
 func newMetrics() metrics {
@@ -21,6 +21,11 @@ func newMetrics() metrics {
 		files:   gauge("wasmatrix_blob_contents", "Contents of blobs on this node. Blobs with the same bytes share one."),
 		bytes:   gauge("wasmatrix_blob_stored_bytes", "Size of the contents of blobs on this node."),
 		lacking: gauge("wasmatrix_blob_lacking", "Blobs of which this node has no good copy, and could not fetch one."),
+
+		requests: counter("wasmatrix_blob_s3_requests_total", "Reads, writes, checks and deletions of contents in S3 by this node."),
+		evicted:  counter("wasmatrix_blob_evicted_total", "Contents of blobs that this node has evicted from its cache."),
+		cached:   gauge("wasmatrix_blob_cached_bytes", "Size of the contents on this node that are also in S3."),
+		pending:  gauge("wasmatrix_blob_s3_pending_bytes", "Size of the contents that wait to move to or from S3, on the leader."),
 	}
 }
 
@@ -32,9 +37,13 @@ func (e *Engine) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCol
 // Collect implements [prometheus.Collector].
 func (e *Engine) Collect(to chan<- prometheus.Metric) {
 	m, r := &e.metrics, e.keeper.report()
-	for _, c := range []prometheus.Counter{m.written, m.read, m.fetched, m.deleted} {
+	for _, c := range []prometheus.Counter{m.written, m.read, m.fetched, m.deleted, m.requests, m.evicted} {
 		to <- c
 	}
+	var pending int64
+	e.mover.update(func() { pending = e.mover.status.GetPendingBytes() })
+	to <- prometheus.MustNewConstMetric(m.pending, prometheus.GaugeValue, float64(pending))
+	to <- prometheus.MustNewConstMetric(m.cached, prometheus.GaugeValue, float64(e.cache.bytes.Load()))
 	if r == nil {
 		r = &report{}
 	}

@@ -29,6 +29,10 @@ const (
 	opDelete  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_DELETE
 	opPut     = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_PUT
 	opSettle  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_SETTLE
+	opStatus  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_STATUS
+	opHurry   = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_HURRY
+	opWaiting = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_WAITING
+	opDoubt   = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_DOUBT
 )
 
 type (

@@ -27,8 +27,10 @@ const patience = time.Minute
 
 // cluster is a set of nodes with real ports and files.
 type cluster struct {
-	t      *testing.T
-	timing float64
+	t       *testing.T
+	timing  float64
+	wish    atomic.Value // a location
+	buckets sync.Map     // by location
 
 	mu    sync.Mutex // guards the fields below
 	nodes map[string]*node
@@ -40,6 +42,7 @@ type node struct {
 
 	id, dir, addr        string
 	dead, full, outdated atomic.Bool
+	disk, spare          atomic.Int64 // bytes for all contents, and for those of the history
 	// hold has a channel on which uploads wait at their beginning, or nil.
 	hold   atomic.Pointer[chan struct{}]
 	events sync.Map // by type
@@ -76,7 +79,10 @@ func (c *cluster) describe(id string) Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[id]
-	return Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), SmallBlobs: !n.outdated.Load()}
+	return Node{
+		ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), SmallBlobs: !n.outdated.Load(),
+		S3: !n.outdated.Load(),
+	}
 }
 
 func (c *cluster) alive() (ids []string) {
@@ -100,11 +106,11 @@ func (c *cluster) start(id, dir string) *node {
 		OpenStream: func() keys.StreamLayer { return port.ReplicaStream(n.addr) },
 	})
 	c.must(err)
-	n.Engine, err = New(Config{
+	n.Engine, err = New(c.withS3(n, Config{
 		NodeID: id, Dir: filepath.Join(dir, "blobs"), Keys: group, Peers: peers, Node: c.describe, Candidates: c.alive, Room: n.room,
 		Event: func(kind string, _ map[string]string) { n.events.Store(kind, true) }, Log: slog.New(slog.DiscardHandler),
 		Timing: c.timing,
-	})
+	}))
 	c.must(err)
 	server := rpc.NewServer(rpc.ServerConfig{})
 	n.Register(server)
@@ -129,11 +135,11 @@ func (c *cluster) start(id, dir string) *node {
 	return n
 }
 
-func (n *node) room(int64) error {
+func (n *node) room(bytes int64) error {
 	if hold := n.hold.Load(); hold != nil {
 		<-*hold
 	}
-	if n.full.Load() {
+	if n.full.Load() || n.free() < bytes {
 		return errors.New("its disk is full")
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -40,7 +41,7 @@ func (s service) WriteBlobContent(stream pb.BlobReplicaService_WriteBlobContentS
 	if err != nil {
 		return err
 	}
-	to, err := s.engine.create(req.GetSizeBytes())
+	to, err := s.engine.create(stream.Context(), req.GetSizeBytes())
 	if err != nil {
 		return blob.ToWire(err)
 	}
@@ -69,7 +70,7 @@ func (s service) ReadBlobContent(stream pb.BlobReplicaService_ReadBlobContentSer
 	if len(req.GetSha256()) != len(content.Hash{}) {
 		return rpc.Errorf(rpc.InvalidRequest, "the hash has %d bytes; want %d", len(req.GetSha256()), len(content.Hash{}))
 	}
-	f, err := s.engine.openFile(content.Hash(req.GetSha256()), req.GetSizeBytes())
+	f, err := s.open(stream.Context(), req)
 	if err != nil {
 		return blob.ToWire(err)
 	}
@@ -88,11 +89,22 @@ func (s service) ReadBlobContent(stream pb.BlobReplicaService_ReadBlobContentSer
 	}
 }
 
-// FetchBlobContents implements the RPC.
-func (s service) FetchBlobContents(ctx context.Context, _ *pb.FetchBlobContentsRequest) (*pb.FetchBlobContentsResponse, error) {
-	r, err := s.engine.keeper.pass(ctx)
-	if err == nil && r.unfetched.count > 0 {
-		err = errors.New(r.unfetched.first)
+// open opens this node's file, or the object in S3 if the file is missing or damaged.
+func (s service) open(ctx context.Context, req *pb.ReadBlobContentRequest) (blob.Source, error) {
+	e, hash := s.engine, content.Hash(req.GetSha256())
+	if !req.GetOnlyDisk() && e.keeper.faultOf(hash) != nil {
+		if o, err := e.openObject(ctx, hash, s3Patience, true); !blob.Is(err, capability.NotFound) {
+			return o, err
+		}
 	}
-	return &pb.FetchBlobContentsResponse{}, err
+	f, err := e.openFile(hash, req.GetSizeBytes())
+	if !req.GetOnlyDisk() && errors.Is(err, errNoFile) {
+		return e.openObject(ctx, hash, s3Patience, true)
+	}
+	return f, err
+}
+
+// FetchBlobContents implements the RPC.
+func (s service) FetchBlobContents(ctx context.Context, req *pb.FetchBlobContentsRequest) (*pb.FetchBlobContentsResponse, error) {
+	return &pb.FetchBlobContentsResponse{}, s.engine.fetchContents(ctx, req)
 }

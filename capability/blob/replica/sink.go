@@ -26,7 +26,7 @@ type sink interface {
 
 func (e *Engine) sinkOn(ctx context.Context, n Node, size int64) (sink, error) {
 	if n.ID == e.cfg.NodeID {
-		return e.create(size)
+		return e.create(ctx, size)
 	}
 	client, err := e.client(n)
 	if err != nil {
@@ -50,18 +50,30 @@ const roomEvery = 4 << 20
 
 // fileSink is a content on this node.
 type fileSink struct {
+	ctx       context.Context
 	engine    *Engine
+	size      int64
 	file      *content.Writer
 	unchecked int
 	checksum  uint32
 }
 
-func (e *Engine) create(size int64) (*fileSink, error) {
-	if err := e.cfg.Room(size); err != nil {
-		return nil, capability.Errorf(capability.Exhausted, "%w", err)
+func (e *Engine) room(ctx context.Context, bytes int64) error {
+	if e.cache.makeRoom(ctx, bytes); ctx.Err() != nil {
+		return capability.FromError(ctx.Err())
+	}
+	if err := e.cfg.Room(bytes); err != nil {
+		return capability.Errorf(capability.Exhausted, "%w", err)
+	}
+	return nil
+}
+
+func (e *Engine) create(ctx context.Context, size int64) (*fileSink, error) {
+	if err := e.room(ctx, size); err != nil {
+		return nil, err
 	}
 	file, err := e.contents.Create()
-	return &fileSink{engine: e, file: file}, diskError(err)
+	return &fileSink{ctx: ctx, engine: e, file: file}, diskError(err)
 }
 
 func diskError(err error) error {
@@ -77,11 +89,11 @@ func diskError(err error) error {
 func (s *fileSink) write(data []byte) error {
 	if s.unchecked += len(data); s.unchecked >= roomEvery {
 		s.unchecked = 0
-		if err := s.engine.cfg.Room(roomEvery); err != nil {
-			return capability.Errorf(capability.Exhausted, "%w", err)
+		if err := s.engine.room(s.ctx, roomEvery); err != nil {
+			return err
 		}
 	}
-	s.checksum = atomicfile.Checksum(s.checksum, data)
+	s.checksum, s.size = atomicfile.Checksum(s.checksum, data), s.size+int64(len(data))
 	_, err := s.file.Write(data)
 	return diskError(err)
 }
@@ -90,6 +102,8 @@ func (s *fileSink) place(last *pb.WriteBlobContentRequest) error {
 	if len(last.GetSha256()) != len(content.Hash{}) || last.GetChecksum() != s.checksum {
 		return capability.Errorf(capability.Internal, "the content has changed on its way")
 	}
+	defer s.engine.cache.unsent.Add(blocks(s.size))
+	defer s.engine.cache.stamp.Store(0)
 	defer s.engine.keeper.missed.Store(true) // without a claim, the content may never get a name
 	return diskError(s.file.Place(content.Hash(last.GetSha256())))
 }

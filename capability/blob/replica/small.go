@@ -91,6 +91,9 @@ func (u *upload) putSmall(ctx context.Context, data []byte) (stored bool, err er
 // serve carries out an operation on the leader.
 func (e *Engine) serve(ctx context.Context, req *request) (*response, error) {
 	op := req.GetOperation()
+	if op == opStatus || op == opHurry || op == opWaiting || op == opDoubt {
+		return e.mover.answer(ctx, req)
+	}
 	if op != opPut && op != opSettle {
 		return e.names.serve(ctx, req)
 	}

@@ -82,15 +82,16 @@ func (s *Store) Open(ctx context.Context, bucket, key string) (*capability.OpenB
 		}
 		var r *blob.Reader
 		hash, _ := content.ParseHash(info.ETag) // names are checked when they are read
-		if r, failed = s.engine.open(ctx, hash, info.Size, s.timeout); failed == nil {
+		if r, failed = s.engine.open(ctx, hash, info.Size, s.timeout, true); failed == nil {
 			return &capability.OpenBlob{BlobInfo: info, ReadSeekCloser: r}, nil
 		}
 		tried = info.ETag
 	}
 }
 
-// OpenContent opens the content of a blob that [Named] has returned, for a backup.
+// OpenContent opens the content of a blob that [Named] has returned, for a backup. It adds nothing
+// to the cache.
 func (e *Engine) OpenContent(ctx context.Context, b *pb.BlobInfo) (*blob.Reader, error) {
 	hash, _ := content.ParseHash(b.GetEtag())
-	return e.open(ctx, hash, b.GetSizeBytes(), capability.DefaultTimeout)
+	return e.open(ctx, hash, b.GetSizeBytes(), capability.DefaultTimeout, false)
 }

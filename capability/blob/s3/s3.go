@@ -33,7 +33,12 @@ func Open(b capability.Backend, timeout time.Duration, log *slog.Logger) (*Store
 	if err != nil {
 		return nil, err
 	}
-	return &Store{client: client, place: *b.S3, timeout: timeout, log: log}, nil
+	return On(client, *b.S3, timeout, log), nil
+}
+
+// On returns a store that uses a client. It needs only the name and the prefix of the place.
+func On(client *s3client.Client, place capability.S3Bucket, timeout time.Duration, log *slog.Logger) *Store {
+	return &Store{client: client, place: place, timeout: timeout, log: log}
 }
 
 // Check returns an error unless the bucket can be listed.

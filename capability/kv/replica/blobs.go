@@ -51,7 +51,7 @@ func weightOf(provider string, value []byte) (w Weight) {
 
 // reweigh records that a key has changed. before is nil for a new key, and now for a deleted one.
 func (u *usage) reweigh(at scope, before []byte, now *record) {
-	if !namesBlobs(at.provider) {
+	if !namesBlobs(at.provider) && at.provider != capability.BlobCatalog {
 		return
 	}
 	var plus Weight
@@ -70,8 +70,8 @@ func (u *usage) reweigh(at scope, before []byte, now *record) {
 	u.stamp = rand.Uint64() | 1 //nolint:gosec // not a secret
 }
 
-// BlobStamp returns a number that changes whenever the name of a blob changes in this node's copy.
-// It is 0 if the copy has had none since it was opened.
+// BlobStamp returns a number that changes whenever the name of a blob or the catalog of contents
+// changes in this node's copy. It is 0 if the copy has had none since it was opened.
 func (g *Group) BlobStamp() uint64 {
 	s := g.Current()
 	if s == nil {
@@ -108,6 +108,20 @@ func (s *Store) Used(bucket string) (ofProvider, ofBucket int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.ofProviderLocked(scope{s.provider, bucket}), u.used[scope{s.provider, bucket}]
+}
+
+// Peek is like [View.Find] for this node's copy, which may be behind.
+func (g *Group) Peek(k Key) (Key, error) {
+	s := g.Current()
+	if s == nil {
+		return k, capability.Errorf(capability.Unavailable, "this node has no copy of the keys")
+	}
+	err := s.State.view(func(w *working) error {
+		at, err := w.get(k.path())
+		k.Revision, k.Value = at.Revision, at.Value
+		return err
+	})
+	return k, g.readError(err)
 }
 
 // Scan is like [Store.List] with values, for keys that don't expire. It calls each until that

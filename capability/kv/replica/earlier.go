@@ -127,23 +127,32 @@ type Cursor struct {
 	edits, index uint64
 }
 
+// Fill gets what this node's history lacks from the other replicas. It returns an error if one that
+// may have more doesn't answer.
+func (v *View) Fill(ctx context.Context) error { return v.fill(ctx) }
+
 // FormerNames calls each for the names of blobs that were changed or deleted since a cursor, with
-// the time of that, and advances the cursor. If the history before the cursor has changed, it calls
-// reset, and begins anew. It returns the time at which the history begins.
-func (v *View) FormerNames(ctx context.Context, from *Cursor, reset func(), each func(Key, time.Time) error) (time.Time, error) {
+// that change, and advances the cursor. If the history before the cursor has changed, it calls
+// reset, and begins anew. It returns the entry after which the history begins.
+func (v *View) FormerNames(
+	ctx context.Context, from *Cursor, reset func(), each func(Key, *pb.DatabaseChange) error,
+) (begin uint64, _ error) {
 	if edits := v.history.Edits(); from.log != v.history || from.edits != edits {
 		*from = Cursor{log: v.history, edits: edits}
 		reset()
 	}
+	if from.index > v.index { // a later view has advanced it
+		return v.history.Begin(), nil
+	}
 	unread := history.Range{After: max(from.index, v.history.Begin()), Last: v.index}
 	err := v.history.Each(ctx, unread, func(c *pb.DatabaseChange) error {
 		if k, erased := keyBefore(c); erased == nil && k.Revision != 0 && namesBlobs(k.Provider) {
-			return each(k, time.Unix(0, c.GetTime()))
+			return each(k, c)
 		}
 		return nil
 	})
 	if err == nil {
 		from.index = v.index
 	}
-	return v.history.Reach().Since(history.Key{}), err
+	return v.history.Begin(), err
 }

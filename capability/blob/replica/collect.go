@@ -1,0 +1,203 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// askedAtOnce is about how many contents the voters are asked in one call.
+	askedAtOnce = 1024
+	// A leader lists its folder after firstAudit, and then every auditEvery.
+	firstAudit = 10 * time.Minute
+	auditEvery = 6 * time.Hour
+)
+
+// needs reports whether S3 should keep a content for a name, or for this node's history.
+func (r *round) needs(hash content.Hash) bool {
+	return r.catalog.GetState() == stateS3 && (r.all.of(hash).is(used) || r.former.names(hash))
+}
+
+// collect marks the entries that nothing needs as unused, and deletes the objects of those that
+// were marked before the view and are still not needed.
+func (r *round) collect(ctx context.Context) error {
+	if err := r.former.update(ctx, r.view); err != nil {
+		return err
+	}
+	var unused []entry
+	work, began, ripens := newJobs(), time.Now(), time.Since(r.ripeningAt) > r.scaled(unusedKept)
+	if ripens {
+		r.ripe, r.ripeningAt = r.ripening, began
+	}
+	err := eachEntry(ctx, r.view, func(en entry) (err error) {
+		switch needed := r.needs(en.hash); {
+		case len(en.GetTrash()) > 0:
+			err = work.start(ctx, 0, func() error { return r.empty(ctx, en) })
+		case needed == en.GetUnused():
+			en.Unused = !needed
+			err = work.start(ctx, 0, func() error { return unlessChanged(r.writeEntry(ctx, en)) })
+		case needed:
+			return nil
+		case en.revision > r.ripe && r.catalog.GetState() == stateS3:
+			if r.again.Store(true); ripens {
+				r.ripening = max(r.ripening, en.revision)
+			}
+		default:
+			if unused = append(unused, en); len(unused) == askedAtOnce {
+				err, unused = r.drop(ctx, work, unused), nil
+			}
+		}
+		if time.Since(began) > sideWork+r.counting {
+			return cmp.Or(err, errEnough)
+		}
+		return err
+	})
+	if err == nil && len(unused) > 0 {
+		err = r.drop(ctx, work, unused)
+	}
+	return r.later(cmp.Or(work.wait(), err))
+}
+
+func unlessChanged(err error) error {
+	if blob.Is(err, capability.Conflict) {
+		return nil
+	}
+	return err
+}
+
+// drop deletes the objects of unused entries, unless the entry has changed since the view or the
+// history of a voter names the content. Histories differ in length, so each voter must answer.
+func (r *round) drop(ctx context.Context, work *jobs, unused []entry) error {
+	req, kept := &pb.KeepBlobContentsRequest{OnlyAsk: true, AskHistory: true}, make([]bool, len(unused))
+	for _, en := range unused {
+		req.Contents = append(req.Contents, &pb.BlobVersion{Sha256: en.hash[:]})
+	}
+	for _, h := range r.holders() {
+		if !h.votes || r.catalog.GetState() != stateS3 {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, sideWork)
+		resp, err := r.keepOn(asking, h.Node, req)
+		if cancel(); len(resp.GetKept()) != len(kept) {
+			r.cfg.Log.DebugContext(ctx, "unused contents stay in S3 until all voters answer", "node", h.Name, "err", err)
+			return errEnough
+		}
+		for n, named := range resp.GetKept() {
+			kept[n] = kept[n] || named
+		}
+	}
+	for n, en := range unused {
+		if kept[n] {
+			continue
+		}
+		err := work.start(ctx, 0, func() error {
+			en.discard(en.GetObject(), en.GetNext())
+			en.Object, en.Next, en.Doubted = "", "", false
+			if err := r.writeEntry(ctx, en); err != nil {
+				return unlessChanged(err)
+			}
+			return r.empty(ctx, en)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// empty deletes the objects in the trash of an entry. Nothing else deletes objects.
+func (r *round) empty(ctx context.Context, en entry) error {
+	var abandon bool
+	r.update(func() { abandon = r.catalog.GetState() == stateEmptying && r.lasted(r.failing, abandonAfter) })
+	if abandon && r.abandoned.Swap(r.catalog.revision) != r.catalog.revision {
+		r.cfg.Log.WarnContext(ctx, "can't delete the former contents of blobs in S3; delete their folder yourself",
+			"location", r.catalog.GetLocation(), "folder", r.catalog.GetFolder())
+	}
+	for _, object := range en.GetTrash() {
+		if !r.catalog.owns(object) || r.abandoned.Load() == r.catalog.revision {
+			continue
+		}
+		store, err := r.connect(ctx, r.catalog.GetLocation(), s3Patience)
+		if err != nil {
+			return err
+		}
+		folder, key := en.place(object)
+		r.metrics.requests.Inc()
+		if _, err := store.Delete(ctx, folder, key, ""); err != nil {
+			return fmt.Errorf("delete from S3: %w", err)
+		}
+	}
+	_, err := r.editEntry(ctx, en.hash, func(now entry) {
+		now.Trash = slices.DeleteFunc(now.Trash, func(object string) bool { return slices.Contains(en.GetTrash(), object) })
+	})
+	return err
+}
+
+func (e *Engine) runAudits(ctx context.Context) {
+	for next := time.Now(); e.rest(ctx, firstAudit, nil); {
+		if !e.leads() || time.Now().Before(next) {
+			continue
+		}
+		if err := e.audit(ctx); err == nil {
+			next = time.Now().Add(e.scaled(auditEvery))
+		} else if ctx.Err() == nil {
+			e.cfg.Log.WarnContext(ctx, "can't check the contents of blobs in S3; retrying", "err", err)
+		}
+	}
+}
+
+// audit lists the cluster's folder if this node leads, and doubts the objects that are missing or
+// have another size.
+func (e *Engine) audit(ctx context.Context) error {
+	if !e.leads() || !e.InS3() {
+		return nil
+	}
+	view, err := e.cfg.Keys.View(ctx)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	c, err := readCatalog(view.Find)
+	if err != nil || c.GetState() != stateS3 {
+		return err
+	}
+	store, err := e.connect(ctx, c.GetLocation(), s3Patience)
+	if err != nil {
+		return err
+	}
+	var page []capability.BlobInfo
+	more := true
+	return eachEntry(ctx, view, func(en entry) (err error) { // in the order of the objects
+		if !c.owns(en.GetObject()) || en.GetDoubted() {
+			return nil
+		}
+		folder, key := en.place(en.GetObject())
+		if more && (len(page) == 0 || page[len(page)-1].Key < key) {
+			e.metrics.requests.Inc()
+			if page, more, err = store.List(ctx, folder, "", en.hash.String(), capability.MaxList-1); err != nil {
+				return fmt.Errorf("list the objects in S3: %w", err)
+			}
+		}
+		size := content.FileSize(en.GetSizeBytes())
+		n, listed := slices.BinarySearchFunc(page, key,
+			func(o capability.BlobInfo, key string) int { return strings.Compare(o.Key, key) })
+		if listed && page[n].Size == size {
+			return nil
+		}
+		e.metrics.requests.Inc()
+		o, err := store.Head(ctx, folder, key) // some servers list new objects late
+		if blob.Is(err, capability.NotFound) || err == nil && o.Size != size {
+			return e.doubt(ctx, en.hash, en.GetObject())
+		}
+		return err
+	})
+}
