@@ -42,6 +42,7 @@ type Client struct {
 	Restores     pb.RestoreServiceClient
 	Backups      pb.BackupServiceClient
 	Blobs        pb.BlobServiceClient
+	BlobStorage  pb.BlobStorageServiceClient
 	Catalog      pb.CatalogServiceClient
 	Certificates pb.CertificateServiceClient
 	Control      pb.ControlPlaneServiceClient
@@ -150,6 +151,7 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Restores = pb.NewRestoreServiceClient(c.conn)
 	c.Backups = pb.NewBackupServiceClient(c.conn)
 	c.Blobs = pb.NewBlobServiceClient(c.conn)
+	c.BlobStorage = pb.NewBlobStorageServiceClient(c.conn)
 	c.Catalog = pb.NewCatalogServiceClient(c.conn)
 	c.Certificates = pb.NewCertificateServiceClient(c.conn)
 	c.Control = pb.NewControlPlaneServiceClient(c.conn)

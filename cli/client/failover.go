@@ -58,6 +58,7 @@ func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Cli
 		f.addr = "SSH" // the first connection may lead to any host
 	}
 	moving := *c
+	moving.BlobStorage = pb.NewBlobStorageServiceClient(f)
 	moving.Previews = pb.NewPreviewServiceClient(f)
 	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	moving.Data, moving.Restores = pb.NewDataServiceClient(f), pb.NewRestoreServiceClient(f)
