@@ -120,7 +120,7 @@ func (r *round) empty(ctx context.Context, en entry) error {
 	r.update(func() { abandon = r.catalog.GetState() == stateEmptying && r.lasted(r.failing, abandonAfter) })
 	if abandon && r.abandoned.Swap(r.catalog.revision) != r.catalog.revision {
 		r.cfg.Log.WarnContext(ctx, "can't delete the former contents of blobs in S3; delete their folder yourself",
-			"location", r.catalog.GetLocation(), "folder", r.catalog.GetFolder())
+			"path", r.catalog.GetFolder()+folderIn+r.catalog.GetLocation())
 	}
 	for _, object := range en.GetTrash() {
 		if !r.catalog.owns(object) || r.abandoned.Load() == r.catalog.revision {

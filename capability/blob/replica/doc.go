@@ -8,5 +8,8 @@
 // compares its files with the names. It fetches those that it lacks, and deletes those that no name
 // has or claims. DESIGN.md explains why that never deletes a content that is needed.
 //
+// If the operator wishes, the leader of the keys copies the contents to S3. The files are then a
+// cache, and a catalog in the keys says which object has a content.
+//
 // The package checks no grants, so only nodes that may vote can use it.
 package replica

@@ -94,7 +94,7 @@ func (e *Engine) Status(ctx context.Context) (*pb.BlobContentsStatus, error) {
 // CheckMove returns an error if the contents can't move to a location, or to the disks for "".
 func (e *Engine) CheckMove(ctx context.Context, location string) error {
 	if location != "" {
-		return e.checkVersions()
+		return e.checkVersions(e.cfg.Candidates()...) // each may get a vote
 	}
 	if status, err := e.Status(ctx); err != nil || status.GetState() != stateS3 {
 		return err
@@ -105,11 +105,15 @@ func (e *Engine) CheckMove(ctx context.Context, location string) error {
 	return nil
 }
 
-func (e *Engine) checkVersions() error {
+// checkVersions returns an error unless the holders and some other nodes have [FeatureS3].
+func (e *Engine) checkVersions(ids ...string) error {
 	for _, h := range e.holders() {
-		if !h.S3 {
+		ids = append(ids, h.ID)
+	}
+	for _, id := range ids {
+		if n := e.cfg.Node(id); !n.S3 {
 			return capability.Errorf(capability.InvalidRequest,
-				"node %s runs an earlier version, which can't keep contents in S3; upgrade all nodes first", h.Name)
+				"node %s runs an earlier version, which can't keep contents in S3; upgrade all nodes first", n.Name)
 		}
 	}
 	return nil
