@@ -75,6 +75,13 @@ build: ## build bin/wasmatrix, with the current engine for JavaScript if cargo a
 	@$(ENGINE) -optional
 	CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
 
+# A binary for other hosts, such as bin/wasmatrix-linux-arm64. Go decides whether it is up to date.
+bin/wasmatrix-linux-%: $(PATCHED) FORCE
+	@$(ENGINE) -optional
+	CGO_ENABLED=0 GOOS=linux GOARCH=$* go build $(BUILD) -ldflags '$(LDFLAGS)' -o $@ .
+
+FORCE:
+
 generate: ## generate the protobuf and gRPC code, and the interfaces for components
 	cd proto && $(BUF) generate
 	@scripts/setup.sh --generate

@@ -25,7 +25,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Commands: []*cli.Command{
-			agentCommand(build), initCommand(), devCommand(build), deployCommand(), appCommand(), execCommand(),
+			agentCommand(build), clusterCommand(), initCommand(), devCommand(build), deployCommand(), appCommand(), execCommand(),
 			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(),
 			logsCommand(),
 			triggerCommand(), eventsCommand(), alertCommand(),

@@ -35,6 +35,9 @@ func flagOnly(command, flag string) bool {
 	}[command]), flag) {
 		return true
 	}
+	if strings.HasPrefix(command, "cluster ") { // they change hosts, and WASMATRIX_TIMEOUT is for one call
+		return flag != "output"
+	}
 	switch flag {
 	case "yes", "force", "overwrite", "recursive":
 		return true

@@ -1,5 +1,5 @@
 // Package deploy contains files for deploying nodes, such as a systemd unit and an Ansible role,
-// and their tests. It has no other code.
+// and their tests. The binary contains the unit, which `wasmatrix cluster up` installs.
 //
 // Where possible, the tests validate a file with the program that reads it, such as
 // systemd-analyze, promtool or shellcheck. If that program is missing, they are skipped. They also

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -48,7 +49,24 @@ func URLsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeI
 		return 2
 	}
 	node := slices.MinFunc(receives, func(a, b *pb.Member) int { return near(a) - near(b) })
-	return urlsAt(c, node.GetIngressUrl(), routes)
+	nameless := slices.IndexFunc(routes, func(r *pb.HTTPRoute) bool { return r.GetHost() == "" })
+	if nameless >= 0 && strings.HasPrefix(node.GetIngressUrl(), "https:") {
+		c.IO.Remark("the route %s has no host name, so no certificate is ordered; to get one, write it as example.com%[1]s",
+			fact.RoutePath(routes[nameless]))
+	}
+	return urlsAt(c, forVisitors(node), routes)
+}
+
+// forVisitors returns the URL of a node's ingress, with its public address if a label names one.
+func forVisitors(node *pb.Member) string {
+	at, err := url.Parse(node.GetIngressUrl())
+	for _, label := range []string{"public-ipv4", "public-ipv6"} {
+		if ip := node.GetLabels()[label]; err == nil && net.ParseIP(ip) != nil {
+			at.Host = net.JoinHostPort(ip, at.Port())
+			return at.String()
+		}
+	}
+	return node.GetIngressUrl()
 }
 
 // NoteRoutes prints the URLs of routes on a node that receives requests at a URL.

@@ -47,7 +47,9 @@ func arguments(target string) (args []string, err error) {
 	}
 	host = strings.Trim(host, "[]")
 	// Older versions of ssh paste the names into a ProxyCommand, which a shell runs.
-	special := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@.:_-+%/", r) }
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@.:_-+%/", r)
+	}
 	if host == "" || user == "@" || host[0] == '-' || rest[0] == '-' || strings.ContainsFunc(user+host, special) {
 		return nil, invalid
 	}

@@ -1,0 +1,206 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	_ "embed" // for the survey
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/ssh"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+)
+
+//go:embed survey.sh
+var surveyScript string
+
+const (
+	// mainPID prints the id of the node's process, or 0.
+	mainPID = "systemctl show --property MainPID --value wasmatrix.service"
+	// restart doesn't wait, since systemd lets a node try to join forever.
+	restart = "systemctl restart --no-block wasmatrix.service"
+	// ownCommand runs the binary $1 as a client of the node with the data directory $2. Snapshots
+	// need temporary files, and /tmp may be in memory.
+	ownCommand = `binary=$1; export WASMATRIX_DATA_DIR="$2" XDG_CONFIG_HOME=/nonexistent TMPDIR=/var/tmp; shift 2
+		unset WASMATRIX_ADDR WASMATRIX_TOKEN WASMATRIX_OUTPUT; exec "$binary" "$@"`
+
+	pollEvery = 500 * time.Millisecond
+	// maxAbsences is how many polls may find no process before a node counts as failed.
+	maxAbsences = 30
+)
+
+// host is a machine that the user reaches with ssh.
+type host struct {
+	target string // as the user wrote it
+	shell  *ssh.Shell
+	facts
+
+	source *binary // what the host should run
+	staged bool    // it may have files in stageDir
+
+	name    string       // of its node
+	addr    netip.Addr   // at which other nodes reach it
+	addrs   []netip.Addr // of its interfaces
+	outside netip.Addr   // at which ssh reaches it, if that is public
+}
+
+// facts is the result of a survey.
+type facts struct {
+	machine  string // equal for two targets of the same host
+	hostname string
+	arch     string // as GOARCH
+	firewall string // ufw, firewalld or empty
+	memory   uint64 // bytes
+	disk     uint64 // free bytes for data
+	room     uint64 // free bytes for programs
+	config   config
+
+	binary    string // its path; empty if there is none
+	installed string // the checksum of that file
+	running   string // the checksum of the node's program
+	pid       string // empty unless systemd runs a node
+	disabled  bool   // the unit does not start at boot
+
+	dataDir   string
+	hasData   bool
+	nodeID    string
+	clusterID string // empty until the node has joined
+}
+
+// architectures translates the names of uname that differ from Go's.
+var architectures = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
+
+func (h *host) survey(ctx context.Context) error {
+	out, err := h.shell.Output(ctx, surveyScript)
+	if err != nil {
+		return err
+	}
+	said := map[string]string{}
+	for line := range strings.Lines(out) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		said[key] = value
+	}
+	text, err := base64.StdEncoding.DecodeString(said["config"])
+	size := func(key string) uint64 {
+		kib, wrong := strconv.ParseUint(said[key], 10, 64)
+		err = cmp.Or(err, wrong)
+		return kib << 10
+	}
+	h.facts = facts{
+		machine: said["machine"], hostname: said["hostname"], arch: cmp.Or(architectures[said["arch"]], said["arch"]),
+		firewall: said["firewall"], memory: size("memory"), disk: size("disk"), room: size("room"),
+		binary: said["binary"], installed: said["installed"], running: said["running"], pid: said["pid"],
+		disabled: said["unit"] == "disabled",
+		dataDir:  said["data"], hasData: said["files"] != "", nodeID: said["node"], clusterID: said["cluster"],
+	}
+	if err != nil {
+		return fmt.Errorf("read its description: %w", err)
+	}
+	h.config, err = parseConfig(string(text))
+	return err
+}
+
+// empty reports whether the host has never started a node.
+func (h *host) empty() bool { return !h.hasData && h.pid == "" }
+
+// member reports whether the host runs a node that has joined a cluster.
+func (h *host) member() bool { return h.clusterID != "" && h.pid != "" }
+
+// program returns the path of the node's own binary, also if another one is installed already.
+func (h *host) program() string {
+	if h.pid != "" && h.running != h.installed {
+		return "/proc/" + h.pid + "/exe"
+	}
+	return h.binary
+}
+
+// ask runs a command of wasmatrix on the host, and decodes its output.
+func (h *host) ask(ctx context.Context, answer any, args ...string) error {
+	out, err := h.shell.Output(ctx, ownCommand, slices.Concat([]string{h.program(), h.dataDir}, args, []string{"-o", "json"})...)
+	if err == nil {
+		return json.Unmarshal([]byte(out), answer)
+	}
+	return errors.New(messageOf(err.Error()))
+}
+
+// messageOf returns the message of an error in JSON, and any other text as it is.
+func messageOf(text string) string {
+	var e struct{ Message string }
+	_ = json.Unmarshal([]byte(text), &e) // it may be plain text
+	return cmp.Or(e.Message, text)
+}
+
+// in returns the host's node among the members.
+func (h *host) in(members []api.Member) (api.Member, bool) {
+	i := slices.IndexFunc(members, func(m api.Member) bool { return m.NodeID == h.nodeID })
+	if i < 0 {
+		return api.Member{}, false
+	}
+	return members[i], true
+}
+
+func live(m api.Member) bool { return m.State != "dead" && m.State != "left" }
+
+// ready returns an error unless the node knows a leader and has current copies of the data.
+func (h *host) ready(ctx context.Context) error {
+	var members []api.Member
+	if err := h.ask(ctx, &members, "members"); err != nil {
+		return err
+	}
+	m, ok := h.in(members)
+	if !ok || !live(m) {
+		return errors.New("it hasn't joined the cluster")
+	}
+	ip, port, err := net.SplitHostPort(m.HTTPAddr)
+	if err != nil {
+		return err
+	}
+	// Minimal images have bash, but neither curl nor wget.
+	out, err := h.shell.Output(ctx,
+		`timeout 20 bash -c 'exec 3<>"/dev/tcp/$0/$1" && printf "GET /readyz HTTP/1.0\r\n\r\n" >&3 && cat <&3' "$@"`, ip, port)
+	if err != nil || strings.HasPrefix(out, "HTTP/1.0 200 ") {
+		return err
+	}
+	_, body, _ := strings.Cut(out, "\r\n\r\n")
+	return fmt.Errorf("/readyz says: %s", messageOf(body))
+}
+
+// await waits until the node is ready, in another process than the old one.
+func (h *host) await(ctx context.Context, limit time.Duration, old string) (err error) {
+	for end, absences := time.Now().Add(limit), 0; ; {
+		var pid string
+		switch pid, err = h.shell.Output(ctx, mainPID); {
+		case err != nil:
+		case pid == "0":
+			absences++
+			err = errors.New("it doesn't run")
+		case pid == old:
+			err = errors.New("its old process hasn't ended")
+		default:
+			// A new process is a copy of systemd at first, so a survey may have come too early.
+			if pid != h.pid || h.clusterID == "" || h.source != nil && h.running != h.source.sum {
+				err = h.survey(ctx)
+			}
+			if err == nil {
+				err = h.ready(ctx)
+			}
+		}
+		if err == nil {
+			return nil
+		}
+		if absences > maxAbsences || time.Now().After(end) || !retry.Pause(ctx, pollEvery) {
+			break
+		}
+	}
+	log, _ := h.shell.Output(ctx, "journalctl -u wasmatrix -n 8") // the error below matters more
+	return fmt.Errorf("the node isn't ready: %w. See `journalctl -u wasmatrix` there:\n%s", err, log)
+}

@@ -1,0 +1,312 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/agent"
+	"github.com/wasmatrix/wasmatrix/cli/hosts/probe"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
+)
+
+const (
+	// minMemory is what the kernel leaves of a host that is sold with 1 GB.
+	minMemory = 700 << 20
+	minDisk   = 2 << 30
+	// maxSkew is the difference between clocks from which the cluster reports a problem.
+	maxSkew = 5 * time.Second
+)
+
+// plan checks the hosts, and decides everything. It leaves only temporary files on them.
+func (s *setup) plan(ctx context.Context) (err error) {
+	if err := s.gather(ctx); err != nil {
+		return err
+	}
+	if s.first, err = chooseFirst(s.hosts); err != nil {
+		return err
+	}
+	if s.first.member() {
+		if err := s.first.ask(ctx, &s.members, "members"); err != nil {
+			return s.first.failed(err)
+		}
+	}
+	nameNodes(s.hosts, s.members)
+	if err := s.chooseSettings(); err != nil {
+		return err
+	}
+	if empty := filter(s.hosts, (*host).empty); len(empty) > 0 {
+		if err := s.checkEmpty(ctx, empty); err != nil {
+			return err
+		}
+	} else if find(s.hosts, s.lacksHTTPS) == nil {
+		return checkSeeds(s.hosts, s.first, s.members)
+	}
+	if err := s.checkSettings(ctx); err != nil {
+		return err
+	}
+	s.say(s.first, "testing the ports and the network of all hosts")
+	if err := s.checkNetwork(ctx); err != nil {
+		return err
+	}
+	return checkSeeds(s.hosts, s.first, s.members)
+}
+
+// gather connects to the named hosts. If none belongs to a cluster, it adds those of the login.
+func (s *setup) gather(ctx context.Context) error {
+	named := s.c.Args().Slice()
+	if err := s.connect(ctx, named); err != nil {
+		return err
+	}
+	founded := find(s.hosts, func(h *host) bool { return h.clusterID != "" || h.config.founds() })
+	if s.login == nil || s.c.Bool("new") || founded != nil {
+		return nil
+	}
+	s.connectKnown(ctx)
+	s.drop(func(h *host) bool { return !slices.Contains(named, h.target) && (!h.member() || !s.signedIn(ctx, h)) })
+	if len(s.hosts) == len(named) {
+		return fmt.Errorf("you are signed in to %s. To add hosts to it, also name one that runs its node; "+
+			"to create another cluster, add --new", s.login)
+	}
+	s.c.IO.Remark("the hosts join %s, to which you are signed in; --new creates another cluster instead", s.login)
+	return nil
+}
+
+// chooseFirst returns the host whose cluster the others join. It returns an error if the hosts have
+// two clusters, or anything that `cluster up` would have to replace.
+func chooseFirst(hosts []*host) (*host, error) {
+	err := each(hosts, func(h *host) error {
+		switch {
+		case h.config.ours() || h.member():
+		case !h.empty():
+			return fmt.Errorf("%s has data, but the unit wasmatrix runs no member of a cluster; start that node, "+
+				"or stop it and move its data and %s away", h.dataDir, configFile)
+		case len(h.config.values) > 0:
+			return fmt.Errorf("%s has settings already; start that node yourself, or move the file away", configFile)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	founded := filter(hosts, func(h *host) bool { return h.clusterID != "" || !h.empty() && h.config.founds() })
+	if len(founded) == 0 {
+		return cmp.Or(find(hosts, func(h *host) bool { return h.config.founds() }), hosts[0]), nil
+	}
+	for _, h := range founded[1:] {
+		if h.clusterID == "" || h.clusterID != founded[0].clusterID {
+			return nil, twoClusters(founded[0], h)
+		}
+	}
+	return cmp.Or(find(founded, (*host).member), founded[0]), nil
+}
+
+func twoClusters(a, b *host) error {
+	return fmt.Errorf("%s and %s belong to different clusters, which can't be merged; leave one of them out", a.target, b.target)
+}
+
+// checkSeeds returns an error if an earlier run has told a host to join nodes that this run doesn't
+// see. They may have created a cluster.
+func checkSeeds(hosts []*host, first *host, members []api.Member) error {
+	var seen []netip.Addr
+	for _, h := range hosts {
+		seen = append(seen, h.candidates()...)
+	}
+	for _, m := range members {
+		seen = append(seen, ipOf(m.GossipAddr))
+	}
+	return each(hosts, func(h *host) error {
+		seeds := h.config.seeds()
+		unseen := slices.DeleteFunc(slices.Clone(seeds), func(a netip.Addr) bool { return slices.Contains(seen, a) })
+		exists := first.clusterID != "" || first.config.founds()
+		if h.clusterID != "" || len(unseen) == 0 || exists && len(unseen) < len(seeds) {
+			return nil
+		}
+		return fmt.Errorf("an earlier run has set it up to join %v; name those hosts, too. If they are gone, remove %s here",
+			unseen, configFile)
+	})
+}
+
+// nameNodes finds the names and addresses of existing nodes, and gives new ones unique names.
+func nameNodes(hosts []*host, members []api.Member) {
+	taken := map[string]bool{}
+	for _, m := range members {
+		taken[m.Name] = taken[m.Name] || live(m)
+	}
+	for _, h := range hosts {
+		if m, ok := h.in(members); ok {
+			h.name, h.addr = m.Name, ipOf(m.GossipAddr)
+		} else if !h.empty() {
+			h.name = cmp.Or(h.config.get("name"), h.hostname)
+			h.addr, _ = netip.ParseAddr(cmp.Or(h.config.get("advertise"), h.config.get("bind"))) // an invalid one is in no network
+		}
+		taken[h.name] = true
+	}
+	for _, h := range filter(hosts, (*host).empty) {
+		base, _, _ := strings.Cut(h.hostname, ".")
+		if base == "" || base == "localhost" || !fact.ValidName(base+"-100") {
+			base = "node"
+		}
+		h.name = base
+		for n := 2; taken[h.name]; n++ {
+			h.name = base + "-" + strconv.Itoa(n)
+		}
+		taken[h.name] = true
+	}
+}
+
+var (
+	// inherited are the settings that a new node takes from an existing one.
+	inherited = []string{
+		"ingress-acme", "ingress-acme-ca", "ingress-acme-allow", "ingress-acme-ask", "ingress-port", "ingress-redirect-port",
+		"ingress-trusted-proxy", "ingress-log", "voters", "min-voters", "gossip-profile", "timing-multiplier", "node-loss-grace",
+		"drain-timeout", "keep-logs", "log-level", "log-format",
+	}
+	// withSecrets are the other settings that all nodes should share. They come with files or keys.
+	withSecrets = []string{"ingress-tls", "ingress-acme-eab", "etcd-endpoints", "event-webhook"}
+)
+
+// chooseSettings combines the flags with the settings of the existing cluster.
+func (s *setup) chooseSettings() error {
+	s.shared = settings{"ingress-bind": "0.0.0.0"}
+	for key, value := range s.first.config.values {
+		if slices.Contains(inherited, key) {
+			s.shared[key] = value
+		} else if slices.Contains(withSecrets, key) && find(s.hosts, (*host).empty) != nil {
+			s.c.IO.Remark("new nodes don't get the setting %s of %s; add it to their %s", key, s.first.target, configFile)
+		}
+	}
+	maps.Copy(s.shared, s.https)
+	if find(s.hosts, s.lacksHTTPS) != nil {
+		if missing := unnamed(s.hosts, s.members); missing != "" {
+			return fmt.Errorf("--acme changes all nodes; also name the hosts of %s", missing)
+		}
+	}
+	return each(s.hosts, func(h *host) error {
+		for key, value := range s.https {
+			if has := h.config.get(key); !h.empty() && has != value && (has != "" || !h.config.ours() || !s.lacksHTTPS(h)) {
+				return fmt.Errorf("its node has %s: %q; leave out the flag, or edit %s and restart the node", key, has, configFile)
+			}
+		}
+		return nil
+	})
+}
+
+// unnamed lists the live nodes and the voters that are on none of the hosts.
+func unnamed(hosts []*host, members []api.Member) string {
+	var names []string
+	for _, m := range members {
+		if (live(m) || m.Role != "agent") && find(hosts, func(h *host) bool { return h.nodeID == m.NodeID }) == nil {
+			names = append(names, fmt.Sprintf("%s (%s, %s)", m.Name, ipOf(m.GossipAddr), m.State))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// lacksHTTPS reports whether --acme is new for the existing node of a host.
+func (s *setup) lacksHTTPS(h *host) bool {
+	return len(s.https) > 0 && !h.empty() && h.config.get("ingress-acme") == ""
+}
+
+// visitorPorts returns the ports at which the nodes receive requests for apps.
+func (s *setup) visitorPorts() (ports []probe.Port) {
+	numbers := settings{"ingress-port": agent.DefaultIngressPort}
+	if s.shared["ingress-acme"] != nil {
+		numbers = settings{"ingress-redirect-port": 80, "ingress-port": 443}
+	}
+	for _, key := range []string{"ingress-redirect-port", "ingress-port"} {
+		if n, _ := cmp.Or(s.shared[key], numbers[key]).(int); n != 0 {
+			ports = append(ports, tcp(uint16(n)))
+		}
+	}
+	return ports
+}
+
+// checkEmpty checks that hosts can run a node of the cluster, and stages the binary there.
+func (s *setup) checkEmpty(ctx context.Context, empty []*host) error {
+	if s.first.addr.IsLoopback() {
+		return fmt.Errorf("%s: its node listens on loopback only; set `bind` in %s, and restart it", s.first.target, configFile)
+	}
+	if err := errors.Join(each(empty, checkSize), s.checkClocks(ctx), chooseBinaries(empty, s.c.StringSlice("binary"))); err != nil {
+		return err
+	}
+	return each(empty, func(h *host) error {
+		if err := s.stage(ctx, h); err != nil {
+			return err
+		}
+		b, err := h.buildOf(ctx, stagedBinary)
+		if err != nil {
+			return err
+		}
+		if !b.probes {
+			return fmt.Errorf("version %s is older than this command; use a later --binary", b.version)
+		}
+		for _, m := range s.members {
+			if live(m) && m.Version != b.version {
+				return fmt.Errorf("it would get version %s, but node %s runs %s; run `wasmatrix cluster upgrade` first, "+
+					"or name that version's --binary", b.version, m.Name, m.Version)
+			}
+		}
+		return nil
+	})
+}
+
+func checkSize(h *host) error {
+	switch {
+	case h.memory < minMemory:
+		return fmt.Errorf("it has %s of memory; use a host with at least 1 GB", output.Size(h.memory))
+	case h.disk < minDisk:
+		return fmt.Errorf("the disk of %s has %s free; a node needs at least %s", h.dataDir, output.Size(h.disk), output.Size(minDisk))
+	}
+	return nil
+}
+
+// checkClocks compares the hosts' clocks. A slow answer only makes the check more lenient.
+func (s *setup) checkClocks(ctx context.Context) error {
+	var mu sync.Mutex
+	least, most := map[*host]time.Duration{}, map[*host]time.Duration{} // how far each is ahead of this machine
+	err := each(s.hosts, func(h *host) error {
+		asked := time.Now()
+		out, err := h.shell.Output(ctx, "date +%s")
+		seconds, wrong := strconv.ParseInt(out, 10, 64)
+		mu.Lock()
+		defer mu.Unlock()
+		least[h], most[h] = time.Until(time.Unix(seconds, 0)), time.Unix(seconds+1, 0).Sub(asked)
+		return cmp.Or(err, wrong)
+	})
+	ahead := slices.MaxFunc(s.hosts, func(a, b *host) int { return cmp.Compare(least[a], least[b]) })
+	behind := slices.MinFunc(s.hosts, func(a, b *host) int { return cmp.Compare(most[a], most[b]) })
+	if skew := least[ahead] - most[behind]; err == nil && skew > maxSkew {
+		return fmt.Errorf("the clock of %s is %s ahead of that of %s; run `sudo timedatectl set-ntp true` on both",
+			ahead.target, skew.Round(time.Second), behind.target)
+	}
+	return err
+}
+
+// checkSettings lets the binary that will read the shared settings check them.
+func (s *setup) checkSettings(ctx context.Context) error {
+	c, err := config{text: heading}.with(s.shared)
+	if err != nil {
+		return err
+	}
+	h, path := s.first, s.first.program()
+	if empty := find(s.hosts, (*host).empty); empty != nil {
+		h, path = empty, stagedBinary
+	}
+	_, err = h.shell.Output(ctx, `dir=$(mktemp -d); trap 'rm -rf "$dir"' EXIT; cd "$dir"; printf %s "$2" >wasmatrix.yaml
+		"$1" agent --check-config --config wasmatrix.yaml --name node --data-dir "$dir/data" >&2 2>/dev/null`, path, c.text)
+	if err != nil {
+		return fmt.Errorf("the nodes would not start: %w", err)
+	}
+	return nil
+}

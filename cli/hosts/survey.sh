@@ -1,0 +1,54 @@
+#!/bin/sh
+# Describes a host as lines of KEY=VALUE, and changes nothing.
+say() { printf '%s=%s\n' "$1" "$2"; }
+text() { if [ -f "$1" ]; then cat "$1"; fi; }
+sum() { if [ -f "$1" ]; then sha256sum <"$1" | cut -d ' ' -f 1; fi; }
+free() {
+	dir=$1
+	while [ ! -d "$dir" ]; do dir=$(dirname "$dir"); done
+	df -Pk "$dir/" | awk 'NR == 2 { print $4 }'
+}
+
+if [ ! -d /run/systemd/system ]; then
+	echo "it doesn't run Linux with systemd; docs/install.md has other ways to run a node" >&2
+	exit 1
+fi
+for tool in awk base64 bash gzip sha256sum timeout; do
+	if ! command -v "$tool" >/dev/null; then
+		echo "it lacks the program $tool; install it" >&2
+		exit 1
+	fi
+done
+
+# Clones of an image share their machine id, and containers their boot id.
+say machine "$(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/net)"
+say hostname "$(uname -n)"
+say arch "$(uname -m)"
+say memory "$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo)"
+say config "$(text /etc/wasmatrix/wasmatrix.yaml | base64 | tr -d '\n')"
+if ufw status 2>/dev/null | grep -q '^Status: active'; then say firewall ufw; fi
+if firewall-cmd --state >/dev/null 2>&1; then say firewall firewalld; fi
+
+data=$(text /etc/wasmatrix/wasmatrix.yaml | sed -n 's/^data-dir: *"\{0,1\}\([^" ]*\).*/\1/p')
+for dir in /var/lib/private/wasmatrix /var/lib/wasmatrix; do
+	if [ -f "$dir/node-id" ]; then data=$dir; fi
+done
+binary=$(command -v wasmatrix || true)
+pid=$(systemctl show --property MainPID --value wasmatrix.service)
+if exe=$(readlink "/proc/$pid/exe"); then
+	binary=${exe% (deleted)}
+	say pid "$pid"
+	say running "$(sum "/proc/$pid/exe")"
+	lock=$(find "/proc/$pid/fd" -lname '*/lock' -exec readlink {} \; 2>/dev/null | head -n 1)
+	if [ -f "${lock%/lock}/node-id" ]; then data=${lock%/lock}; fi
+fi
+data=${data:-/var/lib/wasmatrix}
+say unit "$(systemctl is-enabled wasmatrix.service 2>/dev/null)"
+say binary "$binary"
+say installed "$(sum "$binary")"
+say data "$data"
+say node "$(text "$data/node-id")"
+say cluster "$(text "$data/cluster-id")"
+say files "$(find "$data/" -mindepth 1 -maxdepth 1 ! -name lost+found 2>/dev/null | head -n 1)"
+say disk "$(free "$data")"
+say room "$(free /usr/local/lib)"

@@ -1,0 +1,314 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+)
+
+// upgrade is a run of `cluster upgrade`.
+type upgrade struct {
+	*Fleet
+
+	members  []api.Member
+	broken   *host  // the one node that wasn't ready at the start, or nil
+	version  string // the new one
+	snapshot string // its path, once it is saved
+}
+
+// Upgrade restarts the nodes of a cluster with another binary, one at a time.
+func Upgrade(ctx context.Context, f *Fleet) error {
+	u := &upgrade{Fleet: f}
+	if err := u.plan(ctx); err != nil {
+		return unchanged(err)
+	}
+	steps, err := u.announce(u.action)
+	if err != nil {
+		return err
+	}
+	result, left := map[string]any{"hosts": steps}, filter(u.hosts, u.pending)
+	switch {
+	case len(left) == 0:
+		return f.c.IO.Result(result, "all nodes run this binary already; nothing was changed")
+	case f.c.Bool("plan"):
+		return f.c.IO.Result(result, "all checks have passed; nothing was changed")
+	}
+	if err := u.save(ctx); err != nil {
+		return unchanged(fmt.Errorf("save a snapshot: %w; --no-snapshot upgrades without one", err))
+	}
+	for ; len(left) > 0; left = left[1:] {
+		inOrder(left, u.broken, u.members) // the leader may have changed
+		if err := u.replace(ctx, left[0]); err != nil {
+			return u.stopped(left[0], err)
+		}
+	}
+	if len(u.hosts) > 1 {
+		f.c.IO.Remark("the restarts have moved instances; `wasmatrix node rebalance` spreads them again")
+	}
+	result["version"], result["snapshot"] = u.version, u.snapshot
+	return f.c.IO.Result(result, "all nodes run version %s", u.version)
+}
+
+// pending reports whether a host needs a restart.
+func (u *upgrade) pending(h *host) bool {
+	return h == u.broken || h.running != h.source.sum || h.installed != h.source.sum
+}
+
+func (u *upgrade) action(h *host) string {
+	if !u.pending(h) {
+		return "no change"
+	}
+	m, _ := h.in(u.members)
+	return cmp.Or(m.Version, "stopped") + " to " + u.version
+}
+
+// plan checks the cluster, and stages the binary.
+func (u *upgrade) plan(ctx context.Context) error {
+	if err := u.gather(ctx); err != nil {
+		return err
+	}
+	if err := chooseBinaries(u.hosts, u.c.StringSlice("binary")); err != nil {
+		return err
+	}
+	if err := u.checkNodes(ctx); err != nil {
+		return err
+	}
+	inOrder(u.hosts, u.broken, u.members)
+	pending := filter(u.hosts, u.pending)
+	if len(pending) > 0 && len(u.hosts) < 3 {
+		u.c.IO.Remark("with fewer than three hosts, requests may fail while a node restarts")
+	}
+	if err := each(pending, func(h *host) error { return u.stage(ctx, h) }); err != nil {
+		return err
+	}
+	return u.checkVersions(ctx, pending)
+}
+
+// gather connects to all hosts of one cluster.
+func (u *upgrade) gather(ctx context.Context) error {
+	named := u.c.Args().Present()
+	if err := u.connect(ctx, u.c.Args().Slice()); err != nil {
+		return err
+	}
+	if !named && u.login != nil {
+		u.connectKnown(ctx)
+		u.drop(func(h *host) bool { return h.clusterID == "" })
+	}
+	if len(u.hosts) == 0 {
+		return errors.New("no login leads to a node; name all hosts, as in `wasmatrix cluster upgrade root@a root@b root@c`")
+	}
+	for _, h := range u.hosts {
+		switch {
+		case h.clusterID == "" || h.binary == "":
+			return fmt.Errorf("%s has no node of a cluster; leave it out, and add it later with `wasmatrix cluster up`", h.target)
+		case h.clusterID != u.hosts[0].clusterID:
+			return twoClusters(u.hosts[0], h)
+		}
+	}
+	var err error
+	for _, h := range filter(u.hosts, (*host).member) {
+		if err = h.failed(h.ask(ctx, &u.members, "members")); err == nil {
+			break
+		}
+	}
+	if err != nil && len(u.hosts) > 1 {
+		return err
+	}
+	if !named && len(u.members) > 0 {
+		u.drop(func(h *host) bool { return h.pid == "" && h.disabled }) // as after `node remove`
+	}
+	if missing := unnamed(u.hosts, u.members); missing != "" {
+		return fmt.Errorf("the cluster also has %s; name all its hosts, as in `wasmatrix cluster upgrade root@a root@b root@c`. "+
+			"If a host is gone, replace it or run `wasmatrix node remove`", missing)
+	}
+	nameNodes(u.hosts, u.members)
+	return nil
+}
+
+// checkNodes allows one node that isn't ready, since an earlier run may have stopped there.
+func (u *upgrade) checkNodes(ctx context.Context) error {
+	var errs []error
+	for _, h := range u.hosts {
+		err := h.ready(ctx)
+		if h.pid == "" {
+			if err == nil {
+				return fmt.Errorf("%s: its node doesn't run as the unit wasmatrix; docs/upgrading.md has the steps by hand", h.target)
+			}
+			err = errors.New("it doesn't run")
+		}
+		if err != nil {
+			u.broken, errs = h, append(errs, fmt.Errorf("%s: the node isn't ready: %w", h.target, err))
+		}
+	}
+	if len(errs) > 1 {
+		return fmt.Errorf("%w\nrepair the cluster first: see `wasmatrix status`", errors.Join(errs...))
+	}
+	if u.broken != nil {
+		u.c.IO.Remark("%s; it comes first", errs[0])
+	}
+	return nil
+}
+
+// checkVersions runs the new binary on each host, and asks before a downgrade.
+func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
+	downgrade := ""
+	for _, h := range pending {
+		next, err := h.buildOf(ctx, stagedBinary)
+		if err != nil {
+			return h.failed(err)
+		}
+		if u.version = cmp.Or(u.version, next.version); u.version != next.version {
+			return fmt.Errorf("the binaries have the versions %s and %s; build them from the same commit", u.version, next.version)
+		}
+		now, err := h.buildOf(ctx, h.program())
+		if err != nil && h != u.broken {
+			return h.failed(err)
+		}
+		if next.before(now) {
+			downgrade = fmt.Sprintf("go back from version %s to the older %s, which may not understand newer data", now.version, u.version)
+		}
+	}
+	switch {
+	case downgrade == "":
+		return nil
+	case u.c.Bool("plan"):
+		u.c.IO.Remark("this would %s", downgrade)
+		return nil
+	}
+	return u.c.Confirm(downgrade)
+}
+
+// inOrder sorts hosts for their restarts. Voters precede agents, as a downgrade requires. With the
+// leader last, leadership changes only once.
+func inOrder(hosts []*host, broken *host, members []api.Member) {
+	rank := func(h *host) int {
+		if h == broken {
+			return -2
+		}
+		m, _ := h.in(members)
+		return map[string]int{"voter": -1, "leader": 1}[m.Role]
+	}
+	slices.SortStableFunc(hosts, func(a, b *host) int { return rank(a) - rank(b) })
+}
+
+// save copies a snapshot to this machine. The old version writes it, so that both can read it.
+func (u *upgrade) save(ctx context.Context) error {
+	if u.c.Bool("no-snapshot") {
+		return nil
+	}
+	path := u.c.String("snapshot")
+	if path == "" { // it has the cluster's keys, and the working directory may get committed or deployed
+		login, err := destination.SessionPath()
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(login), 0o700)
+		}
+		if err != nil {
+			return err
+		}
+		path = filepath.Join(filepath.Dir(login), time.Now().UTC().Format("before-upgrade-20060102-150405.snapshot"))
+	} else if _, err := os.Lstat(path); err == nil || path == "-" { // it may be from before an upgrade that has stopped
+		return fmt.Errorf("--snapshot %s: name a file that doesn't exist", path)
+	}
+	h := cmp.Or(find(u.hosts, func(h *host) bool { return h != u.broken && u.pending(h) }), u.hosts[len(u.hosts)-1])
+	u.say(h, "saving a snapshot")
+	file, err := localfile.Save(ctx, u.c.IO, path, func(ctx context.Context, file *localfile.Output) error {
+		return h.shell.Run(ctx, strings.NewReader(""), file, ownCommand, h.program(), h.dataDir, "operator", "snapshot", "save", "-")
+	})
+	if err != nil {
+		return h.failed(err)
+	}
+	u.snapshot = path
+	u.say(h, "saved %s on this machine as %s; it has the cluster's data and keys", output.Size(file.Size), path)
+	return nil
+}
+
+// replaceBinary installs the staged binary as $1, and keeps the program $2 if there is one. The
+// unit changes only if the install script has written it, and nobody has edited it since.
+const replaceBinary = `prefix=${1%/bin/wasmatrix} unit=/etc/systemd/system/wasmatrix.service
+	put() { cp "$1" "$2.new"; chmod 755 "$2.new"; sync "$2.new"; mv -f "$2.new" "$2"; }
+	if [ -n "$2" ]; then put "$2" "$1.previous"; fi
+	list=$prefix/share/wasmatrix/installed
+	if grep -qsx $unit "$list" && [ ! $unit -nt "$list" ] && [ -f ` + configFile + ` ]; then
+		` + install + `
+	else
+		put ` + stagedBinary + ` "$1"; echo kept
+	fi
+	` + restart
+
+// replace restarts a host with the new binary, while all other nodes are ready.
+func (u *upgrade) replace(ctx context.Context, h *host) error {
+	previous := ""
+	if h != u.broken {
+		if err := each(u.hosts, func(h *host) error { return h.await(ctx, u.c.Timeout, "") }); err != nil {
+			return err
+		}
+		if err := u.drain(ctx, h); err != nil {
+			return h.failed(err)
+		}
+		if h.running != h.source.sum {
+			previous = h.program()
+		}
+	}
+	u.say(h, "restarting with version %s", u.version)
+	path := h.binary
+	kept, err := h.shell.Output(ctx, replaceBinary, path, previous)
+	if err != nil {
+		return h.failed(err)
+	}
+	h.installed = h.source.sum
+	if kept != "" {
+		u.say(h, "replaced only %s, since its unit is from a package or your own; docs/upgrading.md lists changes of the unit", path)
+	}
+	if err := h.await(ctx, u.c.Timeout, h.pid); err != nil {
+		return h.failed(err)
+	}
+	if h.running != h.source.sum {
+		return fmt.Errorf("%s: its unit starts %s, and not %s", h.target, h.binary, path)
+	}
+	u.say(h, "ready")
+	return h.failed(h.ask(ctx, &u.members, "members"))
+}
+
+// drain moves the instances away. A node also does that when it stops, but has less time for it.
+func (u *upgrade) drain(ctx context.Context, h *host) error {
+	if m, _ := h.in(u.members); len(u.hosts) == 1 || m.State == "draining" { // another drain would end --until-resume
+		return nil
+	}
+	u.say(h, "moving its instances to other nodes")
+	err := h.ask(ctx, new(any), "node", "drain", h.name, "--timeout", u.c.Timeout.String())
+	if err != nil && ctx.Err() == nil {
+		err = u.c.Confirm(fmt.Sprintf("stop instances on node %s (%s)", h.name, err))
+	}
+	if err != nil {
+		return errors.Join(err, h.ask(context.WithoutCancel(ctx), new(any), "node", "resume", h.name))
+	}
+	return nil
+}
+
+// stopped adds to an error how to go on, and how to go back.
+func (u *upgrade) stopped(at *host, err error) error {
+	lines := []string{"to go on, repair the cause and run the command again, also with another --binary"}
+	changed := filter(u.hosts, func(h *host) bool { return h.installed == h.source.sum })
+	inOrder(changed, at, u.members)
+	if len(changed) > 0 {
+		lines = append(lines, "to go back, run it with --binary and the old version; or run these commands, one host at a time:")
+	}
+	for _, h := range changed {
+		lines = append(lines, fmt.Sprintf("  on %s: sudo mv %s.previous %[2]s && sudo systemctl restart wasmatrix", h.target, h.binary))
+	}
+	if u.snapshot != "" {
+		lines = append(lines, "the data from before this run is in "+u.snapshot)
+	}
+	return fmt.Errorf("%w\n%s\nthe upgrade has stopped at %s", err, strings.Join(lines, "\n"), at.target)
+}
