@@ -30,7 +30,7 @@ var _ net.Conn = (*process)(nil)
 
 func start(host Host, batch bool) (_ *process, err error) {
 	// With a lower log level, ssh doesn't say why a host refuses to forward.
-	options := []string{"-W", host.Addr, "-o", "ConnectTimeout=5", "-o", "LogLevel=INFO"}
+	options := []string{"-W", host.Addr, "-o", "ConnectTimeout=5", "-o", "ServerAliveInterval=5", "-o", "LogLevel=INFO"}
 	if batch {
 		options = append(options, "-o", "BatchMode=yes")
 	}
@@ -90,6 +90,8 @@ func (p *process) fail(err error) error {
 		return fmt.Errorf("%s (sshd must forward to %s: set AllowTcpForwarding to local)", said, p.host.Addr)
 	case strings.Contains(said, "open failed: connect failed"):
 		return fmt.Errorf("%s (no node listens at %s: see `systemctl status wasmatrix` there)", said, p.host.Addr)
+	case strings.Contains(said, "Session open refused by peer"): // a ControlMaster hides the reason
+		return fmt.Errorf("%s (no node listens at %s, or sshd doesn't forward to it)", said, p.host.Addr)
 	case hungUp:
 		return errors.New(said)
 	}
