@@ -20,7 +20,7 @@ import (
 func nodeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "node",
-		Usage:     "drain nodes for maintenance, resume or remove them, and revoke their certificates",
+		Usage:     "drain, resume, rebalance or remove nodes, and revoke their certificates",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -30,7 +30,7 @@ func nodeCommand() *cli.Command {
 				Description: "Each instance starts on another node before it stops on this one. Instances with --restart never\n" +
 					"aren't moved. The command then fails and names them, but the node remains drained.\n\n" +
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
-					"reboots, use --until-resume.",
+					"reboots, use --until-resume. The instances return when the drain has ended and the node is ready.",
 				Flags: client.Flags(&cli.BoolFlag{
 					Name: "until-resume", EnvVars: flags.Env("until-resume"),
 					Usage: "keep the node drained until it is resumed, also if it restarts",
@@ -44,6 +44,7 @@ func nodeCommand() *cli.Command {
 				Flags:     client.Flags(),
 				Action:    client.Action(resume),
 			},
+			rebalanceCommand(),
 			removeNodeCommand(),
 			{
 				Name:      "revoke",

@@ -52,6 +52,13 @@ func (b *board) provider(id string) *pb.CallRates {
 	return b.kept.Provider(id, time.Now())
 }
 
+// webSockets returns how many WebSockets are open, by route.
+func (b *board) webSockets() map[string]uint32 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.kept.WebSockets(time.Now())
+}
+
 // describe adds the traffic of HTTP routes to their descriptions.
 func (b *board) describe(routes []*pb.RouteStatus) {
 	b.mu.Lock()

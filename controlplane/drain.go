@@ -58,17 +58,18 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	return l.mover.moveAll(ctx, nodeID), nil
+	defer l.balancer.noteDrain()
+	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID)), nil
 }
 
-func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeResponse {
+func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance) *pb.DrainNodeResponse {
 	var (
 		mu   sync.Mutex // guards resp
 		resp = &pb.DrainNodeResponse{}
 		g    errgroup.Group
 	)
 	g.SetLimit(moveAtOnce)
-	for _, i := range mv.ledger.OnNode(nodeID) {
+	for _, i := range instances {
 		if !fact.Live(i.GetStatus()) {
 			continue
 		}
@@ -169,8 +170,8 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose
 	return call.Instance, nil
 }
 
-// compileOn has a node compile the module of a process while that still serves. If that fails, the
-// start there says why.
+// compileOn has a node compile the module of an instance while that still serves. If that fails,
+// the start there says why.
 func (mv *mover) compileOn(ctx context.Context, nodeID string, i *pb.Instance) {
 	m, _ := mv.nodes.member(nodeID)
 	conn := mv.peers.Conn(m.NodeID, m.RPCAddr)

@@ -91,6 +91,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.losses.watchLosses)
 	g.Go(l.mover.relocate)
 	g.Go(l.mover.followVoters)
+	g.Go(l.balancer.keepReturning)
 	g.Go(l.modules.maintainModules)
 	g.Go(l.starter.giveUpUnanswered)
 	g.Go(l.rollouts.noteCompleted)

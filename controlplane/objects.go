@@ -1,12 +1,12 @@
 package controlplane
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -64,18 +64,26 @@ func (mv *mover) settledWithObjects() map[string][]*pb.Instance {
 		}
 	}
 	starts := func(i *pb.Instance) bool { return i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING }
-	var newest []*pb.Release
 	if len(all) > 0 {
-		newest = mv.fsm.NewestReleases()
-	}
-	for name, named := range all {
-		deploys := func(r *pb.Release) bool { return r.GetApp() == fact.AppOf(name) && release.InProgress(r) }
-		u := mv.fsm.Update(name)
-		if u != nil && !updateEnded(u) || slices.ContainsFunc(named, starts) || slices.ContainsFunc(newest, deploys) {
-			delete(all, name)
-		}
+		deploys := mv.deploying()
+		maps.DeleteFunc(all, func(name string, named []*pb.Instance) bool {
+			return deploys(name) || slices.ContainsFunc(named, starts)
+		})
 	}
 	return all
+}
+
+// deploying returns a function that reports whether an update or a release may replace the
+// instances of a name.
+func (mv *mover) deploying() func(name string) bool {
+	apps, names := map[string]bool{}, map[string]bool{}
+	for _, r := range mv.fsm.NewestReleases() {
+		apps[r.GetApp()] = release.InProgress(r)
+	}
+	for _, u := range mv.fsm.Updates() {
+		names[u.GetName()] = !updateEnded(u)
+	}
+	return func(name string) bool { return names[name] || apps[fact.AppOf(name)] }
 }
 
 // moveToVoter moves one instance, if a host lacks one.
@@ -86,10 +94,7 @@ func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 			mv.nodes.isDraining(n) || gone(n) {
 			continue
 		}
-		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", func(now ledger.Now, count int) ([]ledger.Node, error) {
-			others := func(c placement.Candidate) bool { return c.NodeID != host }
-			return placement.Place(slices.DeleteFunc(mv.placer.candidates(now, i), others), i.GetSpec(), count)
-		})
+		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", mv.placer.only(i, host))
 		return err
 	}
 	return nil

@@ -23,6 +23,7 @@ type lead struct {
 	stopper   *stopper
 	losses    *lossWatch
 	mover     *mover
+	balancer  *balancer
 	replacer  *replacer
 	updater   *updater
 	rollouts  *rollouts
@@ -94,6 +95,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		usages: s.usages, usage: s.usage, metrics: s.metrics, log: log, tracer: s.cfg.Tracer, spareNodes: s.cfg.SpareNodes,
 		leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer, recovery: l.recovery, router: l.router,
 	}
+	l.balancer = &balancer{mover: l.mover}
 	l.replacer = &replacer{
 		term: t, nodes: nodes, ledger: s.ledger, plans: t.plans, log: log,
 		orders: l.orders, recovery: l.recovery, router: l.router, stopper: l.stopper,

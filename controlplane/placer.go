@@ -38,6 +38,14 @@ func (p *placer) choose(i *pb.Instance, except ...string) ledger.Choose {
 	}
 }
 
+// only returns a function that places an instance on one node, if that accepts it.
+func (p *placer) only(i *pb.Instance, nodeID string) ledger.Choose {
+	return func(now ledger.Now, count int) ([]ledger.Node, error) {
+		others := func(c placement.Candidate) bool { return c.NodeID != nodeID }
+		return placement.Place(slices.DeleteFunc(p.candidates(now, i), others), i.GetSpec(), count)
+	}
+}
+
 // unplaced adds an error code to the error of a placement. If a live node has not registered or not
 // answered yet, for example right after the cluster was founded, the caller should retry.
 func (p *placer) unplaced(err error) error {

@@ -83,9 +83,6 @@ func occupy(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) (nodeID string,
 func (o Outcome) vacate(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) {
 	o.stopped[i.GetInstanceId()] = true
 	if at := slices.IndexFunc(nodes, func(c Candidate) bool { return c.NodeID == i.GetNodeId() }); at >= 0 {
-		n := &nodes[at]
-		n.Instances--
-		n.Memory -= min(n.Memory, n.planned(i.GetSpec(), gauge.Peak(i)))
-		n.CPU -= min(n.CPU, uint64(i.GetSpec().GetCpuMillicores()))
+		nodes[at].remove(i.GetSpec(), gauge.Peak(i))
 	}
 }

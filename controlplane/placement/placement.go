@@ -89,6 +89,13 @@ func (c *Candidate) add(spec *pb.InstanceSpec) {
 	c.CPU += uint64(spec.GetCpuMillicores())
 }
 
+// remove frees what an instance takes on the node.
+func (c *Candidate) remove(spec *pb.InstanceSpec, peak uint64) {
+	c.Instances--
+	c.Memory -= min(c.Memory, c.planned(spec, peak))
+	c.CPU -= min(c.CPU, uint64(spec.GetCpuMillicores()))
+}
+
 // Spread returns how many live instances with the name of a spec each node has. During an update,
 // only those count that will remain: otherwise, the new ones could all end up on one node.
 func Spread(now ledger.Now, spec *pb.InstanceSpec) map[string]int {

@@ -28,12 +28,17 @@ type scene struct {
 // play runs a script, followed by the checks of a round.
 func play(t *testing.T, seed uint64, nodes int, script func(scene)) {
 	t.Helper()
+	playOn(t, &Sim{Seed: seed, Shape: chaos.Shape{Nodes: nodes}}, script)
+}
+
+func playOn(t *testing.T, s *Sim, script func(scene)) {
+	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	s := &Sim{Seed: seed, Shape: chaos.Shape{Nodes: nodes}, Dir: t.TempDir()}
+	s.Dir = t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		s.script = func(l *load) { script(scene{l, t, rand.New(rand.NewPCG(seed, 1))}) }
+		s.script = func(l *load) { script(scene{l, t, rand.New(rand.NewPCG(s.Seed, 1))}) }
 		if found, err := s.Run(t.Context()); err != nil || len(found) > 0 {
-			t.Errorf("seed %d: %v, %v", seed, found, err)
+			t.Errorf("seed %d: %v, %v", s.Seed, found, err)
 		}
 	})
 }
