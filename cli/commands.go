@@ -28,7 +28,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			agentCommand(build), clusterCommand(), initCommand(), devCommand(build), deployCommand(), appCommand(), execCommand(),
 			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(),
 			logsCommand(),
-			triggerCommand(), eventsCommand(), alertCommand(),
+			triggerCommand(), eventsCommand(), alertCommand(), dnsCommand(),
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
 			capabilityCommand(), providerCommand(), secretCommand(), sqlCommand(),

@@ -55,6 +55,9 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	}
 	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
+	if s.cfg.FlushDNS != nil {
+		s.cfg.FlushDNS(ctx)
+	}
 	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}

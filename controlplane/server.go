@@ -54,6 +54,8 @@ type Config struct {
 	ClaimsPath string
 	// Certificates returns the certificates for the host of a route; nil for none.
 	Certificates func(host string) []*pb.HostCertificate
+	// FlushDNS removes the addresses of drained nodes from DNS, or soon gives up; may be nil.
+	FlushDNS func(context.Context)
 	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
 	Warnings func() problem.List
 	// Reported returns the open problems that people were told of; may be nil.

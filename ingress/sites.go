@@ -29,6 +29,26 @@ func (s *Server) Hosts() (hosts []string, changed <-chan struct{}, ok bool) {
 	return slices.Compact(hosts), t.outdated, true
 }
 
+// PublicNames returns the sorted names that DNS should lead to the nodes: the hosts of routes, and
+// one wildcard for each domain of previews. ok is false until a leader has sent the routes.
+func (s *Server) PublicNames() (names []string, ok bool) {
+	t := s.table.Load()
+	if t == nil {
+		return nil, false
+	}
+	for _, r := range t.routes {
+		if host := r.route.GetHost(); host != "" && !fact.IsInternal(r.route) && !t.previews[host] {
+			names = append(names, host)
+		}
+	}
+	for _, pattern := range t.previewHosts {
+		_, domain, _ := strings.Cut(pattern, "*.")
+		names = append(names, "*."+domain)
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(n string) bool { return strings.HasSuffix("."+n, ".localhost") }), true
+}
+
 // Match returns the host of the routes that a name belongs to: the name itself, the nearest
 // wildcard such as *.example.com, or "".
 func (s *Server) Match(name string) string {

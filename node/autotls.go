@@ -32,7 +32,7 @@ func (n *node) openAutoTLS(ctx context.Context) (err error) {
 	}
 	cfg := autotls.Config{
 		Settings: n.cfg.ACME, Self: autotls.Node{ID: n.id, Name: n.cfg.NodeName, Addr: n.addr(n.cfg.RPCPort)},
-		Dir: filepath.Join(n.cfg.DataDir, "https"), PlainHTTP: n.plain != nil || n.public == nil, Sites: n.ingress,
+		Dir: filepath.Join(n.cfg.DataDir, "https"), PlainHTTP: n.plain != nil || n.public == nil, Sites: n.ingress, DNS: n.dns,
 		Keys:  n.replicas.Store(autotls.Provider, capability.DefaultQuota),
 		Leads: func() bool { _, self := n.replicas.Leader(); return self },
 		Nodes: n.nodesWithAutoTLS, Dial: n.peers.Conn, Event: n.agent.RecordEvent, Version: n.cfg.Version, Log: n.cfg.Log,

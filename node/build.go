@@ -79,6 +79,7 @@ func build(ctx context.Context, cfg Config) (n *node, err error) {
 		n.openProviders,
 		n.openAgent,
 		n.openIngress,
+		n.openDNS,
 		n.openAutoTLS,
 		n.openBackups,
 		n.openControlPlane,
@@ -309,6 +310,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		AdaptClone:  restore.AdaptClone,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
 		Links:    n.cluster.Links().Findings,
+		FlushDNS: n.dns.Flush,
 		Reported: func() problem.List { return n.alerts.Reported() },
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
 		Restoring: func() error { return n.operator.Restoring() }, SpareNodes: func() []string { return n.operator.SpareNodes() },
@@ -352,6 +354,7 @@ func (n *node) openServer(context.Context) error {
 	n.backups.Register(n.server)
 	n.blobs.Register(n.server)
 	pb.RegisterAlertServiceServer(n.server, n.alerts)
+	pb.RegisterDNSServiceServer(n.server, n.dns)
 	n.data = n.dataService()
 	n.data.Register(n.server)
 	n.operator = operator.New(operators, n.cluster, n.fsm, n.peers)

@@ -27,6 +27,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/ingress"
+	"github.com/wasmatrix/wasmatrix/ingress/autodns"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging"
@@ -83,6 +84,7 @@ type node struct {
 	server   *grpc.Server
 	web      *web.Server
 	ingress  *ingress.Server
+	dns      *autodns.Keeper
 	public   net.Listener    // for the ingress; nil without one
 	passed   *rpc.RaftStream // HTTP requests from other nodes
 
@@ -156,6 +158,7 @@ func (n *node) run(ctx context.Context) error {
 	if n.plain != nil {
 		parts.start("redirects", func(ctx context.Context) error { return n.ingress.RunRedirects(ctx, n.plain, n.cfg.IngressPort) })
 	}
+	parts.start("DNS records", n.dns.Run)
 	if n.issuer != nil {
 		parts.start("certificates", n.certificates.Run)
 		parts.start("issuer", n.issuer.Run)

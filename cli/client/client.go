@@ -38,6 +38,7 @@ type Client struct {
 	// The services of the node. They share conn.
 	Access       pb.AccessServiceClient
 	Alerts       pb.AlertServiceClient
+	DNS          pb.DNSServiceClient
 	Apps         pb.AppServiceClient
 	Restores     pb.RestoreServiceClient
 	Backups      pb.BackupServiceClient
@@ -146,6 +147,7 @@ func (c *Client) Dial(to destination.Destination) {
 	}}
 	c.Access = pb.NewAccessServiceClient(c.conn)
 	c.Alerts = pb.NewAlertServiceClient(c.conn)
+	c.DNS = pb.NewDNSServiceClient(c.conn)
 	c.Previews = pb.NewPreviewServiceClient(c.conn)
 	c.Apps = pb.NewAppServiceClient(c.conn)
 	c.Restores = pb.NewRestoreServiceClient(c.conn)

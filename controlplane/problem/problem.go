@@ -34,6 +34,7 @@ const (
 	Quota       = "quota"
 	Backup      = "backup"
 	Certificate = "certificate"
+	DNS         = "dns"
 	Provider    = "provider"
 	App         = "app"
 	Route       = "route"
@@ -48,8 +49,8 @@ const (
 
 // Kinds has all kinds, the more fundamental ones first.
 var Kinds = []string{
-	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, History, Certificate, Provider, App, Route, Instance,
-	Job, Schedule, Alarm, Alert, Unchecked,
+	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, History, DNS, Certificate, Provider, App, Route,
+	Instance, Job, Schedule, Alarm, Alert, Unchecked,
 }
 
 // mostOfKind limits the problems of one kind and level. One more stands for the rest.

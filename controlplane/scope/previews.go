@@ -95,7 +95,8 @@ func (apps Apps) withPreviewsAt(metadata *raftfsm.FSM, providerID string) Apps {
 func (apps Apps) CheckRealRelease(metadata *raftfsm.FSM, next, current *pb.Release, routed []*pb.Instance) error {
 	all := apps.WithPreviews(metadata)
 	foreign := slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool { return all.Own(i.GetSpec().GetApp()) })
-	return cmp.Or(apps.Check("the app", next.GetApp()), apps.CheckRelease(next, current, foreign))
+	return cmp.Or(apps.Check("the app", next.GetApp()), apps.CheckRelease(next, current, foreign),
+		apps.checkNames(metadata.DNS().GetZones(), next, current))
 }
 
 // ownInstance reports whether an instance belongs to the apps or their previews. The stopped

@@ -78,6 +78,9 @@ var doors = []door{
 	{name: "LogService/SearchLogs", who: "viewer operator admin agent:own voter token:own"},
 	{name: "LogService/ReadLogbook", who: "agent:own voter"},
 
+	{name: "DNSService/SetDNS", who: "admin voter"},
+	{name: "DNSService/RemoveDNS", who: "admin voter"},
+	{name: "DNSService/GetDNSStatus", who: "viewer operator admin voter"},
 	{name: "AlertService/AddAlert", who: "admin voter"},
 	{name: "AlertService/RemoveAlert", who: "admin voter"},
 	{name: "AlertService/TestAlerts", who: "admin voter"},

@@ -36,6 +36,8 @@ type attempt struct {
 	client  *acme.Client
 	account acme.Account
 	missed  string // the name of a node that has not got the challenge
+
+	published string // the answer that may be in DNS
 }
 
 // run makes the attempt and records its result. It returns only errOutdated.
@@ -43,6 +45,9 @@ func (a *attempt) run(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	before := a.record
+	if o := before.Order; o != nil && o.Method == byDNS {
+		a.published = o.Answer
+	}
 	err := a.obtain(limited)
 	switch {
 	case ctx.Err() != nil:
@@ -56,6 +61,7 @@ func (a *attempt) run(ctx context.Context) error {
 	case err != nil:
 		a.fail(err)
 	}
+	a.retract(ctx)
 	if unsaved := a.save(ctx); errors.Is(unsaved, errOutdated) {
 		return unsaved
 	} else if unsaved != nil && ctx.Err() == nil {
@@ -69,11 +75,11 @@ func (a *attempt) run(ctx context.Context) error {
 
 func (a *attempt) obtain(ctx context.Context) (err error) {
 	r, before := &a.record, a.record
-	r.Outages = streak{r.Outages.Count + 1, a.term.clock.now()}
+	r.Outages, r.DNS = streak{r.Outages.Count + 1, a.term.clock.now()}, a.term.cfg.DNS.Revision(r.Host)
 	if err := a.save(ctx); err != nil {
 		return err
 	}
-	if r.Order == nil && a.term.cfg.Sites.Match(r.Host) != r.Host {
+	if r.Order == nil && !isWildcard(r.Host) && a.term.cfg.Sites.Match(r.Host) != r.Host {
 		if err := a.term.allow(ctx, r.Host); err != nil {
 			return err
 		}
@@ -193,6 +199,10 @@ func (a *attempt) authorize(ctx context.Context, o acme.Order, prove bool) error
 
 // prove lets all nodes know the answer to a challenge, and then lets the authority ask for it.
 func (a *attempt) prove(ctx context.Context, authz acme.Authorization) error {
+	if isWildcard(a.record.Host) {
+		return a.proveByDNS(ctx, authz)
+	}
+	a.term.cfg.DNS.Await(ctx, a.record.Host)
 	o, at := *a.record.Order, -1
 	for _, method := range []string{o.Method, a.record.method(a.term.cfg.PlainHTTP), byHTTP, byTLS} {
 		if at = slices.IndexFunc(authz.Challenges, func(c acme.Challenge) bool { return c.Type == method }); at >= 0 {

@@ -45,6 +45,7 @@ type Config struct {
 	// Whether this node answers challenges in plain HTTP. If so, they are tried first.
 	PlainHTTP bool
 	Sites     Sites
+	DNS       DNS
 	// Keys are the replicated keys of [Provider]. They work while Leads reports true.
 	Keys  capability.KV
 	Leads func() bool

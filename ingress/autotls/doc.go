@@ -11,6 +11,6 @@
 //
 // The issuer measures time by the authority's clock, because the limits and the certificates do.
 //
-// The package doesn't change DNS, so it can't get wildcard certificates. Names below a wildcard
-// route get their own, when a client first asks for one that is allowed.
+// A wildcard gets a certificate if [DNS] can answer its challenge. Otherwise the names below it
+// get their own, when a client first asks for one that is allowed.
 package autotls

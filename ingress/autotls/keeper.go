@@ -107,10 +107,20 @@ func (k *Keeper) Certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 	}
 }
 
+// lookup returns the certificate of a name or of its wildcard, and what the issuer says about it.
 func (k *Keeper) lookup(name string) (*pair, *pb.HostCertificate, <-chan struct{}) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return k.pairs[name], k.list[name], k.changed
+	p, listed, wildcard := k.pairs[name], k.list[name], wildcardOf(name)
+	if listed == nil && k.list[wildcard].GetError() == "" { // after an error, the name may demand its own
+		listed = k.list[wildcard]
+	}
+	// The issuer renews only what it lists. Without a list, the certificate that lasts longer wins.
+	if w := k.pairs[wildcard]; w != nil &&
+		(p == nil || k.list[name] == nil && (k.list[wildcard] != nil || w.Leaf.NotAfter.After(p.Leaf.NotAfter))) {
+		p = w
+	}
+	return p, listed, k.changed
 }
 
 // ProveByTLS returns the certificate that answers a challenge on the port for HTTPS.
@@ -154,9 +164,14 @@ func (k *Keeper) Describe(host string) (all []*pb.HostCertificate) {
 	if !Certifiable(host) {
 		return nil
 	}
+	if shared := k.list[wildcardOf(host)]; shared != nil && k.list[host] == nil {
+		host = shared.GetHost()
+	} else if shared.GetError() != "" { // no route shows the wildcard of previews
+		all = append(all, shared)
+	}
 	listed := cmp.Or(k.list[host], &pb.HostCertificate{Host: host, State: statePending})
 	if time.Since(k.heard) < silence || listed.GetState() == stateFile {
-		return []*pb.HostCertificate{listed}
+		return append(all, listed)
 	}
 	stale := &pb.HostCertificate{
 		Host: host, State: stateFailed, Reason: reasonCluster,
@@ -179,7 +194,7 @@ func (k *Keeper) set(ctx context.Context, req *pb.SetCertificatesRequest) *pb.Se
 	arrived := map[string]*pair{}
 	for host, text := range req.GetPairs() {
 		p, err := parsePair(host, text)
-		if err != nil || !Certifiable(host) {
+		if err != nil || !Certifiable(strings.TrimPrefix(host, "*.")) {
 			k.cfg.Log.ErrorContext(ctx, "received an invalid certificate for HTTPS", "host", host, "err", err)
 			continue
 		}

@@ -15,15 +15,17 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// The types of challenges, on port 80 and on port 443.
+// The types of challenges, on port 80, on port 443 and in DNS.
 const (
 	byHTTP = acme.ChallengeTypeHTTP01
 	byTLS  = acme.ChallengeTypeTLSALPN01
+	byDNS  = acme.ChallengeTypeDNS01
 )
 
 // The values of [pb.HostCertificate.Reason]. docs/http.md explains them.
 const (
 	reasonDNS         = "dns"
+	reasonDNSService  = "dns_service"
 	reasonPort        = "port_closed"
 	reasonWrongServer = "wrong_server"
 	reasonRateLimit   = "rate_limit"
@@ -145,6 +147,9 @@ func unmet(host, method string, said acme.Problem) (p problem) {
 	switch {
 	case said.Type == acme.ProblemTypeCAA:
 		return refused(said)
+	case method == byDNS:
+		p = problemf(reasonDNS, "The authority can't find the TXT record for %s. Check that the service in `wasmatrix dns status` "+
+			"answers for the zone, or raise the option propagation of its URL.", host)
 	case said.Type == acme.ProblemTypeDNS || strings.Contains(words, "could not resolve"):
 		p = problemf(reasonDNS, "DNS has no usable address for %s. Add an A or AAAA record that points to this cluster.", host)
 	case said.Type == acme.ProblemTypeConnection || strings.Contains(words, "failed to connect"):

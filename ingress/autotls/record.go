@@ -55,6 +55,8 @@ type record struct {
 	Denied bool `json:"denied,omitempty"`
 	// The type of challenge to try next; empty for the default.
 	Method string `json:"method,omitempty"`
+	// The result of [DNS.Revision] at the last attempt.
+	DNS string `json:"dns,omitempty"`
 
 	// When the latest orders began, and when the latest certificates arrived, oldest first.
 	Ordered []time.Time `json:"ordered,omitempty"`

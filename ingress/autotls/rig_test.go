@@ -52,6 +52,13 @@ func (s sites) Get(_ context.Context, url string) (int, string, error) {
 	return status, body, nil
 }
 
+// noDNS is a cluster without access to its zones.
+type noDNS struct{ DNS }
+
+func (noDNS) Wildcards() []string           { return nil }
+func (noDNS) Revision(string) string        { return "" }
+func (noDNS) Await(context.Context, string) {}
+
 // world is one node's keeper with an authority and keys in memory. Issuers come and go.
 type world struct {
 	t         *testing.T
@@ -85,7 +92,7 @@ func newWorld(t *testing.T, routes sites) *world {
 		Settings: Settings{Email: "me@example.test", Authority: w.authority.URL, Ask: "/allowed"},
 		Self:     Node{ID: "n1"}, Dir: t.TempDir(), PlainHTTP: true, Sites: routes, Keys: keys, Leads: func() bool { return true },
 		Nodes: func() []Node { return []Node{{ID: "n1"}} }, Event: func(*pb.Event) {}, Log: slog.New(slog.DiscardHandler),
-		Dial: func(string, string) grpc.ClientConnInterface { return direct{keeper: w.keeper} },
+		Dial: func(string, string) grpc.ClientConnInterface { return direct{keeper: w.keeper} }, DNS: noDNS{},
 	}
 	if w.keeper, err = NewKeeper(w.cfg); err != nil {
 		t.Fatal(err)

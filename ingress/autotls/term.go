@@ -114,7 +114,7 @@ func (t *term) look(ctx context.Context, work *errgroup.Group, hosts []string) t
 	defer t.mu.Unlock()
 	defer t.publish()
 	now, next := t.clock.now(), lookEvery
-	ofRoutes, unused := t.sort(hosts)
+	ofRoutes, unused := t.sort(hosts, now)
 	start := func(r record, step func(*attempt, context.Context) error) {
 		if len(t.busy) >= atOnce {
 			return
@@ -130,6 +130,9 @@ func (t *term) look(ctx context.Context, work *errgroup.Group, hosts []string) t
 	used := newUsage(t.records, now)
 	for n, host := range t.wanted {
 		r := t.records[host]
+		if r.Problem.Text != "" && r.DNS != t.cfg.DNS.Revision(host) { // the new settings may be the repair
+			r.Failures.Last, r.Outages.Last = time.Time{}, time.Time{}
+		}
 		full, limit := used.holds(r, n >= ofRoutes)
 		switch due := r.due(now); {
 		case t.busy[host]:
@@ -155,15 +158,18 @@ func (t *term) look(ctx context.Context, work *errgroup.Group, hosts []string) t
 
 // sort decides which names are wanted. It returns how many of them, at the beginning, are the hosts
 // of routes, and the names of the records that are not wanted.
-func (t *term) sort(hosts []string) (ofRoutes int, unused []string) {
+func (t *term) sort(hosts []string, now time.Time) (ofRoutes int, unused []string) {
 	t.wanted, t.files = nil, nil
-	routed := map[string]bool{}
-	for _, host := range hosts {
+	routed, wildcards := map[string]bool{}, t.cfg.DNS.Wildcards()
+	covered := func(host string) bool {
+		return routed[wildcardOf(host)] && t.records[wildcardOf(host)].covers(t.records[host], now)
+	}
+	for n, host := range slices.Concat(wildcards, hosts) {
 		switch {
-		case !Certifiable(host):
+		case n >= len(wildcards) && !Certifiable(host):
 		case t.cfg.Sites.HasFile(host):
 			t.files = append(t.files, host)
-		default:
+		case !covered(host):
 			t.wanted, routed[host] = append(t.wanted, host), true
 			if _, ok := t.records[host]; !ok {
 				t.records[host] = record{Host: host}
@@ -174,7 +180,7 @@ func (t *term) sort(hosts []string) (ofRoutes int, unused []string) {
 	for _, host := range slices.Sorted(maps.Keys(t.records)) {
 		switch {
 		case routed[host]:
-		case !t.records[host].Denied && t.cfg.mayDemand(host) && !t.cfg.Sites.HasFile(host):
+		case !t.records[host].Denied && t.cfg.mayDemand(host) && !t.cfg.Sites.HasFile(host) && !covered(host):
 			t.wanted = append(t.wanted, host)
 		default:
 			unused = append(unused, host)

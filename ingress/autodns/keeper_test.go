@@ -1,0 +1,348 @@
+package autodns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+const (
+	shop    = "shop.example.test"
+	testURL = "rfc2136://key@127.0.0.1/example.test,other.test"
+	secret  = "c2VjcmV0"
+	subnet  = "192.0.2."
+)
+
+// memory is a DNS service that works in simulated time.
+type memory struct {
+	mu            sync.Mutex // also guards the worlds that use it
+	records       []zone.Record
+	reads, writes int
+	silent        string // a zone that doesn't answer
+}
+
+func (m *memory) locked(do func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do()
+}
+
+func (m *memory) List(ctx context.Context, in string) (all []zone.Record, _ error) {
+	var silent bool
+	if m.locked(func() { m.reads++; all, silent = slices.Clone(m.records), m.silent == in }); !silent {
+		return all, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (m *memory) Add(_ context.Context, _ string, r zone.Record) error {
+	m.locked(func() { m.writes++; m.records = applied(m.records, step{r, false}) })
+	return nil
+}
+
+func (m *memory) Remove(_ context.Context, _ string, r zone.Record) error {
+	m.locked(func() { m.writes++; m.records = applied(m.records, step{r, true}) })
+	return nil
+}
+
+func applied(all []zone.Record, s step) []zone.Record {
+	all = slices.DeleteFunc(slices.Clone(all), func(r zone.Record) bool { return r.Name == s.Name && r.Value == s.Value })
+	if s.TTL = zone.TTL; !s.remove {
+		all = append(all, s.Record)
+	}
+	return all
+}
+
+// world is a cluster with a keeper. The id of a node is the last number of its address.
+type world struct {
+	*memory
+	pb.DNSServiceClient
+
+	t      *testing.T
+	fsm    *raftfsm.FSM
+	keeper *Keeper
+	stop   func()
+
+	names   []string
+	dead    string // ids
+	deposed bool   // without knowing it
+}
+
+func newWorld(t *testing.T, service *memory, ids ...string) *world {
+	t.Helper()
+	w := &world{memory: service, t: t, fsm: raftfsm.New(), names: []string{shop}, stop: func() {}}
+	for _, id := range ids {
+		w.must(w.Apply(t.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
+			NodeId: id, Name: id, IngressUrl: "https://" + subnet + id + ":443", State: pb.NodeState_NODE_STATE_ACTIVE,
+		}}}}))
+	}
+	w.elect()
+	w.set()
+	return w
+}
+
+func simulate(t *testing.T, test func(*world)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { test(newWorld(t, &memory{}, "1", "2", "3")) })
+}
+
+// elect replaces the keeper by one that knows only the metadata.
+func (w *world) elect() {
+	w.stop()
+	k := New(Config{
+		Cluster: w, Metadata: w.fsm, Leader: w, Supports: func(string) error { return nil }, Log: slog.New(slog.DiscardHandler),
+		Names: func() (names []string, _ bool) {
+			w.locked(func() { names = slices.Clone(w.names) })
+			return names, names != nil
+		},
+	})
+	k.open = func(url, secret string) (*zone.Access, error) {
+		a, err := zone.Open(url, secret)
+		a.Service = w.memory
+		return a, err
+	}
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = k.Run(ctx) })
+	w.keeper, w.stop = k, func() { cancel(); running.Wait() }
+	w.t.Cleanup(w.stop)
+}
+
+func (*world) Leadership() cluster.Leadership { return cluster.Leadership{Self: true, Term: 1} }
+func (*world) HostAddrs(string) []netip.Addr  { return nil }
+func (*world) Barrier(context.Context) error  { return nil }
+
+func (w *world) Member(id string) (cluster.Member, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if strings.Contains(w.dead, id) {
+		return cluster.Member{State: "dead"}, true
+	}
+	return cluster.Member{State: "alive"}, true
+}
+
+func (w *world) VerifyLeader(context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.deposed {
+		return raft.ErrNotLeader
+	}
+	return nil
+}
+
+func (w *world) Apply(_ context.Context, cmd *pb.Command) error {
+	raw, err := proto.Marshal(cmd)
+	refused, _ := w.fsm.Apply(&raft.Log{Data: raw}).(error)
+	return errors.Join(err, refused)
+}
+
+func (w *world) GetDNSStatus(context.Context, *pb.GetDNSStatusRequest, ...grpc.CallOption) (*pb.GetDNSStatusResponse, error) {
+	return w.keeper.GetDNSStatus(w.t.Context(), nil)
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) set(adopt ...string) {
+	w.t.Helper()
+	_, err := w.keeper.SetDNS(w.t.Context(), &pb.SetDNSRequest{Url: testURL, Secret: secret, Adopt: adopt})
+	w.must(err)
+}
+
+func (w *world) remove(name string) error {
+	_, err := w.keeper.RemoveDNS(w.t.Context(), &pb.RemoveDNSRequest{Name: name})
+	return err
+}
+
+func (w *world) setDead(ids string) { w.locked(func() { w.dead = ids }) }
+
+func (w *world) setState(id string, state pb.NodeState) {
+	op := &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{NodeId: id, State: state}}
+	w.must(w.Apply(w.t.Context(), &pb.Command{Op: op}))
+	w.keeper.Flush(w.t.Context())
+}
+
+// after lets time pass, and checks which nodes the shop's records have.
+func (w *world) after(d time.Duration, want string) {
+	w.t.Helper()
+	time.Sleep(d)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if got := strings.ReplaceAll(strings.Join(values(newContent("", w.records).find(shop, "A")), ""), subnet, ""); got != want {
+		w.t.Fatalf("after %s, the records have the nodes %q, want %q", d, got, want)
+	}
+}
+
+func (w *world) calls() (reads, writes int) {
+	w.locked(func() { reads, writes, w.reads, w.writes = w.reads, w.writes, 0, 0 })
+	return reads, writes
+}
+
+func TestDeadNodeLeavesAndReturnsAfterProbation(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.after(0, "123")
+		w.setDead("1")
+		w.after(9*time.Second, "23")
+		w.setDead("")
+		w.after(25*time.Second, "23")
+		w.after(10*time.Second, "123")
+	})
+}
+
+func TestFlappingNodeChangesLittle(t *testing.T) {
+	for outage, most := range map[time.Duration]int{5 * time.Second: 0, 15 * time.Second: 3} {
+		simulate(t, func(w *world) {
+			w.calls()
+			for range 8 {
+				w.setDead("1")
+				time.Sleep(outage)
+				w.setDead("")
+				time.Sleep(45 * time.Second)
+			}
+			if _, writes := w.calls(); writes > most {
+				w.t.Errorf("outages of %s cause %d changes, want at most %d", outage, writes, most)
+			}
+		})
+	}
+}
+
+func TestNewLeaderWithoutRoutesRemovesOnlyTheDeadNode(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.names, w.dead = nil, "13" }) // gossip hasn't found node 3 yet
+		w.elect()
+		w.after(4*time.Second, "123")
+		w.setDead("1")
+		w.after(5*time.Second, "23")
+	})
+}
+
+func TestDeposedLeaderChangesNothingAndALateStepIsRepaired(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.deposed, w.dead = true, "23" })
+		w.after(time.Minute, "123")
+		w.locked(func() { w.deposed, w.dead = false, "" })
+		w.elect()
+		w.after(time.Second, "123")
+		w.must(w.Remove(w.t.Context(), "", zone.Record{Name: shop, Value: subnet + "2"}))
+		w.after(recheckAfter+time.Second, "123")
+	})
+}
+
+func TestDrainRemovesTheAddressAtOnceButNotTheLast(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.setState("1", pb.NodeState_NODE_STATE_DRAINING)
+		w.after(0, "23")
+		w.setState("1", pb.NodeState_NODE_STATE_LEFT)
+		w.setState("2", pb.NodeState_NODE_STATE_LEFT)
+		w.after(0, "3")
+		w.setState("3", pb.NodeState_NODE_STATE_LEFT)
+		w.after(time.Minute, "3")
+		w.setState("1", pb.NodeState_NODE_STATE_ACTIVE)
+		w.setState("2", pb.NodeState_NODE_STATE_ACTIVE)
+		w.after(5*time.Second, "12")
+	})
+}
+
+func TestSilentZoneHoldsUpNeitherADrainNorOtherZones(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.silent = "other.test" })
+		began := time.Now()
+		if w.setState("1", pb.NodeState_NODE_STATE_DRAINING); time.Since(began) > flushWithin {
+			w.t.Errorf("the drain has waited for %s", time.Since(began))
+		}
+		w.after(0, "23")
+		w.calls()
+		time.Sleep(5 * time.Minute)
+		status := w.keeper.Status()
+		if reads, _ := w.calls(); reads > 20 || !strings.Contains(status.GetError(), "other.test") {
+			w.t.Errorf("%d reads, and the status %v", reads, status)
+		}
+		w.locked(func() { w.silent = "" })
+		if time.Sleep(2 * time.Minute); w.keeper.Status().GetError() != "" {
+			w.t.Error("the error outlasts the outage")
+		}
+	})
+}
+
+func TestRestoredClusterTakesNamesOnlyWhenToldAndOnlyOnce(t *testing.T) {
+	simulate(t, func(w *world) {
+		byOldVersion := w.fsm.Metadata()
+		raftfsm.KeepCurrent(&pb.Metadata{}, byOldVersion)
+		if len(w.fsm.Backup().GetSettings())+len(byOldVersion.GetSettings()) > 0 {
+			w.t.Fatal("a restored cluster gets the settings")
+		}
+		restored := newWorld(w.t, w.memory, "7", "8")
+		w.after(time.Minute, "123")
+		restored.set("all")
+		if w.after(2*time.Minute, "78"); !w.keeper.Status().GetNames()[0].GetProblem() {
+			w.t.Error("the original reports no problem")
+		}
+		w.set(shop)
+		w.calls()
+		w.after(2*time.Minute, "123")
+		if _, writes := w.calls(); writes > 0 {
+			w.t.Errorf("the clusters fight with %d changes", writes)
+		}
+	})
+}
+
+func TestRecordsStayUntilTheirNameIsRemoved(t *testing.T) {
+	simulate(t, func(w *world) {
+		if w.remove(shop) == nil {
+			w.t.Error("a name with a route was removed")
+		}
+		w.must(w.remove(""))
+		if w.fsm.DNS().GetSecret() != "" {
+			w.t.Error("the secret stays")
+		}
+		w.locked(func() { w.names, w.dead = []string{}, "1" })
+		w.after(time.Minute, "123")
+		w.set()
+		w.after(10*time.Second, "23")
+		w.must(w.remove(shop))
+		time.Sleep(2 * time.Minute)
+		if all, _ := w.List(w.t.Context(), "example.test"); len(all) > 0 {
+			w.t.Errorf("the zone still has %v", all)
+		}
+	})
+}
+
+func TestOrdersWaitForTheNameServers(t *testing.T) {
+	simulate(t, func(w *world) {
+		ctx, began := w.t.Context(), time.Now()
+		w.locked(func() { w.names = []string{"*.elsewhere.test", "*.other.test", "other.test"} })
+		w.keeper.Await(ctx, "elsewhere.test")
+		w.keeper.Await(ctx, "other.test")
+		w.must(w.keeper.Prove(ctx, "*.other.test", "answer"))
+		all, _ := w.List(ctx, "other.test")
+		got := fmt.Sprint(time.Since(began).Truncate(5*time.Second), w.keeper.Wildcards(),
+			values(newContent("", all).find("_acme-challenge.other.test", "TXT")))
+		if want := "20s [*.other.test] [answer]"; got != want {
+			w.t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
