@@ -24,7 +24,8 @@ func (n *node) openBackups(context.Context) error {
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
-			Databases: from.databases, Module: from.module, Blob: from.blob, Now: n.replicas.Now, Log: n.cfg.Log,
+			Databases: from.databases, Module: from.module, Blob: from.blob, Erased: from.erased,
+			Now: n.replicas.Now, Log: n.cfg.Log,
 		},
 	})
 	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData, restorer.Feature)
@@ -88,6 +89,13 @@ func (b backupSources) blob(ctx context.Context, info *pb.BlobInfo) (io.ReadClos
 		return nil, err
 	}
 	return content, nil
+}
+
+func (b backupSources) erased() (last time.Time) {
+	if all := b.fsm.Erasures().GetAll(); len(all) > 0 {
+		last = all[len(all)-1].GetUntil().AsTime()
+	}
+	return last
 }
 
 func (b backupSources) databases() backup.Databases {

@@ -14,10 +14,18 @@ import (
 // newest is the time that asks for all entries.
 const newest = math.MaxInt64
 
-// chain is a base, followed by the increments that continue it.
+// chain is a base, followed by the rollups and increments that continue it.
 type chain []*entry
 
 func (c chain) head() *entry { return c[len(c)-1] }
+
+// checkpoint returns the last entry that is no increment.
+func (c chain) checkpoint() *entry {
+	for c.head().dir == logDir {
+		c = c[:len(c)-1]
+	}
+	return c.head()
+}
 
 // incomplete is the error for a backup that lacks the entries that are asked for.
 type incomplete struct{ error }
@@ -25,7 +33,7 @@ type incomplete struct{ error }
 // catalog is what has been listed of a backup.
 type catalog struct {
 	in         store.Store
-	bases      []*entry // sorted
+	bases      []*entry // with the rollups; sorted
 	log        []*entry // sorted; only those after some base
 	unfinished []*stream
 	spoiled    map[string]error // by path, the entries in which a reader has found damage
@@ -33,11 +41,13 @@ type catalog struct {
 
 func openCatalog(ctx context.Context, in store.Store) (*catalog, error) {
 	c := &catalog{in: in, spoiled: map[string]error{}}
-	for s, err := range streams(ctx, in, baseDir, "") {
-		if err != nil {
-			return nil, err
+	for _, dir := range []string{baseDir, rollupDir} {
+		for s, err := range streams(ctx, in, dir, "") {
+			if err != nil {
+				return nil, err
+			}
+			c.add(&c.bases, s)
 		}
-		c.add(&c.bases, s)
 	}
 	slices.SortFunc(c.bases, (*entry).compare)
 	return c, nil
@@ -80,9 +90,6 @@ func (c *catalog) last() *entry {
 	return nil
 }
 
-// errEarlier says that a chain leads to increments that were not listed.
-var errEarlier = errors.New("the chain begins earlier")
-
 // find returns the chain for a time. If it can, it ends with increments that began after that
 // time, because they have the last commits before it.
 func (c *catalog) find(ctx context.Context, at int64) (chain, error) {
@@ -90,52 +97,76 @@ func (c *catalog) find(ctx context.Context, at int64) (chain, error) {
 	if len(bases) == 0 && len(c.bases) > 0 {
 		return nil, incomplete{fmt.Errorf("it reaches back only to %s", moment(c.bases[0].ended))}
 	}
-	for _, b := range slices.Backward(bases) {
-		if err := c.listLog(ctx, b.number, at); err != nil {
-			return nil, err
+	if len(bases) == 0 {
+		return nil, cmp.Or[error](c.listLog(ctx, 0, at), // so that a writer knows the last number
+			incomplete{errors.New("it has no complete base; `wasmatrix backup status` tells whether one is being written")})
+	}
+	head := bases[len(bases)-1]
+	if err := c.listLog(ctx, head.number, at); err != nil {
+		return nil, err
+	}
+	for _, e := range c.log {
+		if e.began <= at && e.compare(head) > 0 {
+			head = e
 		}
-		head := bases[len(bases)-1]
-		for _, e := range c.log {
-			if e.began <= at && e.compare(head) > 0 {
-				head = e
-			}
-		}
-		if n := len(c.log); n > 0 && c.log[n-1].began > at {
-			if found, err := c.trace(c.log[n-1], bases, b.number); err == nil {
-				return found, nil
-			}
-		}
-		if found, err := c.trace(head, bases, b.number); !errors.Is(err, errEarlier) {
+	}
+	if n := len(c.log); n > 0 && c.log[n-1].began > at {
+		found, err := c.trace(ctx, c.log[n-1], bases)
+		if _, broken := errors.AsType[incomplete](err); !broken {
 			return found, err
 		}
 	}
-	if err := c.listLog(ctx, 0, at); err != nil { // so that a writer knows the last number
-		return nil, err
-	}
-	return nil, incomplete{errors.New("it has no complete base; `wasmatrix backup status` tells whether one is being written")}
+	return c.trace(ctx, head, bases)
 }
 
-// trace follows the parents of an entry to a base. The log was listed from a number on.
-func (c *catalog) trace(e *entry, bases []*entry, listed uint64) (found chain, _ error) {
-	byID := map[string]*entry{}
-	for _, one := range slices.Concat(c.log, bases) {
-		if one.sound || byID[one.id] == nil {
-			byID[one.id] = one
+// trace follows the parents of an entry to a base. The log was listed from the last checkpoint on.
+func (c *catalog) trace(ctx context.Context, e *entry, bases []*entry) (found chain, _ error) {
+	byID, listed := map[string]*entry{}, bases[len(bases)-1].number
+	usable := func(id string) bool { return byID[id] != nil && byID[id].sound }
+	learn := func(all []*entry) {
+		for _, one := range all {
+			if byID[one.id] == nil || one.sound && !usable(one.id) {
+				byID[one.id] = one
+			}
 		}
 	}
-	for e = byID[e.id]; ; e = byID[e.parentID()] {
+	learn(slices.Concat(bases, c.log))
+	for id, number := e.id, e.number; ; id, number = e.parentID(), e.parentNumber() {
+		if !usable(id) && number <= listed && number > bases[0].number {
+			listed = bases[slices.IndexFunc(bases, func(b *entry) bool { return b.number >= number })-1].number
+			more, err := c.listBetween(ctx, listed, number)
+			if err != nil {
+				return nil, err
+			}
+			learn(more)
+		}
+		if e = byID[id]; e == nil {
+			return nil, c.broken(number, fmt.Errorf("its entry %s is missing", id))
+		}
 		switch found = append(found, e); {
 		case !e.sound:
-			return nil, c.broken(e.number, cmp.Or(c.spoiled[e.path()], fmt.Errorf("a part of %s is missing", e.path())))
+			return nil, c.broken(number, cmp.Or(c.spoiled[e.path()], fmt.Errorf("a part of %s is missing", e.path())))
 		case e.dir == baseDir:
 			slices.Reverse(found)
 			return found, nil
-		case e.number <= listed:
-			return nil, errEarlier
-		case byID[e.parentID()] == nil:
-			return nil, c.broken(e.number-1, fmt.Errorf("its entry %s is missing", e.parentID()))
 		}
 	}
+}
+
+// listBetween adds the increments with a range of numbers to the log, and returns them.
+func (c *catalog) listBetween(ctx context.Context, first, last uint64) (more []*entry, _ error) {
+	end := fmt.Sprintf(numberFormat, last+1)
+	for s, err := range streams(ctx, c.in, logDir, fmt.Sprintf(numberFormat, first)) {
+		if err != nil {
+			return nil, err
+		}
+		if s.id >= end {
+			break
+		}
+		c.add(&more, s)
+	}
+	c.log = slices.SortedFunc(slices.Values(slices.Concat(more, c.log)), (*entry).compare)
+	return more, nil
 }
 
 // broken returns the error for a chain that lacks an entry. It names the last time before that one.
@@ -144,7 +175,7 @@ func (c *catalog) broken(number uint64, why error) error {
 	for _, e := range slices.Concat(c.bases, c.log) {
 		switch {
 		case e.number >= number || !e.sound:
-		case e.dir == baseDir:
+		case e.dir != logDir:
 			last = max(last, e.ended)
 		default:
 			last = max(last, e.began)

@@ -11,17 +11,13 @@ import (
 )
 
 const (
-	// A new base is due when the increments are larger than the last one and than leastGrowth, or
-	// when that base is a day old and something changes. A restore then reads at most about twice
-	// the data.
-	leastGrowth = 64 << 20
 	// tidyEvery is how often the storage is checked and pruned. An idle cluster sends nothing else.
 	tidyEvery = calendar.Hour
 	// choreAgain is how long a failed chore waits. A new base sends all data again.
 	choreAgain = 15 * time.Minute
 )
 
-// chores is the work beside the increments, which must not delay them: new bases, checking and
+// chores is the work beside the increments, which must not delay them: checkpoints, checking and
 // pruning. One chore runs at a time.
 type chores struct {
 	cancel context.CancelFunc // nil while none runs
@@ -65,45 +61,14 @@ func (w *writer) collect(ctx context.Context) {
 
 func (w *writer) idle() bool { return w.cancel == nil && w.now().Sub(w.failedAt) >= choreAgain }
 
-func (w *writer) baseDue() bool {
-	return w.idle() && (w.logBytes > max(w.baseBytes, leastGrowth) || w.now().Sub(time.Unix(0, w.base.ended)) >= day)
-}
-
-// rebase writes a base that can stand in for an increment, from the same keys. It closes them.
-func (w *writer) rebase(ctx context.Context, e entry, keys KeyView) {
-	snapshot, replaced := w.metadata.snapshot, w.logBytes
-	w.start(ctx, func(ctx context.Context) func() error {
-		if keys != nil {
-			defer keys.Close()
-		}
-		u := w.to.upload(ctx, baseDir, e.streamID())
-		lacks, err := w.writeBase(u, &entry{}, snapshot, keys)
-		if err == nil {
-			err = errors.Join(leftOut(lacks.databases)...) // the chain still has these databases
-		}
-		e.newest = w.newestWrite(keys)
-		if e.ended = w.now().UnixNano(); err == nil {
-			err = w.complete(u, e.streamTrailer())
-		}
-		return func() error {
-			if err != nil {
-				w.shelf = nil
-				return fmt.Errorf("write a new base: %w", err)
-			}
-			w.base, w.baseBytes, w.logBytes, w.tidied = &e, u.size, w.logBytes-replaced, time.Time{}
-			return nil
-		}
-	})
-}
-
 // tidy checks that the storage still has the backup, and prunes it, if that is due.
 func (w *writer) tidy(ctx context.Context) {
 	if !w.idle() || w.now().Sub(w.tidied) < tidyEvery {
 		return
 	}
-	head := *w.head
+	head, before := *w.head, w.left
 	w.start(ctx, func(ctx context.Context) func() error {
-		c, err := w.check(ctx, &head)
+		c, found, err := w.check(ctx, &head)
 		if err != nil {
 			return func() error { // the survey begins a new chain, or says why it can't
 				w.cfg.Log.WarnContext(ctx, "the backup has failed its check; looking at it again", "err", err)
@@ -111,8 +76,10 @@ func (w *writer) tidy(ctx context.Context) {
 				return nil
 			}
 		}
-		left, err := w.prune(ctx, c)
+		left, err := w.prune(ctx, c, before)
 		return func() error {
+			stored := checkpointsOf(found)
+			w.patched = stored.patched || stored.last.number != w.last.number
 			if err == nil {
 				err = w.tidyModules(ctx, left)
 			}
@@ -126,22 +93,22 @@ func (w *writer) tidy(ctx context.Context) {
 
 // check returns an error unless the directory is this writer's, and has a chain that reaches an
 // entry.
-func (w *writer) check(ctx context.Context, head *entry) (*catalog, error) {
+func (w *writer) check(ctx context.Context, head *entry) (*catalog, chain, error) {
 	if err := w.holds(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	c, err := w.openCatalog(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	found, err := c.find(ctx, newest)
 	if err == nil && found.head().compare(head) < 0 {
 		err = errors.New("its newest entries are missing")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("check %s: %w", w.to.URL(), err)
+		return nil, nil, fmt.Errorf("check %s: %w", w.to.URL(), err)
 	}
-	return c, nil
+	return c, found, nil
 }
 
 func (w *writer) tidyModules(ctx context.Context, left inventory) error {

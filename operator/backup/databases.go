@@ -105,6 +105,16 @@ func (w *writer) writeChanges(u *upload, e *entry, r *round) (lacking, error) {
 	return lacks, nil
 }
 
+// writeAllChanges adds the changes of the databases to a rollup, which may leave out none.
+func (w *writer) writeAllChanges(u *upload, since position) error {
+	all := w.cfg.Databases()
+	if all == nil {
+		return nil
+	}
+	_, failed, err := all.Changes(u.ctx, replica.Mark{Founding: since.founding, Index: since.databases}, nil, u.databases)
+	return errors.Join(append(leftOut(failed), err)...)
+}
+
 // writeDatabases adds the replayed databases to a snapshot file. A damaged one becomes an omission.
 func writeDatabases(to *snapshotfile.Writer, from *history.Replay) error {
 	buffer := make([]byte, pieceBytes)

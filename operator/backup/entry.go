@@ -17,6 +17,7 @@ import (
 // The directories of a backup.
 const (
 	baseDir   = "base"
+	rollupDir = "rollup"
 	logDir    = "log"
 	moduleDir = "modules"
 	unusedDir = "unused"
@@ -88,18 +89,20 @@ func (s *stream) size() (bytes int64) {
 	return bytes
 }
 
-// entry is a base or an increment, as the names of its objects describe it. A base that is written
-// beside an increment has the same description, and can stand in for it and all earlier ones.
+// entry is a base, a rollup or an increment, as the names of its objects describe it. A checkpoint
+// that is written beside an increment has the same id, and can stand in for it and earlier ones.
 type entry struct {
 	*stream
 
-	number uint64 // one more than its parent's
+	number uint64 // one more than the previous increment's
 	began  int64  // in Unix nanoseconds; the entry has all that was committed before
 	ended  int64  // it has nothing that was committed later
 	parent int64  // when the parent began; 0 for a base that begins a chain
 	term   uint64 // of the leader that wrote it
 	lacks  uint64 // how many databases are missing
 	newest int64  // the time of the last write that it or an earlier entry has
+	// skipped is how many increments lie between a rollup and its parent.
+	skipped uint64
 	// untimed is set for an entry of data format 3. It knows neither newest, nor when keys were
 	// written.
 	untimed bool
@@ -126,6 +129,7 @@ func (e *entry) settled() bool { return e.newest <= e.whole() }
 
 const (
 	trailerMark   = "end"
+	skippedMark   = "-over-"
 	numberFormat  = "%012d"
 	idFormat      = numberFormat + "-%d"
 	trailerFormat = trailerMark + "-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x"
@@ -136,8 +140,12 @@ const (
 func (e *entry) streamID() string { return fmt.Sprintf(idFormat, e.number, e.began) }
 
 func (e *entry) streamTrailer() string {
-	return fmt.Sprintf(trailerFormat, e.ended, e.parent, e.term, e.lacks, e.keys, e.founding, e.databases, e.caughtUp,
+	trailer := fmt.Sprintf(trailerFormat, e.ended, e.parent, e.term, e.lacks, e.keys, e.founding, e.databases, e.caughtUp,
 		e.keysMark.Founding, e.keysMark.Index, e.keysCaughtUp, e.newest)
+	if e.skipped > 0 {
+		trailer += fmt.Sprintf("%s%x", skippedMark, e.skipped)
+	}
+	return trailer
 }
 
 // entryOf returns the entry in a stream, or nil if the stream is unfinished.
@@ -151,6 +159,11 @@ func entryOf(s *stream) *entry {
 	} else if err != nil {
 		return nil
 	}
+	if _, digits, found := strings.Cut(s.trailer, skippedMark); found {
+		if e.skipped, err = strconv.ParseUint(digits, 16, 64); err != nil || e.skipped >= e.number {
+			return nil
+		}
+	}
 	return e
 }
 
@@ -160,7 +173,9 @@ func (e *entry) compare(other *entry) int {
 	return cmp.Or(cmp.Compare(e.number, other.number), cmp.Compare(e.term, other.term), cmp.Compare(e.began, other.began))
 }
 
-func (e *entry) parentID() string { return fmt.Sprintf(idFormat, e.number-1, e.parent) }
+func (e *entry) parentNumber() uint64 { return e.number - 1 - e.skipped }
+
+func (e *entry) parentID() string { return fmt.Sprintf(idFormat, e.parentNumber(), e.parent) }
 
 // splitID returns the two halves of the id of a stream, or of the name of a mark in unusedDir.
 func splitID(id string) (name string, at time.Time, ok bool) {

@@ -34,8 +34,7 @@ type KeyView interface {
 
 // writeKeyChanges adds the writes since an entry's position, or all keys if the view can't tell
 // them. It advances the position.
-func (w *writer) writeKeyChanges(u *upload, e *entry, keys KeyView) error {
-	add := func(k replica.Key) error { return cmp.Or(w.blobs.need(k, e.keysCaughtUp), u.key(k)) }
+func writeKeyChanges(u *upload, e *entry, keys KeyView, add func(replica.Key) error) error {
 	if e.keysMark == (replica.Mark{}) && e.keys == 0 { // the group was founded meanwhile
 		e.keysMark.Founding = keys.Mark().Founding
 	}

@@ -42,9 +42,9 @@ func (c *catalog) findMoment(ctx context.Context, at int64, trim bool) (_ chain,
 		return found, at, err
 	}
 	switch until = found.head().began; {
-	case at <= until, max(found[0].newest, found.head().newest) <= until:
+	case at <= until, max(found.checkpoint().newest, found.head().newest) <= until:
 		return found, at, nil
-	case found[0].newest <= until:
+	case found.checkpoint().newest <= until:
 		return found, until, nil
 	}
 	earlier, err := c.find(ctx, until) // the images of a base can't go back
@@ -109,7 +109,7 @@ func (r *reader) wantsBlob(k *pb.BackupKey) bool {
 // has nothing before earliest.
 func (r *reader) judge(replayed chain, until, earliest int64) {
 	head := replayed.head()
-	last := max(head.newest, replayed[0].newest)
+	last := max(head.newest, replayed.checkpoint().newest)
 	if head.untimed {
 		last = r.databases.Newest().UnixNano()
 	}

@@ -48,6 +48,8 @@ type Sources struct {
 	Module func(hash string) (io.ReadCloser, error)
 	// Blob opens the content of a blob with an ETag and a size.
 	Blob func(context.Context, *pb.BlobInfo) (io.ReadCloser, error)
+	// Erased returns when a history was last erased, or the zero time.
+	Erased func() time.Time
 	// Now is the clock of the histories.
 	Now func() time.Time
 	Log *slog.Logger

@@ -38,12 +38,15 @@ type world struct {
 	clock    *time.Time
 	w        *writer
 
-	commits uint64
-	module  string
-	ballast int    // random bytes that follow the count in the key
-	behind  error  // why the node has no current copy of the databases
-	rotten  string // the database that can't be read
-	reads   int    // how often that was tried
+	commits   uint64
+	module    string
+	ballast   int    // random bytes that follow the count in the key
+	behind    error  // why the node has no current copy of the databases
+	rotten    string // the database that can't be read
+	forgotten uint64 // the history begins after this commit
+	erased    time.Time
+	archive   int // random bytes in a further database, which never changes
+	reads     int // how often that was tried
 }
 
 var start = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -94,7 +97,8 @@ func (c *world) leader(term uint64) *writer {
 	w, err := newWriter(Sources{
 		Leads: func(context.Context) error { return nil }, Changed: func() <-chan struct{} { return changed },
 		Snapshot: c.snapshot, Keys: func(context.Context) (KeyView, error) { return c.view(), nil }, Module: c.open,
-		Databases: func() Databases { return c }, Log: slog.New(slog.DiscardHandler),
+		Databases: func() Databases { return c }, Erased: func() time.Time { return c.erased },
+		Log: slog.New(slog.DiscardHandler),
 	}, job{term, c.settings}, func(_ context.Context, edit func(*pb.BackupClaims)) (*pb.BackupClaims, error) {
 		edit(c.settings.GetClaims())
 		return proto.CloneOf(c.settings.GetClaims()), nil
@@ -121,13 +125,17 @@ func (c *world) open(hash string) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(c.module)), nil
 }
 
+func random(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.Read(b)
+	return b
+}
+
 // counter is a view of one key.
 type counter kv.Key
 
 func (c *world) view() counter {
-	ballast := make([]byte, c.ballast)
-	_, _ = rand.Read(ballast)
-	value := fmt.Appendf(nil, "%d %s", c.commits, ballast)
+	value := fmt.Appendf(nil, "%d %s", c.commits, random(c.ballast))
 	return counter{Provider: "kv", Bucket: "b", Name: "n", Revision: 1 + c.commits, Value: value}
 }
 
@@ -153,14 +161,17 @@ type text struct {
 	err     error
 }
 
-func (t text) Size() int64 { return pages.BlockSize }
+func (t text) Size() int64 { return max(int64(len(t.content)), pages.BlockSize) }
 
-func (t text) ReadBlock(_ uint32, _ int, to []byte) error {
-	clear(to[copy(to, t.content):])
+func (t text) ReadBlock(n uint32, _ int, to []byte) error {
+	clear(to[copy(to, t.content[n*pages.BlockSize:]):])
 	return t.err
 }
 
 func (c *world) Images(ctx context.Context, add func([]byte) error) (replica.Mark, replica.Lacking, error) {
+	if c.archive > 0 {
+		return c.export(ctx, add, "archive", "blog", "shop")
+	}
 	return c.export(ctx, add, "blog", "shop")
 }
 
@@ -168,6 +179,9 @@ func (c *world) Images(ctx context.Context, add func([]byte) error) (replica.Mar
 func (c *world) Changes(
 	ctx context.Context, after replica.Mark, lacked []history.Key, add func([]byte) error,
 ) (replica.Mark, replica.Lacking, error) {
+	if after.Index < c.forgotten {
+		return replica.Mark{}, nil, history.ErrHole
+	}
 	var names []string
 	for _, k := range lacked {
 		names = append(names, k.Name)
@@ -185,6 +199,9 @@ func (c *world) export(ctx context.Context, add func([]byte) error, names ...str
 	packer, failed := history.Packer{Add: add}, replica.Lacking{}
 	for _, name := range names {
 		k, content := history.Key{Provider: "sql", Name: name}, text{content: fmt.Sprint(c.commits)}
+		if name == "archive" {
+			content.content = string(random(c.archive))
+		}
 		sum, _ := pages.Sum(content)
 		if name == c.rotten {
 			content.err, c.reads = errors.New("it is rotten"), c.reads+1

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -30,9 +31,7 @@ type writer struct {
 	shelf *shelf
 	head  *entry // nil if the next entry must be a base
 	next  uint64 // the number of the next entry
-	base  *entry // the newest one
-	// The sizes of that base and of the increments after it.
-	baseBytes, logBytes int64
+	checkpoints
 
 	metadata metadata
 	written  [sha256.Size]byte // the sum of the metadata in head
@@ -77,7 +76,7 @@ func (w *writer) catchUp(ctx context.Context) error {
 	if err := w.write(ctx, r); err != nil {
 		return err
 	}
-	if w.head == w.base && !w.settled { // its parts are from different moments
+	if w.head == w.last && !w.settled { // its parts are from different moments
 		r = &round{began: w.now()}
 		if err := w.write(ctx, r); err != nil {
 			return err
@@ -164,11 +163,7 @@ func (w *writer) survey(ctx context.Context) error {
 		return nil
 	}
 	if head := found.head(); head.number+1 == w.next && head.lacks == 0 && slices.Contains(ours.GetBegan(), head.began) {
-		w.head, w.base, w.baseBytes, w.logBytes, w.lacking = head, found[0], found[0].size(), 0, lacking{}
-		w.settled = head.settled()
-		for _, e := range found[1:] {
-			w.logBytes += e.size()
-		}
+		w.head, w.checkpoints, w.lacking, w.settled = head, checkpointsOf(found), lacking{}, head.settled()
 	}
 	return nil
 }
@@ -218,7 +213,7 @@ func (w *writer) increment(ctx context.Context, r *round) error {
 		err = writeMetadata(u, w.metadata.snapshot)
 	}
 	if err == nil && r.keys != nil {
-		err = w.writeKeyChanges(u, e, r.keys)
+		err = writeKeyChanges(u, e, r.keys, func(k replica.Key) error { return cmp.Or(w.blobs.need(k, e.keysCaughtUp), u.key(k)) })
 	}
 	if r.errKeys == nil {
 		e.keysCaughtUp = e.began
@@ -227,15 +222,20 @@ func (w *writer) increment(ctx context.Context, r *round) error {
 		e.newest = max(min(e.newest, e.began), w.newestWrite(r.keys))
 	}
 	w.blobs.copy(ctx)
-	if err == nil && u.empty() && (w.settled || !e.settled()) { // an empty entry says that nothing has followed
-		w.head.position, w.lacking = e.position, lacks
+	due := func() bool {
+		return len(r.leftOut) == 0 && w.checkpointDue(w.head.number != w.last.number) && w.blobs.done()
+	}
+	if err == nil && u.empty() && !due() && (w.settled || !e.settled()) { // an empty entry says that nothing has followed
+		if w.head.position, w.lacking = e.position, lacks; w.head.number == w.last.number {
+			w.last.position = e.position // the history may forget the earlier one
+		}
 		return nil
 	}
 	if err := w.finish(u, e, lacks, err); err != nil {
 		return err
 	}
-	if w.logBytes += u.size; len(r.leftOut) == 0 && w.baseDue() && w.blobs.done() {
-		w.rebase(ctx, *e, r.keys)
+	if w.logBytes += u.size; due() {
+		w.checkpoint(ctx, *e, r.keys)
 		r.keys = nil
 	}
 	return nil
@@ -259,7 +259,7 @@ func (w *writer) begin(ctx context.Context, r *round) error {
 		return err
 	}
 	r.leftOut = append(r.leftOut, leftOut(lacks.databases)...)
-	w.base, w.baseBytes, w.logBytes, w.tidied = e, u.size, 0, time.Time{}
+	w.checkpoints, w.tidied = checkpoints{base: e, last: e, baseBytes: u.size}, time.Time{}
 	return nil
 }
 
