@@ -21,11 +21,11 @@ import (
 func (n *node) openBackups(context.Context) error {
 	from := backupSources{n.cfg.NodeName, n.cfg.Version, n.cluster, n.fsm, n.store, n.replicas, n.databases, n.blobs}
 	n.backups = backup.New(backup.Config{
-		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
+		NodeName: n.cfg.NodeName, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
 			Databases: from.databases, Module: from.module, Blob: from.blob, Erased: from.erased,
-			Now: n.replicas.Now, Log: n.cfg.Log,
+			Now: n.replicas.Now, Log: n.cfg.Log, DataDir: n.cfg.DataDir,
 		},
 	})
 	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData, restorer.Feature)

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -78,6 +79,8 @@ type Config struct {
 	// tokens from there, and leaves a copy at [BootstrapPath] for its caller to restore. The node
 	// closes it.
 	Snapshot io.ReadCloser
+	// The contents of blobs that Snapshot leaves out; nil for none.
+	SnapshotContents snapshotfile.Source
 	// The cluster's name if this node founds it; empty for the default.
 	ClusterName string
 	// How many Raft voters the cluster has while this node leads; an odd number.

@@ -196,7 +196,7 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 		}
 	}
 	from.Scratch = node.BootstrapPath(cfg.DataDir) + ".parts" // the directory for temporary files may be in memory
-	if cfg.Snapshot, err = snapshot.OpenForBootstrap(s.Context.Context, from); err != nil {
+	if cfg.Snapshot, cfg.SnapshotContents, err = snapshot.OpenForBootstrap(s.Context.Context, from); err != nil {
 		return fmt.Errorf("--bootstrap-from: %w", err)
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -77,11 +78,14 @@ func (s Source) isBackup() bool { return store.IsURL(s.Name) }
 
 // query returns the query for the source's backup. It checks what it can without the storage.
 func (s Source) query() (q backup.Query, err error) {
-	q = backup.Query{Storage: s.Storage(), At: s.At, Database: s.Database, Complete: s.Complete, Blobs: s.Blobs, Once: s.once}
+	q = backup.Query{
+		Storage: s.Storage(), At: s.At, Database: s.Database, Complete: s.Complete, Blobs: s.Blobs, Once: s.once,
+		NoContents: s.noContents,
+	}
 	if _, err := store.Open(q.Storage); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	if q.Keys, err = Identities(s.Key); err != nil {
+	if q.Keys, err = s.identities(); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "open %s: %w", s.Name, err)
 	}
 	if time.Until(s.At) > time.Minute { // clocks differ a little
@@ -157,15 +161,15 @@ func streamBackup(ctx context.Context, s Source) (io.ReadCloser, error) {
 	}{content, stream}, nil
 }
 
-// OpenForBootstrap returns the stream of [OpenMetadata]. It leaves the download of a backup to the
-// first read, so that checking a node's settings doesn't wait for that.
-func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, error) {
-	if !s.isBackup() {
-		_, stream, err := OpenMetadata(ctx, s)
-		return stream, err
+// OpenForBootstrap returns the stream of [OpenMetadata], and the contents that it leaves out. The
+// download of a backup begins with the first read, so checking a node's settings doesn't wait.
+func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, snapshotfile.Source, error) {
+	if s.keys = sync.OnceValues(s.identities); !s.isBackup() {
+		stream, err := fileForBootstrap(ctx, s)
+		return stream, s.contents(), err
 	}
 	if _, err := s.query(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	s.once = true
 	return produce(ctx, func(ctx context.Context, to io.Writer) error {
@@ -176,7 +180,7 @@ func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, error) {
 		defer stream.Close()
 		_, err = io.Copy(to, stream)
 		return err
-	}), nil
+	}), s.contents(), nil
 }
 
 // produced is a stream whose writer begins with the first read.

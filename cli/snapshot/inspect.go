@@ -30,7 +30,7 @@ func Inspect(c *cli.Context) error {
 	}
 	defer content.Close()
 	info := describeSnapshot(args[0], f.Snapshot)
-	info.SizeBytes, info.MetadataOnly, info.Problems = uint64(content.Size()), f.MetadataOnly, restore.Omissions(f)
+	info.SizeBytes, info.MetadataOnly, info.Problems = uint64(content.Size())+f.LeftBytes, f.MetadataOnly, restore.Omissions(f)
 	info.Blobs = describeAllBlobs(f)
 	for _, b := range f.Buckets {
 		info.Buckets = append(info.Buckets, restore.DescribeBucket(b))

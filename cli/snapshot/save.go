@@ -23,7 +23,7 @@ import (
 // saving is a save in progress.
 type saving struct {
 	at    *timestamppb.Timestamp // the moment that is saved
-	blobs []*pb.SavedBlob        // of that moment; nil if the cluster didn't name any
+	blobs *os.File               // the names of that moment; nil if the cluster didn't name any
 	mixed bool                   // some data is from later
 
 	client *client.Client
@@ -44,6 +44,7 @@ func Save(ctx context.Context, c *client.Client) error {
 		return usage.Errorf(c.Context, "--encrypt: %s", err)
 	}
 	s := &saving{client: c, scratchDir: os.TempDir()}
+	defer s.forgetBlobs()
 	file, err := c.WriteFile(ctx, args[0], func(ctx context.Context, file *localfile.Output) error {
 		if len(readers) == 0 { // the directory of an encrypted file is no place for plain data
 			s.scratchDir = file.Dir()

@@ -1,14 +1,18 @@
 package snapshot
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/encoding/protodelim"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
@@ -27,17 +31,39 @@ func (s *saving) noteBlobs(r *pb.KeyRange) error {
 		if err != nil {
 			return err
 		}
-		if info != nil {
-			s.blobs = append(s.blobs, &pb.SavedBlob{ProviderId: providerID, Bucket: r.GetBucket().GetName(), Blob: info})
+		if info == nil {
+			continue
+		}
+		if s.blobs == nil {
+			if s.blobs, err = localfile.Temporary(s.scratchDir); err != nil {
+				return err
+			}
+		}
+		saved := &pb.SavedBlob{ProviderId: providerID, Bucket: r.GetBucket().GetName(), Blob: info}
+		if _, err := protodelim.MarshalTo(s.blobs, saved); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// saveNamedBlobs writes those blobs. One whose content is gone is saved as it is now.
-func (s *saving) saveNamedBlobs(ctx context.Context, scratch *os.File) (err error) {
+func (s *saving) forgetBlobs() {
+	if s.blobs != nil {
+		_ = s.blobs.Close() // it has no name
+	}
+}
+
+// saveNamedBlobs writes the blobs that were noted. One whose content is gone is saved as it is now.
+func (s *saving) saveNamedBlobs(ctx context.Context, scratch *os.File) error {
 	var in *restore.Blobs
-	for _, b := range s.blobs {
+	for names := bufio.NewReader(io.NewSectionReader(s.blobs, 0, math.MaxInt64)); ; {
+		b := &pb.SavedBlob{}
+		err := protodelim.UnmarshalFrom(names, b)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
 		if in == nil || in.ProviderID != b.GetProviderId() || in.Name != b.GetBucket() {
 			s.info.Blobs = append(s.info.Blobs, restore.Blobs{Info: restore.Info{ProviderID: b.GetProviderId(), Name: b.GetBucket()}})
 			in = &s.info.Blobs[len(s.info.Blobs)-1]
@@ -54,7 +80,6 @@ func (s *saving) saveNamedBlobs(ctx context.Context, scratch *os.File) (err erro
 			return err
 		}
 	}
-	return nil
 }
 
 func (s *saving) dumpBlob(ctx context.Context, info *pb.BlobInfo, scratch *os.File) error {
@@ -79,7 +104,7 @@ func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 		return nil
 	}
 	buckets, err := bucket.All(ctx, s.client)
-	if err != nil || len(buckets)+len(s.blobs) == 0 {
+	if err != nil || len(buckets) == 0 && s.blobs == nil {
 		return err
 	}
 	scratch, err := localfile.Temporary(s.scratchDir)

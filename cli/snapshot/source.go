@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"filippo.io/age"
@@ -44,7 +45,16 @@ type Source struct {
 	// one.
 	Scratch string
 
-	once bool // see [backup.Query]
+	once, noContents bool // see [backup.Query]
+	// keys is set if Key is needed several times, because it may name a pipe.
+	keys func() ([]age.Identity, error)
+}
+
+func (s Source) identities() ([]age.Identity, error) {
+	if s.keys != nil {
+		return s.keys()
+	}
+	return Identities(s.Key)
 }
 
 // SourceOf returns a source with the values of [SourceFlags] and [TimeFlag], if the command has
@@ -75,7 +85,7 @@ func Open(ctx context.Context, s Source) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the snapshot: %w", err)
 	}
-	content, err := decrypted(io.NewSectionReader(file, 0, size), s.Key)
+	content, err := decrypted(io.NewSectionReader(file, 0, size), s)
 	if err != nil {
 		return nil, errors.Join(rpc.Errorf(rpc.InvalidRequest, "open %s: %w", s.Name, err), file.Close())
 	}
@@ -95,13 +105,13 @@ type Stored struct {
 }
 
 // decrypted returns what an encrypted file contains. It returns other files as they are.
-func decrypted(file *io.SectionReader, key string) (content io.Reader, _ error) {
+func decrypted(file *io.SectionReader, s Source) (content io.Reader, _ error) {
 	head, _ := bufio.NewReader(io.NewSectionReader(file, 0, file.Size())).Peek(len(armor.Header)) // the next reader gets the error
 	armored := string(head) == armor.Header
 	if !armored && !bytes.HasPrefix(head, []byte(ageMagic)) {
 		return file, nil
 	}
-	keys, err := Identities(key)
+	keys, err := s.identities()
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +136,7 @@ func decrypted(file *io.SectionReader, key string) (content io.Reader, _ error) 
 
 // OpenFile opens a source and checks all checksums.
 func OpenFile(ctx context.Context, s Source) (*snapshotfile.File, Stored, error) {
+	s.keys = sync.OnceValues(s.identities)
 	content, err := openStored(ctx, s)
 	if err != nil {
 		return nil, content, err
@@ -133,6 +144,9 @@ func OpenFile(ctx context.Context, s Source) (*snapshotfile.File, Stored, error)
 	f, err := snapshotfile.Open(content, content.Size())
 	if err != nil {
 		return nil, content, errors.Join(invalid(s, err), content.Close())
+	}
+	if s.isBackup() {
+		f.Source = s.contents()
 	}
 	return f, content, nil
 }

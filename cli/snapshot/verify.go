@@ -58,6 +58,7 @@ func Verify(ctx context.Context, c *client.Client) error {
 		v.Problems = append(v.Problems, restore.Problem{What: "this moment", Why: advice})
 		return nil
 	}
+	s.noContents = true
 	content, result, err := storeBackup(ctx, s)
 	if err != nil {
 		return err

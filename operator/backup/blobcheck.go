@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
@@ -14,16 +13,14 @@ import (
 // shelfCheck is the part of a [copier] that compares the shelf with all names, and prunes it. That
 // can take hours after many deletions, so contents are copied meanwhile.
 type shelfCheck struct {
+	checks       int64 // how many have begun
+	checking     bool
 	checked      time.Time // when the last one began
 	checkFailure error
 	// After trouble, the next check comes after a pause that grows: each attempt sends a content up
 	// to its damage.
 	troubled bool
 	pause    time.Duration
-
-	// While a check runs: the contents that are or have been needed, and those that were stored.
-	named map[string]*content
-	added map[string]bool
 }
 
 // check begins a check, if one is due.
@@ -31,28 +28,21 @@ func (b *copier) check(ctx context.Context, keys KeyView) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.w.now()
-	if age := now.Sub(b.checked); b.named != nil || age < tidyEvery && (!b.troubled || age < b.pause) {
+	b.troubled = b.troubled || b.index.err != nil
+	if age := now.Sub(b.checked); b.checking || age < tidyEvery && (!b.troubled || age < b.pause) {
 		return
 	}
 	if b.pause = (retry.Backoff{First: interval, Most: choreAgain}).After(b.pause); !b.troubled {
 		b.pause = 0
-	} else if b.shelf == nil {
+	} else if !b.listed {
 		b.pause = min(b.pause, longestPause)
 	}
-	named := map[string]*content{}
-	err := keys.BlobNames(func(k replica.Key) error {
-		c, err := contentOf(k)
-		if c != nil {
-			named[c.hash] = c
-		}
-		return err
-	})
+	named, err := b.noteNamesLocked(keys)
 	if b.checked, b.troubled = now, err != nil; err != nil {
 		b.checkFailure = err
 		return
 	}
-	maps.DeleteFunc(b.wanted, func(hash string, c *content) bool { return !c.queued && named[hash] == nil })
-	if maps.Copy(named, b.wanted); len(named) == 0 && b.shelf != nil && len(b.shelf.stored) == 0 && b.checkFailure == nil {
+	if !named && b.listed && b.size.Load() == 0 && b.checkFailure == nil && !b.forgot {
 		return
 	}
 	var oldest time.Time
@@ -60,70 +50,148 @@ func (b *copier) check(ctx context.Context, keys KeyView) {
 		oldest = time.Unix(0, base.began)
 	}
 	round := b.round
-	b.named, b.added, b.awaited = named, map[string]bool{}, b.awaited+1
+	b.checking, b.awaited = true, b.awaited+1
 	b.work.Go(func() {
-		hashes, leftovers, err := b.list(ctx, round)
-		if err == nil {
+		leftovers, err := b.list(ctx)
+		if err = b.queueMissing(ctx, round, err); err == nil {
 			err = b.w.delete(ctx, leftovers)
 		}
 		if err == nil {
-			err = b.prune(ctx, hashes, oldest)
+			err = b.prune(ctx, oldest)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.named, b.added, b.checkFailure, b.troubled = nil, nil, err, b.troubled || err != nil
+		b.checking, b.checkFailure, b.troubled = false, err, b.troubled || err != nil
 	})
 }
 
-// list reads the shelf, and queues what it lacks. It returns the hashes on it, and the objects that
-// failed uploads have left.
-func (b *copier) list(ctx context.Context, round int) (hashes, leftovers []string, _ error) {
-	listed, err := listShelf(ctx, b.w.to, blobDir, unusedBlobDir)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.endedLocked(round); err != nil {
-		b.failure = err
-		return nil, nil, err
+// noteNamesLocked records which contents have names, and reports whether any are needed.
+func (b *copier) noteNamesLocked(keys KeyView) (named bool, _ error) {
+	if b.checks++; b.index.err != nil {
+		b.index.clear()
+		b.listed = false
+		for n := range b.lanes {
+			b.lanes[n].overflow = overflow{}
+		}
 	}
-	for _, s := range listed.unfinished {
-		digits, _, _ := splitID(s.id)
-		if c := b.wanted[hashPrefix+digits]; !b.added[hashPrefix+digits] && (c == nil || !c.queued || b.shelf == nil) {
+	err := keys.BlobNames(func(k replica.Key) error {
+		c, err := contentOf(k)
+		if c != nil {
+			named = true
+			b.index.update(c.id, func(r *indexed) { b.nameLocked(r, c) })
+		}
+		return cmp.Or(err, b.index.failure())
+	})
+	if err == nil {
+		maps.DeleteFunc(b.wanted, func(id contentID, c *content) bool { return !c.queued && b.index.get(id).named != b.checks })
+	}
+	return named || len(b.wanted) > 0, err
+}
+
+// list reads the shelf into the index. It returns objects that failed uploads have left.
+func (b *copier) list(ctx context.Context) (leftovers []string, _ error) {
+	for s, err := range streams(ctx, b.w.to, blobDir, "") {
+		if err != nil {
+			return nil, err
+		}
+		if b.noteStream(s) && len(leftovers) < mostQueued {
 			leftovers = append(leftovers, s.names()...)
 		}
 	}
-	b.size.Store(0)
-	for _, s := range listed.stored {
-		b.size.Add(s.size())
-	}
-	for hash := range b.added {
-		listed.stored[hash] = &stream{}
-	}
-	b.shelf, b.checkFailure = listed, nil
-	for hash, c := range b.named {
-		if c = cmp.Or(b.wanted[hash], c); b.wanted[hash] == nil && !b.hasLocked(hash) || b.wanted[hash] != nil && !c.queued {
-			b.queueLocked(c)
+	for o, err := range b.w.to.List(ctx, unusedBlobDir, "") {
+		if err != nil {
+			return nil, err
+		}
+		if mark, ours := indexedOf(&stream{id: o.Name}); ours {
+			b.mu.Lock()
+			b.index.update(mark.id, func(r *indexed) { r.marked = mark.stored })
+			b.mu.Unlock()
 		}
 	}
-	b.startLocked(ctx)
-	return slices.Collect(maps.Keys(listed.stored)), leftovers, nil
+	return leftovers, nil
 }
 
-func (b *copier) prune(ctx context.Context, hashes []string, oldest time.Time) error {
-	needed := func(hash string) bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return b.named[hash] != nil
+// noteStream records a stream that was listed, and reports whether it is a leftover. Uploads go on
+// meanwhile, so the list may be outdated.
+func (b *copier) noteStream(s *stream) (leftover bool) {
+	found, ours := indexedOf(s)
+	if !ours {
+		return false
 	}
-	for _, hash := range slices.DeleteFunc(hashes, needed) {
-		err := b.edit(hash, func(one *shelf) error {
-			before := one.stored[hash].size()
-			left, err := b.w.pruneShelf(ctx, one, needed, oldest)
-			b.size.Add(left - before)
-			return err
-		})
-		if err != nil {
-			return err
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.index.update(found.id, func(r *indexed) {
+		if s.sound && r.listed != b.checks {
+			r.stored, r.parts, r.sealed, r.listed = found.stored, found.parts, found.sealed, b.checks
+		}
+		c := b.wanted[r.id]
+		leftover = (r.listed != b.checks || r.stored != found.stored) && (c == nil || !c.copying)
+	})
+	return leftover
+}
+
+// queueMissing queues what the shelf lacks, unless listing it has failed.
+func (b *copier) queueMissing(ctx context.Context, round int, failed error) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.endedLocked(round); failed != nil {
+		b.failure = failed
+		return failed
+	}
+	var size int64
+	for _, r := range b.index.all(0) {
+		before, c := r, b.wanted[r.id]
+		if r.listed != b.checks {
+			r.stored, r.sealed = 0, 0
+		}
+		if c != nil && !c.queued || c == nil && r.note == 0 && r.named == b.checks && !r.ready() {
+			b.queueLocked(&r, cmp.Or(c, &content{id: r.id, size: r.size}))
+		}
+		if size += r.sealed; r != before {
+			b.index.update(r.id, func(to *indexed) { *to = r })
+		}
+	}
+	b.size.Store(size)
+	b.listed, b.forgot, b.checkFailure = true, false, nil
+	b.startLocked(ctx)
+	return b.index.failure()
+}
+
+func (b *copier) prune(ctx context.Context, oldest time.Time) error {
+	for some, next := b.prunable(0, oldest); len(some) > 0; some, next = b.prunable(next, oldest) {
+		for _, id := range some {
+			needed := func(string) bool {
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				return b.neededLocked(b.index.get(id)) || b.index.err != nil
+			}
+			err := b.edit(id, func(one *shelf) error {
+				_, err := b.w.pruneShelf(ctx, one, needed, oldest)
+				return err
+			})
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// prunable returns the next contents to mark or to delete, and the slot at which to go on.
+func (b *copier) prunable(first int64, oldest time.Time) (some []contentID, next int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for slot, r := range b.index.all(first) {
+		if len(some) == mostQueued {
+			return some, slot
+		}
+		if r.stored != 0 && !b.neededLocked(r) && (r.marked == 0 || time.Unix(0, r.marked).Before(oldest)) {
+			some = append(some, r.id)
+		}
+	}
+	return some, first
+}
+
+func (b *copier) neededLocked(r indexed) bool {
+	return r.named == b.checks || r.note != 0 || b.wanted[r.id] != nil
 }

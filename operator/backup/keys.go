@@ -201,7 +201,8 @@ func (f *keyFile) ranges(at time.Time, write func(*pb.KeyRange) error) error {
 		switch {
 		case strings.HasPrefix(k.GetProviderId(), capability.BlobNames): // a file has blobs with their contents
 			return nil
-		case k.GetProviderId() == restoreMarks, k.GetExpires() != 0 && k.GetExpires() <= at.UnixNano():
+		case k.GetProviderId() == restoreMarks, k.GetProviderId() == capability.BlobCatalog,
+			k.GetExpires() != 0 && k.GetExpires() <= at.UnixNano():
 			return nil
 		case k.GetProviderId() != r.GetBucket().GetProviderId() || k.GetBucket() != r.GetBucket().GetName():
 			err = end(true)

@@ -19,8 +19,8 @@ import (
 
 const hashPrefix = "sha256:"
 
-// shelf lists the modules and packed directories in a backup, or the contents of its blobs. Each is
-// stored once, for all entries.
+// shelf lists the modules and packed directories in a backup, or some contents of its blobs. Each
+// is stored once, for all entries.
 //
 // The writer can't read which ones old entries need. So it marks a module in unusedDir when no
 // release has it any more, and deletes it when all entries from before the mark are gone.

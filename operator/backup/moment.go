@@ -60,8 +60,8 @@ func (r *reader) putKey(ctx context.Context, k *pb.BackupKey, written int64) err
 		return r.keys.put(k)
 	}
 	c, err := contentOf(keyOf(k))
-	if c != nil && r.shelf == nil {
-		r.shelf, err = listShelf(ctx, r.from, blobDir, unusedBlobDir)
+	if c != nil && !r.listed {
+		err = r.listContents(ctx)
 	}
 	if err != nil {
 		return err
@@ -71,9 +71,9 @@ func (r *reader) putKey(ctx context.Context, k *pb.BackupKey, written int64) err
 		r.gaps = append(r.gaps, u.until(written))
 		delete(r.unstored, at)
 	}
-	if c != nil && r.shelf.stored[c.hash] == nil {
+	if c != nil && r.contents.get(c.id).stored == 0 {
 		r.unstored[at] = unstored{k, written}
-		return nil
+		return r.contents.failure()
 	}
 	return r.keys.put(k)
 }

@@ -36,6 +36,9 @@ type Query struct {
 	Blobs func(providerID, bucket string) bool
 	// Once writes each content only once. Only a bootstrap can restore such a file.
 	Once bool
+	// NoContents checks the contents of blobs, but leaves them in the backup, for [Contents]. Read
+	// always leaves them there if [ContentsInS3], and with Once it doesn't check them.
+	NoContents bool
 	// If Database is set, Read returns that database, and no keys, blobs, apps or modules.
 	Database *pb.Database
 	// Dir is an empty directory for temporary files. The caller removes it.
@@ -71,6 +74,8 @@ func Read(ctx context.Context, q Query, to io.Writer) (Result, error) {
 		return Result{}, err
 	}
 	r := &reader{query: q, from: source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}, until: newest}
+	r.contents.dir = q.Dir
+	defer r.contents.clear()
 	if r.keys.path = filepath.Join(q.Dir, "keys"); !q.At.IsZero() {
 		r.until = q.At.UnixNano()
 	}
@@ -97,7 +102,9 @@ type reader struct {
 	query Query
 	from  source
 	until int64
-	shelf *shelf // of the blobs; nil before the first one
+	// contents is listed when the first blob is replayed.
+	contents index
+	listed   bool
 
 	gaps    []gap
 	cleared int64 // when the last entry with all keys began

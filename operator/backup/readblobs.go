@@ -1,16 +1,20 @@
 package backup
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -25,12 +29,31 @@ type blobReader struct {
 	*reader
 
 	to     *snapshotfile.Writer
-	last   map[*stream]*pb.SavedBlob // the last blob with each content that several have
+	leave  bool     // the contents stay in the backup
+	shared *os.File // has the names of blobs whose contents earlier ones have, too
 	spool  *os.File
 	buffer []byte
 	// The next blobs, and their contents. They are fetched together, because many are small.
-	batch    []*pb.SavedBlob
-	contents []*stream
+	batch   []*pb.SavedBlob
+	sources []*stream
+}
+
+// listContents fills the index.
+func (r *reader) listContents(ctx context.Context) error {
+	for s, err := range streams(ctx, r.from, blobDir, "") {
+		if err != nil {
+			return err
+		}
+		if found, ours := indexedOf(s); ours && s.sound {
+			r.contents.update(found.id, func(first *indexed) {
+				if first.stored == 0 {
+					*first = found
+				}
+			})
+		}
+	}
+	r.listed = true
+	return r.contents.failure()
 }
 
 func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error {
@@ -40,6 +63,11 @@ func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error 
 	}
 	defer spool.Close()
 	b := &blobReader{reader: r, to: to, spool: spool, buffer: make([]byte, pieceBytes)}
+	b.leave = r.query.NoContents || ContentsInS3(r.snapshot.GetMetadata())
+	if b.shared, err = os.Create(filepath.Join(r.query.Dir, "shared")); err != nil {
+		return err
+	}
+	defer b.shared.Close()
 	for _, at := range slices.Sorted(maps.Keys(r.unstored)) {
 		k := r.unstored[at].key
 		why := errors.New("the backup lacks its content; if it has an earlier one, that is restored")
@@ -57,23 +85,28 @@ func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error 
 }
 
 // findShared finds the contents that several blobs have, as after a clone, if the query asks for
-// that.
+// that. Their notes say where the name of the last such blob is in shared.
 func (b *blobReader) findShared() error {
-	if !b.query.Once {
+	if !b.query.Once || b.leave {
 		return nil
 	}
-	seen := map[*stream]bool{}
-	b.last = map[*stream]*pb.SavedBlob{}
+	const seenOnce = -1
+	end := int64(1) // a note of 0 is none
 	return b.keys.all(func(k *pb.BackupKey) error {
 		c, err := contentOf(keyOf(k))
-		if c != nil && b.wantsBlob(k) {
-			content := b.shelf.stored[c.hash]
-			if seen[content] {
-				b.last[content] = savedBlob(k, &pb.BlobInfo{Key: string(k.GetName())})
-			}
-			seen[content] = true
+		if c == nil || !b.wantsBlob(k) {
+			return err
 		}
-		return err
+		b.contents.update(c.id, func(r *indexed) {
+			if r.note == 0 {
+				r.note = seenOnce
+				return
+			}
+			var n int
+			n, err = protodelim.MarshalTo(io.NewOffsetWriter(b.shared, end), savedBlob(k, &pb.BlobInfo{Key: string(k.GetName())}))
+			r.note, end = end, end+int64(n)
+		})
+		return cmp.Or(err, b.contents.failure())
 	})
 }
 
@@ -85,11 +118,26 @@ func (b *blobReader) add(ctx context.Context, k *pb.BackupKey) error {
 	if info == nil {
 		return err
 	}
-	saved, content := savedBlob(k, info), b.shelf.stored[hashPrefix+info.GetEtag()]
-	if last := b.last[content]; last != nil && !proto.Equal(last, savedBlob(k, &pb.BlobInfo{Key: info.GetKey()})) {
-		saved.SameAs, content = last, &stream{}
+	id, _ := parseContentID(info.GetEtag()) // the replay has checked it
+	saved, r := savedBlob(k, info), b.contents.get(id)
+	content := r.stream()
+	switch {
+	case b.contents.err != nil:
+		return b.contents.failure()
+	case b.leave:
+		if saved.LeftAt = fmt.Sprintf(placeFormat, b.from.id, r.stored, r.parts); b.query.Once {
+			return b.to.Blob(saved)
+		}
+	case r.note > 0:
+		last := &pb.SavedBlob{}
+		if err := protodelim.UnmarshalFrom(bufio.NewReader(io.NewSectionReader(b.shared, r.note, math.MaxInt32)), last); err != nil {
+			return err
+		}
+		if !proto.Equal(last, savedBlob(k, &pb.BlobInfo{Key: info.GetKey()})) {
+			saved.SameAs, content = last, &stream{}
+		}
 	}
-	if b.batch, b.contents = append(b.batch, saved), append(b.contents, content); len(b.batch) < batchKeys {
+	if b.batch, b.sources = append(b.batch, saved), append(b.sources, content); len(b.batch) < batchKeys {
 		return nil
 	}
 	return b.flush(ctx)
@@ -114,13 +162,17 @@ func (b *blobReader) flush(ctx context.Context) error {
 
 // copyUntilDamage writes the batch up to a damaged content, after which a download can't go on.
 func (b *blobReader) copyUntilDamage(ctx context.Context) error {
-	d := b.from.download(ctx, b.contents...)
+	d := b.from.download(ctx, b.sources...)
 	defer d.stop()
 	for len(b.batch) > 0 {
 		saved := b.batch[0]
-		d.next(b.contents[0])
-		b.batch, b.contents = b.batch[1:], b.contents[1:]
-		size, err := copyChecked(io.NewOffsetWriter(b.spool, 0), d, hashPrefix+saved.GetBlob().GetEtag())
+		d.next(b.sources[0])
+		b.batch, b.sources = b.batch[1:], b.sources[1:]
+		var spool io.Writer = io.NewOffsetWriter(b.spool, 0)
+		if b.leave {
+			spool = io.Discard
+		}
+		size, err := copyChecked(spool, d, hashPrefix+saved.GetBlob().GetEtag())
 		if saved.GetSameAs() != nil { // its stream is empty
 			err = nil
 		} else if isDamage(err) {
@@ -129,7 +181,7 @@ func (b *blobReader) copyUntilDamage(ctx context.Context) error {
 		if err == nil {
 			err = b.to.Blob(saved)
 		}
-		if err == nil {
+		if err == nil && !b.leave {
 			_, err = io.CopyBuffer(b.to, io.NewSectionReader(b.spool, 0, size), b.buffer)
 		}
 		if err != nil {

@@ -104,6 +104,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 	}
 	defer w.interrupt()
 	ctx, cancel := context.WithCancel(ctx)
+	defer w.blobs.index.clear()
 	defer w.blobs.work.Wait()
 	defer cancel()
 	for pause, spare := interval, idOf(uuid.NewString()); ; {

@@ -53,6 +53,8 @@ type Sources struct {
 	// Now is the clock of the histories.
 	Now func() time.Time
 	Log *slog.Logger
+	// DataDir is the node's data directory. It also gets temporary files.
+	DataDir string
 }
 
 // Config configures the service.
@@ -60,7 +62,6 @@ type Config struct {
 	Sources
 
 	NodeName string
-	DataDir  string
 	Cluster  Cluster
 	Metadata *raftfsm.FSM
 	Event    func(*pb.Event)

@@ -97,7 +97,8 @@ func (s *Service) writeRanges(ctx context.Context, at *timestamppb.Timestamp, to
 	}
 	err := s.export(ctx, at, func(providerID, bucket, key string, value []byte, expires time.Time) (err error) {
 		switch {
-		case providerID == marksProvider, at == nil && strings.HasPrefix(providerID, capability.BlobNames):
+		case providerID == marksProvider, providerID == capability.BlobCatalog,
+			at == nil && strings.HasPrefix(providerID, capability.BlobNames):
 			return nil
 		case providerID != r.GetBucket().GetProviderId() || bucket != r.GetBucket().GetName():
 			err = write(true)

@@ -107,7 +107,7 @@ func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.Blo
 		}
 		switch {
 		case d.saved != nil:
-			writes.Go(func() error { return restoreBlob(writing, to, d.saved.BlobInfo, d.saved.Content, condition) })
+			writes.Go(func() error { return r.putBlob(writing, b, *d.saved, condition) })
 			begun++
 			progress.Show("restoring the blobs of %s: %d of %d", b.Name, begun, b.Len())
 		case overwrite:

@@ -24,6 +24,8 @@ type Bootstrap struct {
 	Path   string // of the node's copy of the snapshot
 	NodeID string
 	Socket string // the path of the node's socket
+	// Source has the contents that the copy has left out; nil without --bootstrap-from.
+	Source snapshotfile.Source
 	// Room returns an error unless the disk has room for so many more bytes.
 	Room func(bytes int64) error
 	// Failed is called with the error of each attempt that has failed.
@@ -90,6 +92,7 @@ func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Ph
 	if err != nil {
 		return err
 	}
+	r.file.Source = b.Source
 	b.Log.InfoContext(ctx, "restoring the snapshot", "taken_at", r.TakenAt)
 	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: r.file.ID}}
 	if err := r.restoreMetadata(ctx, req); err != nil {

@@ -26,11 +26,8 @@ import (
 // then restores the copy from its end, and cuts off what the cluster has. What is left of the copy
 // is what is left to do, also after a crash.
 
-const (
-	// stepBytes is how much data exists twice, unless a blob is larger.
-	stepBytes = 8 << 20
-	stepBlobs = 256
-)
+// stepBytes is how much data exists twice, unless a blob is larger.
+const stepBytes = 8 << 20
 
 // cutOff is what a copy has lost with its end. It is stored beside the copy.
 type cutOff struct {
@@ -77,9 +74,11 @@ type consumer struct {
 func (r *restoration) consume(ctx context.Context, content *os.File) error {
 	c, f := &consumer{r, content, -1}, r.file
 	for _, b := range slices.Backward(f.Blobs) {
-		for left := b.Len(); left > 0; {
-			done, err := c.lastBlobs(ctx, b, left)
-			if left -= done; err != nil {
+		for group, err := range b.Backward() {
+			for len(group) > 0 && err == nil {
+				group, err = c.lastBlobs(ctx, b, group)
+			}
+			if err != nil {
 				return fmt.Errorf("restore %s: %w", datasetOfBlobs(b.ProviderID, b.Name), err)
 			}
 		}
@@ -113,46 +112,42 @@ func (c *consumer) cut(at int64) error {
 	return cmp.Or(c.content.Truncate(at), atomicfile.Sync(c.content))
 }
 
-// lastBlobs restores the last ones of the blobs that a bucket has left, and returns how many.
-func (c *consumer) lastBlobs(ctx context.Context, b *snapshotfile.BlobBucket, left int) (int, error) {
-	var some []snapshotfile.Blob
-	for bytes := int64(0); len(some) < min(left, stepBlobs) && bytes < stepBytes; {
-		one, err := b.Blob(left - 1 - len(some))
-		if err != nil {
-			return 0, err
+// lastBlobs restores the last blobs of a group, and returns the others.
+func (c *consumer) lastBlobs(
+	ctx context.Context, b *snapshotfile.BlobBucket, group []snapshotfile.Blob,
+) ([]snapshotfile.Blob, error) {
+	first := len(group)
+	for bytes := int64(0); first > 0 && bytes < stepBytes; {
+		if first--; group[first].LeftAt == "" {
+			bytes += group[first].GetSizeBytes()
 		}
-		some, bytes = append(some, one), bytes+one.GetSizeBytes()
 	}
-	lost := make([]error, len(some))
 	for _, shared := range []bool{false, true} {
 		writes, ctx := errgroup.WithContext(ctx)
 		writes.SetLimit(blobsAtOnce)
-		for n, one := range some {
+		for _, one := range group[first:] {
 			if (one.SameAs != nil) == shared {
-				writes.Go(func() (err error) {
-					if err = c.blob(ctx, c.client.bucket(b.ProviderID, b.Name), one); blob.Is(err, capability.NotFound) {
-						lost[n], err = err, nil
+				writes.Go(func() error {
+					err := c.blob(ctx, b, one)
+					if !blob.Is(err, capability.NotFound) {
+						return err
 					}
-					return err
+					c.loseBlob(b, one, err)
+					return nil
 				})
 			}
 		}
 		if err := writes.Wait(); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	for n, err := range lost {
-		if err != nil {
-			c.Problems = append(c.Problems, Problem{fmt.Sprintf("blob %s/%s/%s", b.ProviderID, b.Name, some[n].GetKey()), MessageOf(err)})
-		}
-	}
-	return len(some), c.cut(some[len(some)-1].At)
+	return group[:first], c.cut(group[first].At)
 }
 
-func (c *consumer) blob(ctx context.Context, to blob.Bucket, b snapshotfile.Blob) error {
+func (c *consumer) blob(ctx context.Context, in *snapshotfile.BlobBucket, b snapshotfile.Blob) error {
 	absent := capability.BlobCondition{NoneMatch: capability.AnyETag}
 	if b.SameAs == nil {
-		return restoreBlob(ctx, to, b.BlobInfo, b.Content, absent)
+		return c.putBlob(ctx, in, b, absent)
 	}
 	same, err := c.client.bucket(b.SameAs.GetProviderId(), b.SameAs.GetBucket()).Get(ctx, b.SameAs.GetBlob().GetKey())
 	if err != nil {
@@ -162,7 +157,7 @@ func (c *consumer) blob(ctx context.Context, to blob.Bucket, b snapshotfile.Blob
 	if same.ETag != b.GetEtag() {
 		return capability.Errorf(capability.NotFound, "blob %q, which had the same content, was changed during the restore", same.Key)
 	}
-	return restoreBlob(ctx, to, b.BlobInfo, func() io.Reader {
+	return restoreBlob(ctx, c.client.bucket(in.ProviderID, in.Name), b.BlobInfo, func() io.Reader {
 		_, _ = same.Seek(0, io.SeekStart) // otherwise the size is wrong, and the upload fails
 		return same
 	}, absent)

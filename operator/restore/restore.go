@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -58,6 +59,7 @@ type restoration struct {
 	untouched map[Dataset]bool // the same, but from a bootstrap, and unchanged since
 	repeated  bool             // that bootstrap had this file
 	overwrite bool             // replace what is in use
+	losing    sync.Mutex       // guards Problems while blobs are restored
 }
 
 func newRestoration(c *client, f *snapshotfile.File) *restoration {
@@ -74,7 +76,7 @@ func (r *restoration) note(format string, args ...any) {
 
 // Run restores a file in a cluster.
 func Run(ctx context.Context, cfg Config, f *snapshotfile.File) (*Result, error) {
-	if f.Shares {
+	if f.Shares || f.LeftBytes > 0 && f.Source == nil {
 		return &Result{}, rpc.Errorf(rpc.InvalidRequest, "this is a node's own copy of a backup; restore the backup itself")
 	}
 	r := newRestoration(newClient(cfg), f)

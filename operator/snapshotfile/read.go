@@ -30,6 +30,9 @@ type File struct {
 	Omissions []*pb.Omission
 	// Shares is set if some blobs have no content of their own.
 	Shares bool
+	// LeftBytes is the size of the contents that must be read from Source, which the caller sets.
+	LeftBytes uint64
+	Source    Source
 	// Tail is the position after which the file has nothing but databases, blobs and omissions.
 	Tail int64
 }
@@ -86,7 +89,7 @@ func readParts(from io.ReaderAt, size int64, cut bool) (*File, error) {
 			f.Modules = append(f.Modules, Module{part.GetModule(), rest})
 			err = rest.skip(part.GetModule().GetSizeBytes())
 		case part.GetBlob() != nil:
-			if err = f.addBlob(part.GetBlob(), start); err == nil && part.GetBlob().GetSameAs() == nil {
+			if err = f.addBlob(part.GetBlob(), start); err == nil && hasContent(part.GetBlob()) {
 				err = rest.skip(uint64(part.GetBlob().GetBlob().GetSizeBytes()))
 			}
 		case part.GetApp() != nil:

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
@@ -57,35 +59,65 @@ func (d directory) Get(ctx context.Context, name string) ([]byte, error) {
 
 func (d directory) List(ctx context.Context, dir, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		all, err := abandonable(ctx, s3client.Attempts*callTime, func() ([]Object, error) { return readDir(d.path(dir), after) })
-		if err != nil {
-			yield(Object{}, d.explain("list", dir, err))
-		}
-		for _, o := range all {
-			if !yield(o, nil) {
+		for after, more := after, true; more; {
+			p, err := abandonable(ctx, s3client.Attempts*callTime, func() (dirPage, error) {
+				return readDir(d.path(dir), after, pageNames)
+			})
+			if err != nil {
+				yield(Object{}, d.explain("list", dir, err))
 				return
 			}
+			for _, o := range p.objects {
+				if !yield(o, nil) {
+					return
+				}
+			}
+			after, more = p.last, p.last != ""
 		}
 	}
 }
 
-func readDir(dir, after string) (all []Object, _ error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+// pageNames is how many names a list keeps in memory. A directory has no order, so it is read
+// whole for each page.
+const pageNames = 100_000
+
+// dirPage is a part of a list.
+type dirPage struct {
+	objects []Object
+	last    string // the name after which the next page begins; empty if there is none
+}
+
+func readDir(dir, after string, most int) (p dirPage, _ error) {
+	f, err := os.Open(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return p, nil
+	} else if err != nil {
+		return p, err
 	}
-	for _, e := range entries {
-		if e.Name() <= after {
-			continue
+	defer f.Close()
+	var names []string
+	outside := func(name string) bool { return name <= after || p.last != "" && name > p.last }
+	for ended := false; !ended; {
+		some, err := f.Readdirnames(min(most, 1024))
+		if ended = errors.Is(err, io.EOF); err != nil && !ended {
+			return p, err
 		}
-		switch info, err := e.Info(); {
+		names = append(names, slices.DeleteFunc(some, outside)...)
+		if ended || len(names) > most+most/2 {
+			if slices.Sort(names); len(names) > most {
+				names, p.last = names[:most], names[most-1]
+			}
+		}
+	}
+	for _, name := range names {
+		switch info, err := os.Lstat(filepath.Join(dir, name)); {
 		case err == nil:
-			all = append(all, Object{Name: e.Name(), Size: info.Size(), Dir: e.IsDir()})
+			p.objects = append(p.objects, Object{Name: name, Size: info.Size(), Dir: info.IsDir()})
 		case !errors.Is(err, fs.ErrNotExist):
-			return nil, err
+			return p, err
 		}
 	}
-	return all, nil
+	return p, nil
 }
 
 func (d directory) Delete(ctx context.Context, names ...string) error {
