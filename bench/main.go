@@ -90,6 +90,7 @@ var figures = []figure{
 	{"distance", distance},
 	{"backup/inserts", backupInserts},
 	{"backup/restore", backupRestore},
+	{"backup/month", backupMonth},
 	{"backup/clone", cloneApp},
 	{"backup/objects", restoreObjects},
 	{"backup/history", historyOfKeys},
