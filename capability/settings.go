@@ -65,6 +65,9 @@ type Settings struct {
 	AppConnections int
 	// CA has the certificates that an SQL server's must be signed by, as PEM. Empty for the system's.
 	CA string
+	// VolumeFolders keep the volumes of restored clusters apart in one backend s3://. The first one is
+	// the cluster's own.
+	VolumeFolders []string
 }
 
 // ReadSettings parses the configuration of a provider and fills in defaults. Its errors contain no

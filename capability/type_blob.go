@@ -36,7 +36,7 @@ var _ = register(providerType{
 		Provides:    "stores of files",
 		Permissions: "blob:read, blob:write, blob:delete for the app's or instance's bucket; blob:bucket:NAME or PREFIX* for others",
 		Backends:    "raft: (default, replicated across the voters),\ns3://KEY:SECRET@BUCKET/PREFIX?endpoint=URL&region=REGION",
-		Settings:    "quota and bucket_quota (such as 100GiB)",
+		Settings:    "quota and bucket_quota (such as 100GiB); a restore sets volume_folders",
 	},
 	permissions: []permission{
 		{name: BlobRead},
@@ -55,8 +55,19 @@ var _ = register(providerType{
 		{ConfigQuota, func(s *Settings) *int64 { return &s.Quota.Provider }},
 		{ConfigBucketQuota, func(s *Settings) *int64 { return &s.Quota.Bucket }},
 	},
+	settings:   []setting{{key: ConfigVolumeFolders, read: (*Settings).readVolumeFolders}},
 	operations: []string{"put", "get", "head", "list", "delete"},
 })
+
+// ConfigVolumeFolders is the key of [Settings.VolumeFolders]. A restore sets it.
+const ConfigVolumeFolders = "volume_folders"
+
+func (s *Settings) readVolumeFolders(key, value string) error {
+	if s.VolumeFolders = strings.Fields(value); strings.ContainsAny(value, `/\`) {
+		return errors.New("invalid " + key + "; want ids of clusters, separated by spaces")
+	}
+	return nil
+}
 
 // BlobBucket returns the name of the caller's own bucket of blobs.
 func (c *Caller) BlobBucket() string { return cmp.Or(c.App, c.Name) }

@@ -28,7 +28,7 @@ func (e Engines) blobs(ctx context.Context, d Definition) (Engine, error) {
 	if err := store.Probe(ctx); err != nil { // the credentials may only allow reading
 		e.Log.DebugContext(ctx, "can't test conditional writes; the first one tries again", "provider", d.ID, "err", err)
 	}
-	return Engine{Calls: store, Check: store.Check, Close: store.Close}, nil
+	return Engine{Calls: store.WithVolumeFolders(d.Settings.VolumeFolders), Check: store.Check, Close: store.Close}, nil
 }
 
 // replicatedBlobs returns nil unless this node can use the provider's blobs on the voters.
