@@ -82,7 +82,9 @@ func newCopier(w *writer) *copier {
 		w: w, wanted: map[contentID]*content{}, progressed: make(chan struct{}, 1),
 		lanes: [...]lane{{largest: 1 << 20, idle: 8}, {largest: 32 << 20, idle: 3}, {largest: math.MaxInt64, idle: 2}},
 	}
-	b.index = index{dir: w.cfg.DataDir, obsolete: func(r indexed) bool { return r.stored == 0 && r.marked == 0 && !b.neededLocked(r) }}
+	b.index = index{dir: w.cfg.DataDir, obsolete: func(r indexed) bool {
+		return r.stored == 0 && r.marked == 0 && !b.neededLocked(r)
+	}}
 	return b
 }
 
