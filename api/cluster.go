@@ -84,6 +84,8 @@ type Status struct {
 	Copies []DataCopies `json:"copies"`
 	// Null without a leader.
 	Backup *Backup `json:"backup"`
+	// Missing without a leader, and while the contents of blobs are only on the disks.
+	BlobStorage *BlobStorage `json:"blob_storage,omitempty"`
 	// Those of the live voters, the fullest first.
 	Disks []Disk `json:"disks"`
 	// That of the live nodes, the fullest first. Nodes of versions up to 0.4 are missing.
@@ -136,6 +138,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		Copy:        FromCopy(s.GetCopy()),
 		Copies:      fromDataCopies(s.GetCopies()),
 		Backup:      backup,
+		BlobStorage: FromBlobStorage(s.GetBlobStorage()),
 		Disks:       fromDisks(s.GetDisks()),
 		Memory:      fromMemories(s.GetMemoryBudgets()),
 		Problems:    problemsOf(s),

@@ -43,7 +43,7 @@ func blobCommand() *cli.Command {
 			{
 				Name: "ls", Usage: "list the buckets, or the blobs in one", ArgsUsage: "[BUCKET]",
 				Description: "An app's bucket has the name of the app. Without BUCKET, the command lists the buckets that the cluster\n" +
-					"stores itself, but not those in S3.",
+					"stores itself, but not those of the backend s3://.",
 				Flags:  with(&cli.StringFlag{Name: "prefix", EnvVars: flags.Env("prefix"), Usage: "only keys that begin with this `TEXT`"}),
 				Action: client.Action(listBlobs),
 			},
@@ -71,6 +71,11 @@ func blobCommand() *cli.Command {
 				Name: "rm", Usage: "delete a blob, or a directory of them", ArgsUsage: "BUCKET KEY",
 				Flags:  with(recursive(), &cli.BoolFlag{Name: "yes", Usage: "delete a directory without asking"}),
 				Action: client.Action(removeBlob),
+			},
+			blobMoveCommand(),
+			{
+				Name: "status", Usage: "show where the contents of blobs are, and how far a move is", ArgsUsage: " ",
+				Flags: client.Flags(), Action: client.Action(blobStatus),
 			},
 		},
 	}

@@ -147,7 +147,9 @@ func startProvider(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	done()
+	if done(); strings.HasPrefix(config[capability.ConfigBackend], "s3://") {
+		c.IO.Remark("blobs of the backend s3:// have no undo, clones, quotas or backups; `wasmatrix blob move` uses S3 with them")
+	}
 	return printProvider(c, resp.GetProvider())
 }
 

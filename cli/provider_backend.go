@@ -68,8 +68,12 @@ func lossOf(ctx context.Context, c *client.Client, p *pb.Provider, backend strin
 	if err != nil { // people must be able to leave a backend that has failed
 		what = fmt.Sprintf("it can't be listed (%s)", err)
 	}
-	return fmt.Sprintf("no data is copied: guests lose access to what provider %s has stored on the voters: %s; "+
-		"`wasmatrix provider update %s --backend %s` brings it back", id, what, id, capability.BackendRaft), volumes
+	loss = fmt.Sprintf("no data is copied: guests lose access to what provider %s has stored on the voters: %s; "+
+		"`wasmatrix provider update %s --backend %s` brings it back", id, what, id, capability.BackendRaft)
+	if to.S3 != nil {
+		loss += "; to move the data to S3 and keep undo, clones and backups, use `wasmatrix blob move` instead"
+	}
+	return loss, volumes
 }
 
 // sameData reports whether two backends differ only in how they reach their data, such as in a

@@ -37,5 +37,5 @@ func (n *node) openAlerts(context.Context) error {
 func (n *node) warnings() (all problem.List) {
 	all.AddTexts(problem.Critical, problem.Cluster, n.stray.warnings()...)
 	all.AddTexts(problem.Warning, problem.Backup, n.backups.Warnings()...)
-	return slices.Concat(all, problem.OfDNS(n.dns.Status()), n.alerts.Warnings())
+	return slices.Concat(all, problem.OfDNS(n.dns.Status()), n.contents.Problems(), n.alerts.Warnings())
 }

@@ -2,6 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"time"
@@ -10,6 +13,7 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -23,18 +27,58 @@ func (n *node) openBlobs() (err error) {
 		if err != nil && n.cfg.snapshotCopy().exists() { // rows may have come after the blobs, and filled the disk further
 			return n.budget.ForRecovery(bytes)
 		}
-		return err
+		switch {
+		case err == nil:
+			return nil
+		case n.blobs.InS3():
+			return fmt.Errorf("%w; `wasmatrix blob status` shows whether S3 takes the contents", err)
+		}
+		return fmt.Errorf("%w, or move the contents to S3 with `wasmatrix blob move`", err)
 	}
-	n.registration.Capabilities = append(n.registration.Capabilities, blobreplica.Feature)
+	n.registration.Capabilities = append(n.registration.Capabilities, blobreplica.Feature, blobreplica.FeatureS3)
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs),
+		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect,
+		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs,
 		Event: n.damageEvent, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return err
 	}
-	return n.metrics.Register(n.blobs)
+	n.contents = blobstorage.New(blobstorage.Config{
+		NodeName: n.cfg.NodeName, Cluster: n.cluster, Metadata: n.fsm, Engine: n.blobs, Filling: n.budget.Filling, Log: n.cfg.Log,
+		Found: func(ctx context.Context, providerType string) error {
+			return n.control.FoundReplicas(ctx, providerType)
+		},
+		Event: func(e *pb.Event) { n.agent.RecordEvent(e) },
+	})
+	return errors.Join(n.metrics.Register(n.blobs), n.metrics.Register(n.contents))
+}
+
+// wantedLocation returns where the contents belong. That is unknown while the node replays the
+// metadata, which may have earlier choices.
+func (n *node) wantedLocation() (location string, known bool) {
+	state := n.cluster.RaftState()
+	known = n.fsm.ClusterID() != "" && state.CommitIndex > 0 && state.AppliedIndex >= state.CommitIndex
+	return n.fsm.BlobStorage().GetWanted(), known
+}
+
+// undoableBlobs returns how many bytes of deleted blobs the history keeps at most.
+func (n *node) undoableBlobs() int64 {
+	if n.blobs.InS3() {
+		return math.MaxInt64
+	}
+	return n.budget.Undoable()
+}
+
+// volumeRoom returns how many more bytes of volumes the cluster can store. With S3, a blob waits
+// until uploads have made room. If it is refused all the same, its content becomes rows.
+func (n *node) volumeRoom() (forRows, forBlobs int64) {
+	if forRows, forBlobs = n.disks().volumeRoom(); n.blobs.InS3() {
+		forBlobs = forRows
+	}
+	return forRows, forBlobs
 }
 
 // blobHolders tells that engine about the nodes.
@@ -48,6 +92,7 @@ func (b blobHolders) describe(id string) blobreplica.Node {
 	if registered, ok := b.fsm.Node(id); ok {
 		n.Name, n.Outdated = registered.GetName(), !slices.Contains(registered.GetCapabilities(), capability.TypeBlob)
 		n.SmallBlobs = slices.Contains(registered.GetCapabilities(), blobreplica.Feature)
+		n.S3 = slices.Contains(registered.GetCapabilities(), blobreplica.FeatureS3)
 	}
 	if m, ok := b.cluster.Member(id); ok {
 		n.Name, n.Addr, n.Alive = m.Name, m.RPCAddr, m.State == "alive"

@@ -250,7 +250,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.guard = guard.New(n.self)
 	n.providers = provider.New(provider.Config{
-		Allow: n.guard.Allow, Blobs: n.blobsForGuests, VolumeRoom: n.disks().volumeRoom,
+		Allow: n.guard.Allow, Blobs: n.blobsForGuests, VolumeRoom: n.volumeRoom,
 		Spools: &spool.Store{Dir: filepath.Join(cfg.DataDir, "scratch"), Room: n.budget.ForResults, Memory: n.memory},
 		Keys:   keys{n.replicas}, Databases: n.databases, Memory: n.memory, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
@@ -308,6 +308,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
 		AdaptClone:  restore.AdaptClone,
+		BlobStorage: n.contents.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
 		Links:    n.cluster.Links().Findings,
 		FlushDNS: n.dns.Flush,
@@ -353,6 +354,7 @@ func (n *node) openServer(context.Context) error {
 	autotls.Register(n.server, n.certificates, n.issuer)
 	n.backups.Register(n.server)
 	n.blobs.Register(n.server)
+	pb.RegisterBlobStorageServiceServer(n.server, n.contents)
 	pb.RegisterAlertServiceServer(n.server, n.alerts)
 	pb.RegisterDNSServiceServer(n.server, n.dns)
 	n.data = n.dataService()

@@ -23,7 +23,7 @@ func (n *node) dataService() *data.Service {
 		Databases: databases{n.databases}, Blobs: blobs{n.blobs, n.providers}, Providers: n.providers, Peers: n.peers,
 		Log: n.cfg.Log, Queues: n.providers.Queues(), Settings: n.providers.Settings, ActiveRestore: n.fsm.ActiveRestore,
 		History: data.History{
-			View: n.replicas.View, Link: n.blobs.Link, Content: n.blobs.OpenContent, Fits: n.fitsQuota, Undoable: n.budget.Undoable,
+			View: n.replicas.View, Link: n.blobs.Link, Content: n.blobs.OpenContent, Fits: n.fitsQuota, Undoable: n.undoableBlobs,
 		},
 	}
 	if n.access != nil {

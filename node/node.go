@@ -34,6 +34,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
+	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -97,6 +98,7 @@ type node struct {
 	replicas  *replica.Group
 	databases *sqlreplica.Group
 	blobs     *blobreplica.Engine
+	contents  *blobstorage.Service
 	providers *provider.Host
 	guard     *guard.Guard
 	mirror    *mirror.Mirror // nil without etcd
@@ -147,6 +149,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("replicas", closing(n.replicas.Run, n.replicas))
 	parts.start("databases", closing(n.databases.Run, n.databases))
 	parts.start("blobs", n.blobs.Run)
+	parts.start("storage of blobs", n.contents.Run)
 	parts.start("providers", n.runProviders)
 	parts.start("requests of other nodes", func(ctx context.Context) error { return n.ingress.RunForNodes(ctx, n.passed) })
 	parts.start("objects", n.agent.RunObjects)

@@ -24,6 +24,7 @@ func showSummary(shown summary) g.Node {
 			term("voters", commas(s.Voters, foreign)),
 			g.If(len(s.Copies) > 0, term("copies", either(s.LacksCopies(), alarming(s.CopiesText()), plain(s.CopiesText())))),
 			g.If(s.Backup.Text() != "", term("backup", either(s.Backup.Lacks(), alarming(s.Backup.Text()), plain(s.Backup.Text())))),
+			g.If(s.BlobStorage != nil, term("blobs", plain(s.BlobStorage.Text()))),
 			term("nodes", s.Members.Alive, " alive", g.If(s.Members.Dead > 0, mix(", ", alarming(s.Members.Dead, " dead"))))),
 		g.If(s.Copy != nil, g.Map(s.Warnings, func(text string) g.Node { return notice("bad", plain(text)) })),
 		g.If(s.Recovering, notice("warn", "A new leader is collecting reports from the nodes. Some instances may be missing.",

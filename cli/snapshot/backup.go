@@ -28,7 +28,7 @@ import (
 func EndpointFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "s3-endpoint", DefaultText: "$AWS_ENDPOINT_URL, else Amazon's", EnvVars: flags.Env("s3-endpoint"),
-		Usage: "`URL` of the S3 service that has the backup",
+		Usage: "`URL` of the S3 service",
 	}
 }
 

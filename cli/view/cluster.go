@@ -92,6 +92,7 @@ func StatusFields(w io.Writer, s api.Status) error {
 		{Name: "voters", Value: strings.Join(s.Voters, ", ")},
 		{Name: "copies", Value: strings.Join(append([]string{s.CopiesText()}, s.Lacks()...), "; ")},
 		{Name: "backup", Value: s.Backup.Text()},
+		{Name: "blobs", Value: s.BlobStorage.Text()},
 		{Name: "disk", Value: s.DiskText()},
 		{Name: "memory", Value: s.MemoryText()},
 		{Name: "members", Value: fmt.Sprintf("%d alive, %d dead, %d left", s.Members.Alive, s.Members.Dead, s.Members.Left)},

@@ -79,7 +79,8 @@ func (v *Volume) fitsLocked(size int64, more int) error {
 	}
 	switch {
 	case int64(v.cache.dirty+len(v.unstored.names)*nameBytes+more) > free:
-		v.cfg.Explain("the disks of the voters have no room for more files of the volume; delete files, or enlarge the disks")
+		v.cfg.Explain("the disks of the voters have no room for more files of the volume; " +
+			"delete files, enlarge the disks, or keep large files in S3 with `wasmatrix blob move`")
 	case refusal != nil, isFull(v.failure):
 		v.cfg.Explain("there is no room for more files of the volume: %s", cmp.Or(refusal, v.failure))
 	default:

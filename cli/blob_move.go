@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/snapshot"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// moveLineEvery is how often a move prints its progress if there is no terminal.
+const moveLineEvery = 10 * time.Second
+
+func blobMoveCommand() *cli.Command {
+	return &cli.Command{
+		Name: "move", Usage: "move the contents of blobs and volumes to S3, or back", ArgsUsage: "URL|disks",
+		Description: "Apps keep running, and the disks become a cache. The cluster finishes the move even if the command ends.\n" +
+			"It stores the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. To change them, run the command again.\n\n" +
+			"    wasmatrix blob move s3://my-bucket/contents --s3-endpoint fsn1.your-objectstorage.com\n" +
+			"    wasmatrix blob move disks",
+		Flags: client.Flags(snapshot.EndpointFlag(), snapshot.RegionFlag(),
+			&cli.BoolFlag{Name: "detach", EnvVars: flags.Env("detach"), Usage: "don't wait for the end of the move"}),
+		Action: client.Action(client.Interruptible(moveBlobs)),
+	}
+}
+
+func moveBlobs(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "URL|disks")
+	if err != nil {
+		return err
+	}
+	req := &pb.MoveBlobsRequest{
+		ToDisks: slices.Contains([]string{api.OnDisks, "disk", capability.BackendRaft}, strings.ToLower(args[0])),
+	}
+	if !req.GetToDisks() {
+		at := snapshot.SourceOf(c.Context, "s3:").Storage()
+		at.Url = args[0]
+		if req.To, err = blobstorage.Normalize(at); err != nil {
+			return usage.Errorf(c.Context, "%s; want s3://BUCKET/PREFIX with the server in --s3-endpoint, or the word disks", err)
+		}
+	}
+	if _, err := client.Ask(ctx, c, c.BlobStorage.MoveBlobs, req); err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	if req.GetTo().GetSessionToken() != "" {
+		c.IO.Remark("these credentials are temporary: when they expire, blobs that aren't cached can't be read")
+	}
+	if !c.IsSet("timeout") { // the cluster counts all blobs before it answers
+		c.Timeout = 2 * time.Minute
+	}
+	if c.Bool("detach") {
+		return blobStatus(ctx, c)
+	}
+	err = c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error { return followMove(ctx, c, req) })
+	if err != nil {
+		c.IO.Remark("the cluster goes on without this command; see `wasmatrix blob status`")
+	}
+	return err
+}
+
+// followMove shows the progress of a move, and then its result.
+func followMove(ctx context.Context, c *client.Client, req *pb.MoveBlobsRequest) error {
+	progress := c.IO.Progress()
+	defer progress.End()
+	for printed := time.Now(); retry.Pause(ctx, client.FollowWaitMost); {
+		resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
+		if err != nil {
+			return err
+		}
+		s := api.FromBlobStorage(resp.GetStorage())
+		line := s.Text()
+		switch toS3 := s.State == api.Moving || s.State == api.InS3; {
+		case toS3 == req.GetToDisks(), toS3 && s.URL != req.GetTo().GetUrl():
+			return rpc.Errorf(rpc.InvalidRequest, "another command has begun a different move (%s)", line)
+		case s.State == api.InS3, s.State == api.OnDisks:
+			if progress.End(); len(s.FormerDirectories) > 0 {
+				c.IO.Remark("the cluster has copied its former directories; delete them when `wasmatrix operator verify` succeeds")
+			}
+			return printBlobStorage(c, s)
+		case s.Error != "":
+			line = "retrying: " + s.Error
+		}
+		if progress.Show("%s", line); progress.Hidden() && time.Since(printed) > moveLineEvery {
+			c.IO.Remark("%s", line)
+			printed = time.Now()
+		}
+	}
+	return ctx.Err()
+}
+
+func blobStatus(ctx context.Context, c *client.Client) error {
+	resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	return printBlobStorage(c, api.FromBlobStorage(resp.GetStorage()))
+}
+
+func printBlobStorage(c *client.Client, s *api.BlobStorage) error {
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, s)
+	}
+	var stored, cached, missing string
+	if s.URL != "" {
+		stored, cached = output.Size(s.S3Bytes), output.Size(s.CachedBytes)
+	}
+	if s.MissingContents > 0 {
+		missing = fmt.Sprintf("%s; run `wasmatrix operator verify`", output.Count(int(s.MissingContents), "content"))
+	}
+	return output.Fields(c.IO.Out, []output.Field{
+		{Name: "contents", Value: s.Text()}, {Name: "directory", Value: s.OwnURL}, {Name: "endpoint", Value: s.Endpoint},
+		{Name: "with history", Value: stored}, {Name: "cached", Value: cached}, {Name: "missing", Value: missing},
+		{Name: "former directories", Value: strings.Join(s.FormerDirectories, ", ")}, {Name: "error", Value: s.Error},
+	})
+}

@@ -1,0 +1,109 @@
+package blobstorage
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+func TestURLsAreTakenAsPeopleTypeThem(t *testing.T) {
+	for typed, want := range map[string]string{ // the location and the secret; "" for an error
+		"s3://media":                             "s3://media env",
+		" 'S3://media/'\r\n":                     "s3://media env",
+		"s3://media//my files/a%40b/":            "s3://media/my%20files/a%40b env",
+		"s3://media?endpoint=HTTPS://s3.test/":   "s3://media?endpoint=s3.test env",
+		"s3://key:hush/+@media/x?region=fsn1":    "s3://media/x hush/+",
+		"s3://k:hush%2F@media?endpoint=http://h": "s3://media?endpoint=http://h hush/",
+		"":                                       "",
+		"s3:///x":                                "",
+		"s3://host:9000/media":                   "",
+		"https://key:hush@s3.test/media":         "",
+		"s3://key:hush/media":                    "",
+		"s3://hush@media":                        "",
+		"s3://media?secret=hush":                 "",
+	} {
+		at, err := Normalize(&pb.BackupStorage{Url: typed, SecretAccessKey: "env"})
+		if err != nil {
+			if want != "" || strings.Contains(err.Error(), "hush") {
+				t.Errorf("%q: %v", typed, err)
+			}
+		} else if again, err := Normalize(at); nameOf(at)+" "+at.GetSecretAccessKey() != want || !proto.Equal(again, at) {
+			t.Errorf("%q becomes %v, and then %v, %v; want %q", typed, at, again, err, want)
+		}
+	}
+}
+
+func TestBucketIsRecognizedByItsContentAndNotByItsName(t *testing.T) {
+	ours, other := storetest.Start(t), storetest.Start(t)
+	other.Storage.Url = ours.Storage.GetUrl()
+	rotated := proto.CloneOf(ours.Storage)
+	rotated.AccessKeyId = "new-key"
+	bucket, err := open(ours.Storage)
+	if err == nil {
+		_, err = bucket.Client.Client.PutObject(t.Context(), bucket.Bucket, bucket.Prefix+"/own/content", strings.NewReader("1"), 1,
+			minio.PutObjectOptions{DisableContentSha256: true})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (directory{"own", 2}).isIn(t.Context(), bucket); err == nil {
+		t.Error("an incomplete copy was accepted")
+	}
+	for _, revoked := range []bool{false, true} {
+		ours.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+			if revoked && !strings.Contains(r.Header.Get("Authorization"), "new-key") {
+				storetest.Refuse(w, r, server)
+				return
+			}
+			server.ServeHTTP(w, r)
+		})
+		for at, want := range map[*pb.BackupStorage]bool{rotated: true, other.Storage: false} {
+			same, err := test(t.Context(), at, ours.Storage, directory{"own", 1})
+			if same != want || err != nil {
+				t.Errorf("old key revoked: %t; got %t, %v; want %t", revoked, same, err, want)
+			}
+		}
+	}
+}
+
+func TestStoredCredentialsGoToNoOtherEndpoint(t *testing.T) {
+	known := &pb.BackupStorage{Url: "s3://media", Endpoint: "ours.test", AccessKeyId: "key", SecretAccessKey: "hush"}
+	for endpoint, want := range map[string]string{"": "hush", "ours.test": "hush", "other.test": ""} {
+		at := &pb.BackupStorage{Url: known.GetUrl(), Endpoint: endpoint}
+		if inherit(at, known); at.GetSecretAccessKey() != want {
+			t.Errorf("endpoint %q gets the secret %q; want %q", endpoint, at.GetSecretAccessKey(), want)
+		}
+	}
+}
+
+func TestSnapshotBringsItsBucketOnlyToClustersThatHaveNotChosen(t *testing.T) {
+	with := func(wanted string) *pb.Metadata {
+		cmd, err := raftfsm.PutBlobStorage(&pb.BlobStorageSettings{Wanted: wanted})
+		if err != nil || cmd.GetPutSetting().GetValue() == "" {
+			t.Fatalf("%v stores nothing: %v", cmd, err)
+		}
+		return &pb.Metadata{Settings: map[string]string{cmd.GetPutSetting().GetKey(): cmd.GetPutSetting().GetValue()}}
+	}
+	for now, want := range map[*pb.Metadata]string{{}: "s3://saved", with(""): "", with("s3://own"): "s3://own"} {
+		saved := with("s3://saved")
+		raftfsm.KeepCurrent(now, saved)
+		if got := raftfsm.BlobStorageIn(saved.GetSettings()).GetWanted(); got != want {
+			t.Errorf("the contents go to %q; want %q", got, want)
+		}
+	}
+}
+
+func TestCredentialsStayWhileTheirBucketMayHaveContents(t *testing.T) {
+	setting := &pb.BlobStorageSettings{Wanted: "a", Locations: map[string]*pb.BackupStorage{"a": {}, "b": {}, "c": {}, "d": {}}}
+	prune(setting, &pb.BlobContentsStatus{Location: "b", Folder: "own", FormerFolders: []string{"old in c"}})
+	if left := setting.GetLocations(); len(left) != 3 || left["d"] != nil {
+		t.Errorf("got %v; want a, b and c", left)
+	}
+}
