@@ -13,10 +13,11 @@
 // [CheckCopy] compares each result with what was acknowledged by then. Other guests send jobs,
 // also in transactions, and [CheckLetters] compares those with the ones that have run.
 //
-// On three hosts, rounds may instead have two overlapping faults that also destroy data
+// With three voters, rounds may instead have two overlapping faults that also destroy data
 // (overlap.go, harm.go). Then each [Clerk] stores keys, blobs, secrets, tokens or releases, and
 // checks that they survive. Some clerks use the bindings of a script. The cluster must heal before
-// the next round (healing.go).
+// the next round (healing.go). On five hosts of different sizes, votes and data move too
+// (sizes.go).
 //
 // The seed determines the faults ([Plan]). All requests, faults and observations are recorded in a
 // [History], a file with a JSON object per line. [Check] finds violations in a history. It is a

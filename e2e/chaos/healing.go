@@ -153,7 +153,7 @@ func (r *run) auditClerks(ctx context.Context, round int) (found []Violation) {
 	return found
 }
 
-// healed waits until each node has a good, current copy of all groups, so that the next round may
+// healed waits until each voter has a good, current copy of all groups, so that the next round may
 // destroy another one. Voters take up to a day to find damage in files that nobody reads, so
 // `operator verify` makes them look now.
 func (r *run) healed(ctx context.Context) error {

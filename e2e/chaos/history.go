@@ -14,16 +14,17 @@ import (
 
 // Types of events, for Event.What.
 const (
-	Run     = "run"
-	Stop    = "stop"
-	Drain   = "drain"
-	Resume  = "resume"
-	Struck  = "struck"
-	Undone  = "undone"
-	Healed  = "healed"
-	Formed  = "formed"
-	Looked  = "looked"
-	Skipped = "skipped"
+	Run       = "run"
+	Stop      = "stop"
+	Drain     = "drain"
+	Resume    = "resume"
+	Rebalance = "rebalance"
+	Struck    = "struck"
+	Undone    = "undone"
+	Healed    = "healed"
+	Formed    = "formed"
+	Looked    = "looked"
+	Skipped   = "skipped"
 	// Grouped says how many instances a group must have from now on. A group consists of the instances
 	// with a name, and Update gives them another VERSION in their environment.
 	Grouped = "grouped"

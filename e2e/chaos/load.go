@@ -40,6 +40,8 @@ type load struct {
 	module  string
 	timeout time.Duration // of a command
 	clients []*client
+	// Whether an operator also rebalances the instances.
+	rebalances bool
 }
 
 // client is a simulated user.
@@ -69,7 +71,20 @@ func (l *load) during(ctx context.Context, round int) {
 	if random.IntN(2) == 0 {
 		work.Go(func() { l.maintain(ctx, random) })
 	}
+	if l.rebalances {
+		work.Go(func() { l.rebalance(ctx, rand.New(rand.NewPCG(l.seed, uint64(round)<<32|0xba0000))) })
+	}
 	work.Wait()
+}
+
+// rebalance rebalances the instances every few seconds.
+func (l *load) rebalance(ctx context.Context, random *rand.Rand) {
+	for waitUntil(ctx, time.Now().Add(5*thinks)) == nil {
+		via := l.field.nodes[random.IntN(len(l.field.nodes))]
+		ended := l.field.history.Invoke(Event{What: Rebalance, Via: via.Name})
+		phase, err := l.ask(via, nil, "node", Rebalance)
+		ended(phase, "", err)
+	}
 }
 
 // run starts and stops instances through random nodes.

@@ -8,9 +8,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// newMeans returns the tools for these faults, and the hosts for the nodes.
-func newMeans(t rig.T, hosts int, rented bool, faults []Kind, dir string) (means, []rig.Host) {
+// newMeans returns the tools for a storm's faults, and the hosts for the nodes.
+func newMeans(t rig.T, s Storm) (means, []rig.Host) {
 	t.Helper()
+	hosts, rented, faults := s.Shape.Nodes, s.Rented, s.Shape.Faults
 	m := means{disks: map[string]disk{}, lacking: map[Kind]error{}, step: (*rig.Node).StepClock}
 	m.spoil = func(n *rig.Node, kind Kind) (func(), error) {
 		spoil := n.HangDisk
@@ -38,10 +39,17 @@ func newMeans(t rig.T, hosts int, rented bool, faults []Kind, dir string) (means
 			m.lacking[kind] = err
 		}
 	}
-	if slices.Contains(faults, FullDisk) {
+	if slices.Contains(faults, FullDisk) || s.Uneven {
 		for i := range all {
 			name := fmt.Sprintf("n%d", i+1)
-			volume, err := rig.NewVolume(t, filepath.Join(dir, name), volumeSize)
+			size := uint64(volumeSize)
+			if s.Uneven {
+				size, all[i].Env = unevenHosts[i].disk<<20, []string{fmt.Sprintf("WASMATRIX_MAX_MEMORY=%dMiB", unevenHosts[i].memory)}
+			}
+			volume, err := rig.NewVolume(t, filepath.Join(s.Dir, name), size)
+			if err != nil && s.Uneven {
+				t.Fatalf("simulate disks of different sizes: %v", err)
+			}
 			if err != nil {
 				m.lacking[FullDisk] = err
 				break

@@ -36,6 +36,8 @@ type nemesis struct {
 	// Whether faults come in overlapping pairs, and the nodes of the round's last fault.
 	overlaps bool
 	before   []*rig.Node
+	// The voters when the round began, if such faults could also strike other nodes.
+	voters []*rig.Node
 }
 
 func newNemesis(f *field, m means) *nemesis {
@@ -53,6 +55,9 @@ type due struct {
 
 // strike injects the faults of a round, and returns when all have ended.
 func (n *nemesis) strike(ctx context.Context, r Round) error {
+	if n.overlaps && n.field.voters < len(n.field.nodes) {
+		n.voters = n.field.voting(ctx)
+	}
 	began := time.Now()
 	var pending []due
 	n.before = nil
@@ -92,6 +97,9 @@ func (n *nemesis) inject(ctx context.Context, f Fault) []due {
 	var nodes []*rig.Node
 	for _, i := range f.Nodes {
 		nodes = append(nodes, n.field.nodes[i])
+	}
+	if len(n.voters) > 1 && f.Spot%4 != 0 && !f.SameNode { // most faults strike nodes with data
+		nodes = slices.DeleteFunc(nodes, func(node *rig.Node) bool { return !slices.Contains(n.voters, node) })
 	}
 	if f.Leader {
 		if leader := n.leaderFor(ctx, f); leader != nil {

@@ -22,7 +22,7 @@ type Shape struct {
 	// Each round has only one fault.
 	OneAtATime bool
 	// If there are any, each round has two overlapping faults, from these and from Faults. The
-	// cluster must have three nodes.
+	// cluster must have three voters.
 	Harms []Harm
 }
 

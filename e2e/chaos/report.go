@@ -78,10 +78,11 @@ func summary(history []Event) string {
 			count[e.What+e.Phase]++
 		}
 	}
-	return fmt.Sprintf("%d faults; %d starts, %d stops and %d drains succeeded; %d starts and %d stops got no answer; "+
+	return fmt.Sprintf("%d faults; %d starts, %d stops, %d drains and %d rebalances succeeded; "+
+		"%d starts and %d stops got no answer; "+
 		"%d updates succeeded, %d were killed or failed; %d scheduled runs; "+
 		"%d transfers were acknowledged, %d failed or were abandoned, %d got no answer; %d reads of the balances; %d restores",
-		count[Struck], count[Run+OK], count[Stop+OK], count[Drain+OK], count[Run+Unknown], count[Stop+Unknown],
+		count[Struck], count[Run+OK], count[Stop+OK], count[Drain+OK], count[Rebalance+OK], count[Run+Unknown], count[Stop+Unknown],
 		count[Update+OK], count[Update+Unknown], count[Ran],
 		count[single+OK], count[single+Failed], count[single+Unknown], count[read+OK], count[Restore+OK])
 }

@@ -138,14 +138,14 @@ func (b *bank) checkCopies(ctx context.Context, books Books) (found []Violation)
 	return found
 }
 
-// provokeHistory writes until each node has a file of the history with transfers, so that the first
-// round has one to damage.
+// provokeHistory writes until each voter has a file of the history with transfers, so that the
+// first round has one to damage.
 func (b *bank) provokeHistory(ctx context.Context, within time.Duration) error {
 	if err := b.works(ctx, within); err != nil {
 		return err
 	}
 	return poll(ctx, within, func() error {
-		for _, n := range b.field.nodes {
+		for _, n := range b.field.voting(ctx) {
 			if pickFile(rand.New(rand.NewPCG(0, 0)), pathsOf(n, DatabaseHistory)) == "" {
 				return errors.Join(fmt.Errorf("%s has no %s", n.Name, DatabaseHistory), b.execute(ctx, n, "other", churn))
 			}

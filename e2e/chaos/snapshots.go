@@ -38,7 +38,7 @@ func (r *run) provokeSnapshots(ctx context.Context) error {
 	}
 	return poll(ctx, snapshotsWithin, func() (lacking error) {
 		for target, write := range ballast {
-			for _, n := range r.field.nodes {
+			for _, n := range r.field.voting(ctx) {
 				if pickFile(rand.New(rand.NewPCG(0, 0)), pathsOf(n, target)) == "" {
 					lacking = errors.Join(lacking, fmt.Errorf("%s has no %s", n.Name, target), write())
 					break

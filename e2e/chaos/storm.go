@@ -24,6 +24,8 @@ type Storm struct {
 	Product rig.Product
 	// The nodes run on rented hosts; see [rig.Network.Rent].
 	Rented bool
+	// The nodes run on five hosts of different sizes, whatever the shape says (sizes.go).
+	Uneven bool
 	// Path of the guest that the clients run.
 	Module string
 	// Path of the guest that answers HTTP requests (traffic.go).
@@ -87,7 +89,10 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 			t.Errorf("%v", err)
 		}
 	})
-	means, hosts := newMeans(t, s.Shape.Nodes, s.Rented, s.Shape.Faults, s.Dir)
+	if s.Uneven {
+		s.Shape.Nodes, s.Voters = len(unevenHosts), 3
+	}
+	means, hosts := newMeans(t, s)
 	s.Shape.Faults = slices.DeleteFunc(slices.Clone(s.Shape.Faults), func(k Kind) bool {
 		if why := means.lacking[k]; why != nil {
 			t.Logf("without %s: %v", k, why)
@@ -100,7 +105,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	}
 	s.Voters = cmp.Or(s.Voters, 3)
 	for n := range hosts {
-		hosts[n].Env = []string{fmt.Sprintf("WASMATRIX_LABEL=host=n%d", n+1), fmt.Sprint("WASMATRIX_VOTERS=", s.Voters)}
+		hosts[n].Env = append(hosts[n].Env, fmt.Sprintf("WASMATRIX_LABEL=host=n%d", n+1), fmt.Sprint("WASMATRIX_VOTERS=", s.Voters))
 	}
 	cluster := s.Product.FormOn(keeper{t, s.Dir}, hosts)
 	f, err := newField(t, cluster.Nodes(), history)
@@ -112,6 +117,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 		Storm: s, field: f, nemesis: newNemesis(f, means),
 		load: newLoad(f, s.Seed, s.Module, s.Clients, s.CommandTimeout),
 	}
+	r.load.rebalances = s.Uneven
 	if s.Customers > 0 {
 		r.bank = &bank{
 			load: r.load, teller: s.Teller, customers: s.Customers, pause: cmp.Or(s.OrdersEvery, 300*time.Millisecond), dir: s.Dir,
@@ -143,11 +149,23 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 			t.Logf("%s; one follower has read %d keys under its lease",
 				clerksSummary(r.clerks), r.field.most(ctx, "wasmatrix_kv_follower_reads_total"))
 		}()
-	} else {
+	}
+	if s.Uneven {
+		if err := r.storeBallast(ctx); err != nil {
+			t.Fatalf("before the storm: %v", err)
+		}
+	}
+	if !s.Shape.Overlaps() {
 		r.traffic = startTraffic(t, r.load, s.Handler, s.Servers)
 	}
 	for _, round := range Plan(s.Seed, s.Shape) {
-		if err := play(ctx, round); err != nil {
+		err := play(ctx, round)
+		if err == nil && s.Uneven {
+			if err = r.checkSmallHost(ctx); err == nil && round.Number == s.Shape.Rounds {
+				err = r.tidied(ctx)
+			}
+		}
+		if err != nil {
 			report := r.report(round, err)
 			if err := r.keepEvidence(ctx, round, report); err != nil {
 				t.Logf("%v", err)
@@ -307,6 +325,12 @@ func (r *run) settled(ctx context.Context, round int) ([]Violation, error) {
 	for {
 		seen, err := r.field.look(ctx, watched(r.field.history.Events()), r.Watch)
 		if err == nil {
+			if r.Uneven { // the data moves with the votes, so its size on a node shows no leak
+				for name, s := range seen {
+					s.Gauges.DataBytes = -1
+					seen[name] = s
+				}
+			}
 			look := Event{Time: time.Now(), Round: round, What: Looked, Seen: seen}
 			found := slices.DeleteFunc(Check(append(r.field.history.Events(), look)), func(v Violation) bool {
 				return v.Round != round || slices.ContainsFunc(r.found, v.same)

@@ -25,6 +25,7 @@ var (
 	nodes  = flag.Int("chaos.nodes", 5, "number of nodes in the long storm")
 	only   = flag.String("chaos.faults", "", "comma-separated kinds of faults (default: all)")
 	rented = flag.Bool("chaos.rented", false, "use hosts that are 1 ms apart, with slow syncs and 1 GiB of memory")
+	uneven = flag.Bool("chaos.uneven", false, "use five hosts of different sizes, one of them too small for the data")
 	goOn   = flag.Bool("chaos.on", false, "continue after violations")
 	keep   = flag.Bool("chaos.keep", false, "keep history, logs and data even if there are no violations")
 )
@@ -153,14 +154,27 @@ func TestShortStormOfOverlappingFaults(t *testing.T) {
 		t.Skip("-chaos.rounds selects the long storm")
 	}
 	t.Parallel()
-	harms := slices.DeleteFunc(slices.Clone(DiskHarms), func(h Harm) bool {
-		return strings.HasSuffix(string(h.Target), "snapshots")
-	})
 	storm(t, Storm{
-		Shape:   Shape{Nodes: 3, Rounds: 1, Strike: 8 * time.Second, Faults: Outages, Harms: harms},
+		Shape:   Shape{Nodes: 3, Rounds: 1, Strike: 8 * time.Second, Faults: Outages, Harms: harmsWithoutSnapshots()},
 		Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
 		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
 	})
+}
+
+// Some faults end before the cluster replaces the voter, and others afterwards.
+func TestStormOnUnevenHosts(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	storm(t, Storm{
+		Shape:  Shape{Rounds: *rounds, Strike: 45 * time.Second, Faults: Outages, Harms: harmsWithoutSnapshots()},
+		Uneven: true, Clients: 1, Customers: 1, CommandTimeout: 20 * time.Second, Aftermath: time.Second,
+		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
+	})
+}
+
+func harmsWithoutSnapshots() []Harm {
+	return slices.DeleteFunc(slices.Clone(DiskHarms), func(h Harm) bool { return strings.HasSuffix(string(h.Target), "snapshots") })
 }
 
 func branch(t *testing.T) string {
@@ -190,6 +204,9 @@ func chosen(t *testing.T, usual []Kind) (faults []Kind) {
 func storm(t *testing.T, s Storm) {
 	t.Helper()
 	s.Seed, s.GoOn, s.Rented = *seed, *goOn, s.Rented || *rented
+	if s.Uneven = s.Uneven || *uneven; s.Uneven && (runtime.GOOS != "linux" || os.Geteuid() != 0) {
+		t.Skip("hosts of different sizes need Linux and root")
+	}
 	for s.Seed == 0 {
 		s.Seed = rand.Uint64N(1 << 32) // short enough to be typed
 	}
