@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -120,5 +122,30 @@ func TestDrainTakesOverFromASlowMoveThatFails(t *testing.T) {
 		time.Sleep(time.Second)
 		s.drainNode(&pb.DrainNodeRequest{Node: "n1"})
 		s.runsOn("web", "n2 n3")
+	})
+}
+
+func TestRebalanceLeavesUpdatesAndDueSchedulesAlone(t *testing.T) {
+	play(t, 1, 3, func(s scene) {
+		ctx := s.t.Context()
+		module, err := storeModule(s.sim.store, jobGuest()) // it fails the check, so the update takes a minute
+		s.must(err)
+		s.drainNode(&pb.DrainNodeRequest{Node: "n3"})
+		s.must(s.startJobs(ctx, s.random))
+		s.must(s.startGroup(ctx, s.random, 4, &pb.InstanceSpec{Name: "web", ModuleHash: module, Http: []*pb.HTTPRoute{{Path: "/"}}}))
+		update := &pb.Update{UpdateId: newID(s.random), Name: "web", Spec: &pb.InstanceSpec{HttpCheck: "/health"},
+			Fields: &fieldmaskpb.FieldMask{Paths: []string{"http_check"}}}
+		updated := make(chan error, 1)
+		go func() {
+			_, err := s.control().UpdateInstances(ctx, &pb.UpdateInstancesRequest{Update: update})
+			updated <- err
+		}()
+		time.Sleep(5 * time.Second)
+		s.drainNode(&pb.DrainNodeRequest{Node: "n3", Resume: true})
+		resp, err := s.control().Rebalance(ctx, &pb.RebalanceRequest{})
+		if why := resp.GetSkipped(); len(resp.GetMoves()) > 0 || why["web"] != "it is being deployed" || why["once"] == "" {
+			s.t.Errorf("the rebalance returned %v, %v", resp, err)
+		}
+		s.must(<-updated)
 	})
 }
