@@ -321,7 +321,11 @@ func (s step) take(ctx context.Context, a *zone.Access) error {
 	if s.remove {
 		verb, call = "remove", a.Remove
 	}
-	if err := call(ctx, zone.Of(s.Name, a.Zones), s.Record); err != nil {
+	in := zone.Of(s.Name, a.Zones)
+	if in == "" { // the settings may change during a challenge
+		return fmt.Errorf("%s is in none of the zones", s.Name)
+	}
+	if err := call(ctx, in, s.Record); err != nil {
 		return fmt.Errorf("%s the %s record of %s: %w", verb, s.Type, s.Name, err)
 	}
 	return nil

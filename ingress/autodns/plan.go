@@ -142,6 +142,8 @@ func (v view) plan(c content, name string) (e *pb.DNSEntry, steps []step) {
 		e.State, e.Detail = unused, fmt.Sprintf("no route has it; `wasmatrix dns rm '%s'` deletes its records", name)
 	} else if len(others) > 0 && !adopt {
 		e.Detail = "the cluster leaves the addresses that somebody else has added: " + strings.Join(others, ", ")
+	} else if len(changes) == 0 && slices.ContainsFunc(present, hasOtherTTL) {
+		e.Detail = "a record's TTL isn't 60 seconds; set it to that, so that resolvers soon forget a lost host"
 	}
 	return e, append(steps, changes...)
 }
@@ -178,7 +180,7 @@ func (v view) follow(name string, present []zone.Record, adopt, proxied bool) (a
 	addresses = sorted(values(staying), v.wanted)
 	for _, r := range staying {
 		alone := !slices.ContainsFunc(addresses, func(a string) bool { return a != r.Value && isIPv4(a) == isIPv4(r.Value) })
-		if adopt && r.TTL != zone.TTL && !r.Proxied && !alone { // resolvers would keep a lost host for that long
+		if adopt && hasOtherTTL(r) && !alone { // resolvers would keep a lost host for that long
 			steps = append(steps, step{r, true}, step{r, false})
 		}
 	}
@@ -204,5 +206,7 @@ func values(records []zone.Record) (all []string) {
 	}
 	return sorted(all)
 }
+
+func hasOtherTTL(r zone.Record) bool { return r.TTL != zone.TTL && !r.Proxied }
 
 func isIPv4(addr string) bool { return !strings.Contains(addr, ":") }
