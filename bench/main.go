@@ -66,6 +66,7 @@ var figures = []figure{
 	{"density", tenThousandIdle},
 	{"failover", leaderKilled},
 	{"voters", voterLost},
+	{"restarts", rollingRestart},
 	{"loss", hostLost},
 	{"loss-local", hostLostLocal},
 	{"power", powerCycle},

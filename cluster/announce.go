@@ -88,7 +88,7 @@ func (g *gossip) meta() *pb.GossipMeta {
 		NatsPort: uint32(g.cfg.NATSPort), NatsRoutePort: uint32(g.cfg.NATSRoutePort),
 		Voter: voter, LeaderId: leader.NodeID, LeaderTerm: leader.Term,
 		BootstrapExpect: uint32(g.cfg.BootstrapExpect), Unfounded: id == "", Leaving: g.leaving,
-		AgentOnly: !g.cfg.Identity.MayVote(), DiskFails: g.seats.diskFails.Load(),
+		AgentOnly: !g.cfg.Identity.MayVote(), DiskFails: g.seats.diskFails.Load(), Stopping: g.stopping.Load(),
 	}
 }
 

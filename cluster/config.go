@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -52,6 +53,9 @@ type Config struct {
 	// Moving reports whether instances of a node that is gone wait for another node. Only voters know
 	// them, so none of these loses its vote meanwhile.
 	Moving func() bool
+	// Size returns a node's recent report about its copy of the data, or nil. Without it, the cluster
+	// behaves as if it had no data.
+	Size func(nodeID string) *pb.CopySize
 	// How fast gossip detects dead nodes. Default ProfileLAN.
 	GossipProfile string
 	// Multiplies every timeout below, for slow machines and networks. Default 1.

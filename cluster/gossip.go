@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -36,6 +37,8 @@ type gossip struct {
 	telling   sync.Mutex     // held during list.UpdateNode, which is not safe for concurrent use
 	told      *pb.GossipMeta // the metadata that list has announced; guarded by telling
 	published *pb.GossipMeta // the metadata that list last read; guarded by telling
+
+	stopping atomic.Bool // see [Cluster.EndWait]
 
 	mu      sync.Mutex   // guards the fields below
 	addrs   []netip.Addr // this host's

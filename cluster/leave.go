@@ -56,7 +56,7 @@ func (k *voterKeeper) handOver(ctx context.Context) error {
 // heir returns a node that can become the only voter. If there is none, it returns "", and an error
 // if there are nodes that don't answer.
 func (k *voterKeeper) heir(ctx context.Context) (id string, err error) {
-	heirs := k.overview.heirs()
+	heirs := k.heirs()
 	standbys := slices.DeleteFunc(k.seats.standbys(), func(id string) bool { return !contains(heirs, id) })
 	for _, id := range slices.Concat(standbys, heirs) { // a standby has the data already
 		if ctx.Err() != nil {
@@ -81,7 +81,8 @@ func (k *voterKeeper) transferLeadership(ctx context.Context) error {
 }
 
 // handVoteOver waits until the leader has removed this node from the voters, and reports whether it
-// did. It doesn't wait if no other node can take a vote that the cluster needs.
+// did. It doesn't wait if no other node can take a vote that the cluster needs, or if the leader
+// will wait for this node to return.
 func (k *voterKeeper) handVoteOver(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
@@ -91,8 +92,9 @@ func (k *voterKeeper) handVoteOver(ctx context.Context) bool {
 		if !contains(ids, k.cfg.NodeID) {
 			return true
 		}
-		replaceable := slices.ContainsFunc(k.overview.heirs(), func(id string) bool { return !contains(ids, id) })
-		if len(ids) == 1 || len(ids) <= k.leastVoters() && !replaceable {
+		replaceable := k.hasSpare()
+		awaited := replaceable && len(ids)%2 == 1 && k.sizes().remaining(k.cfg.NodeID) > 0
+		if awaited || len(ids) == 1 || len(ids) <= k.leastVoters() && !replaceable {
 			return false
 		}
 		select {

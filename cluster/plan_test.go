@@ -60,6 +60,12 @@ func quorum(v votersView) (voters, live int) {
 func TestVoterStepsAreSafe(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := views().Draw(t, "view")
+		for i := range v.Nodes {
+			n := &v.Nodes[i]
+			for _, is := range []*bool{&n.Awaited, &n.TooSmall, &n.Cramped, &n.Roomy, &n.HasCopy, &n.Copying} {
+				*is = rapid.IntRange(0, 3).Draw(t, "size") == 3
+			}
+		}
 		c := planVoters(v)
 		if c == (voterChange{}) {
 			return
@@ -68,7 +74,7 @@ func TestVoterStepsAreSafe(t *testing.T) {
 			t.Fatal("the leader is demoted")
 		}
 		for _, n := range v.Nodes {
-			if n.ID == c.Promote && (!n.Alive || n.Left || !n.Settled || n.Voter) {
+			if n.ID == c.Promote && (!n.Alive || n.Left || !n.Settled || n.Voter || n.TooSmall) {
 				t.Fatalf("promotes %+v", n)
 			}
 		}
@@ -117,13 +123,15 @@ func TestVotersConverge(t *testing.T) {
 	})
 }
 
-// steps returns the steps that follow each other without waiting, as "+ID" and "-ID", and "=ID" for
-// a standby.
+// steps returns the steps that follow each other without waiting, as "+ID" and "-ID", "=ID" for a
+// standby, and ">ID" for a new leader.
 func steps(v votersView) (taken []string) {
 	for c := planVoters(v); c != (voterChange{}); c = planVoters(v) {
 		switch v = v.after(c); {
 		case c.Promote != "":
 			taken = append(taken, "+"+c.Promote)
+		case c.Lead != "":
+			taken = append(taken, ">"+c.Lead)
 		case c.Standby != "":
 			taken = append(taken, "="+c.Standby)
 		default:

@@ -41,6 +41,10 @@ type voterKeeper struct {
 	isLeaving func() bool // reports whether this node has resigned
 	opened    time.Time   // when this node opened its log; set by [Cluster.Start]
 
+	measured   atomic.Pointer[sizes] // nil while this node has no copy
+	measuredAt time.Time
+	outlook    atomic.Pointer[Outlook] // nil unless this node leads
+
 	changing sync.Mutex         // held while the voters or their least number change; guards silent
 	silent   map[string]silence // by node id: nodes that can't become voters
 }
@@ -57,6 +61,7 @@ func (k *voterKeeper) run(ctx context.Context, ticking time.Time) error {
 	)
 	for {
 		changed := k.changes.next()
+		k.measure()
 		if now := k.overview.leadership(); now.Self && !k.isLeaving() {
 			if now.Term != term {
 				term, elected = now.Term, time.Now()
@@ -68,6 +73,8 @@ func (k *voterKeeper) run(ctx context.Context, ticking time.Time) error {
 			if applied == term && k.changeVoters(ctx, elected) {
 				continue // at once: the next step may restore the cluster's tolerance for failures
 			}
+		} else {
+			k.outlook.Store(nil)
 		}
 		select {
 		case <-look.C:
@@ -85,6 +92,7 @@ func (k *voterKeeper) changeVoters(ctx context.Context, elected time.Time) (more
 	defer k.changing.Unlock()
 	view := k.votersView(elected)
 	step := planVoters(view)
+	k.outlook.Store(outlookOf(view, k.sizes()))
 	if step.Promote != "" && !k.allAnswer(promotions(view)) || step.Standby != "" && !k.allAnswer([]string{step.Standby}) {
 		return true // with other nodes, or fewer voters
 	}
@@ -130,7 +138,7 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	addr := func(id string) raft.ServerAddress {
 		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, k.roster.addrOf(id))
 	}
-	if step != (voterChange{}) {
+	if step != (voterChange{}) && step.Lead == "" {
 		defer k.changes.wake() // Raft announces only members that come and go
 	}
 	switch {
@@ -140,6 +148,11 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	case step.Standby != "":
 		k.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
 		return s.copy.Wait(ctx, r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout))
+	case step.Lead != "":
+		k.cfg.Log.Info("handing the leadership over, so that a node with more room can take this node's vote", "peer_id", step.Lead)
+		ctx, cancel := context.WithTimeout(ctx, voteTimeout)
+		defer cancel()
+		return s.copy.HandOver(ctx, func(id string) bool { return id == step.Lead })
 	case step.Demote != "":
 		k.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
 		return s.copy.Wait(ctx, r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout))
@@ -234,6 +247,7 @@ func (k *voterKeeper) votersView(elected time.Time) votersView {
 			Settled: m.Self || time.Since(m.since) >= settle && (slices.Contains(voters, id) || mayRise(id, m)),
 		})
 	}
+	k.addSizes(v, members)
 	return v
 }
 

@@ -140,15 +140,11 @@ func TestClusterReunitesAfterALongPartition(t *testing.T) {
 
 // minorityThatLeads splits the nodes into a minority, the leader and one non-voter, and the
 // majority.
-//
-// The non-voter is the one that would be promoted next, which is the one with the lowest id. On the
-// majority's side, it could be promoted just before it is declared dead, which would cost the
-// majority its quorum.
 func minorityThatLeads(t *testing.T, c *rig.Cluster) (few, many []*rig.Node) {
 	t.Helper()
 	var next rig.Member
 	for _, m := range c.Any().Members() {
-		if m.Role == "agent" && (next.NodeID == "" || m.NodeID < next.NodeID) {
+		if m.Role == "agent" {
 			next = m
 		}
 	}

@@ -196,7 +196,7 @@ func (n *node) openCluster(context.Context) (err error) {
 		Bind: cfg.Bind, Advertise: n.ip, GossipPort: cfg.GossipPort, RPCPort: cfg.RPCPort, HTTPPort: cfg.HTTPPort,
 		NATSPort: cfg.NATSPort, NATSRoutePort: cfg.NATSRoutePort,
 		Join: cfg.Join, BootstrapExpect: cfg.BootstrapExpect, ClusterName: cfg.ClusterName, Voters: cfg.Voters,
-		MinVoters: cfg.MinVoters, Event: n.damageEvent,
+		MinVoters: cfg.MinVoters, Event: n.damageEvent, Size: n.copySizeOf,
 		Moving:        func() bool { return n.control.Moving() },
 		GossipProfile: cfg.GossipProfile, TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log, Registerer: n.metrics,
 		Identity: n.identity, Founder: n.admission.Founder, Strangers: n.port.Take,
@@ -271,7 +271,7 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, dir), TimingMultiplier: n.cfg.TimingMultiplier,
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
-		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent,
+		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
 		Log: n.cfg.Log, Registerer: n.metrics,
 	}
 }
@@ -341,7 +341,7 @@ func (n *node) openServer(context.Context) error {
 	operators := operator.Config{
 		Keys: n.replicas, Databases: n.databases, Blobs: n.blobs, Drain: n.control.DrainNode, Event: n.agent.RecordEvent,
 		NodeID: n.id, NodeName: cfg.NodeName, Version: cfg.Version, DataDir: cfg.DataDir, Log: cfg.Log,
-		Logging: cfg.Logging, Stray: n.stray.check, Bootstrapping: cfg.snapshotCopy().exists,
+		Logging: cfg.Logging, Stray: n.stray.check, Bootstrapping: cfg.snapshotCopy().exists, Size: n.copySizeOf,
 		Sources: bugReport{cfg.Settings, n.metrics, pb.NewNodeAgentServiceClient(n.conn)}.sources(),
 	}
 	if n.access != nil {

@@ -46,6 +46,7 @@ func (d departure) leave(ctx context.Context, within time.Duration) {
 		var balancers sync.WaitGroup
 		balancers.Go(func() { d.web.Leave(moving) })
 		d.drain(moving)
+		d.endWait(moving)
 		balancers.Wait()
 		stop()
 	}
@@ -54,6 +55,18 @@ func (d departure) leave(ctx context.Context, within time.Duration) {
 		d.log.WarnContext(ctx, "could not leave the cluster cleanly", "err", err)
 	}
 	d.log.InfoContext(ctx, "left", "duration", time.Since(began))
+}
+
+// endWait lets another node replace a voter that the cluster waits for, so that the quorum outlasts
+// this node.
+func (d departure) endWait(ctx context.Context) {
+	replaced, err := d.cluster.EndWait(ctx)
+	if voters := d.cluster.Voters(); replaced {
+		err = errors.Join(d.replicas.AwaitVoters(ctx, voters), d.databases.AwaitVoters(ctx, voters))
+	}
+	if err != nil {
+		d.log.WarnContext(ctx, "another voter is missing and not replaced yet; data may be unavailable until one returns", "err", err)
+	}
 }
 
 // handOver hands over the leadership of all three groups. If another node takes this one's vote, it

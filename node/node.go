@@ -71,6 +71,7 @@ type node struct {
 	stray    *strayCheck
 	store    *modulestore.Store
 	budget   *disk.Budget
+	copySize atomic.Pointer[pb.CopySize] // nil until it is measured
 	memory   *ram.Budget
 	logbook  *logbook.Book
 	engine   *runtime.Engine
@@ -133,6 +134,7 @@ func (n *node) run(ctx context.Context) error {
 	if err := n.cluster.Start(ctx); err != nil { // the other parts need to know the leader
 		return err
 	}
+	parts.start("size of the copy", n.measureCopy)
 	parts.start("logbook", n.logbook.Run)
 	parts.start("http", n.web.Run)
 	parts.start("rpc port", n.port.Run)

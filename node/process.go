@@ -12,7 +12,7 @@ import (
 // process returns the resource usage of this process.
 func (n *node) process() agent.Process {
 	return agent.Process{
-		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: n.budget.NearlyFull(), Disk: n.budget.Report(),
+		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: n.budget.NearlyFull(), Disk: n.diskReport(),
 		UDPSilent: n.cluster.UDPSilent(), Memory: memoryReport(n.memory),
 	}
 }

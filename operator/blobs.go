@@ -23,6 +23,12 @@ type Blobs interface {
 	Warnings() []string
 	// Gather returns when all live voters have the contents that any node has.
 	Gather(context.Context) error
+	// Complete returns an error unless this node has all contents.
+	Complete(context.Context) error
+	// Leftover reports whether this node has contents although it should have none.
+	Leftover() (bool, error)
+	// Release deletes them if confirm succeeds.
+	Release(ctx context.Context, confirm func() error) error
 }
 
 func (s *Service) hasBlobs() bool { return s.cfg.Blobs != nil && s.cfg.Blobs.Used() }

@@ -49,7 +49,7 @@ func (s *Service) Copies() (_ []*pb.DataCopies, all problem.List) {
 		return nil, nil
 	}
 	all.AddTexts(problem.Critical, problem.Quorum, s.quorumWarnings(t)...)
-	return t.count(), append(all, t.warnings()...)
+	return t.count(), slices.Concat(all, t.warnings(), s.sizeWarnings(t.Outlook))
 }
 
 // SpareNodes returns the live nodes that the cluster can lose, one at a time, and still have a
@@ -70,7 +70,7 @@ func (s *Service) lastTally() (_ tally, ok bool) {
 	if now == nil || !s.cluster.Leadership().Self {
 		return tally{}, false
 	}
-	return tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before}, true
+	return tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before, Outlook: s.cluster.Outlook()}, true
 }
 
 // quorumWarnings names the groups that can't elect a leader, although the metadata has one.

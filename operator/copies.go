@@ -70,6 +70,7 @@ type tally struct {
 	// Now is the latest round of reports. Before is one from a moment earlier: nodes answer at
 	// different times, so a copy is current if it has what the newest one had then.
 	Now, Before states
+	Outlook     cluster.Outlook
 }
 
 // Why a node lacks a good copy, unless that is damaged. They follow "it".
@@ -77,6 +78,7 @@ const (
 	isDead     = "can't be reached"
 	hasLeft    = "has left"
 	isSilent   = "doesn't answer"
+	tooSmall   = "has too little room"
 	catchingUp = "is catching up"
 )
 
@@ -157,6 +159,9 @@ func (t tally) lack(m cluster.Member, g group) string {
 	case c.GetLastIndex() == 0, c.GetAbstains(),
 		c.GetLastIndex() < min(earlier.GetLastIndex(), newest.GetLastIndex()),
 		m.Voter && !slices.Contains(newest.GetVoterIds(), m.NodeID):
+		if t.Outlook.Lacking[m.NodeID] > 0 {
+			return tooSmall
+		}
 		return catchingUp
 	}
 	return ""
@@ -181,8 +186,8 @@ func (t tally) warnings() (all problem.List) {
 		for _, why := range []string{isDead, hasLeft, isSilent} {
 			if groups := lacking[why]; groups != nil {
 				all.Add(problem.Warning, problem.Copy, m.Name+" away", "/nodes", "%[1]s %[2]s, so a copy of the %[3]s is missing: "+
-					"start it again, or add a host that replaces it. To do without it for good, run `wasmatrix node remove %[1]s`",
-					m.Name, why, and(groups))
+					"%[4]s. To do without it for good, run `wasmatrix node remove %[1]s`",
+					m.Name, why, and(groups), t.remedy(m))
 			}
 		}
 	}

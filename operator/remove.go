@@ -27,6 +27,10 @@ func (s *Service) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*p
 	if err := checkRemoval(m, holders, answered, s.cluster.Members()); err != nil {
 		return nil, err
 	}
+	if err := s.cluster.CheckSuccessor(m.NodeID); err != nil {
+		return nil, refuse("no node can take the vote of node %s: %s; enlarge that disk, add a larger host, or remove that node first",
+			m.Name, err.Error())
+	}
 	if _, asked := answered[m.NodeID]; asked && answered[m.NodeID] == nil { // gossip will notice it soon
 		m.State = "dead"
 	}

@@ -44,9 +44,11 @@ type Config struct {
 	// Bootstrapping reports whether this node has a snapshot that it has yet to restore.
 	Bootstrapping func() bool
 	// This node's copies of the other two groups.
-	Keys, Databases Copy
-	// Its copies of the contents of blobs; nil for none.
+	Keys, Databases DataCopy
+	// Its copies of the contents of blobs.
 	Blobs Blobs
+	// Size returns a node's recent report about its copy, or nil.
+	Size func(nodeID string) *pb.CopySize
 	// Drain moves the instances of a node away, while this node leads.
 	Drain func(context.Context, *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error)
 	// Event records an event of the cluster.
@@ -92,6 +94,7 @@ type Service struct {
 	census  census
 	far     *farWatch
 	started time.Time
+	kept    atomic.Value // the string for KeptBecause
 
 	revokeSoon chan string // ids of removed nodes
 
@@ -117,6 +120,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	work.Go(func() { s.keepCensus(ctx) })
 	work.Go(func() { s.keepVerifying(ctx) })
+	work.Go(func() { s.keepReleasing(ctx) })
 	work.Go(func() { s.keepRevoking(ctx) })
 	work.Go(func() { s.endBootstrap(ctx) })
 	work.Go(func() { s.far.run(ctx) })

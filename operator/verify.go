@@ -91,7 +91,7 @@ func (s *Service) verifyOn(ctx context.Context, m cluster.Member) []*pb.Verified
 // verify reads all copies of this node.
 func (s *Service) verify(ctx context.Context, pace damage.Pace) (all []*pb.VerifiedCopy) {
 	for _, name := range []string{raftcopy.Metadata, raftcopy.Keys, raftcopy.Databases} {
-		// A node that has lost its vote keeps its old copy, which no leader brings up to date.
+		// A node that has lost its vote may have an old copy, which no leader brings up to date.
 		if c := s.copies[name].Copy(); c == nil || pace == damage.Background && c.GetLeaderId() == "" {
 			continue
 		}

@@ -139,8 +139,10 @@ func (g *Guard) compare(f raftlink.Founding, dir string, store raftlink.Store, s
 	case err != nil:
 		return err
 	}
-	g.found(m.Voters, damage.Errorf(dir, "it is missing or stale: it ends at entry %d in term %d, but has had entry %d and term %d",
-		index, term, m.Index, m.Term))
+	if !m.Released {
+		g.found(m.Voters, damage.Errorf(dir, "it is missing or stale: it ends at entry %d in term %d, but has had entry %d and term %d",
+			index, term, m.Index, m.Term))
+	}
 	if term < m.Term { // a deposed leader must not find a follower here
 		return store.SetUint64(keyTerm, m.Term)
 	}
@@ -204,9 +206,19 @@ func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) erro
 	return nil
 }
 
+// Release records that the node is about to delete its copy, and deletes one that was set aside.
+// The node abstains until it has a new copy. Otherwise it could elect another former voter, whose
+// old log still names them both. Raft must not be running.
+func (g *Guard) Release(f raftlink.Founding, dir string) error {
+	if err := g.change(f, func(m *Mark) { m.Dir, m.Abstains, m.Released = dir, true, true }); err != nil {
+		return err
+	}
+	return os.RemoveAll(g.cfg.AsideDir)
+}
+
 // caughtUp ends the abstention.
 func (g *Guard) caughtUp(f raftlink.Founding) error {
-	err := g.change(f, func(m *Mark) { m.Abstains = false })
+	err := g.change(f, func(m *Mark) { m.Abstains, m.Released = false, false })
 	g.Damage.Healed(wholeCopy)
 	return errors.Join(err, os.RemoveAll(g.cfg.AsideDir))
 }

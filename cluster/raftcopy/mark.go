@@ -24,6 +24,8 @@ type Mark struct {
 	Voters []string `json:"voters"`
 	// Abstains is set from the loss of entries until the node has caught up.
 	Abstains bool `json:"abstains,omitempty"`
+	// Released is set with Abstains if the node has deleted its copy on purpose, which is no damage.
+	Released bool `json:"released,omitempty"`
 }
 
 // readMark returns the mark in a file, or the zero value if there is no file.

@@ -32,6 +32,8 @@ type Config struct {
 	Unsaved func(used int64) (since time.Time, room int64)
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
+	// TooSmall reports whether a node's disk can't hold the data. nil for never.
+	TooSmall func(nodeID string) bool
 	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.
 	Unfit func(nodeID string) bool
 	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
@@ -60,6 +62,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Unfit == nil {
 		c.Unfit = func(string) bool { return false }
+	}
+	if c.TooSmall == nil {
+		c.TooSmall = func(string) bool { return false }
 	}
 	if c.Cramped == nil {
 		c.Cramped = func(string) bool { return false }

@@ -75,7 +75,7 @@ func (g *Group[S]) follow(ctx context.Context) error {
 	}
 	switch {
 	case id.Generation == 0 || id.Generation < have.Generation || ok && id == have.Founding:
-		if ok && old == nil {
+		if ok && old == nil && !g.staysOut(have) {
 			return g.sit(ctx, have)
 		}
 		return nil
@@ -114,6 +114,9 @@ func (g *Group[S]) wantedMembers() (ids []string) {
 // sit opens a seat. If its copy is damaged, the seat gets an empty one. The previous seat must be
 // closed, and switching must be held.
 func (g *Group[S]) sit(ctx context.Context, p place) error {
+	if err := g.emptyReleased(); err != nil {
+		g.cfg.Log.WarnContext(ctx, "could not delete the rest of an earlier copy", "err", err)
+	}
 	s, err := g.openSeat(ctx, p)
 	if damage.Is(err) {
 		if !g.replaceable(p) {

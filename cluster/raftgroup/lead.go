@@ -158,7 +158,7 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 	}
 	settled := true
 	for _, m := range members {
-		settled = settled && m.Voter == m.Wanted && m.Member == (m.Wanted || m.Standby)
+		settled = settled && m.Voter == m.Wanted && m.Member == (m.Wanted || m.Standby) && (m.Voter || !g.cfg.TooSmall(m.ID))
 	}
 	if settled {
 		return nil
@@ -173,7 +173,7 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 		if !m.Self {
 			last := s.Raft.LastIndex()
 			they, err := g.ask(s, keeper, m.ID)
-			m.Answers = err == nil
+			m.Answers, m.TooSmall = err == nil, g.cfg.TooSmall(m.ID)
 			// A node without the newest configuration would refuse to vote for its voters.
 			m.UpToDate = err == nil && they.LastIndex+upToDate >= last && they.LastIndex >= s.configuredBy
 			if m.Answers {

@@ -15,6 +15,7 @@ type memberView struct {
 	Answers  bool // it answers and belongs to this founding
 	UpToDate bool // it has nearly the whole log
 	Standby  bool // it should keep a copy without a vote if it isn't wanted
+	TooSmall bool // its disk can't hold the data
 }
 
 // change is one step. It names at most one node.
@@ -36,12 +37,14 @@ type change struct {
 //
 // An absent node gets its vote if that doesn't raise the majority. Two voters stop for good when
 // one loses its disk. With the vote of the third, the other one continues when the third returns.
+//
+// A node that is too small isn't sent the data, unless writes wait for a second voter.
 func planMembers(members []memberView) change {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b memberView) int { return cmp.Compare(a.ID, b.ID) })
 	var voters, wanted, live, coming int
 	var add, promote, absent, idle, dead, spare, heir string
-	leaves := false
+	leaves, shared := false, slices.ContainsFunc(members, func(m memberView) bool { return m.Voter && !m.Self })
 	for _, m := range members {
 		up := m.Self || m.UpToDate
 		if m.Voter {
@@ -54,6 +57,10 @@ func planMembers(members []memberView) change {
 			wanted++
 		}
 		switch {
+		case m.TooSmall && !m.Voter && !m.UpToDate && (shared || !m.Wanted):
+			if m.Member {
+				idle = cmp.Or(idle, m.ID)
+			}
 		case m.Standby && !m.Wanted && !m.Member && m.Answers:
 			add = cmp.Or(add, m.ID)
 		case m.Wanted && !m.Member && m.Answers:

@@ -31,6 +31,11 @@ func TestStepsTowardsTheWantedMembers(t *testing.T) {
 		{"a new member is unreachable", []memberView{self, {ID: "b", Wanted: true}}, change{}},
 		{"the third of three is absent", []memberView{self, voter("b"), {ID: "c", Wanted: true}}, change{Reserve: "c"}},
 		{"a member is catching up", []memberView{self, {ID: "b", Wanted: true, Member: true, Answers: true}}, change{}},
+		{"a node is too small", []memberView{self, voter("b"), {ID: "c", Wanted: true, Answers: true, TooSmall: true}}, change{}},
+		{
+			"a member turns out to be too small",
+			[]memberView{self, voter("b"), {ID: "c", Wanted: true, Member: true, Answers: true, TooSmall: true}}, change{Remove: "c"},
+		},
 		{"a member has caught up", []memberView{self, caughtUp("b")}, change{Promote: "b"}},
 		{
 			"a new voter restores the majority",

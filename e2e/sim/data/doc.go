@@ -16,6 +16,9 @@
 // other guests, a queue, dumps and restores use its database. All calls must be linearizable
 // (ledger.go). Links have a delay, lines stall and break (weather.go), and five hosts may vote.
 //
+// Schedules with moves have a fourth host (moves.go). A vote moves during the faults, and the
+// former voter deletes its copies before it is chosen again.
+//
 // A schedule runs in a testing/synctest bubble, with a tenth of Raft's timeouts. Time stands still
 // there while a goroutine waits for a mutex, so none may be held during a call to another host.
 // With -sim.realtime, schedules compete for the processors instead. That finds races within Raft,

@@ -51,6 +51,8 @@ type member interface {
 	Ready(context.Context) error
 	Verify(context.Context, damage.Pace) ([]damage.Finding, error)
 	Resign(context.Context) error
+	Leftover() (bool, error)
+	Release(*pb.DataCopy) error
 }
 
 func (n *node) member(group string) member {

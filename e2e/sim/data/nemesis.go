@@ -31,6 +31,10 @@ func (s *sim) play(ctx context.Context, r round) (err error) {
 		s.note("%s: end of %s", victims[n].nodeID(), r.faults[n].kind)
 		err = errors.Join(err, ends[n]())
 	}
+	if r.move != nil {
+		s.spare.Store(s.hosts[r.move.from])
+		retry.Pause(ctx, r.remaining/2)
+	}
 	begin(0)
 	retry.Pause(ctx, r.alone)
 	begin(1)

@@ -87,6 +87,7 @@ func (f fault) String() string {
 type round struct {
 	faults    [2]fault
 	endsFirst int
+	move      *move // nil for none
 	// How long the first fault is alone, both last, and the remaining one is alone.
 	alone, both, remaining time.Duration
 }

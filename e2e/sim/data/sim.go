@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
@@ -29,6 +30,7 @@ type sim struct {
 	log     *slog.Logger
 	net     *network
 	hosts   []*host
+	spare   atomic.Pointer[host] // which has no vote; nil for none
 	founder string
 	series  []*series
 	loans   *loans // nil for none
@@ -70,6 +72,9 @@ func newSim(dir string, schedule Schedule, log *slog.Logger, end context.CancelC
 		s.hosts = append(s.hosts, &host{sim: s, name: name, dir: filepath.Join(dir, name), struck: map[string]bool{}})
 	}
 	s.founder = s.hosts[0].nodeID()
+	if schedule.hosts == hosts+1 {
+		s.spare.Store(s.hosts[hosts])
+	}
 	if s.net.delay = schedule.delay; schedule.delay > 0 {
 		s.loans = newLoans(s)
 		return s
@@ -122,6 +127,7 @@ func (s *sim) playAll(ctx context.Context, schedule []round) error {
 			func() error { return s.await(ctx, s.marked) },
 			func() error { return s.play(ctx, r) },
 			func() error { return s.recover(ctx) },
+			func() error { return s.release(ctx, r.move) },
 		} {
 			if err := step(); err != nil {
 				return err
@@ -176,7 +182,7 @@ type condition func(ctx context.Context, h *host, group string, m member) error
 func (s *sim) await(ctx context.Context, conditions ...condition) error {
 	return s.until(ctx, func(ctx context.Context) (err error) {
 		for _, holds := range conditions {
-			for _, h := range s.hosts {
+			for _, h := range s.voting() {
 				for _, group := range groups {
 					unmet := h.use(ctx, func(ctx context.Context, n *node) error { return holds(ctx, h, group, n.member(group)) })
 					if unmet != nil {
@@ -249,10 +255,15 @@ func (s *sim) announce(ctx context.Context, m member) {
 
 // voters returns the sorted ids of the nodes that should vote.
 func (s *sim) voters() (ids []string) {
-	for _, h := range s.hosts {
+	for _, h := range s.voting() {
 		ids = append(ids, h.nodeID())
 	}
 	return ids
+}
+
+func (s *sim) voting() []*host {
+	spare := s.spare.Load()
+	return slices.DeleteFunc(slices.Clone(s.hosts), func(h *host) bool { return h == spare })
 }
 
 // addrOf stands in for gossip. A former node keeps the address of its host.

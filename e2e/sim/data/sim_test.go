@@ -82,11 +82,14 @@ func TestSchedules(t *testing.T) {
 	check(t, Plan, 1, 2, 3, 4, 5, 6)
 	check(t, Plan, 2006643, 2007011) // these left goroutines behind
 	t.Run("loans", func(t *testing.T) { check(t, PlanLoans, 1, 2, 3) })
+	t.Run("moves", func(t *testing.T) { check(t, PlanMoves, 1) })
 }
 
 func TestManySchedules(t *testing.T) { checkMany(t, Plan) }
 
 func TestManySchedulesWithLoans(t *testing.T) { checkMany(t, PlanLoans) }
+
+func TestManySchedulesWithMoves(t *testing.T) { checkMany(t, PlanMoves) }
 
 func checkMany(t *testing.T, plan func(uint64) Schedule) {
 	t.Helper()

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+)
+
+// Bytes returns how much room a new voter needs for the contents that this node's last pass found.
+func (e *Engine) Bytes() int64 {
+	if r := e.keeper.report(); r != nil {
+		return r.notInS3
+	}
+	return 0
+}
+
+// Complete returns an error unless this node or S3 has each content, also those of the history.
+func (e *Engine) Complete(ctx context.Context) error {
+	if !e.holds() || e.keeper.report() == nil {
+		return errors.New("it is fetching the contents of blobs")
+	}
+	switch r, err := e.keeper.pass(ctx); {
+	case err != nil:
+		return err
+	case r.unfetched.count+r.lost.count > 0:
+		return fmt.Errorf("it lacks %s", blobs(r.unfetched.count+r.lost.count))
+	case r.formerLeft:
+		return errors.New("it is fetching the contents of deleted blobs")
+	}
+	return nil
+}
+
+// Leftover reports whether this node has contents although it should have none.
+func (e *Engine) Leftover() (bool, error) {
+	if len(e.holders()) == 0 || e.holds() {
+		return false, nil
+	}
+	err := e.contents.Each(func(content.Hash) error { return errEnough })
+	if errors.Is(err, errEnough) {
+		return true, nil
+	}
+	return err != nil, err
+}
+
+// Release deletes this node's contents if confirm, which makes sure that the voters have them,
+// succeeds. A content that arrives meanwhile stays, because its upload may count on this copy.
+func (e *Engine) Release(ctx context.Context, confirm func() error) error {
+	sweep := e.contents.BeginSweep()
+	defer sweep.End()
+	if err := confirm(); err != nil {
+		return err
+	}
+	if err := e.keeper.turn.take(ctx); err != nil {
+		return err
+	}
+	defer e.keeper.turn.give()
+	e.keeper.setReport(nil) // so the node isn't ready before its next pass
+	e.cfg.Spare(0)          // tells the disk's budget that the history is gone
+	return e.contents.Each(func(hash content.Hash) error {
+		if e.holds() {
+			return errors.New("this node holds blobs again")
+		}
+		_, err := sweep.Delete(hash)
+		return errors.Join(err, ctx.Err())
+	})
+}

@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+)
+
+// countedWithin is how long after its start a voter may take to count its data.
+const countedWithin = time.Minute
+
+// Outlook says why the leader doesn't change the voters.
+type Outlook struct {
+	Data int64 // bytes that a new voter needs
+	// Awaited is the id of a missing voter that another node replaces after the time Wait, or "".
+	Awaited string
+	Wait    time.Duration
+	// Lacking has the nodes that are needed but too small, by id, with the bytes that they lack.
+	Lacking map[string]int64
+}
+
+// Outlook returns the outlook as of this node's last decision as the leader.
+func (c *Cluster) Outlook() Outlook {
+	if o := c.voters.outlook.Load(); o != nil {
+		return *o
+	}
+	return Outlook{}
+}
+
+func outlookOf(v votersView, s sizes) *Outlook {
+	o := &Outlook{Data: s.data, Awaited: v.awaited(), Lacking: map[string]int64{}}
+	o.Wait = s.remaining(o.Awaited)
+	for _, id := range v.tooSmall() {
+		o.Lacking[id] = s.lacks(id)
+	}
+	return o
+}
+
+// WantedVoters returns [Config.Voters].
+func (c *Cluster) WantedVoters() int { return c.voters.cfg.Voters }
+
+// TooSmall reports whether this voter knows that a node's disk can't hold the data.
+func (c *Cluster) TooSmall(nodeID string) bool { return c.voters.sizes().lacks(nodeID) > 0 }
+
+func (k *voterKeeper) sizes() sizes {
+	if s := k.measured.Load(); s != nil {
+		return *s
+	}
+	return sizes{}
+}
+
+// measure updates the sizes while this node has a copy. Only run calls it.
+func (k *voterKeeper) measure() {
+	// While this node stalls or is cut off, it can't tell who is missing.
+	passed := min(time.Since(k.measuredAt), k.cfg.timing().settle)
+	if k.measuredAt = time.Now(); k.overview.leadership().NodeID == "" {
+		passed = 0
+	}
+	voters, standbys := k.seats.configuredVoters(), k.seats.standbys()
+	holders := slices.Concat(voters, standbys)
+	if k.cfg.Size == nil || !contains(holders, k.cfg.NodeID) {
+		k.measured.Store(nil)
+		return
+	}
+	seen := map[string]sighting{}
+	for _, id := range holders {
+		seen[id] = sighting{Left: true}
+	}
+	for id, m := range k.roster.all() {
+		if left := m.meta.GetLeaving(); !m.AgentOnly {
+			seen[id] = sighting{
+				Voter: contains(voters, id), Left: left, Size: k.cfg.Size(id),
+				Alive: m.Self || m.State == stateAlive && !left && !m.meta.GetDiskFails(),
+			}
+		}
+	}
+	var assumed int64
+	if own := seen[k.cfg.NodeID].Size; time.Since(k.opened) < countedWithin {
+		if assumed = own.GetHeld(); own == nil { // it is still listing its files
+			assumed = math.MaxInt64
+		}
+	}
+	next := k.sizes().after(passed, seen, assumed)
+	k.measured.Store(&next)
+}
+
+// addSizes completes a view. No voter is awaited while another one is about to stop, or after its
+// host has returned with a new disk.
+func (k *voterKeeper) addSizes(v votersView, members map[string]*member) {
+	s := k.sizes()
+	stopping := slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.Voter && n.Alive && members[n.ID].meta.GetStopping() })
+	for i, n := range v.Nodes {
+		if n = s.describe(n); n.Awaited && !n.Alive {
+			n.Awaited = !stopping && !k.hasSuccessor(n.ID, members)
+		}
+		v.Nodes[i] = n
+	}
+}
+
+// hasSuccessor reports whether another live node has the name of a node.
+func (k *voterKeeper) hasSuccessor(nodeID string, members map[string]*member) bool {
+	registered, _ := k.fsm.Node(nodeID)
+	name := registered.GetName()
+	if m := members[nodeID]; m != nil {
+		name = m.Name
+	}
+	for id, m := range members {
+		if id != nodeID && m.Name == name && m.State == stateAlive {
+			return true
+		}
+	}
+	return false
+}
+
+// heirs returns the other live nodes that vote, or could: those with room for the data.
+func (k *voterKeeper) heirs() []string {
+	s, voters := k.sizes(), k.seats.configuredVoters()
+	return slices.DeleteFunc(k.overview.heirs(), func(id string) bool { return s.lacks(id) > 0 && !contains(voters, id) })
+}
+
+// CheckSuccessor returns an error if the nodes that could take a node's vote are all too small.
+func (c *Cluster) CheckSuccessor(nodeID string) (err error) {
+	s, voters := c.voters.sizes(), c.seats.configuredVoters()
+	if !contains(voters, nodeID) {
+		return nil
+	}
+	for _, id := range c.overview.heirs() {
+		switch lacks := s.lacks(id); {
+		case contains(voters, id):
+		case lacks == 0:
+			return nil
+		default:
+			err = fmt.Errorf("node %s needs %s more on its disk to hold the data", c.roster.get(id).Name, humanize.IBytes(uint64(lacks)))
+		}
+	}
+	return err
+}
+
+// EndWait asks the leader to replace a missing voter now, because this voter is about to stop. It
+// reports whether a voter was missing and has been replaced.
+func (c *Cluster) EndWait(ctx context.Context) (replaced bool, _ error) {
+	isMissing := func(id string) bool { return id != c.voters.cfg.NodeID && !contains(c.overview.heirs(), id) }
+	waits := func() bool { return slices.ContainsFunc(c.seats.configuredVoters(), isMissing) }
+	if c.voters.sizes().patience == 0 || !c.Votes() || !waits() || !c.voters.hasSpare() {
+		return false, nil
+	}
+	c.gossip.stopping.Store(true)
+	if err := c.gossip.tell(); err != nil {
+		return false, fmt.Errorf("announce that this node is about to stop: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout+c.voters.cfg.timing().settle)
+	defer cancel()
+	for waits() {
+		if !retry.Pause(ctx, 50*time.Millisecond) { // a follower's configuration changes without notice
+			return false, fmt.Errorf("wait for another voter: %w", ctx.Err())
+		}
+	}
+	return true, nil
+}
+
+// hasSpare reports whether a node without a vote could take one.
+func (k *voterKeeper) hasSpare() bool {
+	voters := k.seats.configuredVoters()
+	return slices.ContainsFunc(k.heirs(), func(id string) bool { return !contains(voters, id) })
+}

@@ -1,0 +1,83 @@
+//go:build all
+
+package stories
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("waits for minutes; run `make large`")
+	}
+	const within = 3 * time.Minute
+	c := product.Form(t, 3)
+	first, second, third, spare := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2], c.Node("spare")
+	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 600<<20)
+	if err != nil {
+		t.Skip(err)
+	}
+	says := func(text string, args ...string) {
+		t.Helper()
+		rig.Wait(t, text, within, func() error {
+			r := first.CLI(args...)
+			return rig.Want(r.Stdout+r.Stderr, strings.Contains(r.Stdout+r.Stderr, text), true)
+		})
+	}
+	votes := func(n *rig.Node) {
+		t.Helper()
+		rig.Wait(t, n.Name+" to vote", within, func() error {
+			status, err := first.TryStatus()
+			return errors.Join(err, rig.Want("it votes", len(status.Voters) == 3 && slices.Contains(status.Voters, n.Name), true))
+		})
+		rig.WaitReady(t, n)
+	}
+	votes(third)
+	upload := filepath.Join(t.TempDir(), "upload")
+	if err := errors.Join(
+		os.WriteFile(upload, make([]byte, 120<<20), 0o600), first.CLI("blob", "put", "shop", "film", upload).Err(),
+		first.CLI("sql", "shop", "CREATE TABLE t(v); INSERT INTO t VALUES ('kept')").Err(), first.CLI("operator", "verify").Err(),
+	); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Log("A host that is too small gets no vote.")
+	disk.Leave(150 << 20)
+	spare.DataDir = filepath.Join(disk.Path(), "data")
+	spare.Start("--join", first.Gossip())
+	c.WaitFormed(4)
+	rig.Hold(t, "the nodes to measure their copies", 12*time.Second, func() error { return nil })
+	third.Leave(within)
+	says("spare can't hold a copy of the data", "status")
+	says("node spare needs", "node", "remove", third.Name)
+
+	t.Log("With room, it has to wait until a second voter stops.")
+	disk.Free()
+	says("the cluster waits another", "status")
+	second.Leave(within)
+	votes(spare)
+	says("kept", "sql", "shop", "SELECT v FROM t")
+
+	t.Log("The former voter deletes its copy.")
+	second.Restart()
+	third.Restart()
+	rig.Wait(t, "the deletion", within, func() error {
+		groups, _ := filepath.Glob(filepath.Join(third.DataDir, "*", "group-*"))
+		contents, _ := filepath.Glob(filepath.Join(third.DataDir, "blobs", "*", "*"))
+		return rig.Want("files", strings.Join(append(groups, contents...), " "), "")
+	})
+
+	t.Log("It takes the vote of a host that runs out of room.")
+	disk.Leave(80 << 20)
+	votes(third)
+	second.Kill()
+	says("kept", "sql", "shop", "SELECT v FROM t")
+}
