@@ -37,6 +37,7 @@ type sighting struct {
 // so a new leader continues a wait. A value is never changed.
 type sizes struct {
 	data, blobs int64         // that a new voter needs
+	assumed     int64         // how much data there may be while this voter is still counting it
 	patience    time.Duration // with a missing voter
 	nodes       map[string]record
 }
@@ -50,10 +51,9 @@ type record struct {
 	unreported time.Duration // for how long it has been alive without a first report
 }
 
-// after returns the sizes when some time has passed. assumed is the least amount of data for which
-// to be patient.
+// after returns the sizes when some time has passed.
 func (s sizes) after(passed time.Duration, seen map[string]sighting, assumed int64) sizes {
-	next := sizes{nodes: make(map[string]record, len(seen))}
+	next := sizes{assumed: assumed, nodes: make(map[string]record, len(seen))}
 	for id, now := range seen {
 		r := s.nodes[id]
 		now.Size = cmp.Or(now.Size, r.Size)
@@ -124,7 +124,11 @@ func (s sizes) describe(n nodeView) nodeView {
 	n.HasCopy = much && size.GetHeld() >= s.data/2
 	n.Copying = much && size != nil && size.GetData() < s.data-s.data/10
 	n.Awaited = (n.Voter || n.Standby || n.HasCopy) && !n.Removed && s.remaining(n.ID) > 0
-	if much && n.Alive && !n.Voter && size == nil && r.unreported < reportWithin {
+	mayLackRoom := r.unreported < reportWithin
+	if size != nil {
+		mayLackRoom = s.assumed > 0 && n.Room-size.GetReserve() < s.assumed
+	}
+	if s.patience > 0 && n.Alive && !n.Voter && !n.TooSmall && mayLackRoom {
 		n.Settled = false
 	}
 	return n

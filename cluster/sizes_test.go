@@ -60,7 +60,7 @@ func (w *world) pass(d time.Duration) (taken []string) {
 		for i, n := range w.Nodes {
 			seen[n.ID] = sighting{Voter: n.Voter, Alive: n.Alive, Left: n.Left, Size: w.disks[i]}
 		}
-		w.sizes, w.seen = w.sizes.after(time.Second, seen, 0), w.after(voterChange{})
+		w.sizes, w.seen = w.sizes.after(time.Second, seen, w.sizes.assumed), w.after(voterChange{})
 		for i, n := range w.Nodes {
 			w.seen.Nodes[i] = w.sizes.describe(n)
 		}
@@ -148,6 +148,14 @@ func TestVotersAreChosenByCopyAndThenByRoom(t *testing.T) {
 	}
 	w.data -= 24 * mib
 	w.expect(t, time.Second, "+n3", "-n4")
+}
+
+func TestLeaderThatIsStillCountingItsDataPromotesNoSmallNode(t *testing.T) {
+	w := newWorld("vsn", 0, 4000, 4000, 500)
+	w.Target, w.sizes.assumed = 3, gib
+	w.expect(t, time.Second)
+	w.sizes.assumed = 0
+	w.expect(t, time.Second, "+n1", "+n2")
 }
 
 func TestCrampedVotersAreExchangedOneAtATime(t *testing.T) {

@@ -19,12 +19,12 @@ func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 		t.Skip("waits for minutes; run `make large`")
 	}
 	const within = 3 * time.Minute
-	c := product.Form(t, 3)
-	first, second, third, spare := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2], c.Node("spare")
 	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 600<<20)
 	if err != nil {
 		t.Skip(err)
 	}
+	c := product.Form(t, 3)
+	first, second, third, spare := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2], c.Node("spare")
 	says := func(text string, args ...string) {
 		t.Helper()
 		rig.Wait(t, text, within, func() error {
