@@ -40,7 +40,7 @@ func (s *Store) withConditions(
 
 // explainWrite is like explain. It doesn't say that nothing was changed unless that is certain.
 func (s *Store) explainWrite(w *s3client.Write, err error) error {
-	if err == nil || !w.Unsure {
+	if err == nil || !w.Unsure || s.repeats {
 		return s.explain(err)
 	}
 	return capability.Errorf(capability.Timeout,

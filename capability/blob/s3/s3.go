@@ -22,6 +22,7 @@ type Store struct {
 	place   capability.S3Bucket
 	timeout time.Duration
 	log     *slog.Logger
+	repeats bool                    // its user repeats failed writes, so their errors need no advice
 	support atomic.Pointer[support] // nil before a probe has succeeded
 }
 
@@ -33,12 +34,12 @@ func Open(b capability.Backend, timeout time.Duration, log *slog.Logger) (*Store
 	if err != nil {
 		return nil, err
 	}
-	return On(client, *b.S3, timeout, log), nil
+	return &Store{client: client, place: *b.S3, timeout: timeout, log: log}, nil
 }
 
-// On returns a store that uses a client. It needs only the name and the prefix of the place.
+// On returns a store for objects that never change. It needs only the place's name and prefix.
 func On(client *s3client.Client, place capability.S3Bucket, timeout time.Duration, log *slog.Logger) *Store {
-	return &Store{client: client, place: place, timeout: timeout, log: log}
+	return &Store{client: client, place: place, timeout: timeout, log: log, repeats: true}
 }
 
 // Check returns an error unless the bucket can be listed.
