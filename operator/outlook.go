@@ -13,8 +13,12 @@ import (
 // remedy says what happens, or what to do, about a holder that is away.
 func (t tally) remedy(m cluster.Member) string {
 	if o := t.Outlook; o.Awaited == m.NodeID {
+		wait := fmt.Sprintf("%.0f s", max(o.Wait, time.Second).Seconds())
+		if o.Wait > time.Minute { // the leader logs each new text
+			wait = fmt.Sprintf("%.0f min", o.Wait.Minutes())
+		}
 		return fmt.Sprintf("the cluster waits another %s for it, because a new voter would have to copy %s",
-			max(o.Wait, time.Second).Round(time.Second), humanize.IBytes(uint64(o.Data)))
+			wait, humanize.IBytes(uint64(o.Data)))
 	}
 	return "start it again, or add a host that replaces it"
 }
