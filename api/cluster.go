@@ -84,8 +84,8 @@ type Status struct {
 	Copies []DataCopies `json:"copies"`
 	// Null without a leader.
 	Backup *Backup `json:"backup"`
-	// Missing without a leader, and while the contents of blobs are only on the disks.
-	BlobStorage *BlobStorage `json:"blob_storage,omitempty"`
+	// Null without a leader, and while the contents of blobs are only on the disks.
+	BlobStorage *BlobStorage `json:"blob_storage"`
 	// Those of the live voters, the fullest first.
 	Disks []Disk `json:"disks"`
 	// That of the live nodes, the fullest first. Nodes of versions up to 0.4 are missing.

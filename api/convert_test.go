@@ -84,7 +84,7 @@ func TestStatusCountsEachMemberOnce(t *testing.T) {
 			Members:   members,
 			Instances: rapid.MapOf(rapid.SampledFrom([]string{"running", "stopped"}), rapid.Uint32()).Draw(t, "instances"),
 		})
-		noNulls(t, readsBack(t, shape), "copy", "backup")
+		noNulls(t, readsBack(t, shape), "copy", "backup", "blob_storage")
 		var all uint32
 		for _, n := range members {
 			all += n
