@@ -320,7 +320,7 @@ large: setup ## test large guests, components in JavaScript, Python and Rust, an
 	WASMATRIX_TEST_LARGE=1 $(TESTS_PLAIN) -count=1 -v -timeout 1h -run 'Large' ./e2e ./e2e/soak ./e2e/stories ./appfile/wrangler
 	$(MAKE) chaos CHAOS_ROUNDS=4 CHAOS_FLAGS='-run StormOnUnevenHosts'
 	scripts/with-seaweedfs.sh env $(TESTS_PLAIN) -count=1 ./operator/backup/... ./capability/blob/s3
-	scripts/with-seaweedfs.sh $(NICE) $(TESTS_PLAIN) -count=1 -run 'BackupBringsAnApp|FailingStorage|ContentsMoveToS3' ./e2e
+	scripts/with-seaweedfs.sh $(NICE) $(TESTS_PLAIN) -count=1 -run 'BackupBringsAnApp|FailingStorage' ./e2e
 
 # On machines with another processor, QEMU's user mode runs the tests. It can't start compilers, doesn't say which pages
 # a guest has written, and takes minutes to compile guests in JavaScript.

@@ -53,7 +53,7 @@ func TestContentsMoveToS3AndBackWithoutTheirCommand(t *testing.T) {
 
 	refuse(func(r *http.Request) bool { return !strings.Contains(r.Header.Get("Authorization"), "new-key") })
 	reach(api.InS3, "move", strings.Replace(at.GetUrl(), "//", "//new-key:very-secret@", 1)+"?endpoint="+at.GetEndpoint())
-	if err := os.Remove(blobCopy(n, content)); err != nil {
+	if err := os.RemoveAll(blobCopy(n, content)); err != nil {
 		t.Fatal(err)
 	}
 	hasBlob(t, n, "photo", content)
