@@ -62,6 +62,7 @@ type facts struct {
 	memory   uint64 // bytes
 	disk     uint64 // free bytes for data
 	room     uint64 // free bytes for programs
+	systemd  int    // its version; 0 if unknown
 	config   config
 
 	binary    string // its path; empty if there is none
@@ -105,6 +106,7 @@ func (h *host) survey(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read its description: %w", err)
 	}
+	h.systemd, _ = strconv.Atoi(said["systemd"])
 	h.config, err = parseConfig(string(text))
 	return err
 }
@@ -150,6 +152,8 @@ func (h *host) in(members []api.Member) (api.Member, bool) {
 
 func live(m api.Member) bool { return m.State != "dead" && m.State != "left" }
 
+var errNotJoined = errors.New("it hasn't joined the cluster")
+
 // ready returns an error unless the node knows a leader and has current copies of the data.
 func (h *host) ready(ctx context.Context) error {
 	var members []api.Member
@@ -158,11 +162,14 @@ func (h *host) ready(ctx context.Context) error {
 	}
 	m, ok := h.in(members)
 	if !ok || !live(m) {
-		return errors.New("it hasn't joined the cluster")
+		return errNotJoined
 	}
 	ip, port, err := net.SplitHostPort(m.HTTPAddr)
 	if err != nil {
 		return err
+	}
+	if bind, err := netip.ParseAddr(h.config.get("bind")); err == nil { // behind NAT, a firewall may close the advertised address
+		ip = bind.String()
 	}
 	// Minimal images have bash, but neither curl nor wget.
 	out, err := h.shell.Output(ctx,
@@ -186,9 +193,14 @@ func (h *host) await(ctx context.Context, limit time.Duration, old string) (err 
 		case pid == old:
 			err = errors.New("its old process hasn't ended")
 		default:
-			// A new process is a copy of systemd at first, so a survey may have come too early.
-			if pid != h.pid || h.clusterID == "" || h.source != nil && h.running != h.source.sum {
+			if pid == h.pid && h.clusterID == "" { // a survey reads the whole binary
+				h.clusterID, err = h.shell.Output(ctx, `if [ -f "$1" ]; then cat "$1"; fi`, h.dataDir+"/cluster-id")
+			}
+			if pid != h.pid || h.clusterID != "" && h.nodeID == "" {
 				err = h.survey(ctx)
+			}
+			if err == nil && !h.member() {
+				err = errNotJoined
 			}
 			if err == nil {
 				err = h.ready(ctx)

@@ -24,6 +24,8 @@ const (
 	// minMemory is what the kernel leaves of a host that is sold with 1 GB.
 	minMemory = 700 << 20
 	minDisk   = 2 << 30
+	// minSystemd has introduced LoadCredential, with which the unit reads the join token.
+	minSystemd = 247
 	// maxSkew is the difference between clocks from which the cluster reports a problem.
 	maxSkew = 5 * time.Second
 )
@@ -101,7 +103,7 @@ func chooseFirst(hosts []*host) (*host, error) {
 	}
 	founded := filter(hosts, func(h *host) bool { return h.clusterID != "" || !h.empty() && h.config.founds() })
 	if len(founded) == 0 {
-		return cmp.Or(find(hosts, func(h *host) bool { return h.config.founds() }), hosts[0]), nil
+		return cmp.Or(find(hosts, func(h *host) bool { return h.config.founds() }), find(hosts, (*host).empty), hosts[0]), nil
 	}
 	for _, h := range founded[1:] {
 		if h.clusterID == "" || h.clusterID != founded[0].clusterID {
@@ -237,7 +239,7 @@ func (s *setup) checkEmpty(ctx context.Context, empty []*host) error {
 	if s.first.addr.IsLoopback() {
 		return fmt.Errorf("%s: its node listens on loopback only; set `bind` in %s, and restart it", s.first.target, configFile)
 	}
-	if err := errors.Join(each(empty, checkSize), s.checkClocks(ctx), chooseBinaries(empty, s.c.StringSlice("binary"))); err != nil {
+	if err := errors.Join(each(empty, checkHost), s.checkClocks(ctx), chooseBinaries(empty, s.c.StringSlice("binary"))); err != nil {
 		return err
 	}
 	return each(empty, func(h *host) error {
@@ -261,10 +263,12 @@ func (s *setup) checkEmpty(ctx context.Context, empty []*host) error {
 	})
 }
 
-func checkSize(h *host) error {
+func checkHost(h *host) error {
 	switch {
 	case h.memory < minMemory:
 		return fmt.Errorf("it has %s of memory; use a host with at least 1 GB", output.Size(h.memory))
+	case h.systemd != 0 && h.systemd < minSystemd:
+		return fmt.Errorf("it has systemd %d; use a system with %d or later, such as Debian 12 or Ubuntu 22.04", h.systemd, minSystemd)
 	case h.disk < minDisk:
 		return fmt.Errorf("the disk of %s has %s free; a node needs at least %s", h.dataDir, output.Size(h.disk), output.Size(minDisk))
 	}

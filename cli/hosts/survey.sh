@@ -13,7 +13,7 @@ if [ ! -d /run/systemd/system ]; then
 	echo "it doesn't run Linux with systemd; docs/install.md has other ways to run a node" >&2
 	exit 1
 fi
-for tool in awk base64 bash gzip sha256sum timeout; do
+for tool in awk base64 bash find gzip sha256sum timeout; do
 	if ! command -v "$tool" >/dev/null; then
 		echo "it lacks the program $tool; install it" >&2
 		exit 1
@@ -22,6 +22,7 @@ done
 
 # Clones of an image share their machine id, and containers their boot id.
 say machine "$(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/net)"
+say systemd "$(systemd-notify --version 2>/dev/null | awk 'NR == 1 { print $2 }')"
 say hostname "$(uname -n)"
 say arch "$(uname -m)"
 say memory "$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo)"
@@ -35,17 +36,19 @@ for dir in /var/lib/private/wasmatrix /var/lib/wasmatrix; do
 done
 binary=$(command -v wasmatrix || true)
 pid=$(systemctl show --property MainPID --value wasmatrix.service)
-if exe=$(readlink "/proc/$pid/exe"); then
+# The process may be a wrapper, or still a copy of systemd. An upgrade must not replace those programs.
+if exe=$(readlink "/proc/$pid/exe" | grep '/wasmatrix[^/]*$'); then
 	binary=${exe% (deleted)}
 	say pid "$pid"
-	say running "$(sum "/proc/$pid/exe")"
+	running=$(sum "/proc/$pid/exe")
+	say running "$running"
 	lock=$(find "/proc/$pid/fd" -lname '*/lock' -exec readlink {} \; 2>/dev/null | head -n 1)
 	if [ -f "${lock%/lock}/node-id" ]; then data=${lock%/lock}; fi
 fi
 data=${data:-/var/lib/wasmatrix}
 say unit "$(systemctl is-enabled wasmatrix.service 2>/dev/null)"
 say binary "$binary"
-say installed "$(sum "$binary")"
+if [ "$exe" = "$binary" ]; then say installed "${running:-}"; else say installed "$(sum "$binary")"; fi
 say data "$data"
 say node "$(text "$data/node-id")"
 say cluster "$(text "$data/cluster-id")"

@@ -108,6 +108,7 @@ func (s *Shell) Run(ctx context.Context, in io.Reader, out io.Writer, script str
 		_, _ = io.Copy(stdin, io.MultiReader(strings.NewReader(s.password+mark+" "+line+"\n"), in)) // it may end early
 	}()
 	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.WaitDelay = 30 * time.Second // the end of the output may wait for a slow disk
 	err = cmd.Run()
 	switch {
 	case ctx.Err() != nil:
