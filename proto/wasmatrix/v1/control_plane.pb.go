@@ -1858,6 +1858,7 @@ func (x *RebalanceResponse) GetSkipped() map[string]string {
 	return nil
 }
 
+// InstanceMove is a step of a rebalance.
 type InstanceMove struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
