@@ -102,6 +102,8 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 			errs = append(errs, fmt.Errorf("--join-token: %w", err))
 		}
 		errs = append(errs, bootstrapFrom(s, &cfg))
+	} else if from := s.String("bootstrap-from"); from != "" { // an interrupted restore may need it
+		cfg.SnapshotContents = snapshot.SourceOf(s.Context, from).Contents()
 	}
 	if s.given("max-cpu") && cfg.MaxCPU == 0 { // which would mean the default
 		errs = append(errs, errors.New("--max-cpu 0: want at least 1 millicore"))

@@ -166,7 +166,7 @@ func streamBackup(ctx context.Context, s Source) (io.ReadCloser, error) {
 func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, snapshotfile.Source, error) {
 	if s.keys = sync.OnceValues(s.identities); !s.isBackup() {
 		stream, err := fileForBootstrap(ctx, s)
-		return stream, s.contents(), err
+		return stream, s.Contents(), err
 	}
 	if _, err := s.query(); err != nil {
 		return nil, nil, err
@@ -180,7 +180,7 @@ func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, snapshotfil
 		defer stream.Close()
 		_, err = io.Copy(to, stream)
 		return err
-	}), s.contents(), nil
+	}), s.Contents(), nil
 }
 
 // produced is a stream whose writer begins with the first read.

@@ -14,9 +14,10 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// contents returns the contents of blobs that a copy of the source has left there.
-func (s Source) contents() snapshotfile.Source {
-	if !s.isBackup() {
+// Contents returns the contents of blobs that a copy of the source has left there. It opens nothing
+// until one is needed.
+func (s Source) Contents() snapshotfile.Source {
+	if s.keys = sync.OnceValues(s.identities); !s.isBackup() {
 		return s.contentInFile
 	}
 	var (

@@ -146,7 +146,7 @@ func OpenFile(ctx context.Context, s Source) (*snapshotfile.File, Stored, error)
 		return nil, content, errors.Join(invalid(s, err), content.Close())
 	}
 	if s.isBackup() {
-		f.Source = s.contents()
+		f.Source = s.Contents()
 	}
 	return f, content, nil
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -64,6 +65,22 @@ func TestDataThatChangesLittleGetsOneBaseAMonthAndKeepsEachDay(t *testing.T) {
 	if size != c.w.left.size {
 		t.Errorf("the writer has counted %d of %d bytes", c.w.left.size, size)
 	}
+
+	// A leader of version 0.4 sees no rollups. It writes a base, and deletes the one before the last.
+	c.days(8)
+	c.w.patched = true
+	c.commit(day)
+	seen, err := openCatalog(t.Context(), c.w.to)
+	c.must(err)
+	seen.bases = slices.DeleteFunc(seen.bases, func(e *entry) bool { return e.dir == rollupDir })
+	_, err = c.w.prune(t.Context(), seen, inventory{})
+	c.must(err)
+	c.w = c.leader(3)
+	c.days(1)
+	c.hasCheckpoints(2, 12)
+	c.isCurrent()
+	_, _, err = c.read(c.now().Add(-keepAll))
+	c.must(err)
 }
 
 func TestRollupsAndIncrementsMakeUpForEachOther(t *testing.T) {

@@ -248,3 +248,15 @@ func TestInvalidRangesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+// With the catalog of its original, a restored cluster would delete the original's objects.
+func TestCatalogOfContentsInS3IsNeitherSavedNorRestored(t *testing.T) {
+	t.Parallel()
+	s := lead(t)
+	set(t, s, map[string]string{capability.BlobCatalog + "/b/k": "ours"})
+	restore(t, s, true, &pb.KeyRange{Bucket: &pb.Bucket{ProviderId: capability.BlobCatalog, Name: "b"}, Last: true})
+	_, err := s.cfg.Keys.Store(capability.BlobCatalog, unlimited).Get(t.Context(), "b", "k")
+	if saved := content(t, s); err != nil || len(saved) > 0 {
+		t.Errorf("reading the catalog gives %v, and a snapshot has %v", err, saved)
+	}
+}
