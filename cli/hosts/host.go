@@ -181,6 +181,20 @@ func (h *host) ready(ctx context.Context) error {
 	return fmt.Errorf("/readyz says: %s", messageOf(body))
 }
 
+// patiently repeats a question for a while, since a node may be starting or a leader changing.
+func patiently(ctx context.Context, ask func() error) error {
+	for end := time.Now().Add(20 * time.Second); ; {
+		if err := ask(); err == nil || time.Now().After(end) || !retry.Pause(ctx, pollEvery) {
+			return err
+		}
+	}
+}
+
+// query is like ask, for a command that changes nothing and may be repeated.
+func (h *host) query(ctx context.Context, answer any, command string) error {
+	return patiently(ctx, func() error { return h.ask(ctx, answer, command) })
+}
+
 // await waits until the node is ready, in another process than the old one.
 func (h *host) await(ctx context.Context, limit time.Duration, old string) (err error) {
 	for end, absences := time.Now().Add(limit), 0; ; {

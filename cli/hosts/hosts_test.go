@@ -137,3 +137,7 @@ func TestOlderBuildsAreRecognized(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherPlatformNamesTheCommandThatBuildsIt(t *testing.T) {
+	contains(t, chooseBinaries([]*host{{facts: facts{arch: "mips"}}}, nil), "`make bin/wasmatrix-linux-mips`")
+}

@@ -36,10 +36,10 @@ func (f *Fleet) signedIn(ctx context.Context, h *host) bool {
 // signIn stores a login that reaches the cluster through ssh. It keeps a token that still works.
 func (s *setup) signIn(ctx context.Context) error {
 	var status api.Status
-	if err := s.first.ask(ctx, &status, "status"); err != nil {
+	if err := s.first.query(ctx, &status, "status"); err != nil {
 		return s.first.failed(err)
 	}
-	if err := s.first.ask(ctx, &s.members, "members"); err != nil {
+	if err := s.first.query(ctx, &s.members, "members"); err != nil {
 		return s.first.failed(err)
 	}
 	login := &destination.Session{Cluster: status.ClusterName}
@@ -64,7 +64,7 @@ func (s *setup) signIn(ctx context.Context) error {
 	}
 	var created struct{ Token string }
 	name := "cluster-up-" + strings.ToLower(rand.Text()[:6])
-	if err := s.first.ask(ctx, &created, "token", "create", "--role", "admin", "--name", name); err != nil {
+	if err := s.first.ask(ctx, &created, "token", "create", "--role", "admin", "--name", name, "--timeout", "1m"); err != nil {
 		return s.first.failed(err)
 	}
 	s.say(s.first, "created the admin token %s for this machine", name)

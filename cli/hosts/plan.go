@@ -39,7 +39,7 @@ func (s *setup) plan(ctx context.Context) (err error) {
 		return err
 	}
 	if s.first.member() {
-		if err := s.first.ask(ctx, &s.members, "members"); err != nil {
+		if err := s.first.query(ctx, &s.members, "members"); err != nil {
 			return s.first.failed(err)
 		}
 	}

@@ -184,7 +184,7 @@ func (s *setup) enableHTTPS(ctx context.Context) error {
 // join starts the remaining nodes with the cluster's token.
 func (s *setup) join(ctx context.Context) error {
 	var join struct{ Token string }
-	if err := s.first.ask(ctx, &join, "join-token"); err != nil {
+	if err := s.first.query(ctx, &join, "join-token"); err != nil {
 		return s.first.failed(err)
 	}
 	return each(s.hosts, func(h *host) error {

@@ -118,7 +118,7 @@ func (u *upgrade) gather(ctx context.Context) error {
 	}
 	var err error
 	for _, h := range filter(u.hosts, (*host).member) {
-		if err = h.failed(h.ask(ctx, &u.members, "members")); err == nil {
+		if err = h.failed(h.query(ctx, &u.members, "members")); err == nil {
 			break
 		}
 	}
@@ -146,6 +146,8 @@ func (u *upgrade) checkNodes(ctx context.Context) error {
 				return fmt.Errorf("%s: its node doesn't run as the unit wasmatrix; docs/upgrading.md has the steps by hand", h.target)
 			}
 			err = errors.New("it doesn't run")
+		} else if err != nil {
+			err = patiently(ctx, func() error { return cmp.Or(h.survey(ctx), h.ready(ctx)) })
 		}
 		if err != nil {
 			u.broken, errs = h, append(errs, fmt.Errorf("%s: the node isn't ready: %w", h.target, err))
@@ -186,7 +188,19 @@ func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 		u.c.IO.Remark("this would %s", downgrade)
 		return nil
 	}
-	return u.c.Confirm(downgrade)
+	return u.confirm(ctx, downgrade)
+}
+
+// confirm asks the user. Ctrl-C can't end a read from the terminal, so it ends the wait for it.
+func (u *upgrade) confirm(ctx context.Context, what string) error {
+	answer := make(chan error, 1)
+	go func() { answer <- u.c.Confirm(what) }()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // inOrder sorts hosts for their restarts. Voters precede agents, as a downgrade requires. With the
@@ -277,7 +291,7 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 		return fmt.Errorf("%s: its unit starts %s, and not %s", h.target, h.binary, path)
 	}
 	u.say(h, "ready")
-	return h.failed(h.ask(ctx, &u.members, "members"))
+	return h.failed(h.query(ctx, &u.members, "members"))
 }
 
 // drain moves the instances away. A node also does that when it stops, but has less time for it.
@@ -288,7 +302,7 @@ func (u *upgrade) drain(ctx context.Context, h *host) error {
 	u.say(h, "moving its instances to other nodes")
 	err := h.ask(ctx, new(any), "node", "drain", h.name, "--timeout", u.c.Timeout.String())
 	if err != nil && ctx.Err() == nil {
-		err = u.c.Confirm(fmt.Sprintf("stop instances on node %s (%s)", h.name, err))
+		err = u.confirm(ctx, fmt.Sprintf("stop instances on node %s (%s)", h.name, err))
 	}
 	if err != nil {
 		return errors.Join(err, h.ask(context.WithoutCancel(ctx), new(any), "node", "resume", h.name))
