@@ -70,6 +70,7 @@ var figures = []figure{
 	{"loss", hostLost},
 	{"loss-local", hostLostLocal},
 	{"power", powerCycle},
+	{"ssh", overSSH},
 	{"rebuild", rebuildFacts},
 	{"agents", manyAgents},
 	{"growth", growth},

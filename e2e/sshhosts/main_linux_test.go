@@ -1,0 +1,97 @@
+//go:build all
+
+package sshhosts
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+// released is the commit of version 0.4.
+const released = "983dede2"
+
+var (
+	binary = flag.String("binary", "", "test this `file` instead of a new build")
+	script = flag.String("script", "", "`file` for TestByHand")
+	// shared is the directory that all machines see as /rig. It is empty outside of the namespaces.
+	shared = os.Getenv("WASMATRIX_TEST_SHARED")
+)
+
+// TestMain builds the programs, and then runs the tests in new namespaces.
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if shared != "" || os.Getenv("WASMATRIX_TEST_LARGE") == "" && flag.Lookup("test.bench").Value.String() == "" {
+		os.Exit(m.Run())
+	}
+	var s rig.Scope
+	if !s.Do(func() {
+		cmd := exec.Command("unshare", append([]string{"--net", "--pid", "--mount-proc", "--kill-child"}, os.Args...)...)
+		cmd.Env = append(os.Environ(), "WASMATRIX_TEST_SHARED="+share(&s), "TMPDIR="+s.TempDir(), "NO_PROXY=*")
+		cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = os.Stdout, os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		must(&s, cmd.Run())
+	}) {
+		os.Exit(1)
+	}
+}
+
+// share returns a directory with the programs, the keys and the app.
+func share(t rig.T) string {
+	for _, program := range []string{"/usr/sbin/sshd", "sudo", "knotd"} {
+		if _, err := exec.LookPath(program); err != nil || os.Geteuid() != 0 {
+			t.Fatal("these tests need root, and the packages openssh-server, sudo and knot")
+		}
+	}
+	dir := t.TempDir()
+	if *binary == "" {
+		product, err := rig.BuildClient(t.TempDir())
+		must(t, err)
+		*binary = product.Client
+	}
+	old, err := rig.BuildRevision(released, t.TempDir())
+	must(t, err)
+	shell(t, `CGO_ENABLED=0 go build -trimpath -o "$1" ./testdata/systemctl
+		cp "$2" "$1/wasmatrix"; cp "$3" "$1/wasmatrix-0.4"; cp -r testdata/shop "$1"
+		cp -r "${3%/*}/source/deploy" "$1/deploy-0.4"; cp "${3%/*}/source/scripts/install.sh" "$1/deploy-0.4"
+		chmod -R a+rX "$1"
+		for key in user host; do ssh-keygen -q -t ed25519 -N '' -f "$1/$key"; done`, dir, *binary, old.Node)
+	return dir
+}
+
+// shell runs a script that must succeed, outside of the simulated machines.
+func shell(t rig.T, text string, args ...string) string {
+	t.Helper()
+	out, err := exec.Command("bash", slices.Concat([]string{"-euc", text, "bash"}, args)...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", text, err, out)
+	}
+	return string(out)
+}
+
+func must(t rig.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestByHand(t *testing.T) {
+	if *script == "" {
+		t.Skip("needs -script")
+	}
+	w := newWorld(t)
+	cmd := exec.Command("bash", "-c", `on() { local pid=pid_$1; shift
+		env -i `+searchPath+` HOME=/root nsenter -t "${!pid}" -m -n -p -u bash -c "cd; $*"; }; . "$0"`, *script)
+	cmd.Env = append(os.Environ(), "ACME="+w.authority.URL, "DNS="+w.dns.URL)
+	for _, m := range append(w.servers, w.laptop) {
+		cmd.Env = append(cmd.Env, fmt.Sprintf("pid_%s=%d", m.name, m.first.Process.Pid))
+	}
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	must(t, cmd.Run())
+}

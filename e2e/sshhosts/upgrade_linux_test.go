@@ -1,0 +1,91 @@
+//go:build all
+
+package sshhosts
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+// installReleased installs and starts version 0.4, with its own script and unit.
+func (m *machine) installReleased(config string) {
+	m.t.Helper()
+	m.run(`mkdir release; cp -r /rig/deploy-0.4 release/deploy; ln -s /rig/wasmatrix-0.4 release/wasmatrix
+		sh release/deploy/install.sh --systemd release
+		echo '` + config + `' >/etc/wasmatrix/wasmatrix.yaml
+		systemctl enable wasmatrix; systemctl start wasmatrix`)
+}
+
+// openReleasedShop sets up three hosts of version 0.4 by hand. The laptop isn't signed in.
+func (w *world) openReleasedShop() {
+	w.t.Helper()
+	w.pointShopAt(w.a, w.b, w.c)
+	token := w.a.run("/rig/wasmatrix-0.4 join-token --generate")
+	for _, m := range w.servers[:3] {
+		config := fmt.Sprintf("bind: %s\ningress-bind: 0.0.0.0\ningress-acme: me@example.test\ningress-acme-ca: %s\n",
+			m.private, w.authority.URL)
+		if m != w.a {
+			config += "join: [" + w.a.private + "]"
+		}
+		m.run("install -D -m 600 /dev/stdin /etc/wasmatrix/join-token <<<" + token)
+		m.installReleased(config)
+	}
+	w.a.run("cp -r /rig/shop .; wasmatrix deploy shop")
+	w.waitShop(w.a, w.b, w.c)
+	w.waitReady()
+}
+
+// runs fails the test unless the node runs one of the shared binaries.
+func (m *machine) runs(name string) {
+	m.t.Helper()
+	m.run("cmp /proc/" + m.pid() + "/exe /rig/" + name)
+}
+
+func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
+	w := newWorld(t)
+	w.openReleasedShop()
+	w.watchSecrets()
+	leader := w.leader()
+	followers := slices.DeleteFunc(slices.Clone(w.servers[:3]), func(m *machine) bool { return m == leader })
+	const dropIn = "/etc/systemd/system/wasmatrix.service.d/broken.conf"
+	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_LOG_LEVEL=loud\n' | install -D /dev/stdin ` + dropIn)
+
+	sent, failed := w.underLoad(func() {
+		before := leader.pid()
+		w.fails("cluster upgrade "+three+" --snapshot first.snapshot", "has stopped at root@"+followers[1].name, "loud")
+		followers[0].runs("wasmatrix")
+		leader.runs("wasmatrix-0.4")
+		must(t, rig.Want("the leader's process", leader.pid(), before))
+
+		followers[1].run("rm " + dropIn)
+		w.types("cluster upgrade " + three)
+	})
+	if t.Logf("%d of %d requests failed", failed, sent); failed > 0 {
+		t.Fail()
+	}
+	for _, m := range w.servers[:3] {
+		m.runs("wasmatrix")
+		m.run("cmp /usr/local/bin/wasmatrix.previous /rig/wasmatrix-0.4")
+	}
+	w.types("operator snapshot inspect first.snapshot")
+	w.changesNothing(func() {
+		w.types("cluster up "+three, "you are signed in")
+		w.types("cluster upgrade", "nothing was changed")
+	})
+}
+
+// BenchmarkUpgrade is a part of `go run ./bench -only ssh`.
+func BenchmarkUpgrade(b *testing.B) {
+	w := newWorld(b)
+	w.openReleasedShop()
+	sent, failed := w.underLoad(func() { w.types("cluster upgrade " + three) })
+	for _, m := range w.servers[:3] {
+		m.runs("wasmatrix")
+	}
+	b.ReportMetric(float64(w.commands), "commands")
+	b.ReportMetric(float64(sent), "sent")
+	b.ReportMetric(float64(failed), "failed")
+}
