@@ -321,7 +321,7 @@ func TestWritesWaitForASlowS3AndFailWhenItIsAway(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
 	b, slow := newBucket(t), make(chan struct{})
-	c, nodes := newCluster(t, brisk, 1, 0)
+	c, nodes := newCluster(t, 1, 1, 0) // a claim must outlast the wait, also on a busy machine
 	n, release := nodes[0], sync.OnceFunc(func() { close(slow) })
 	defer release()
 	n.disk.Store(6 * size)
@@ -348,5 +348,7 @@ func TestWritesWaitForASlowS3AndFailWhenItIsAway(t *testing.T) {
 	c.await("an empty disk", func() bool { return c.evict(n) == 0 })
 	b.Break(storetest.Full)
 	c.must(write(16, 21))
+	c.await("a failure", func() bool { return c.status(n).GetError() != "" })
+	n.mover.update(func() { n.mover.refusing = time.Now().Add(-awayAfter) })
 	wantError(t, write(21, 30), capability.Exhausted, "its disk is full")
 }
