@@ -319,6 +319,7 @@ large: setup ## test large guests, components in JavaScript, Python and Rust, an
 	WASMATRIX_TEST_LARGE=1 $(TESTS_PLAIN) -count=1 -v -timeout 1h -run 'Large' ./runtime/js/... ./cli/jsbuild
 	WASMATRIX_TEST_LARGE=1 $(TESTS_PLAIN) -count=1 -v -timeout 1h -run 'Large' ./e2e ./e2e/soak ./e2e/stories ./appfile/wrangler ./operator/backup
 	$(MAKE) chaos CHAOS_ROUNDS=4 CHAOS_FLAGS='-run StormOnUnevenHosts'
+	$(MAKE) chaos CHAOS_ROUNDS=4 CHAOS_FLAGS='-run InS3'
 	WASMATRIX_TEST_LARGE=1 $(TESTS_PLAIN) -count=1 -v -timeout 1h ./e2e/sshhosts
 	scripts/with-seaweedfs.sh env $(TESTS_PLAIN) -count=1 ./operator/backup/... ./capability/blob/s3
 	scripts/with-seaweedfs.sh $(NICE) $(TESTS_PLAIN) -count=1 -run 'BackupBringsAnApp|FailingStorage' ./e2e
