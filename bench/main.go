@@ -102,6 +102,8 @@ var figures = []figure{
 	{"blobs/download", blobDownload},
 	{"blobs/upload", blobUpload},
 	{"blobs/memory", blobMemory},
+	{"blobs/s3/cached", cachedBlobs},
+	{"blobs/s3/large", beyondDisks},
 	{"queues", queues},
 	{"objects/calls", callObject},
 	{"objects/memory", keepObjects},
@@ -148,7 +150,7 @@ func main() {
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figures sql/tenants and objects/many")
 	versions := flag.Int("versions", 20, "`number` of versions that the figure pocketbase deploys")
-	blobMiB := flag.Int("blob", 5120, "size of the blob in the figure blobs/memory, in `MiB`")
+	blobMiB := flag.Int("blob", 5120, "size of the data in the figures blobs/memory and blobs/s3/large, in `MiB`")
 	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against, backup, logs")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")

@@ -15,7 +15,7 @@ cat >"$dir/s3.json" <<'END'
 END
 # Each server also takes the port that is 10000 higher.
 weed server -dir "$dir" -ip $ip -master.telemetry=false -master.port 9433 -master.volumeSizeLimitMB 256 -volume.port 9434 \
-	-volume.max 32 -filer.port 9435 -filer.localSocket "$dir/filer.sock" \
+	-volume.max 64 -filer.port 9435 -filer.localSocket "$dir/filer.sock" \
 	-s3 -s3.config "$dir/s3.json" -s3.port 9436 -s3.port.iceberg 0 -s3.localSocket "$dir/s3.sock" >"$dir/log" 2>&1 &
 server=$!
 trap 'kill -KILL $server 2>/dev/null; wait $server 2>/dev/null || true; rm -rf "$dir"' EXIT
