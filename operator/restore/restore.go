@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -60,6 +62,7 @@ type restoration struct {
 	repeated  bool             // that bootstrap had this file
 	overwrite bool             // replace what is in use
 	losing    sync.Mutex       // guards Problems while blobs are restored
+	sending   *semaphore.Weighted
 }
 
 func newRestoration(c *client, f *snapshotfile.File) *restoration {
@@ -67,7 +70,7 @@ func newRestoration(c *client, f *snapshotfile.File) *restoration {
 		TakenAt: f.Snapshot.GetTakenAt().AsTime(), Buckets: []Bucket{}, Databases: []Info{}, Apps: []App{},
 		KeptBuckets: []Bucket{}, KeptDatabases: []Info{}, KeptApps: []App{}, Problems: Omissions(f),
 		Blobs: []Blobs{}, KeptBlobs: []Blobs{},
-	}}
+	}, sending: semaphore.NewWeighted(blobBytesAtOnce)}
 }
 
 func (r *restoration) note(format string, args ...any) {

@@ -11,11 +11,20 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
+// blobBytesAtOnce limits the blobs in flight, unless one is larger. A disk that is only a cache may
+// have room for no more than one.
+const blobBytesAtOnce = 64 << 20
+
 // putBlob restores a blob whose content is in the file or in the file's source. A content that
 // the source has lost becomes a problem, and doesn't stop the others.
 func (r *restoration) putBlob(
 	ctx context.Context, in *snapshotfile.BlobBucket, b snapshotfile.Blob, c capability.BlobCondition,
 ) error {
+	weight := min(b.GetSizeBytes(), blobBytesAtOnce)
+	if err := r.sending.Acquire(ctx, weight); err != nil {
+		return err
+	}
+	defer r.sending.Release(weight)
 	to := r.client.bucket(in.ProviderID, in.Name)
 	if b.LeftAt == "" {
 		return restoreBlob(ctx, to, b.BlobInfo, b.Content, c)
