@@ -37,6 +37,10 @@ func TestDataThatChangesLittleGetsOneBaseAMonthAndKeepsEachDay(t *testing.T) {
 	c.w = c.leader(2)
 	c.days(14)
 	c.hasCheckpoints(1, 29)
+	before := c.server.Requests.Load()
+	if c.isCurrent(); c.server.Requests.Load()-before > 30+15 {
+		t.Errorf("a restore has taken %d requests for 30 checkpoints", c.server.Requests.Load()-before)
+	}
 	c.days(16)
 	c.hasCheckpoints(2, 44)
 	for _, back := range []uint64{29, 16, 15, 8} {
