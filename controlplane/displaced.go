@@ -41,9 +41,12 @@ func (o origin) awaits(i *pb.Instance) bool {
 	return fact.Live(i.GetStatus()) && i.GetGeneration() <= o.Generation && i.GetNodeId() != o.NodeID
 }
 
-// beginDrain returns the instances of a node that takes no new ones, and records their origin.
+// beginDrain returns the instances of a node that takes no new ones, and records their origin. No
+// instance returns until endDrain.
 func (b *balancer) beginDrain(ctx context.Context, nodeID string) []*pb.Instance {
-	b.noteDrain()
+	b.mu.Lock()
+	b.drains++
+	b.mu.Unlock()
 	b.makeWay(ctx)
 	// Besides those that count on the node, there are those whose move away from it may still fail.
 	byID := map[string]*pb.Instance{}
@@ -57,16 +60,16 @@ func (b *balancer) beginDrain(ctx context.Context, nodeID string) []*pb.Instance
 	return instances
 }
 
-func (b *balancer) noteDrain() {
+func (b *balancer) endDrain() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.drainedAt = time.Now()
+	b.drains, b.drainedAt = b.drains-1, time.Now()
 }
 
 func (b *balancer) drainedRecently() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return time.Since(b.drainedAt) < returnAfter
+	return b.drains > 0 || time.Since(b.drainedAt) < returnAfter
 }
 
 // noteOrigins lists the instances that a drain is about to move. An instance that an earlier drain

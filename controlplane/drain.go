@@ -61,7 +61,7 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	defer l.balancer.noteDrain()
+	defer l.balancer.endDrain()
 	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID)), nil
 }
 

@@ -60,8 +60,9 @@ type balancer struct {
 
 	turns turns
 
-	mu        sync.Mutex // guards drainedAt
-	drainedAt time.Time  // when the last drain began or ended
+	mu        sync.Mutex // guards all below
+	drains    int        // in progress
+	drainedAt time.Time  // when the last one ended
 }
 
 func (b *balancer) rebalance(ctx context.Context, onlyPlan bool) (*pb.RebalanceResponse, error) {
@@ -243,7 +244,11 @@ func (b *balancer) carryOut(ctx context.Context, m placement.Move, reason string
 // makeWay waits for the optional move in progress; later ones see that a node is drained. Until the
 // old copy has stopped, it may get requests, and the instance can't move back to its node.
 func (b *balancer) makeWay(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainWaits)
+	wait := drainWaits
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/3)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if done, err := b.turns.take(ctx, moveTurn); err == nil { // a slow move must not use up the time of all others
 		done()
