@@ -53,6 +53,16 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 			return usage.Errorf(c.Context, "%s; want s3://BUCKET/PREFIX with the server in --s3-endpoint, or the word disks", err)
 		}
 	}
+	if req.GetToDisks() {
+		resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
+		if err != nil {
+			return client.ExplainOldLeader(err)
+		}
+		if s := resp.GetStorage(); s.GetS3Bytes() > s.GetSizeBytes() {
+			c.IO.Remark("S3 has %s of deleted contents for undo. What exceeds a tenth of each disk is lost when the move ends; "+
+				"a move to the same URL calls it off", output.Size(uint64(s.GetS3Bytes()-s.GetSizeBytes())))
+		}
+	}
 	if _, err := client.Ask(ctx, c, c.BlobStorage.MoveBlobs, req); err != nil {
 		return client.ExplainOldLeader(err)
 	}

@@ -127,15 +127,20 @@ func (s *Service) chooseBucket(ctx context.Context, setting *pb.BlobStorageSetti
 	known := setting.GetLocations()[location]
 	inherit(at, known)
 	same, err := test(ctx, at, known, directoryIn(location, now))
+	if err == nil && !same {
+		location = nameOf(at)
+	}
+	switch known, own := setting.GetLocations()[location], directoryIn(location, now); {
+	case err != nil, known == nil, own.name == "":
+	case known.GetEndpoint() != at.GetEndpoint():
+		err = s.checkCopy(ctx, at, own)
+	case !same:
+		return rpc.Errorf(rpc.InvalidRequest, "this endpoint and these credentials lead to another %s than the one that has "+
+			"the contents; check them, or choose another prefix", at.GetUrl())
+	}
 	if err != nil { // not wrapped: a timeout of S3 is no reason to repeat the call
 		return rpc.Errorf(rpc.InvalidRequest, "nothing was changed, because node %s can't use the bucket: %s",
 			s.cfg.NodeName, err.Error())
-	}
-	if !same {
-		if location = nameOf(at); setting.GetLocations()[location] != nil && directoryIn(location, now).name != "" {
-			return rpc.Errorf(rpc.InvalidRequest, "this endpoint and these credentials lead to another %s than the one that has "+
-				"the contents; check them, or choose another prefix", at.GetUrl())
-		}
 	}
 	if location != setting.GetWanted() {
 		if err := s.cfg.Found(ctx, capability.TypeBlob); err != nil {
@@ -147,6 +152,16 @@ func (s *Service) chooseBucket(ctx context.Context, setting *pb.BlobStorageSetti
 	}
 	proto.Merge(setting, &pb.BlobStorageSettings{Wanted: location, Locations: map[string]*pb.BackupStorage{location: at}})
 	return nil
+}
+
+// checkCopy returns an error unless a location's objects are at another endpoint.
+func (s *Service) checkCopy(ctx context.Context, at *pb.BackupStorage, own directory) error {
+	bucket, err := open(at)
+	if err != nil {
+		return err
+	}
+	defer bucket.Client.Close()
+	return s.cfg.Engine.CheckFolder(ctx, bucket, own.name)
 }
 
 // Run keeps the leader's status current, and deletes unused credentials, until ctx ends.

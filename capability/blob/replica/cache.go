@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -41,6 +42,9 @@ type cache struct {
 	stamp   atomic.Uint64 // of the names when the files were counted; 0 if they have changed since
 	bytes   atomic.Int64  // that can be evicted
 	unsent  atomic.Int64  // that can't
+
+	silent  atomic.Pointer[time.Time] // when S3 last gave an eviction no answer
+	refused time.Time                 // when it last refused one; guarded by turn
 }
 
 // cached is a file that can be evicted.
@@ -120,6 +124,9 @@ func (c *cache) evict(ctx context.Context, bytes int64) error {
 		return err
 	}
 	defer c.turn.give()
+	if time.Since(c.refused) < confirmTime {
+		return nil
+	}
 	stamp := c.cfg.Keys.BlobStamp()
 	if c.stamp.Swap(stamp) == stamp && c.counted.Load() && (c.slack() >= bytes || c.bytes.Load() == 0) {
 		return nil
@@ -131,7 +138,11 @@ func (c *cache) evict(ctx context.Context, bytes int64) error {
 		defer view.Close()
 		err = c.evictIn(ctx, view, sweep, bytes)
 	}
-	if err != nil {
+	if errors.Is(err, errRefused) { // the files may be the last copies, so their room is not to be had
+		c.refused = time.Now()
+		c.unsent.Add(c.bytes.Swap(0))
+	}
+	if c.slack(); err != nil { // that tells the budget
 		c.stamp.Store(0)
 	}
 	return err
@@ -143,19 +154,37 @@ func (c *cache) evictIn(ctx context.Context, view *keys.View, sweep *content.Swe
 	if err != nil || lacks <= 0 {
 		return err
 	}
-	defer c.slack() // tells the budget
-	for lacks += c.margin(); lacks > 0 && len(oldest) > 0; oldest = oldest[1:] {
-		f := oldest[0]
-		if gone, err := sweep.Delete(f.hash); err != nil {
-			return err
-		} else if gone {
+	cat, err := readCatalog(view.Find)
+	if err != nil || len(oldest) == 0 {
+		return err
+	}
+	at, err := c.cfg.Connect(ctx, cat.GetLocation())
+	if err != nil {
+		return fmt.Errorf("%w: %w", errRefused, err)
+	}
+	work, began, margin := newJobs(), time.Now(), c.margin()
+	for _, f := range oldest {
+		if err != nil || lacks <= -margin || lacks <= 0 && time.Since(began) > time.Second { // a write may be waiting
+			break
+		}
+		var en entry
+		if en, err = readEntry(view.Find, f.hash); err == nil {
 			lacks -= f.size
-			c.bytes.Add(-f.size)
-			c.keeper.forget(f.hash)
-			c.metrics.evicted.Inc()
+			err = work.start(ctx, 0, func() error {
+				ok, err := c.confirm(ctx, at, en)
+				if ok {
+					ok, err = sweep.Delete(f.hash)
+				}
+				if ok {
+					c.bytes.Add(-f.size)
+					c.keeper.forget(f.hash)
+					c.metrics.evicted.Inc()
+				}
+				return err
+			})
 		}
 	}
-	return nil
+	return cmp.Or(work.wait(), err)
 }
 
 // count adds up the files, and returns the least recently used of those that can be evicted.

@@ -30,8 +30,9 @@ const (
 	entriesBucket = ":entries"
 )
 
-// folderIn stands between a former folder and its location.
-const folderIn = " in "
+// folderIn stands between a former folder and its location. folderUnused follows when no entry
+// refers to the folder.
+const folderIn, folderUnused = " in ", " (unused)"
 
 // catalog says whether contents are in S3, and where. Without its key, they are on the disks.
 type catalog struct {
@@ -100,7 +101,8 @@ func (c catalog) locationOf(object string) string {
 		return c.GetLocation()
 	}
 	for _, former := range c.GetFormerFolders() {
-		if folder, location, _ := strings.Cut(former, folderIn); strings.HasPrefix(object, folder+"/") {
+		if folder, location, _ := strings.Cut(former, folderIn); strings.HasPrefix(object, folder+"/") &&
+			!strings.HasSuffix(former, folderUnused) {
 			return location
 		}
 	}

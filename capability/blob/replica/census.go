@@ -15,13 +15,14 @@ import (
 type mark uint64
 
 const (
-	onDisk  mark = 1 << iota
-	inS3         // an object has it
-	used         // a name has or claims it
-	spared       // it stays on the disk for the history
-	handled      // the current loop has dealt with it
-	wanted       // the history needs it, and this node should fetch it
-	tried        // this node has deleted it, or no node has it
+	onDisk   mark = 1 << iota
+	inS3          // an object has it
+	borrowed      // that object is in a former folder, which may be gone
+	used          // a name has or claims it
+	spared        // it stays on the disk for the history
+	handled       // the current loop has dealt with it
+	wanted        // the history needs it, and this node should fetch it
+	tried         // this node has deleted it, or no node has it
 
 	flags mark = 0xff
 )

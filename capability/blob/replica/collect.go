@@ -143,13 +143,18 @@ func (r *round) empty(ctx context.Context, en entry) error {
 }
 
 func (e *Engine) runAudits(ctx context.Context) {
-	for next := time.Now(); e.rest(ctx, firstAudit, nil); {
+	for next := time.Now().Add(e.scaled(firstAudit)); e.rest(ctx, time.Minute, nil); {
+		select {
+		case <-e.mover.doubted: // objects seldom vanish alone
+			next = time.Time{}
+		default:
+		}
 		if !e.leads() || time.Now().Before(next) {
 			continue
 		}
 		if err := e.audit(ctx); err == nil {
 			next = time.Now().Add(e.scaled(auditEvery))
-		} else if ctx.Err() == nil {
+		} else if next = time.Now().Add(e.scaled(firstAudit)); ctx.Err() == nil {
 			e.cfg.Log.WarnContext(ctx, "can't check the contents of blobs in S3; retrying", "err", err)
 		}
 	}

@@ -164,7 +164,7 @@ func (r *round) copyOthers(ctx context.Context, start func(content.Hash, int64) 
 		}
 		return inTime(en, size)
 	})
-	if err != nil || len(r.catalog.GetFormerFolders()) == 0 {
+	if err != nil || !r.borrows {
 		return err
 	}
 	return eachEntry(ctx, r.view, func(en entry) error {
@@ -197,6 +197,7 @@ func (r *round) copy(ctx context.Context, hash content.Hash, size int64) error {
 	r.update(func() {
 		if r.refusing = cmp.Or(r.refusing, time.Now()); err == nil {
 			r.refusing = time.Time{}
+			r.status.S3Contents, r.status.S3Bytes = r.status.GetS3Contents()+1, r.status.GetS3Bytes()+size
 		}
 	})
 	if err != nil {

@@ -71,6 +71,7 @@ type Engine struct {
 	cache    *cache
 	mover    *mover
 	s3Failed atomic.Pointer[time.Time] // when a read from S3 has failed, unless one has worked since
+	verified atomic.Uint64             // the revision of the catalog for whose return all files were read
 	metrics  metrics
 	leader   raftgroup.Locator // of the keys
 }
@@ -93,7 +94,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{cfg: cfg, contents: contents, names: newNames(cfg.Keys), metrics: newMetrics()}
 	e.keeper, e.leader.Leader = newKeeper(e), cfg.Keys.Leader
 	e.cache = &cache{Engine: e, turn: make(turn, 1), short: make(chan struct{}, 1)}
-	e.mover = &mover{Engine: e, hurry: make(chan struct{}, 1)}
+	e.mover = &mover{Engine: e, hurry: make(chan struct{}, 1), doubted: make(chan struct{}, 1)}
 	return e, nil
 }
 

@@ -116,7 +116,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		c := &f.contents[n]
 		c.mark &^= wanted
 		switch has := stored.set(c.mark, 0); {
-		case has.is(inS3):
+		case has.is(inS3) && has != inS3|borrowed|onDisk:
 			c.mark &^= tried
 		case has.is(used):
 			c.mark |= tried

@@ -99,6 +99,11 @@ func (e *Engine) Verify(ctx context.Context, pace damage.Pace) (found []damage.F
 		}
 		if has := stored.of(name.hash()); has.is(handled) || has == inS3 {
 			return nil
+		} else if has == inS3|borrowed {
+			if unaudited == nil {
+				unaudited = e.verifyBorrowed(ctx, name)
+			}
+			return nil
 		}
 		f, err := e.verifyBlob(ctx, name, pace)
 		if f == nil || f.State == damage.Healed {
@@ -110,6 +115,14 @@ func (e *Engine) Verify(ctx context.Context, pace damage.Pace) (found []damage.F
 		return err
 	})
 	return found, cmp.Or(err, unaudited)
+}
+
+func (e *Engine) verifyBorrowed(ctx context.Context, name named) error {
+	o, err := e.openObject(ctx, name.hash(), s3Patience, false)
+	if err != nil {
+		return fmt.Errorf("%s has not been copied from a former folder in S3, and can't be read there: %w", name, err)
+	}
+	return o.Close()
 }
 
 func (e *Engine) verifyBlob(ctx context.Context, name named, pace damage.Pace) (finding *damage.Finding, _ error) {

@@ -83,6 +83,7 @@ type report struct {
 	spared       int64 // the size of those that only the history names
 	notInS3      int64 // the room of those files that S3 lacks
 	inS3         int64 // the room that those in S3 would take
+	borrows      bool  // this node relies on a former folder
 	returning    bool  // the contents return from S3
 	// formerLeft is true if contents of the history remain to be fetched, and formerErr may say why.
 	formerLeft bool
@@ -169,6 +170,7 @@ func (k *keeper) pass(ctx context.Context) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.borrows = slices.ContainsFunc(stored, func(m mark) bool { return m.is(borrowed) && !m.is(onDisk) })
 	lacks, err := k.sweep(ctx, view, sweep, stored, r)
 	if sweep.End(); err == nil && lacks {
 		err = k.fetchAll(ctx, view, stored, r)
@@ -193,9 +195,12 @@ func (k *keeper) list(ctx context.Context, view *keys.View, r *report) (stored c
 			k.cache.turn.give()
 		}
 	case c.GetState() == stateS3:
+		own := c.GetFounding() == k.founding()
 		err = eachEntry(ctx, view, func(en entry) error {
-			if c.holds(en) {
+			if own && c.secures(en) {
 				stored.add(en.hash, inS3)
+			} else if c.holds(en) {
+				stored.add(en.hash, inS3|borrowed)
 			}
 			return nil
 		})

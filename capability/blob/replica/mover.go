@@ -35,8 +35,9 @@ const (
 type mover struct {
 	*Engine
 
-	hurry chan struct{}
-	again atomic.Bool // another round has work, even if the names stay the same
+	hurry   chan struct{}
+	doubted chan struct{} // has a token when a read or an eviction has found a bad object
+	again   atomic.Bool   // another round has work, even if the names stay the same
 	// abandoned is the revision of a catalog whose objects stay behind.
 	abandoned atomic.Uint64
 
@@ -160,6 +161,7 @@ type round struct {
 	catalog  catalog
 	all      census // inS3 stands for an object in the cluster's own folder
 	entries  int
+	borrows  bool // an entry has an object in a former folder
 	pending  bool // a name needs a content that hasn't moved yet
 	claimed  bool // an upload that hasn't ended may rely on an object
 	counting time.Duration
@@ -178,7 +180,7 @@ func (r *round) run(ctx context.Context) (err error) {
 	case r.catalog.GetFounding() != r.founding():
 		return nil
 	case state == stateS3:
-		return cmp.Or(r.copyAll(ctx, stamp), r.collect(ctx))
+		return cmp.Or(r.copyAll(ctx, stamp), r.collect(ctx), r.retireFolders(ctx))
 	case state == stateReturning:
 		if err := r.fetchOnVoters(ctx, &pb.FetchBlobContentsRequest{LeaveS3: true}); err != nil || r.claimed {
 			return err
@@ -194,6 +196,20 @@ func (r *round) run(ctx context.Context) (err error) {
 	return r.writeCatalog(ctx, r.catalog)
 }
 
+// retireFolders marks the former folders once nothing needs them or their credentials.
+func (r *round) retireFolders(ctx context.Context) error {
+	changed := false
+	for n, former := range r.catalog.GetFormerFolders() {
+		if !r.borrows && !strings.HasSuffix(former, folderUnused) {
+			r.catalog.FormerFolders[n], changed = former+folderUnused, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return r.writeCatalog(ctx, r.catalog)
+}
+
 // count takes the census, and sets the status.
 func (r *round) count(ctx context.Context) (err error) {
 	if r.catalog, err = readCatalog(r.view.Find); err != nil {
@@ -202,6 +218,7 @@ func (r *round) count(ctx context.Context) (err error) {
 	c, began := r.catalog, time.Now()
 	s := &pb.BlobContentsStatus{State: c.GetState(), Folder: c.GetFolder()}
 	err = cmp.Or(eachEntry(ctx, r.view, func(en entry) error {
+		r.borrows = r.borrows || en.GetObject() != "" && !c.owns(en.GetObject())
 		if r.entries++; c.readable(en) && c.owns(en.GetObject()) {
 			s.S3Contents, s.S3Bytes = s.GetS3Contents()+1, s.GetS3Bytes()+en.GetSizeBytes()
 			r.all.add(en.hash, inS3)
@@ -280,6 +297,7 @@ func (m *mover) answer(ctx context.Context, req *request) (*response, error) {
 		if malformed(req.GetVersion()) {
 			return nil, capability.Errorf(capability.InvalidRequest, "the content has no valid hash")
 		}
+		wake.Up(m.doubted)
 		return &response{}, m.doubt(ctx, content.Hash(req.GetVersion().GetSha256()), req.GetKey())
 	}
 	c, err := readCatalog(m.leading(ctx))

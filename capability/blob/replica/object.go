@@ -12,7 +12,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	"github.com/wasmatrix/wasmatrix/capability/blob/s3"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -177,8 +176,7 @@ func (o *object) failed(err error) error {
 	case !blob.Is(err, capability.NotFound):
 		e.s3Failed.Store(new(time.Now()))
 	case !o.entry.GetDoubted():
-		req := &request{Operation: opDoubt, Key: o.entry.GetObject(), Version: &pb.BlobVersion{Sha256: o.entry.hash[:]}}
-		if _, err := e.ask(o.ctx, capability.DefaultTimeout, req); err != nil {
+		if err := e.reportDoubt(o.ctx, o.entry); err != nil {
 			e.cfg.Log.DebugContext(o.ctx, "can't report a bad object in S3; the next read does", "err", err)
 		}
 	}

@@ -26,6 +26,8 @@ func (e *Engine) Complete(ctx context.Context) error {
 		return err
 	case r.unfetched.count+r.lost.count > 0:
 		return fmt.Errorf("it lacks %s", blobs(r.unfetched.count+r.lost.count))
+	case r.borrows:
+		return errors.New("contents of blobs are being copied from a former folder in S3")
 	case r.formerLeft:
 		return errors.New("it is fetching the contents of deleted blobs")
 	}

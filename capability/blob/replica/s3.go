@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/s3"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -163,8 +164,28 @@ func (e *Engine) fetchContents(ctx context.Context, req *pb.FetchBlobContentsReq
 			return nil
 		case r.lost.count > 0:
 			return fmt.Errorf("it finds no good copy of %s; restore it from a backup, store it again, or delete it", r.lost.first)
-		case r.formerErr != nil || !r.formerLeft:
+		case r.formerErr != nil:
 			return r.formerErr
+		case !r.formerLeft:
+			return e.verifyReturn(ctx)
 		}
 	}
+}
+
+// verifyReturn reads all files once, while S3 can still replace a damaged one.
+func (e *Engine) verifyReturn(ctx context.Context) error {
+	c, err := readCatalog(e.cfg.Keys.Peek)
+	if err != nil || e.verified.Load() == c.revision {
+		return err
+	}
+	found, err := e.Verify(ctx, damage.Now)
+	for _, f := range found {
+		if f.State != damage.Healed {
+			return fmt.Errorf("%s: %s", f.Part, f.Cause)
+		}
+	}
+	if err == nil {
+		e.verified.Store(c.revision)
+	}
+	return err
 }
