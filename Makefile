@@ -395,6 +395,7 @@ demo: build ## deploy an app on three local nodes, kill the leader, and undo a D
 
 screenshots: build setup ## renew docs/images from a real cluster; takes six minutes
 	@scripts/screenshots.sh
+	@scripts/record-demo.sh
 
 bench: engine build ## measure the main figures, in less than 20 minutes
 	@scripts/setup.sh wrk
