@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -22,6 +23,7 @@ func (n *node) openBackups(context.Context) error {
 	from := backupSources{n.cfg.NodeName, n.cfg.Version, n.cluster, n.fsm, n.store, n.replicas, n.databases, n.blobs}
 	n.backups = backup.New(backup.Config{
 		NodeName: n.cfg.NodeName, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
+		OnlyCertificates: func() bool { return n.cfg.ACME.Email != "" && n.replicas.HasOnly(autotls.Provider) },
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
 			Databases: from.databases, Module: from.module, Blob: from.blob, Erased: from.erased,

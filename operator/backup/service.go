@@ -65,6 +65,8 @@ type Config struct {
 	Cluster  Cluster
 	Metadata *raftfsm.FSM
 	Event    func(*pb.Event)
+	// OnlyCertificates reports whether the keys hold nothing but what ACME can issue again.
+	OnlyCertificates func() bool
 }
 
 // Cluster is the Raft group of the metadata.

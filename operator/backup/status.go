@@ -91,7 +91,7 @@ func summary(err error) string {
 
 func (s *Service) hasData() bool {
 	m := s.cfg.Metadata
-	return m.Setting(raftfsm.SettingReplicas) != "" || m.Setting(raftfsm.SettingDatabases) != "" ||
+	return m.Setting(raftfsm.SettingReplicas) != "" && !s.cfg.OnlyCertificates() || m.Setting(raftfsm.SettingDatabases) != "" ||
 		len(m.Secrets()) > 0 || len(m.NewestReleases()) > 0
 }
 

@@ -156,3 +156,15 @@ func (g *Group) Buckets(ctx context.Context, each func(provider, bucket string, 
 		return nil
 	})
 }
+
+// HasOnly reports whether this node has a copy, and all keys in it belong to one provider.
+func (g *Group) HasOnly(provider string) bool {
+	s := g.Current()
+	if s == nil {
+		return false
+	}
+	u := s.State.usage()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.total <= u.used[scope{provider: provider}]
+}
