@@ -137,6 +137,7 @@ func Interruptible(do func(ctx context.Context, c *Client) error) func(ctx conte
 
 // Dial connects the client to a node at the first call.
 func (c *Client) Dial(to destination.Destination) {
+	to.Wait = c.Timeout
 	c.To = to
 	c.confirmed = sync.OnceValue(func() error { return c.confirm(c.Context.Context) })
 	c.conn = &lazyConn{open: func(ctx context.Context) (*grpc.ClientConn, error) {

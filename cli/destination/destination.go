@@ -41,6 +41,7 @@ type Destination struct {
 	Addr  string        // of a node
 	More  []string      // addresses of other nodes, which are used if that one doesn't answer
 	SSH   []tunnel.Host // if not empty, connections go through one of these hosts instead
+	Wait  time.Duration // for a node that restarts behind SSH
 	By    Origin
 	Login *Session            // the last one; nil if there is none
 	Token *identity.UserToken // nil through a node's socket, and for clusters without authentication

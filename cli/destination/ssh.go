@@ -24,6 +24,7 @@ func (to *Destination) Connect(ctx context.Context, note func(format string, arg
 	}
 	dialer := &tunnel.Dialer{Hosts: to.SSH, Authority: to.Token.Authority, Batch: note == nil}
 	if note != nil {
+		dialer.Wait = to.Wait
 		dialer.Moved = func(host tunnel.Host, failures string) {
 			note("%s; continuing through %s", failures, host.Target)
 			if err := prefer(host); err != nil {
@@ -37,6 +38,7 @@ func (to *Destination) Connect(ctx context.Context, note func(format string, arg
 		return nil, err
 	}
 	dialer.Moved = nil // by now, the command may own the screen
+	dialer.Wait = 0    // gRPC repeats later attempts
 	var used atomic.Bool
 	conn, err := rpc.DialThrough(func(ctx context.Context) (*tls.Conn, error) {
 		if !used.Swap(true) {

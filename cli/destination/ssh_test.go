@@ -7,16 +7,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
-// fakeSSH forwards like `ssh -W`, except for two hosts. Package e2e/sshhosts uses the real program.
+// fakeSSH forwards like `ssh -W`, except for some hosts. Package e2e/sshhosts uses the real one.
 const fakeSSH = `#!/usr/bin/env bash
 case ${!#} in
 dead) echo 'ssh: connect to host dead port 22: No route to host' >&2; exit 255 ;;
 strict) echo 'channel 0: open failed: administratively prohibited: open failed' >&2; exit 255 ;;
+denied) echo 'Permission denied' >>"$0.denied"; cat "$0.denied" >&2; exit 255 ;;
+restarting) if mkdir "$0.asked"; then echo 'channel 0: open failed: connect failed: Connection refused' >&2; exit 255; fi ;;
 esac
 while [ "$1" != -W ]; do shift; done
 exec 3<>"/dev/tcp/${2/://}" 2>/dev/null
@@ -59,6 +62,21 @@ func TestOnlyOneCommandWaitsForADeadSSHHost(t *testing.T) {
 	}
 	if next, err := Of("", ""); err != nil || !slices.Equal(next.SSH, []tunnel.Host{living, dead}) {
 		t.Errorf("the next command tries %v, %v", next.SSH, err)
+	}
+}
+
+func TestSSHWaitsForARestartingNodeButRepeatsNoRefusedLogin(t *testing.T) {
+	own := newKeeper(t)
+	addr, noted := openPort(t, own), ""
+	to := signInThrough(t, own, tunnel.Host{Target: "denied", Addr: addr}, tunnel.Host{Target: "restarting", Addr: addr})
+	to.Wait = time.Minute
+	conn, err := to.Connect(t.Context(), func(format string, args ...any) { noted += fmt.Sprintf(format, args...) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if want := "denied: Permission denied; continuing through restarting"; noted != want {
+		t.Errorf("noted %q, want %q", noted, want)
 	}
 }
 

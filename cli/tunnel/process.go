@@ -17,6 +17,9 @@ import (
 // exitTime is how long ssh may take to exit.
 const exitTime = time.Second
 
+// errNoNode means that ssh works, and that the node may be restarting.
+var errNoNode = errors.New("no node listens")
+
 // process is a connection that consists of the standard input and output of ssh.
 type process struct {
 	host    Host
@@ -84,14 +87,16 @@ func (p *process) fail(err error) error {
 	_ = p.Close() // TLS may have closed it
 	said := strings.Join(strings.Fields(p.stderr.String()), " ")
 	switch {
+	case said == "" && hungUp:
+		return fmt.Errorf("%w at %s: %w", errNoNode, p.host.Addr, err)
 	case said == "":
 		return err
 	case strings.Contains(said, "administratively prohibited"):
 		return fmt.Errorf("%s (sshd must forward to %s: set AllowTcpForwarding to local)", said, p.host.Addr)
 	case strings.Contains(said, "open failed: connect failed"):
-		return fmt.Errorf("%s (no node listens at %s: see `systemctl status wasmatrix` there)", said, p.host.Addr)
+		return fmt.Errorf("%s (%w at %s: see `systemctl status wasmatrix` there)", said, errNoNode, p.host.Addr)
 	case strings.Contains(said, "Session open refused by peer"): // a ControlMaster hides the reason
-		return fmt.Errorf("%s (no node listens at %s, or sshd doesn't forward to it)", said, p.host.Addr)
+		return fmt.Errorf("%s (%w at %s, or sshd doesn't forward to it)", said, errNoNode, p.host.Addr)
 	case hungUp:
 		return errors.New(said)
 	}

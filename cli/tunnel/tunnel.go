@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/charmbracelet/x/term"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -34,6 +36,8 @@ type Dialer struct {
 	Authority identity.Fingerprint // of their cluster
 	// Batch keeps ssh from asking questions.
 	Batch bool
+	// Wait is how long Dial tries again at hosts whose node doesn't listen.
+	Wait time.Duration
 	// Moved, if not nil, is called when a host answers after others have failed.
 	Moved func(to Host, failures string)
 
@@ -43,24 +47,35 @@ type Dialer struct {
 // Dial returns a connection for HTTP/2. It begins with the host that answered last, and tries one
 // host at a time, because the questions of several ssh processes would mix on the terminal.
 func (d *Dialer) Dial(ctx context.Context) (*tls.Conn, error) {
-	var failures []string
-	first := int(d.last.Load())
-	for n := range d.Hosts {
-		i := (first + n) % len(d.Hosts)
-		conn, err := d.dial(ctx, d.Hosts[i])
-		if err == nil {
-			d.last.Store(int64(i))
-			if n > 0 && d.Moved != nil {
-				d.Moved(d.Hosts[i], strings.Join(failures, "; "))
+	waiting, cancel := context.WithTimeout(ctx, d.Wait)
+	defer cancel()
+	errs, first := make([]error, len(d.Hosts)), int(d.last.Load())
+	// Firewalls ban clients that open many SSH connections, or repeat a refused login.
+	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
+		var failures []string
+		for n := range d.Hosts {
+			i := (first + n) % len(d.Hosts)
+			var conn *tls.Conn
+			if errs[i] == nil || errors.Is(errs[i], errNoNode) {
+				conn, errs[i] = d.dial(ctx, d.Hosts[i])
 			}
-			return conn, nil
+			if errs[i] == nil {
+				d.last.Store(int64(i))
+				if n > 0 && d.Moved != nil {
+					d.Moved(d.Hosts[i], strings.Join(failures, "; "))
+				}
+				return conn, nil
+			}
+			failures = append(failures, d.Hosts[i].Target+": "+errs[i].Error())
+			if ctx.Err() != nil {
+				break
+			}
 		}
-		failures = append(failures, d.Hosts[i].Target+": "+err.Error())
-		if ctx.Err() != nil {
-			break
+		if waiting.Err() != nil || !errors.Is(errors.Join(errs...), errNoNode) {
+			return nil, rpc.Errorf(rpc.CommunicationFailure, "no node answers through SSH: %s", strings.Join(failures, "; "))
 		}
+		retry.Pause(waiting, pause) // the last attempt comes when the time is over
 	}
-	return nil, rpc.Errorf(rpc.CommunicationFailure, "no node answers through SSH: %s", strings.Join(failures, "; "))
 }
 
 func (d *Dialer) dial(ctx context.Context, host Host) (*tls.Conn, error) {
