@@ -36,7 +36,7 @@ func clusterUpCommand() *cli.Command {
 			"and root or sudo. A password for sudo comes from the terminal, or from WASMATRIX_SUDO_PASSWORD.\n\n" +
 			"The command first checks memory, disks, clocks, ports and the network, and prefers private addresses. It\n" +
 			"never replaces data. Run it again to continue after an interruption, to add hosts or HTTPS, or to sign in\n" +
-			"from another machine. If all named hosts are empty, they join the cluster that you are signed in to.\n\n" +
+			"from another machine. If all named hosts are empty, it offers to add them to the cluster of your login.\n\n" +
 			"    wasmatrix cluster up root@a root@b root@c --acme me@example.com\n" +
 			"    wasmatrix cluster up root@d",
 		Flags: hostFlags(
@@ -50,6 +50,7 @@ func clusterUpCommand() *cli.Command {
 				Usage: "connect the nodes by their addresses in this `CIDR` range",
 			},
 			&cli.BoolFlag{Name: "new", Usage: "don't add the hosts to the cluster that you are signed in to"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "add the hosts to that cluster without a question"},
 		),
 		Action: func(c *cli.Context) error {
 			_, err := netip.ParsePrefix(c.String("network"))

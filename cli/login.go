@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -33,10 +35,13 @@ func loginCommand() *cli.Command {
 			"Other commands then use this cluster, unless --addr or WASMATRIX_ADDR names another one, or a\n" +
 			"node runs on this host whose socket you can open.\n\n" +
 			"    wasmatrix login 10.0.0.5 --token @token.txt\n" +
+			"    wasmatrix login 10.0.0.5 --ssh me@203.0.113.5\n" +
 			"    wasmatrix login",
-		Flags: client.Flags(),
+		Flags: client.Flags(
+			&cli.StringFlag{Name: "ssh", Usage: "reach ADDRESS through this `HOST` with ssh, also in later commands"},
+		),
 		Action: func(cc *cli.Context) error {
-			if !cc.Args().Present() && cc.String("token") == os.Getenv(flags.EnvName("token")) {
+			if !cc.Args().Present() && !cc.IsSet("ssh") && cc.String("token") == os.Getenv(flags.EnvName("token")) {
 				return client.Action(showDestination)(cc)
 			}
 			return login(cc)
@@ -94,6 +99,11 @@ func readHidden(ctx context.Context) (string, error) {
 }
 
 func signIn(ctx context.Context, c *client.Client) error {
+	hosts := c.To.LoginHosts()
+	if target := c.String("ssh"); target != "" {
+		c.To.SSH = []tunnel.Host{{Target: target, Addr: c.To.Addr}}
+		hosts = slices.Concat(c.To.SSH, slices.DeleteFunc(hosts, func(h tunnel.Host) bool { return h.Addr == c.To.Addr }))
+	}
 	var err error
 	if len(c.To.SSH) == 0 {
 		err = destination.Greet(ctx, c.To.Addr, c.To.Token.Authority) // the call below tries again to reach the node
@@ -117,7 +127,7 @@ func signIn(ctx context.Context, c *client.Client) error {
 		Addr: c.To.Addr, Token: c.To.Token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.To.Addr),
 	}
 	if len(c.To.SSH) > 0 {
-		s.SSH = c.To.LoginHosts()
+		s.SSH = hosts
 	}
 	when := whenUsed(ctx, c, s)
 	if err := s.Write(); err != nil {

@@ -53,6 +53,8 @@ func flagOnly(command, flag string) bool {
 		return true
 	case "preview", "previews": // an empty variable would mean production
 		return true
+	case "ssh": // a variable would seem to apply to all commands
+		return true
 	case "app":
 		return command == "token create"
 	case "count":

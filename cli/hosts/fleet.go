@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type Fleet struct {
 	c          *client.Client // for its flags and output; it has not dialed
 	readHidden func(context.Context) (string, error)
 	login      *destination.Session // the last one, or nil
-	password   string               // the last one for sudo
+	password   string               // the last one that was typed for sudo
 	hosts      []*host
 
 	printing sync.Mutex
@@ -34,7 +35,7 @@ type Fleet struct {
 func Run(
 	ctx context.Context, c *client.Client, readHidden func(context.Context) (string, error), do func(context.Context, *Fleet) error,
 ) (err error) {
-	f := &Fleet{c: c, readHidden: readHidden, password: os.Getenv(flags.EnvName("sudo-password"))}
+	f := &Fleet{c: c, readHidden: readHidden}
 	if f.login, err = destination.ReadSession(); err != nil {
 		return err
 	}
@@ -100,29 +101,47 @@ func (f *Fleet) add(ctx context.Context, target string) error {
 	return nil
 }
 
-// askPassword returns a password for sudo. It first tries that of the previous host.
-func (f *Fleet) askPassword(ctx context.Context, target string, attempt int) (_ string, err error) {
-	switch {
-	case attempt == 0 && f.password != "":
-		return f.password, nil
+// askPassword returns a password for sudo. A host gets that of another only if the user says so.
+func (f *Fleet) askPassword(ctx context.Context, target string, attempt int) (string, error) {
+	switch forAll := os.Getenv(flags.EnvName("sudo-password")); {
+	case attempt == 0 && forAll != "":
+		return forAll, nil
 	case attempt > 2 || attempt > 0 && !f.c.IO.Interactive():
 		return "", errors.New("sudo has rejected the password")
 	case !f.c.IO.Interactive():
 		return "", fmt.Errorf("sudo needs a password; run the command in a terminal, or set %s", flags.EnvName("sudo-password"))
 	}
-	fmt.Fprintf(f.c.IO.Err, "Password for sudo on %s: ", target)
-	f.password, err = f.readHidden(ctx)
+	hint := ""
+	if attempt == 0 && f.password != "" {
+		hint = " (Enter for the same)"
+	}
+	fmt.Fprintf(f.c.IO.Err, "Password for sudo on %s%s: ", target, hint)
+	typed, err := f.readHidden(ctx)
+	f.password = cmp.Or(typed, f.password)
 	fmt.Fprintln(f.c.IO.Err)
 	return f.password, err
 }
 
+// confirm asks the user. Ctrl-C can't end a read from the terminal, so it ends the wait for it.
+func (f *Fleet) confirm(ctx context.Context, what string) error {
+	answer := make(chan error, 1)
+	go func() { answer <- f.c.Confirm(what) }()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // drop disconnects from the hosts that the command leaves alone.
 func (f *Fleet) drop(unwanted func(*host) bool) {
-	for _, h := range filter(f.hosts, unwanted) {
+	dropped := filter(f.hosts, unwanted)
+	for _, h := range dropped {
 		f.say(h, "skipped: it runs no node of the cluster")
 		h.shell.Close()
 	}
-	f.hosts = slices.DeleteFunc(f.hosts, unwanted)
+	f.hosts = slices.DeleteFunc(f.hosts, func(h *host) bool { return slices.Contains(dropped, h) })
 }
 
 func (f *Fleet) close(ctx context.Context) {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,9 +30,10 @@ const (
 	// restart doesn't wait, since systemd lets a node try to join forever.
 	restart = "systemctl restart --no-block wasmatrix.service"
 	// ownCommand runs the binary $1 as a client of the node with the data directory $2. Snapshots
-	// need temporary files, and /tmp may be in memory.
-	ownCommand = `binary=$1; export WASMATRIX_DATA_DIR="$2" XDG_CONFIG_HOME=/nonexistent TMPDIR=/var/tmp; shift 2
-		unset WASMATRIX_ADDR WASMATRIX_TOKEN WASMATRIX_OUTPUT; exec "$binary" "$@"`
+	// need temporary files, and /tmp may be in memory. Without an address, the client would fall back
+	// to a port that any user of the host can open.
+	ownCommand = `binary=$1; export WASMATRIX_DATA_DIR="$2" WASMATRIX_ADDR="unix:$2/node.sock"; shift 2
+		export XDG_CONFIG_HOME=/nonexistent TMPDIR=/var/tmp; unset WASMATRIX_TOKEN WASMATRIX_OUTPUT; exec "$binary" "$@"`
 
 	pollEvery = 500 * time.Millisecond
 	// maxAbsences is how many polls may find no process before a node counts as failed.
@@ -46,6 +48,7 @@ type host struct {
 
 	source *binary // what the host should run
 	staged bool    // it may have files in stageDir
+	unkept bool    // an upgrade has replaced its binary without a copy
 
 	name    string       // of its node
 	addr    netip.Addr   // at which other nodes reach it
@@ -70,6 +73,7 @@ type facts struct {
 	running   string // the checksum of the node's program
 	pid       string // empty unless systemd runs a node
 	disabled  bool   // the unit does not start at boot
+	service   string // the commands and variables of the unit and its drop-ins
 
 	dataDir   string
 	hasData   bool
@@ -85,12 +89,21 @@ func (h *host) survey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return h.readSurvey(out)
+}
+
+func (h *host) readSurvey(out string) error {
 	said := map[string]string{}
 	for line := range strings.Lines(out) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		if _, twice := said[key]; twice && key != "" {
+			return fmt.Errorf("its description has %q twice", key)
+		}
 		said[key] = value
 	}
 	text, err := base64.StdEncoding.DecodeString(said["config"])
+	service, wrong := base64.StdEncoding.DecodeString(said["service"])
+	err = cmp.Or(err, wrong)
 	size := func(key string) uint64 {
 		kib, wrong := strconv.ParseUint(said[key], 10, 64)
 		err = cmp.Or(err, wrong)
@@ -100,8 +113,8 @@ func (h *host) survey(ctx context.Context) error {
 		machine: said["machine"], hostname: said["hostname"], arch: cmp.Or(architectures[said["arch"]], said["arch"]),
 		firewall: said["firewall"], memory: size("memory"), disk: size("disk"), room: size("room"),
 		binary: said["binary"], installed: said["installed"], running: said["running"], pid: said["pid"],
-		disabled: said["unit"] == "disabled",
-		dataDir:  said["data"], hasData: said["files"] != "", nodeID: said["node"], clusterID: said["cluster"],
+		disabled: said["unit"] == "disabled", service: string(service),
+		dataDir: said["data"], hasData: said["files"] != "", nodeID: said["node"], clusterID: said["cluster"],
 	}
 	if err != nil {
 		return fmt.Errorf("read its description: %w", err)
@@ -113,6 +126,23 @@ func (h *host) survey(ctx context.Context) error {
 
 // empty reports whether the host has never started a node.
 func (h *host) empty() bool { return !h.hasData && h.pid == "" }
+
+// These match the lines of a unit that may say where a node's data is, and those of our own unit.
+var (
+	placesData = regexp.MustCompile(`^ExecStart *=.|^EnvironmentFile|WASMATRIX_(DATA_DIR|CONFIG)=`)
+	usualPlace = regexp.MustCompile(`^(ExecStart=\S+/wasmatrix agent --config ` + regexp.QuoteMeta(configFile) +
+		`|Environment=WASMATRIX_DATA_DIR=/var/lib/wasmatrix)$`)
+)
+
+// customUnit reports whether a stopped node may have data where the survey doesn't look.
+func (h *host) customUnit() bool {
+	for line := range strings.Lines(h.service) {
+		if line = strings.TrimSpace(line); placesData.MatchString(line) && !usualPlace.MatchString(line) {
+			return true
+		}
+	}
+	return false
+}
 
 // member reports whether the host runs a node that has joined a cluster.
 func (h *host) member() bool { return h.clusterID != "" && h.pid != "" }

@@ -61,6 +61,9 @@ func TestSetupReplacesNothing(t *testing.T) {
 	for want, other := range map[string]facts{
 		"a and c belong to different clusters": {clusterID: "y", pid: "7"},
 		"c: /data has data":                    {dataDir: "/data", hasData: true},
+		"c: its node is stopped and disabled":  {clusterID: "x", hasData: true, disabled: true, config: config{text: heading}},
+		"has a custom command":                 {service: "ExecStart=/usr/bin/wasmatrix agent --data-dir /srv"},
+		"or environment":                       {service: "Environment=WASMATRIX_DATA_DIR=/srv"},
 		"has settings already":                 {config: config{values: settings{"bind": "10.0.0.3"}}},
 	} {
 		all := three()
@@ -91,6 +94,7 @@ func TestPrivateNetworkIsUsedOnlyIfItConnectsAllHosts(t *testing.T) {
 	contains(t, choose(broken(0, "no answer"), broken(1, probe.LosesLarge)), "lower the MTU")
 	all[1].firewall = "ufw"
 	contains(t, choose(broken(0, "no answer"), broken(1, "no answer")), "on b, run: for ip in 10.0.0.1 10.0.0.3; do sudo ufw allow")
+	contains(t, allow("firewalld", peerPorts, []string{"fd00::1"}), "family=ipv6 source address=$ip port port=7400 protocol=udp")
 
 	apart := broken(1, "another machine answers")
 	all[1].outside, all[1].addrs = all[1].addrs[0], all[1].addrs[1:]

@@ -23,14 +23,18 @@ import (
 
 // signedIn reports whether the host's node shows the authority of the last login. The token stays
 // on this machine, since the host may belong to somebody else's cluster.
-func (f *Fleet) signedIn(ctx context.Context, h *host) bool {
+func (f *Fleet) signedIn(ctx context.Context, h *host) (same bool, err error) {
 	if f.login == nil {
-		return false
+		return false, nil
 	}
 	token, wrong := identity.ParseUserToken(f.login.Token)
-	out, err := h.shell.Output(ctx, ownCommand, h.program(), h.dataDir, "token", "ca")
-	block, _ := pem.Decode([]byte(out))
-	return wrong == nil && err == nil && block != nil && sha256.Sum256(block.Bytes) == token.Authority
+	err = patiently(ctx, func() error {
+		out, err := h.shell.Output(ctx, ownCommand, h.program(), h.dataDir, "token", "ca")
+		block, _ := pem.Decode([]byte(out))
+		same = wrong == nil && block != nil && sha256.Sum256(block.Bytes) == token.Authority
+		return err
+	})
+	return same, err
 }
 
 // signIn stores a login that reaches the cluster through ssh. It keeps a token that still works.
@@ -43,7 +47,11 @@ func (s *setup) signIn(ctx context.Context) error {
 		return s.first.failed(err)
 	}
 	login := &destination.Session{Cluster: status.ClusterName}
-	if s.signedIn(ctx, s.first) {
+	same, err := s.signedIn(ctx, s.first)
+	if err != nil {
+		return s.first.failed(err)
+	}
+	if same {
 		login.Token, login.SSH = s.login.Token, s.login.SSH
 	} else if err := s.keepLogin(); err != nil {
 		return err
@@ -85,8 +93,9 @@ func (s *setup) keepLogin() error {
 	if err != nil {
 		return err
 	}
-	s.c.IO.Remark("this replaces your login to %s; %s.previous has a copy", s.login, path)
-	return atomicfile.Write(path+".previous", raw)
+	path = fmt.Sprintf("%s.%.4x", path, sha256.Sum256([]byte(s.login.Token)))
+	s.c.IO.Remark("this replaces your login to %s; %s has a copy", s.login, path)
+	return atomicfile.Write(path, raw)
 }
 
 // tunnels adds hosts to the known ones, and forgets those that are no members any more.

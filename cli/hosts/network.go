@@ -270,6 +270,10 @@ func repairs(hosts []*host, faults []fault) []string {
 
 // allow returns the command that opens ports in a firewall: to some peers, or else to everybody.
 func allow(firewall string, ports []probe.Port, peers []string) string {
+	family := "ipv4"
+	if len(peers) > 0 && strings.Contains(peers[0], ":") {
+		family = "ipv6"
+	}
 	var commands []string
 	for _, p := range ports {
 		switch {
@@ -277,17 +281,21 @@ func allow(firewall string, ports []probe.Port, peers []string) string {
 			commands = append(commands, "sudo ufw allow "+p.String())
 		case firewall == "ufw":
 			commands = append(commands, fmt.Sprintf("sudo ufw allow from $ip to any port %d proto %s", p.Number, p.Network))
-		default:
+		case peers == nil:
 			commands = append(commands, "--add-port="+p.String())
+		default:
+			commands = append(commands, fmt.Sprintf(`--add-rich-rule="rule family=%s source address=$ip port port=%d protocol=%s accept"`,
+				family, p.Number, p.Network))
 		}
 	}
-	switch {
-	case firewall != "ufw":
-		return "sudo firewall-cmd --permanent " + strings.Join(commands, " ") + "; sudo firewall-cmd --reload"
-	case peers != nil:
-		return "for ip in " + strings.Join(peers, " ") + "; do " + strings.Join(commands, "; ") + "; done"
+	line, reload := strings.Join(commands, "; "), ""
+	if firewall != "ufw" {
+		line, reload = "sudo firewall-cmd --permanent "+strings.Join(commands, " "), "; sudo firewall-cmd --reload"
 	}
-	return strings.Join(commands, "; ")
+	if peers != nil {
+		line = "for ip in " + strings.Join(peers, " ") + "; do " + line + "; done"
+	}
+	return line + reload
 }
 
 func listed(ports []probe.Port) string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -75,13 +76,25 @@ func (s *setup) gather(ctx context.Context) error {
 		return nil
 	}
 	s.connectKnown(ctx)
-	s.drop(func(h *host) bool { return !slices.Contains(named, h.target) && (!h.member() || !s.signedIn(ctx, h)) })
+	s.drop(func(h *host) bool {
+		if isNamed := slices.Contains(named, h.target); isNamed || !h.member() {
+			return !isNamed
+		}
+		same, err := s.signedIn(ctx, h)
+		if err != nil {
+			s.say(h, "%s", err)
+		}
+		return !same
+	})
 	if len(s.hosts) == len(named) {
 		return fmt.Errorf("you are signed in to %s. To add hosts to it, also name one that runs its node; "+
 			"to create another cluster, add --new", s.login)
 	}
 	s.c.IO.Remark("the hosts join %s, to which you are signed in; --new creates another cluster instead", s.login)
-	return nil
+	if s.c.Bool("plan") {
+		return nil
+	}
+	return s.confirm(ctx, "give "+strings.Join(named, ", ")+" access to that cluster's keys and data")
 }
 
 // chooseFirst returns the host whose cluster the others join. It returns an error if the hosts have
@@ -89,6 +102,12 @@ func (s *setup) gather(ctx context.Context) error {
 func chooseFirst(hosts []*host) (*host, error) {
 	err := each(hosts, func(h *host) error {
 		switch {
+		case h.empty() && h.customUnit():
+			return errors.New("its unit wasmatrix has a custom command or environment, so it may have a node with data elsewhere; " +
+				"start that node, or remove the files that `systemctl cat wasmatrix` shows")
+		case h.config.ours() && h.clusterID != "" && h.pid == "" && h.disabled:
+			return fmt.Errorf("its node is stopped and disabled. After `node remove`, leave the host out, or move %s and %s away; "+
+				"otherwise run `sudo systemctl enable wasmatrix` there", h.dataDir, configFile)
 		case h.config.ours() || h.member():
 		case !h.empty():
 			return fmt.Errorf("%s has data, but the unit wasmatrix runs no member of a cluster; start that node, "+
@@ -175,16 +194,44 @@ var (
 		"drain-timeout", "keep-logs", "log-level", "log-format",
 	}
 	// withSecrets are the other settings that all nodes should share. They come with files or keys.
-	withSecrets = []string{"ingress-tls", "ingress-acme-eab", "etcd-endpoints", "event-webhook"}
+	withSecrets = []string{"ingress-acme-eab", "etcd-endpoints", "event-webhook"}
 )
+
+// ingressBind returns the setting with which new nodes expose apps no further than the first one
+// does. "" stands for each node's own address.
+func ingressBind(first *host) string {
+	text := cmp.Or(first.config.get("ingress-bind"), first.config.get("bind"))
+	switch addr, err := netip.ParseAddr(text); {
+	case first.empty() && first.config.get("ingress-bind") == "":
+		return "0.0.0.0"
+	case addr.IsUnspecified() || addr.IsLoopback():
+		return text
+	case err == nil && addr == first.addr:
+		return ""
+	}
+	return "127.0.0.1" // only the user knows the matching address of another host
+}
 
 // chooseSettings combines the flags with the settings of the existing cluster.
 func (s *setup) chooseSettings() error {
-	s.shared = settings{"ingress-bind": "0.0.0.0"}
+	grows := find(s.hosts, (*host).empty) != nil
+	if grows && s.first.config.get("ingress-tls") != "" {
+		return fmt.Errorf("%s has ingress-tls, and new nodes would serve plain HTTP without its files; "+
+			"add the hosts by hand, as in docs/install.md", s.first.target)
+	}
+	s.shared = settings{}
+	bind := ingressBind(s.first)
+	if bind != "" {
+		s.shared["ingress-bind"] = bind
+	}
+	if s.exposed = net.ParseIP(bind).IsUnspecified(); grows && !s.exposed {
+		s.c.IO.Remark("new nodes serve apps only at %s, since %s doesn't set ingress-bind to 0.0.0.0; change that in their %s",
+			cmp.Or(bind, "their address in the cluster"), s.first.target, configFile)
+	}
 	for key, value := range s.first.config.values {
 		if slices.Contains(inherited, key) {
 			s.shared[key] = value
-		} else if slices.Contains(withSecrets, key) && find(s.hosts, (*host).empty) != nil {
+		} else if slices.Contains(withSecrets, key) && grows {
 			s.c.IO.Remark("new nodes don't get the setting %s of %s; add it to their %s", key, s.first.target, configFile)
 		}
 	}
@@ -288,13 +335,18 @@ func (s *setup) checkClocks(ctx context.Context) error {
 		least[h], most[h] = time.Until(time.Unix(seconds, 0)), time.Unix(seconds+1, 0).Sub(asked)
 		return cmp.Or(err, wrong)
 	})
-	ahead := slices.MaxFunc(s.hosts, func(a, b *host) int { return cmp.Compare(least[a], least[b]) })
-	behind := slices.MinFunc(s.hosts, func(a, b *host) int { return cmp.Compare(most[a], most[b]) })
-	if skew := least[ahead] - most[behind]; err == nil && skew > maxSkew {
+	return cmp.Or(err, checkSkew(s.hosts, least, most))
+}
+
+// checkSkew returns an error if two clocks surely differ too much, given the bounds of each.
+func checkSkew(hosts []*host, least, most map[*host]time.Duration) error {
+	ahead := slices.MaxFunc(hosts, func(a, b *host) int { return cmp.Compare(least[a], least[b]) })
+	behind := slices.MinFunc(hosts, func(a, b *host) int { return cmp.Compare(most[a], most[b]) })
+	if skew := least[ahead] - most[behind]; skew > maxSkew {
 		return fmt.Errorf("the clock of %s is %s ahead of that of %s; run `sudo timedatectl set-ntp true` on both",
 			ahead.target, skew.Round(time.Second), behind.target)
 	}
-	return err
+	return nil
 }
 
 // checkSettings lets the binary that will read the shared settings check them.

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Describes a host as lines of KEY=VALUE, and changes nothing.
-say() { printf '%s=%s\n' "$1" "$2"; }
+# The node's user controls some values, and must not be able to add lines.
+say() { printf '%s=%s' "$1" "$2" | tr -d '\n' && echo; }
 text() { if [ -f "$1" ]; then cat "$1"; fi; }
 sum() { if [ -f "$1" ]; then sha256sum <"$1" | cut -d ' ' -f 1; fi; }
 free() {
@@ -26,7 +27,7 @@ say systemd "$(systemd-notify --version 2>/dev/null | awk 'NR == 1 { print $2 }'
 say hostname "$(uname -n)"
 say arch "$(uname -m)"
 say memory "$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo)"
-say config "$(text /etc/wasmatrix/wasmatrix.yaml | base64 | tr -d '\n')"
+say config "$(text /etc/wasmatrix/wasmatrix.yaml | base64)"
 if ufw status 2>/dev/null | grep -q '^Status: active'; then say firewall ufw; fi
 if firewall-cmd --state >/dev/null 2>&1; then say firewall firewalld; fi
 
@@ -39,6 +40,11 @@ pid=$(systemctl show --property MainPID --value wasmatrix.service)
 # The process may be a wrapper, or still a copy of systemd. An upgrade must not replace those programs.
 if exe=$(readlink "/proc/$pid/exe" | grep '/wasmatrix[^/]*$'); then
 	binary=${exe% (deleted)}
+	owner=$(stat -L -c %u "/proc/$pid/exe" 2>/dev/null || echo 0)
+	if [ "$owner" != 0 ] && grep -qs "^Uid:.${owner}[^0-9]" "/proc/$pid/status"; then
+		echo "the node can change its program $binary, which this command runs as root; check it, and give it to root with chown" >&2
+		exit 1
+	fi
 	say pid "$pid"
 	running=$(sum "/proc/$pid/exe")
 	say running "$running"
@@ -47,6 +53,9 @@ if exe=$(readlink "/proc/$pid/exe" | grep '/wasmatrix[^/]*$'); then
 fi
 data=${data:-/var/lib/wasmatrix}
 say unit "$(systemctl is-enabled wasmatrix.service 2>/dev/null)"
+say service "$(for dir in /etc /run /usr/local/lib /usr/lib /lib; do
+	grep -Ehs '^ *(ExecStart|Environment)' "$dir/systemd/system/wasmatrix.service" "$dir"/systemd/system/wasmatrix.service.d/*.conf || true
+done | base64)"
 say binary "$binary"
 if [ "$exe" = "$binary" ]; then say installed "${running:-}"; else say installed "$(sum "$binary")"; fi
 say data "$data"

@@ -22,6 +22,7 @@ type setup struct {
 	first   *host        // creates the cluster, or belongs to it already
 	members []api.Member // empty unless the first host runs a node
 	shared  settings     // what all new nodes get
+	exposed bool         // they serve apps at all their addresses
 }
 
 // Up makes the hosts of the command line nodes of one cluster, and signs in to it.
@@ -42,6 +43,7 @@ func Up(ctx context.Context, f *Fleet) error {
 	}
 	s.notePorts()
 	if f.c.Bool("plan") {
+		s.noteFirewalls()
 		return f.c.IO.Result(map[string]any{"hosts": steps}, "all checks have passed; nothing was changed")
 	}
 	for _, do := range []func(context.Context) error{s.configure, s.startFirst, s.enableHTTPS, s.join, s.signIn} {
@@ -49,6 +51,7 @@ func Up(ctx context.Context, f *Fleet) error {
 			return fmt.Errorf("%w\nthe setup is incomplete; after a repair, the same command continues it", err)
 		}
 	}
+	s.noteFirewalls()
 	if f.c.IO.JSON {
 		return output.JSON(f.c.IO.Out, map[string]any{"hosts": steps, "cluster_id": s.first.clusterID})
 	}
@@ -75,13 +78,18 @@ func (s *setup) notePorts() {
 		return
 	}
 	s.c.IO.Remark("open %s to visitors, and %s between the hosts; you need only SSH", listed(s.visitorPorts()), listed(peerPorts))
-	for _, h := range changed {
-		if h.firewall != "" {
-			s.c.IO.Remark("%s has a firewall; for visitors, run there: %s", h.target, allow(h.firewall, s.visitorPorts(), nil))
-		}
-	}
 	if public(s.first.addr) {
 		s.c.IO.Remark("the nodes' ports are public. They reject strangers, but %s shows metrics: close it in a firewall", statusPort)
+	}
+}
+
+// noteFirewalls ends each run, since no check shows whether visitors reach the hosts.
+func (s *setup) noteFirewalls() {
+	for _, h := range s.hosts {
+		if h.firewall != "" && s.exposed {
+			s.c.IO.Remark("%s has a firewall; unless it admits visitors already, run there: %s",
+				h.target, allow(h.firewall, s.visitorPorts(), nil))
+		}
 	}
 }
 
@@ -199,10 +207,13 @@ func (s *setup) join(ctx context.Context) error {
 			return nil
 		}
 		_, err := h.shell.Output(ctx, `umask 077; rm -f "$1"; echo "$2" >"$1"`, "/etc/wasmatrix/join-token", join.Token)
-		if err != nil {
-			return err
+		if err == nil {
+			err = s.start(ctx, h)
 		}
-		return s.start(ctx, h)
+		if err == nil && h.clusterID != s.first.clusterID {
+			return twoClusters(s.first, h)
+		}
+		return err
 	})
 }
 
@@ -220,7 +231,7 @@ func (s *setup) conclude() error {
 		}
 	}
 	where := "the hosts"
-	if len(addrs) == nodes {
+	if len(addrs) == nodes && s.exposed {
 		where = strings.Join(addrs, ", ")
 	}
 	serving := fmt.Sprintf("Apps answer on %s of %s. For HTTPS, run this command again with --acme EMAIL.",

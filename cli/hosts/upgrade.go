@@ -191,18 +191,6 @@ func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 	return u.confirm(ctx, downgrade)
 }
 
-// confirm asks the user. Ctrl-C can't end a read from the terminal, so it ends the wait for it.
-func (u *upgrade) confirm(ctx context.Context, what string) error {
-	answer := make(chan error, 1)
-	go func() { answer <- u.c.Confirm(what) }()
-	select {
-	case err := <-answer:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // inOrder sorts hosts for their restarts. Voters precede agents, as a downgrade requires. With the
 // leader last, leadership changes only once.
 func inOrder(hosts []*host, broken *host, members []api.Member) {
@@ -273,6 +261,12 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 		if h.running != h.source.sum {
 			previous = h.program()
 		}
+	} else if h.installed != h.source.sum {
+		// A binary that no ready node runs may be the fault, and must not replace the last working one.
+		if find(u.hosts, func(other *host) bool { return other != h && other.running == h.installed }) != nil {
+			previous = h.binary
+		}
+		h.unkept = previous == ""
 	}
 	u.say(h, "restarting with version %s", u.version)
 	path := h.binary
@@ -296,8 +290,11 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 
 // drain moves the instances away. A node also does that when it stops, but has less time for it.
 func (u *upgrade) drain(ctx context.Context, h *host) error {
-	if m, _ := h.in(u.members); len(u.hosts) == 1 || m.State == "draining" { // another drain would end --until-resume
+	switch m, _ := h.in(u.members); {
+	case len(u.hosts) == 1 || m.State == "draining" && m.Instances == 0:
 		return nil
+	case m.State == "draining": // another drain would end --until-resume
+		return u.confirm(ctx, "stop the instances that an earlier drain has left on node "+h.name)
 	}
 	u.say(h, "moving its instances to other nodes")
 	err := h.ask(ctx, new(any), "node", "drain", h.name, "--timeout", u.c.Timeout.String())
@@ -319,6 +316,10 @@ func (u *upgrade) stopped(at *host, err error) error {
 		lines = append(lines, "to go back, run it with --binary and the old version; or run these commands, one host at a time:")
 	}
 	for _, h := range changed {
+		if h.unkept {
+			lines = append(lines, "  on "+h.target+": its node wasn't ready, so its binary wasn't kept; use --binary")
+			continue
+		}
 		lines = append(lines, fmt.Sprintf("  on %s: sudo mv %s.previous %[2]s && sudo systemctl restart wasmatrix", h.target, h.binary))
 	}
 	if u.snapshot != "" {

@@ -65,12 +65,28 @@ func TestUpContinuesAndGrowsButReplacesNothing(t *testing.T) {
 	w.d.run("systemctl stop wasmatrix")
 	w.changesNothing(func() { w.fails(w.up()+" deployer@d", "has data") })
 
-	w.d.run("sh release/deploy/install.sh --uninstall; rm -r /etc/wasmatrix /var/lib/wasmatrix /var/lib/private/wasmatrix")
+	w.d.run(`rm -r /etc/wasmatrix /var/lib/wasmatrix /var/lib/private/wasmatrix
+		sed -i 's|^ExecStart=.*|& --data-dir /srv|' /etc/systemd/system/wasmatrix.service`)
+	w.changesNothing(func() { w.fails(w.up()+" deployer@d", "custom command") })
+
+	w.d.run("sh release/deploy/install.sh --uninstall")
+	w.changesNothing(func() { w.fails("cluster up deployer@d", "add --yes") })
 	before := w.a.pid() + w.b.pid() + w.c.pid()
-	w.types("cluster up deployer@d", "ready with 4 nodes")
+	w.types("cluster up deployer@d --yes", "ready with 4 nodes")
 	must(t, rig.Want("the other nodes' processes", w.a.pid()+w.b.pid()+w.c.pid(), before))
 	w.types("status --addr "+w.d.private, "4 alive")
 	w.d.run("grep -q me@example.test /etc/wasmatrix/wasmatrix.yaml; systemctl is-enabled wasmatrix")
+
+	// A colleague has a token, and a login without sudo.
+	w.b.run("rm /etc/sudoers.d/deployer")
+	w.laptop.run(`grep -o 'wmx[^"]*' .config/wasmatrix/login.json >token; rm .config/wasmatrix/login.json`)
+	w.types("login "+w.b.private+" --ssh deployer@b --token @token", "signed in")
+	w.types("login "+w.c.private+" --ssh deployer@c --token @token", "signed in")
+	w.types("login", "deployer@c, deployer@b")
+
+	w.types("status -o json", `"has_data": false`) // certificates don't count
+	w.d.run("systemctl stop wasmatrix; (sleep 2; systemctl start wasmatrix) >/dev/null 2>&1 &")
+	w.types("login "+w.d.private+" --ssh deployer@d --token @token --timeout 2m", "signed in")
 }
 
 // openShop goes from three empty hosts to an app with HTTPS.

@@ -1,0 +1,120 @@
+package hosts
+
+import (
+	"flag"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/deploy"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// scripted returns the hosts of a command without flags or a terminal.
+func scripted() *Fleet {
+	c := client.New(cli.NewContext(&cli.App{Writer: io.Discard, ErrWriter: io.Discard}, &flag.FlagSet{}, nil))
+	return &Fleet{c: c, hosts: three()}
+}
+
+func sh(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "sh", append([]string{"-euc", script, "sh"}, args...)...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
+
+func TestNodeCannotAddLinesToTheSurvey(t *testing.T) {
+	say := regexp.MustCompile(`say\(\).*\n`).FindString(surveyScript)
+	contains(t, sh(t, say+`say node "$1"`, "1\nbinary=/x"), "node=1binary=/x\n")
+	contains(t, new(host).readSurvey("binary=/a\nnode=1\nbinary=/x"), `"binary" twice`)
+}
+
+func TestCommandsOnAHostUseOnlyTheSocket(t *testing.T) {
+	contains(t, sh(t, ownCommand, "printenv", "/data", "WASMATRIX_ADDR"), rpc.SocketScheme+rpc.SocketPath("/data"))
+}
+
+func TestOwnUnitIsNotCustom(t *testing.T) {
+	contains(t, (&host{facts: facts{service: deploy.Unit}}).customUnit(), "false")
+}
+
+func TestNewNodesExposeAppsNoFurtherThanTheFirst(t *testing.T) {
+	s := &setup{Fleet: scripted()}
+	s.first = s.hosts[0]
+	contains(t, ingressBind(s.first), "0.0.0.0")
+	s.first.pid = "7"
+	for text, want := range map[string]any{
+		"{bind: 10.0.0.1, ingress-bind: 0.0.0.0}":    "0.0.0.0",
+		"{bind: 10.0.0.1, ingress-bind: 100.64.0.1}": "127.0.0.1",
+		"{bind: 0.0.0.0, ingress-bind: 127.0.0.2}":   "127.0.0.2",
+		"{bind: 0.0.0.0}":                            "0.0.0.0",
+		"{bind: 10.0.0.1}":                           nil,
+		"{}":                                         "127.0.0.1",
+	} {
+		var err error
+		if s.first.config, err = parseConfig(text); err == nil {
+			err = s.chooseSettings()
+		}
+		if got := s.settingsOf(s.hosts[1])["ingress-bind"]; err != nil || got != want {
+			t.Errorf("%s: got %v and %v, want %v", text, got, err, want)
+		}
+	}
+	s.first.config.values = settings{"ingress-tls": "/certs"}
+	contains(t, s.chooseSettings(), "would serve plain HTTP")
+}
+
+func TestUnfitHostsAreRefused(t *testing.T) {
+	for want, f := range map[string]facts{
+		"<nil>":                   {memory: 900 << 20, disk: 2 << 30, systemd: 247},
+		"at least 1 GB":           {memory: 512 << 20, disk: 2 << 30},
+		"a node needs at least 2": {memory: 1 << 30, disk: 2<<30 - 1},
+		"it has systemd 246":      {memory: 1 << 30, disk: 2 << 30, systemd: 246},
+	} {
+		contains(t, checkHost(&host{facts: f}), want)
+	}
+}
+
+func TestWrongClockIsRefusedButASlowAnswerIsNot(t *testing.T) {
+	all := three()
+	offsets := map[*host]time.Duration{all[1]: 4 * time.Second, all[2]: -2 * time.Second}
+	contains(t, checkSkew(all, offsets, offsets), "the clock of b is 6s ahead of that of c")
+	contains(t, checkSkew(all, map[*host]time.Duration{all[1]: -time.Minute}, map[*host]time.Duration{all[1]: time.Minute}), "<nil>")
+}
+
+func TestEachReplacedLoginIsKept(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", "")
+	s := &setup{Fleet: scripted()}
+	for _, token := range []string{"first", "second"} {
+		s.login = &destination.Session{Token: token}
+		contains(t, []error{s.login.Write(), s.keepLogin()}, "[<nil> <nil>]")
+	}
+	path, _ := destination.SessionPath()
+	if copies, err := filepath.Glob(path + ".*"); len(copies) != 2 {
+		t.Errorf("got %v and %v, want two copies", copies, err)
+	}
+}
+
+func TestTypedPasswordIsNotSentToTheNextHost(t *testing.T) {
+	t.Setenv("WASMATRIX_SUDO_PASSWORD", "")
+	f := scripted()
+	f.password = "that of a"
+	_, err := f.askPassword(t.Context(), "b", 0)
+	contains(t, err, "sudo needs a password")
+}
+
+func TestRepeatedUpgradeAsksBeforeItStopsInstances(t *testing.T) {
+	u := &upgrade{Fleet: scripted(), members: []api.Member{{State: "draining"}}}
+	contains(t, u.drain(t.Context(), u.hosts[0]), "<nil>")
+	u.members[0].Instances = 1
+	contains(t, u.drain(t.Context(), u.hosts[0]), "add --yes")
+}
