@@ -19,13 +19,14 @@ import (
 func alertCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "alert",
-		Usage:     "choose where the cluster reports its problems",
+		Usage:     "manage alerts about cluster problems",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
-				Name: "add", Usage: "report problems to a webhook, a chat or by mail", ArgsUsage: "URL",
-				Description: "Each problem of `status --check` is reported when it begins and ends, also without a leader. A heartbeat\n" +
-					"is fetched every minute while there is one. @FILE reads the URL from a file.\n\n" +
+				Name: "add", Usage: "send alerts to a webhook, a chat or an email address", ArgsUsage: "URL",
+				Description: "Each problem of `status --check` is reported when it begins and when it ends, even if the cluster has no\n" +
+					"leader. A heartbeat URL is fetched every minute while the cluster has a leader. @FILE reads the URL from\n" +
+					"a file.\n\n" +
 					"    wasmatrix alert add https://ntfy.sh/TOPIC\n" +
 					"    wasmatrix alert add 'smtp://USER:PASSWORD@mail.example.com?to=ops@example.com'\n" +
 					"    wasmatrix alert add --format heartbeat https://uptime.example.com/api/push/KEY",
@@ -34,7 +35,9 @@ func alertCommand() *cli.Command {
 						Name: "format", DefaultText: "from the URL, else webhook",
 						Usage: "`FORMAT` of the receiver: webhook, slack, discord, ntfy or heartbeat",
 					},
-					&cli.StringFlag{Name: "name", DefaultText: "the format", Usage: "a `TEXT` that names the receiver, or the one to replace"},
+					&cli.StringFlag{
+						Name: "name", DefaultText: "the format", Usage: "name the receiver `TEXT`; replaces a receiver with that name",
+					},
 					&cli.StringFlag{
 						Name: "page", EnvVars: flags.Env("page"), DefaultText: "the address of the node that sends",
 						Usage: "`URL` of the status page, for the links in messages",
@@ -43,12 +46,15 @@ func alertCommand() *cli.Command {
 				Action: client.Action(addAlert),
 			},
 			{
-				Name: "ls", Usage: "list the receivers", ArgsUsage: " ", Flags: client.Flags(),
+				Name: "ls", Usage: "list alert receivers", ArgsUsage: " ", Flags: client.Flags(),
 				Action: client.Action(client.Query(listAlerts)),
 			},
-			{Name: "rm", Usage: "remove a receiver", ArgsUsage: "RECEIVER", Flags: client.Flags(), Action: client.Action(removeAlert)},
 			{
-				Name: "test", Usage: "have the leader send a message to a receiver, or to all", ArgsUsage: "[RECEIVER]",
+				Name: "rm", Usage: "remove an alert receiver", ArgsUsage: "RECEIVER",
+				Flags: client.Flags(), Action: client.Action(removeAlert),
+			},
+			{
+				Name: "test", Usage: "send a test alert from the leader to one receiver, or to all", ArgsUsage: "[RECEIVER]",
 				Flags: client.Flags(), Action: client.Action(testAlerts),
 			},
 		},

@@ -30,7 +30,7 @@ func appCommand() *cli.Command {
 		return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "replace or delete data without asking"}
 	}
 	to := func() cli.Flag {
-		return &cli.StringFlag{Name: "to", Usage: "take the data as of this `TIME`, such as 5m, 14:05 or \"before release 12\""}
+		return &cli.StringFlag{Name: "to", Usage: "use the data as of this `TIME`, such as 5m (ago), 14:05 or \"before release 12\""}
 	}
 	return &cli.Command{
 		Name:      "app",
@@ -39,7 +39,7 @@ func appCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name: "ls", Usage: "list apps", ArgsUsage: " ",
-				Description: "RELEASE is the last one that succeeded. STATE, AGE and BY describe the newest one.",
+				Description: "RELEASE is the last successful release. STATE, AGE and BY describe the newest release.",
 				Flags:       client.Flags(flags.IDs()), Action: client.Action(client.Query(listApps)),
 			},
 			{
@@ -53,57 +53,61 @@ func appCommand() *cli.Command {
 			previewsCommand(),
 			{
 				Name: "rollback", Usage: "deploy an earlier release again", ArgsUsage: "APP [RELEASE]",
-				Description: "Without RELEASE, it returns to the last successful release that was different. A rollback is a\n" +
-					"new release, so a second one undoes the first. The modules and files of five successful releases are kept.\n" +
-					"The exit codes are those of `wasmatrix deploy`.",
+				Description: "Without RELEASE, the command deploys the last successful release that differs from the current one. Data\n" +
+					"is not rolled back. A rollback is a new release, so a second one undoes the first. The modules and files\n" +
+					"of five successful releases are kept. The exit codes are those of `wasmatrix deploy`.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(rollBackApp)),
 			},
 			{
-				Name: "restart", Usage: "replace the instances of an app or a component, as a deploy would", ArgsUsage: "APP[.COMPONENT]",
-				Description: "The settings stay the same. Instances that were stopped or have crashed start, too. Migrations, steps\n" +
-					"and tasks don't run. The exit codes are those of `wasmatrix deploy`.",
+				Name: "restart", Usage: "restart an app or a component", ArgsUsage: "APP[.COMPONENT]",
+				Description: "Replaces the instances as a deploy would, with the same settings. Instances that were stopped or have\n" +
+					"crashed start, too. Migrations, steps and tasks don't run. The exit codes are those of\n" +
+					"`wasmatrix deploy`.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(restartApp)),
 			},
 			{
-				Name: "cancel", Usage: "end the release or restore in progress, and undo it", ArgsUsage: "APP",
-				Description: "A release step or task that still runs is stopped. What migrations and steps have stored stays.",
-				Flags:       client.Flags(), Action: client.Action(client.Interruptible(cancelRelease)),
+				Name: "cancel", Usage: "cancel and undo the release or restore in progress", ArgsUsage: "APP",
+				Description: "A release step or task that still runs is stopped. Data that migrations and release steps have written\n" +
+					"is kept.",
+				Flags: client.Flags(), Action: client.Action(client.Interruptible(cancelRelease)),
 			},
 			{
-				Name: "maintenance", Usage: "answer the routes of an app with status 503 and a page", ArgsUsage: "APP on|off",
+				Name: "maintenance", Usage: "turn an app's maintenance page (status 503) on or off", ArgsUsage: "APP on|off",
 				Description: "The instances keep running, and so do schedules. Deploys work as usual, and don't end the maintenance.",
 				Flags:       client.Flags(), Action: client.Action(setMaintenance),
 			},
 			{
 				Name: "rm", Usage: "stop all components of an app, and delete its releases", ArgsUsage: "APP",
-				Description: "Its secrets stay, and without --data also its data. --data also works for an app that is removed already.\n" +
-					"A preview always loses its data and its secrets.",
-				Flags: client.Flags(&cli.BoolFlag{Name: "data", Usage: "also delete its databases, keys, blobs and volumes"}, yes(),
+				Description: "The app's secrets are kept. Its data is kept unless you give --data, which also works for an app that\n" +
+					"was already removed. Removing a preview always deletes its data and secrets.",
+				Flags: client.Flags(&cli.BoolFlag{Name: "data", Usage: "also delete the app's databases, keys, blobs and volumes"}, yes(),
 					&cli.StringFlag{Name: "preview", Usage: "remove only the app's preview `NAME`, if it exists"}),
 				Action: client.Action(removeApp),
 			},
 			{
-				Name: "restore", Usage: "return the databases, keys, blobs and volumes of an app to one moment", ArgsUsage: "APP",
-				Description: "The app is stopped meanwhile. Its secrets stay, and without --with-release also its code. The command\n" +
-					"says what changes before it asks, and afterwards how to undo it. If the command is interrupted, the cluster\n" +
-					"finishes the restore, or with --from undoes it.",
+				Name: "restore", Usage: "restore an app's data to a point in time", ArgsUsage: "APP",
+				Description: "Restores the app's databases, key-value data, blobs and volumes. The app is stopped during the restore.\n" +
+					"Secrets don't change, and the code changes only with --with-release.\n\n" +
+					"The command lists the changes before it asks for confirmation, and afterwards prints how to undo them.\n" +
+					"If the command is interrupted, the cluster finishes the restore. An interrupted restore with --from is\n" +
+					"undone instead.",
 				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(),
 					&cli.StringFlag{Name: "from", Usage: "take the data from the backup at this `URL`, or from a snapshot file"},
 					&cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"},
-					&cli.BoolFlag{Name: "with-release", Usage: "also return to the release of that moment"},
-					&cli.BoolFlag{Name: "plan", Usage: "only say what would change"},
+					&cli.BoolFlag{Name: "with-release", Usage: "also roll back to the release that was running at that time"},
+					&cli.BoolFlag{Name: "plan", Usage: "only show what would change"},
 				)...),
 				Action: client.Action(appdata.Restore),
 			},
 			{
-				Name: "clone", Usage: "copy the data of an app for a new one", ArgsUsage: "APP NEW",
-				Description: "The copy is from one moment, and has no waiting jobs, routes and secrets. Its blobs take no further room.\n" +
-					"Deploy an app with the name NEW to use it.",
+				Name: "clone", Usage: "copy an app's data to a new app", ArgsUsage: "APP NEW",
+				Description: "The copy is from a single point in time, and excludes pending jobs, routes and secrets. Copied blobs use\n" +
+					"no extra disk space. To use the copy, deploy an app named NEW.",
 				Flags: client.Flags(to()), Action: client.Action(appdata.Clone),
 			},
 			{
 				Name: "erase-history", Usage: "erase deleted and overwritten data of an app from the history", ArgsUsage: "APP",
-				Description: "The present data stays. Afterwards, only a snapshot or a backup has earlier states.",
+				Description: "Current data is kept. Afterwards, you can restore earlier states only from a snapshot or a backup.",
 				Flags:       client.Flags(yes()), Action: client.Action(appdata.EraseHistory),
 			},
 		},

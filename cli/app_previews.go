@@ -27,21 +27,22 @@ import (
 func previewsCommand() *cli.Command {
 	return &cli.Command{
 		Name: "previews", Usage: "list the previews of an app, and show or change their rules", ArgsUsage: "APP",
-		Description: "`wasmatrix deploy --preview NAME` creates a preview. Each flag replaces one rule, from the next deploy of\n" +
-			"each preview on. An empty value, or =false, restores the default. That needs a token for the whole cluster.",
+		Description: "`wasmatrix deploy --preview NAME` creates a preview. Each flag replaces one rule, which takes effect at\n" +
+			"each preview's next deploy. An empty value, or =false, restores the default. Changing rules needs a\n" +
+			"token for the whole cluster.",
 		Flags: client.Flags(
 			&cli.StringFlag{Name: "domain", DefaultText: preview.DefaultDomain, Usage: "serve previews at APP-NAME.`DOMAIN`"},
 			&cli.GenericFlag{
-				Name: "ttl", Value: flags.Duration(0), DefaultText: "7d", Usage: "remove them after this `TIME` without a deploy",
+				Name: "ttl", Value: flags.Duration(0), DefaultText: "7d", Usage: "remove a preview after this `TIME` without a deploy",
 			},
-			&cli.BoolFlag{Name: "public", Usage: "serve them without a password"},
-			&cli.StringFlag{Name: "basic-auth", Usage: "use the lines USER:PASSWORD of the secret `NAME`, and no random password"},
-			&cli.StringSliceFlag{Name: "secret", Usage: "give them a secret, as `VARIABLE=NAME`; repeatable"},
-			&cli.StringSliceFlag{Name: "allow", Usage: "let them have a `PERMISSION`, such as http:domain:example.com; repeatable"},
-			&cli.StringSliceFlag{Name: "provider", Usage: "let them use the provider `ID`, whose data isn't copied; repeatable"},
-			&cli.BoolFlag{Name: "schedules", Usage: "run their schedules"},
-			&cli.BoolFlag{Name: "old-jobs", Usage: "let new previews run the jobs that wait in production"},
-			&cli.BoolFlag{Name: "old-alarms", Usage: "let new previews run the alarms that are set in production"},
+			&cli.BoolFlag{Name: "public", Usage: "serve previews without a password"},
+			&cli.StringFlag{Name: "basic-auth", Usage: "use the USER:PASSWORD lines of the secret `NAME` instead of a random password"},
+			&cli.StringSliceFlag{Name: "secret", Usage: "give previews a secret, as `VARIABLE=NAME`; repeatable"},
+			&cli.StringSliceFlag{Name: "allow", Usage: "let previews have a `PERMISSION`, such as http:domain:example.com; repeatable"},
+			&cli.StringSliceFlag{Name: "provider", Usage: "let previews use the provider `ID`, whose data isn't copied; repeatable"},
+			&cli.BoolFlag{Name: "schedules", Usage: "run cron jobs in previews"},
+			&cli.BoolFlag{Name: "old-jobs", Usage: "let new previews run the pending jobs copied from production"},
+			&cli.BoolFlag{Name: "old-alarms", Usage: "let new previews run the alarms copied from production"},
 		),
 		Action: client.Action(showPreviews),
 	}

@@ -29,15 +29,15 @@ import (
 func blobCommand() *cli.Command {
 	with := func(own ...cli.Flag) []cli.Flag {
 		return client.Flags(append(own, &cli.StringFlag{
-			Name: "provider", Value: capability.TypeBlob, EnvVars: flags.Env("provider"), Usage: "`ID` of a provider of blobs",
+			Name: "provider", Value: capability.TypeBlob, EnvVars: flags.Env("provider"), Usage: "`ID` of the blob provider",
 		})...)
 	}
 	recursive := func() cli.Flag {
-		return &cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "KEY is a directory of keys; / is the whole bucket"}
+		return &cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "treat KEY as a directory; / is the whole bucket"}
 	}
 	return &cli.Command{
 		Name:      "blob",
-		Usage:     "list, upload, download and delete the files of apps",
+		Usage:     "list, upload, download and delete blobs",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -49,7 +49,7 @@ func blobCommand() *cli.Command {
 			},
 			{
 				Name: "put", Usage: "store a file as a blob, or all files of a directory", ArgsUsage: "BUCKET KEY FILE",
-				Description: "It replaces a blob with the same key. - is standard input.\n\n" +
+				Description: "An existing blob with the same key is replaced. If FILE is -, the command reads standard input.\n\n" +
 					"    wasmatrix blob put shop images/logo.png logo.png\n" +
 					"    wasmatrix blob put -r shop images ./images",
 				Flags: with(
@@ -64,7 +64,7 @@ func blobCommand() *cli.Command {
 			},
 			{
 				Name: "get", Usage: "save a blob as a file, or many in a directory", ArgsUsage: "BUCKET KEY FILE",
-				Description: "The file appears when it is complete. - is standard output.",
+				Description: "The file appears when the download is complete. If FILE is -, the blob goes to standard output.",
 				Flags:       with(recursive()), Action: client.Action(getBlob),
 			},
 			{

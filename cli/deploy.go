@@ -16,28 +16,29 @@ import (
 func deployCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "deploy",
-		Usage:     "run an app as its file describes it",
+		Usage:     "deploy an app from its app file",
 		ArgsUsage: "[FILE|IMAGE]",
 		Description: "FILE is an app file or its directory; the default is wasmatrix.yaml, or else Spin's spin.toml, or the\n" +
-			"wrangler.jsonc, wrangler.json or wrangler.toml of a Cloudflare Workers app. Components have the flags of\n" +
-			"`wasmatrix run` as their settings, and also module, args, build, watch and release-step:\n\n" +
+			"wrangler.jsonc, wrangler.json or wrangler.toml of a Cloudflare Workers app. A component's settings are\n" +
+			"the flags of `wasmatrix run`, plus keys such as module, args, build, watch and release-step:\n\n" +
 			"    app: shop\n" +
 			"    migrations: migrations\n" +
 			"    components:\n" +
 			"      api: {module: api.wasm, build: make, http: /api, count: 3}\n" +
 			"      site: {static: public, http: /}\n\n" +
-			"IMAGE is a Spin app that `spin registry push` has written, as REGISTRY/REPOSITORY:TAG or with @sha256:DIGITS.\n" +
-			"The image chooses the app's name and what it may use; --plan shows both.\n\n" +
+			"IMAGE is a Spin app that `spin registry push` has written, as REGISTRY/REPOSITORY:TAG or with\n" +
+			"@sha256:DIGITS. The image determines the app's name and permissions; --plan shows both.\n\n" +
 			"Migrations and release steps run first. If one of them fails, nothing is replaced.\n\n" +
-			"The command starts, replaces and stops what differs, waits for that, and prints the URLs. If a component fails,\n" +
-			"the whole release is undone. The cluster finishes it even if the command is interrupted. If somebody else is\n" +
-			"deploying the app, the command waits for them. --timeout limits only how long the cluster may not answer.\n\n" +
+			"The command starts, replaces or stops the components that changed, waits until that is done, and prints\n" +
+			"the URLs. If a component fails, the whole release is rolled back. The cluster finishes the release even\n" +
+			"if the command is interrupted. If another deploy of the app is in progress, the command waits for it.\n" +
+			"--timeout limits how long the cluster may be unresponsive, not how long the deploy takes.\n\n" +
 			"Exit codes: 0 if the app runs as described, 1 if it runs as before, 2 for a mistake in the command or the file,\n" +
 			"3 if --exit-code finds differences, and 4 if the result is unknown or a release could not be undone.",
 		Flags: client.Flags(append([]cli.Flag{
 			&cli.BoolFlag{
 				Name: "plan", EnvVars: flags.Env("plan"),
-				Usage: "print the differences and whether everything fits, but change nothing",
+				Usage: "print the differences and whether the cluster has enough capacity, but change nothing",
 			},
 			&cli.BoolFlag{
 				Name: "exit-code", EnvVars: flags.Env("exit-code"),
@@ -45,7 +46,7 @@ func deployCommand() *cli.Command {
 			},
 			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
 			&cli.StringSliceFlag{
-				Name: "baseline", Usage: "record the migrations up to `FILE` as done, without running them; one for each database",
+				Name: "baseline", Usage: "record the migrations up to `FILE` as applied, without running them; repeat for each database",
 			},
 			&cli.StringFlag{
 				Name: "preview", Usage: "deploy the preview APP-`NAME`, with a copy of the data and a URL of its own",

@@ -14,14 +14,14 @@ import (
 func devCommand(build Build) *cli.Command {
 	return &cli.Command{
 		Name:      "dev",
-		Usage:     "run a temporary cluster for development, and reload an app or a module when it changes",
+		Usage:     "run an app or a module locally, and reload it on changes",
 		ArgsUsage: "[MODULE|FILE] [-- ARG...]",
-		Description: "Runs all nodes in this process, on 127.0.0.1, with their data in a temporary\n" +
-			"directory. Other commands of the same user find the cluster.\n\n" +
-			"An app FILE, or else wasmatrix.yaml, spin.toml or wrangler's file in this\n" +
-			"directory, is built and deployed. When files change, that is repeated for what\n" +
-			"depends on them. Errors appear in the terminal and in the browser, and the\n" +
-			"version before keeps running.\n\n" +
+		Description: "Runs a development cluster in this process, on 127.0.0.1, with its data in a\n" +
+			"temporary directory. Other commands of the same user find the cluster.\n\n" +
+			"The command builds and deploys the app FILE. The default is wasmatrix.yaml,\n" +
+			"spin.toml or the Wrangler configuration in this directory. When files change,\n" +
+			"the affected components are rebuilt and redeployed. Errors appear in the\n" +
+			"terminal and in the browser, and the previous version keeps running.\n\n" +
 			"If you give a MODULE (a .wasm, .js or .ts file, a Go program or an image), it\n" +
 			"starts as with `wasmatrix run`, and its output is printed. For modules with\n" +
 			"--http, and for those that only handle HTTP requests, the URL is printed, too.\n" +

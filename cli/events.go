@@ -14,8 +14,8 @@ func eventsCommand() *cli.Command {
 		Usage:     "show events of the cluster",
 		ArgsUsage: " ",
 		Description: "Shows the events that the leader keeps, up to 10,000. With --follow, it reconnects after an interruption\n" +
-			"or a change of leader without repeating events, through another node if necessary, and gives up after an outage\n" +
-			"of --timeout.\n\n" +
+			"or a change of leader without repeating events, through another node if necessary, and gives up if an\n" +
+			"outage lasts longer than --timeout.\n\n" +
 			"    wasmatrix events -f --tail 20\n" +
 			"    wasmatrix events -o json | jq '.[] | select(.type == \"instance.crashed\")'",
 		Flags: client.Flags(

@@ -24,18 +24,19 @@ import (
 func initCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "init",
-		Usage:     "create a small app to start from",
+		Usage:     "create a new app, or an app file for an existing project",
 		ArgsUsage: "[DIR]",
 		Description: "Writes an app with a page, an API, a migration and a test into DIR, or else into\n" +
-			"this directory. The template static has only pages and a test. The app gets the\n" +
+			"this directory. The static template has only pages and a test. The app gets the\n" +
 			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
-			"In a Go project, or one with a server for Node.js, it writes an app file,\n" +
-			"which runs the program as a process. For Go, it finds the program that serves,\n" +
-			"and takes its arguments, variables, files and volume from the Dockerfile. For\n" +
-			"Node.js, it follows the scripts build and start, and lists the variables of .env\n" +
-			"as secrets. Other projects get a template only with --template.",
+			"In an existing Go project or Node.js server project, init writes an app file\n" +
+			"that runs the program as a process. For Go, it finds the server program, and\n" +
+			"takes its arguments, variables, files and volume from the Dockerfile. For\n" +
+			"Node.js, it follows the build and start scripts of package.json, and lists the\n" +
+			"variables in .env as secrets. Other projects get a template only with\n" +
+			"--template.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
@@ -47,7 +48,8 @@ func initCommand() *cli.Command {
 			},
 			&cli.StringFlag{
 				Name: "dockerfile", EnvVars: flags.Env("dockerfile"),
-				Usage: "in a Go project, the `FILE` to take settings from, relative to the project; none reads no Dockerfile",
+				Usage: "in a Go project, read this `FILE` as the Dockerfile, relative to the project; " +
+					"the word none ignores all Dockerfiles",
 			},
 		},
 		Action: initApp,

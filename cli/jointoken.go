@@ -29,7 +29,7 @@ func joinTokenCommand() *cli.Command {
 			},
 			&cli.BoolFlag{
 				Name: "rotate", EnvVars: flags.Env("rotate"),
-				Usage: "replace the token; hosts that have joined don't notice it",
+				Usage: "replace the token; nodes that have already joined are not affected",
 			},
 			&cli.BoolFlag{
 				Name: "generate", EnvVars: flags.Env("generate"),

@@ -22,12 +22,12 @@ import (
 func kvCommand() *cli.Command {
 	with := func(own ...cli.Flag) []cli.Flag {
 		return client.Flags(append(own, &cli.StringFlag{
-			Name: "provider", Value: capability.TypeKV, EnvVars: flags.Env("provider"), Usage: "`ID` of a provider of keys",
+			Name: "provider", Value: capability.TypeKV, EnvVars: flags.Env("provider"), Usage: "`ID` of the key-value provider",
 		})...)
 	}
 	return &cli.Command{
 		Name:      "kv",
-		Usage:     "list, read, write and delete the keys of apps",
+		Usage:     "list, read, write and delete key-value data",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -40,7 +40,8 @@ func kvCommand() *cli.Command {
 			},
 			{
 				Name: "put", Usage: "store a file or a text as a value", ArgsUsage: "BUCKET KEY [FILE]",
-				Description: "- is standard input.\n\n    wasmatrix kv put shop.api greeting --value hello",
+				Description: "If FILE is -, the command reads standard input.\n\n" +
+					"    wasmatrix kv put shop.api greeting --value hello",
 				Flags: with(
 					&cli.StringFlag{Name: "value", Usage: "store this `TEXT` instead of a file"},
 					&cli.GenericFlag{Name: "ttl", Value: flags.Duration(0), DefaultText: "never", Usage: "the key expires after this `TIME`"},
@@ -49,7 +50,7 @@ func kvCommand() *cli.Command {
 			},
 			{
 				Name: "get", Usage: "print a value, or save it as a file", ArgsUsage: "BUCKET KEY [FILE]",
-				Description: "As JSON, the value is in base64.", Flags: with(), Action: client.Action(getKey),
+				Description: "With -o json, the value is base64-encoded.", Flags: with(), Action: client.Action(getKey),
 			},
 			{Name: "rm", Usage: "delete a key", ArgsUsage: "BUCKET KEY", Flags: with(), Action: client.Action(removeKey)},
 		},

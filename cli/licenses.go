@@ -20,7 +20,7 @@ const withoutNotices = "wasmatrix is licensed under the Apache License 2.0.\n" +
 func licensesCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "licenses",
-		Usage:     "print the licenses and notices of what the binary contains",
+		Usage:     "print third-party licenses and notices",
 		ArgsUsage: " ",
 		Description: "Prints the file " + noticesFile + " from the binary's directory, or from\n" +
 			"../share/wasmatrix. Without that file, it says where to get it.",

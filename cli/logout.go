@@ -18,7 +18,7 @@ func logoutCommand() *cli.Command {
 		Name:        "logout",
 		Usage:       "forget the last login",
 		ArgsUsage:   " ",
-		Description: "The token remains valid. To end that, use `wasmatrix token revoke`.",
+		Description: "The token remains valid. To invalidate it, use `wasmatrix token revoke`.",
 		Flags:       []cli.Flag{flags.Output()},
 		Action:      logout,
 	}

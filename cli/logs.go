@@ -22,10 +22,11 @@ func logsCommand() *cli.Command {
 			"component's name. Without --follow, that includes instances that have ended.\n\n" +
 			"The guest's stdout goes to stdout and its stderr to stderr. On a terminal, control characters are replaced, so\n" +
 			"that only colors have an effect. A pipe gets the output unchanged.\n\n" +
-			"With --follow, the command reconnects after an interruption, through another node if necessary, and gives up\n" +
-			"after an outage of --timeout.\n\n" +
-			"Without --follow, all nodes search the last 7 days, and the newest 10,000 results are shown. A time is a\n" +
-			"duration such as 10m or 2d, a time of day such as 15:04, or a date such as 2006-01-02 15:04.\n\n" +
+			"With --follow, the command reconnects after an interruption, through another node if necessary, and\n" +
+			"gives up if an outage lasts longer than --timeout.\n\n" +
+			"Without --follow, all nodes search their stored logs (7 days by default), and the newest 10,000 results\n" +
+			"are shown. A time is a duration such as 10m or 2d, a time of day such as 15:04, or a date such as\n" +
+			"2006-01-02 15:04.\n\n" +
 			"    wasmatrix logs -f -n 20 web\n" +
 			"    wasmatrix logs --since 10m --timestamps web\n" +
 			"    wasmatrix logs --run last cleanup\n" +
@@ -36,11 +37,11 @@ func logsCommand() *cli.Command {
 		Flags: client.Flags(
 			&cli.BoolFlag{
 				Name: "follow", Aliases: []string{"f"}, EnvVars: flags.Env("follow"),
-				Usage: "keep showing new output until the instances end; with a name, new instances join in",
+				Usage: "keep showing new output until the instances end; with a name, also follow new instances",
 			},
 			&cli.GenericFlag{
 				Name: "tail", Aliases: []string{"n"}, Value: flags.Natural(), EnvVars: flags.Env("tail"),
-				Usage: "show only the last `N` lines of each instance; 0 shows all",
+				Usage: "show only the last `N` lines of each instance; 0 shows all, up to 10,000 stored lines",
 			},
 			runLogFlag(),
 			&cli.StringFlag{
@@ -50,14 +51,15 @@ func logsCommand() *cli.Command {
 			&cli.StringFlag{Name: "since", EnvVars: flags.Env("since"), Usage: "show only lines that were written after this `TIME`"},
 			&cli.StringFlag{Name: "until", Usage: "show only what happened before this `TIME`"},
 			&cli.StringFlag{
-				Name: "level", Usage: "show lines, requests, runs and statements from this `LEVEL`: debug, info, warn or error",
+				Name:  "level",
+				Usage: "show lines, requests, runs and SQL statements at or above this `LEVEL`: debug, info, warn or error",
 			},
 			&cli.StringFlag{Name: "status", Usage: "show the requests with this status, as a `TEXT` such as 404 or 5xx"},
 			&cli.StringFlag{Name: "path", Usage: "show the requests whose path begins with this `TEXT`"},
 			&cli.GenericFlag{Name: "release", Value: flags.Natural(), Usage: "show only the instances that release `N` has started"},
-			&cli.StringFlag{Name: "request", Usage: "show the request or job with this `ID`, its lines, and where its time went"},
-			&cli.BoolFlag{Name: "slow", Usage: "show the slow requests and statements"},
-			&cli.BoolFlag{Name: "errors", Usage: "count equal errors, and show the release in which each began"},
+			&cli.StringFlag{Name: "request", Usage: "show the request or job with this `ID`, its log lines and its timing breakdown"},
+			&cli.BoolFlag{Name: "slow", Usage: "show slow requests and SQL statements"},
+			&cli.BoolFlag{Name: "errors", Usage: "group errors by message, with counts and the release where each first appeared"},
 			&cli.BoolFlag{
 				Name: "timestamps", EnvVars: flags.Env("timestamps"),
 				Usage: "begin each line with the time at which it was written",

@@ -30,9 +30,10 @@ func moduleCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name:      "push",
-				Usage:     "store a module in the cluster, so that you can run it by its hash, or in an OCI registry",
+				Usage:     "upload a module to the cluster or to an OCI registry",
 				ArgsUsage: "FILE [IMAGE]",
-				Description: "The module is stored on the node at --addr and on the voters. It is deleted an hour after its last use.\n\n" +
+				Description: "The module is stored on the node at --addr and on the voters, so that you can run it by its hash. It is\n" +
+					"deleted an hour after its last use.\n\n" +
 					"With IMAGE, which is REGISTRY/REPOSITORY:TAG, the module is stored there instead, and no cluster is needed.\n" +
 					"The command prints IMAGE with its digest. Credentials come from `docker login`.\n\n" +
 					"    wasmatrix module push hello.wasm\n" +
@@ -52,7 +53,7 @@ func moduleCommand() *cli.Command {
 			},
 			{
 				Name:        "inspect",
-				Usage:       "show details of a module, such as the imports and exports of a component",
+				Usage:       "show module details, such as a component's imports and exports",
 				ArgsUsage:   "HASH",
 				Description: "HASH is the module's hash or its first digits, with or without sha256:.",
 				Flags:       client.Flags(),

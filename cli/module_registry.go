@@ -20,9 +20,10 @@ func modulePullCommand() *cli.Command {
 		Name:      "pull",
 		Usage:     "copy a module from an OCI registry to the cluster, or to a file",
 		ArgsUsage: "IMAGE [FILE]",
-		Description: "IMAGE is REGISTRY/REPOSITORY:TAG or REGISTRY/REPOSITORY@sha256:DIGITS. Credentials come from `docker login`.\n" +
-			"Without FILE, the module is stored in the cluster, as by `wasmatrix module push`. With FILE, or - for\n" +
-			"standard output, no cluster is needed. run and deploy pull by themselves.\n\n" +
+		Description: "IMAGE is REGISTRY/REPOSITORY:TAG or REGISTRY/REPOSITORY@sha256:DIGITS. Credentials come from\n" +
+			"`docker login`. Without FILE, the module is stored in the cluster, as by `wasmatrix module push`. With\n" +
+			"FILE, or - for standard output, no cluster is needed. The run and deploy commands pull images\n" +
+			"automatically.\n\n" +
 			"    wasmatrix module pull ghcr.io/example/hello:1.2\n" +
 			"    wasmatrix module pull ghcr.io/example/hello:1.2 hello.wasm",
 		Flags:  client.Flags(),

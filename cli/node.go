@@ -20,20 +20,21 @@ import (
 func nodeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "node",
-		Usage:     "drain, resume, rebalance or remove nodes, and revoke their certificates",
+		Usage:     "drain, resume, rebalance, remove or revoke nodes",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name:      "drain",
 				Usage:     "move all instances off a node and stop placing new ones there",
 				ArgsUsage: "NAME",
-				Description: "Each instance starts on another node before it stops on this one. Instances with --restart never\n" +
-					"aren't moved. The command then fails and names them, but the node remains drained.\n\n" +
+				Description: "Each instance starts on another node before it stops on this one, unless it must not run twice.\n" +
+					"Instances with --restart never aren't moved. The command then fails and names them, but the node remains\n" +
+					"drained.\n\n" +
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
 					"reboots, use --until-resume. The instances return when the drain has ended and the node is ready.",
 				Flags: client.Flags(&cli.BoolFlag{
 					Name: "until-resume", EnvVars: flags.Env("until-resume"),
-					Usage: "keep the node drained until it is resumed, also if it restarts",
+					Usage: "keep the node drained until it is resumed, even if it restarts",
 				}),
 				Action: client.Action(drain),
 			},
@@ -48,10 +49,11 @@ func nodeCommand() *cli.Command {
 			removeNodeCommand(),
 			{
 				Name:      "revoke",
-				Usage:     "make a node's certificate invalid, after its disk or host was stolen",
+				Usage:     "revoke a node's certificate, after its disk or host was stolen",
 				ArgsUsage: "NAME",
-				Description: "The others close their connections to the node, and start its instances elsewhere. A node that still runs\n" +
-					"exits when it learns of this. To add its host again, empty the data directory and use a join token.",
+				Description: "The other nodes close their connections to the node, and start its instances elsewhere. A node that\n" +
+					"still runs exits when it learns of this. To add its host again, empty the data directory and use a join\n" +
+					"token.",
 				Flags:  client.Flags(),
 				Action: client.Action(revokeNode),
 			},
@@ -130,11 +132,12 @@ func resume(ctx context.Context, c *client.Client) error {
 func removeNodeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "remove",
-		Usage:     "take a host out of the cluster for good",
+		Usage:     "remove a node from the cluster permanently",
 		ArgsUsage: "NAME",
-		Description: "Returns when other nodes have its instances, its vote and its data. If no other node can take the vote, the\n" +
-			"cluster goes on with fewer voters: two hosts have one voter, and the other one keeps a copy. A node that\n" +
-			"still runs exits. To add its host again, empty the data directory.\n\n" +
+		Description: "Returns when other nodes have taken over the node's instances, voter role and data. If no other node can\n" +
+			"become a voter, the cluster continues with fewer voters: in a cluster of two hosts, one is the voter and\n" +
+			"the other keeps a replica. If the removed node is still running, it exits. To add its host again, empty\n" +
+			"the data directory.\n\n" +
 			"The command needs a leader, so remove one host of three before you stop a second one. Without --timeout, it\n" +
 			"waits for up to an hour. If it is interrupted, run it again.",
 		Flags:  client.Flags(),

@@ -40,7 +40,7 @@ func objectCommand() *cli.Command {
 			},
 			{
 				Name: "rm", Usage: "delete the data of all objects of a class", ArgsUsage: "APP CLASS",
-				Description: "The app may still have the class. `wasmatrix sql --delete` deletes a single object.",
+				Description: "This works even if the app still uses the class. `wasmatrix sql --delete` deletes a single object.",
 				Flags:       client.Flags(&cli.BoolFlag{Name: "yes", Usage: "delete without asking"}),
 				Action:      client.Action(removeObjects),
 			},

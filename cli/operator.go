@@ -44,15 +44,16 @@ func operatorCommand() *cli.Command {
 						Name:      "transfer",
 						Usage:     "transfer leadership to another voter",
 						ArgsUsage: " ",
-						Description: "Makes one voter the leader of the metadata, the keys and the databases, and returns once it is elected.\n" +
-							"Open transactions may fail, and Durable Objects restart. If the keys or the databases keep their leader, a note\n" +
-							"says why.",
+						Description: "Makes one voter the leader of the metadata, the key-value store and the databases, and returns once it\n" +
+							"is elected. Open transactions may fail, and Durable Objects restart. If the key-value store or the\n" +
+							"databases keep their old leader, a note says why.",
 						Flags: client.Flags(
 							&cli.StringFlag{
 								Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: flags.Env("to"),
 							},
 							&cli.BoolFlag{
-								Name: "metadata-only", Usage: "keep the leaders of the keys and the databases", EnvVars: flags.Env("metadata-only"),
+								Name: "metadata-only", EnvVars: flags.Env("metadata-only"),
+								Usage: "don't move the key-value and database leaders",
 							},
 						),
 						Action: client.Action(transferLeadership),
@@ -67,19 +68,19 @@ func operatorCommand() *cli.Command {
 				Name:      "recover",
 				Usage:     "create a new quorum after the old one is permanently lost",
 				ArgsUsage: " ",
-				Description: "Run it on the host of a surviving node: it doesn't work with a token from elsewhere. That node becomes the\n" +
-					"only voter of a new quorum and keeps the metadata that it has. The cluster then adds more voters. Running\n" +
-					"instances are not interrupted. Old voters that return join the new quorum.\n" +
-					"The keys and the databases continue with their newest copy, on whichever node. If only they have lost their\n" +
-					"quorum, only they are founded again.\n" +
-					"The command fails while all groups have enough voters. Without --yes it only shows what it would do, and\n" +
+				Description: "Run it on the host of a surviving node: it doesn't work with a token from elsewhere. That node becomes\n" +
+					"the only voter of a new quorum and keeps the metadata that it has. The cluster then adds more voters.\n" +
+					"Running instances are not interrupted. Old voters that return join the new quorum.\n\n" +
+					"The key-value store and the databases continue from their newest replica, on whichever node it is. If\n" +
+					"the metadata still has a quorum, only the Raft groups that lost theirs are recreated.\n\n" +
+					"The command fails if every group still has a quorum. Without --yes it only shows what it would do, and\n" +
 					"what would be lost.",
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "yes", Usage: "create the quorum; confirms that the lost voters will not return"},
 					&cli.BoolFlag{Name: "force", Usage: "continue even if another surviving node has newer metadata or doesn't answer"},
 					&cli.StringFlag{
 						Name: "snapshot", EnvVars: flags.Env("snapshot"),
-						Usage: "take tokens and the key of the cluster's authority from this `FILE`; needed if the node never voted",
+						Usage: "read tokens and the cluster's CA key from this snapshot `FILE`; needed if the node was never a voter",
 					},
 					snapshot.KeyFlag(),
 				),

@@ -16,17 +16,17 @@ func snapshotCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name:      "save",
-				Usage:     "save metadata, apps, keys and databases to a file",
+				Usage:     "save the cluster's metadata, apps and data to a file",
 				ArgsUsage: "FILE",
 				Description: "Saves nodes, providers, settings, secrets and tokens, the apps with their releases, modules and files,\n" +
-					"and the replicated keys and databases, but no other instances and no output. FILE is replaced atomically;\n" +
-					"- is standard output. Only you can read it: it contains the key of the cluster's authority, and passwords\n" +
-					"of providers.\n\n" +
-					"Each database is checked. If one is damaged, the command saves everything else, and fails. If FILE exists\n" +
-					"then, it stays, and the new file is FILE.damaged.",
+					"and the replicated key-value data, databases and blobs. Logs are not saved, nor are instances that\n" +
+					"belong to no app. FILE is replaced atomically; - is standard output. The file is readable only by you,\n" +
+					"because it contains the cluster's CA key and provider passwords.\n\n" +
+					"Each database is checked. If one is damaged, the command saves everything else, and fails. In that case,\n" +
+					"an existing FILE is kept, and the new snapshot is saved as FILE.damaged.",
 				Flags: client.Flags(metadataOnlyFlag(), &cli.StringSliceFlag{
 					Name: "encrypt", EnvVars: flags.Env("encrypt"),
-					Usage: "encrypt the file for `RECIPIENT`: a public key of age, @FILE with such keys, or new for a key that is " +
+					Usage: "encrypt the file for `RECIPIENT`: an age public key, @FILE with such keys, or new for a key that is " +
 						"generated and shown once; repeatable",
 				}),
 				Action: client.Action(snapshot.Save),
@@ -41,13 +41,13 @@ func snapshotCommand() *cli.Command {
 			},
 			{
 				Name:      "restore",
-				Usage:     "restore metadata, apps, keys and databases from a file or a backup",
+				Usage:     "restore metadata, apps and data from a snapshot or a backup",
 				ArgsUsage: "FILE|URL",
 				Description: "Replaces providers and settings with those in the file. Existing nodes stay, and missing ones are added. An\n" +
 					"instance stops only if the file records that its node was declared lost, and the cluster no longer knows that.\n\n" +
-					"Databases and buckets of keys are restored if the cluster lacks them. The others keep their current data,\n" +
-					"unless you confirm or add --overwrite. Then the apps that the cluster lacks are started. If the command is\n" +
-					"interrupted, run it again.\n\n" +
+					"Missing databases, key-value buckets and blobs are restored. Existing databases and buckets keep their\n" +
+					"current data, unless you confirm or add --overwrite. Then the missing apps are started. If the command\n" +
+					"is interrupted, run it again.\n\n" +
 					"On new hosts, start the first node with `wasmatrix agent --bootstrap-from FILE` instead, which keeps your tokens.",
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "force", Usage: "restore even if the snapshot is from another cluster"},
@@ -62,5 +62,8 @@ func snapshotCommand() *cli.Command {
 }
 
 func metadataOnlyFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "metadata-only", EnvVars: flags.Env("metadata-only"), Usage: "leave out apps, keys and databases"}
+	return &cli.BoolFlag{
+		Name: "metadata-only", EnvVars: flags.Env("metadata-only"),
+		Usage: "leave out apps, keys, databases and blobs",
+	}
 }

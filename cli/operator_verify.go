@@ -15,7 +15,7 @@ import (
 func verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "verify",
-		Usage:     "check and compare all copies of all data",
+		Usage:     "check and compare all replicas of the cluster's data",
 		ArgsUsage: " ",
 		Description: "Each voter reads its copy of the metadata, the keys, the databases and the blobs, checks all checksums, and\n" +
 			"compares it with the others. Voters do the same slowly in the background, three times a day. A damaged copy is\n" +

@@ -20,9 +20,10 @@ import (
 
 func providerCommand() *cli.Command {
 	return &cli.Command{
-		Name:      "provider",
-		Usage:     "manage the services that guests can use: " + servicesHelp(),
-		ArgsUsage: "COMMAND",
+		Name:        "provider",
+		Usage:       "manage the services that guests can use",
+		Description: "Providers give guests these services: " + servicesHelp() + ".",
+		ArgsUsage:   "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name:      "ls",
@@ -65,8 +66,8 @@ func providerCommand() *cli.Command {
 				Name:      "update",
 				Usage:     "change a provider's backend, configuration or nodes",
 				ArgsUsage: "ID",
-				Description: "Guests that use it keep running. Changing the backend doesn't copy any data. The command names\n" +
-					"the data that stays behind, and asks on a terminal.\n\n" + backendHelp(),
+				Description: "Guests that use it keep running. Changing the backend doesn't copy any data. The command lists the data\n" +
+					"that remains in the old backend, and asks for confirmation on a terminal.\n\n" + backendHelp(),
 				Flags:  client.Flags(providerFlags()...),
 				Action: client.Action(updateProvider),
 			},
@@ -88,7 +89,10 @@ func providerFlags() []cli.Flag {
 			Name: "set", EnvVars: flags.Env("set"),
 			Usage: "set the option `K=V`: " + settingsHelp() + "; repeatable",
 		},
-		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "change the backend without asking, even if data stays behind"},
+		&cli.BoolFlag{
+			Name: "yes", Aliases: []string{"y"},
+			Usage: "change the backend without asking, even if data remains in the old backend",
+		},
 	}
 }
 

@@ -17,8 +17,9 @@ func queueCommand() *cli.Command {
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
-				Name: "ls", Usage: "list the queues, or the jobs of one with their last errors", ArgsUsage: "[QUEUE]",
-				Description: queueHelp + " LAG is for how long the next job has been due.",
+				Name: "ls", Usage: "list queues, or a queue's jobs with their last errors", ArgsUsage: "[QUEUE]",
+				Description: queueHelp + "\n" +
+					"LAG is how long the next job has been due.",
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "dead", Usage: "list only the jobs whose attempts have all failed"},
 					&cli.GenericFlag{Name: "limit", Value: flags.Whole(100), Usage: "list up to `N` jobs of each state"},
@@ -32,21 +33,25 @@ func queueCommand() *cli.Command {
 					"    wasmatrix queue send --delay 1h --key report shop/mail < report.json",
 				Flags: client.Flags(
 					&cli.GenericFlag{Name: "delay", Value: flags.Duration(0), Usage: "let the job start after this `TIME`"},
-					&cli.StringFlag{Name: "key", Usage: "add nothing while a job with this key, a `TEXT`, waits or runs"},
+					&cli.StringFlag{
+						Name:  "key",
+						Usage: "deduplication key: add no job while another job with the key `TEXT` is pending or running",
+					},
 				),
 				Action: client.Action(queue.Send),
 			},
 			{
-				Name: "retry", Usage: "let the dead jobs of a queue run again", ArgsUsage: "QUEUE [JOB...]",
-				Description: queueHelp + " The jobs get all their attempts again. With ids, only those jobs are\n" +
-					"retried, also if they wait for a delay or a backoff.",
+				Name: "retry", Usage: "retry the dead jobs of a queue", ArgsUsage: "QUEUE [JOB...]",
+				Description: queueHelp + "\n" +
+					"Each job's attempt count is reset. With JOB ids, only those jobs are retried, even if they are waiting\n" +
+					"for a delay or a backoff.",
 				Flags: client.Flags(), Action: client.Action(queue.Retry),
 			},
 			{
 				Name: "purge", Usage: "delete the dead jobs of a queue", ArgsUsage: "QUEUE [JOB...]",
-				Description: queueHelp + " With ids, those jobs are deleted, in whichever state. The guest of a\n" +
-					"running job is interrupted.",
-				Flags:  client.Flags(&cli.BoolFlag{Name: "all", Usage: "also delete the jobs that wait or run"}),
+				Description: queueHelp + "\n" +
+					"With JOB ids, those jobs are deleted, whatever their state. The guest of a running job is interrupted.",
+				Flags:  client.Flags(&cli.BoolFlag{Name: "all", Usage: "also delete pending and running jobs"}),
 				Action: client.Action(queue.Purge),
 			},
 		},

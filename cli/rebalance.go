@@ -20,8 +20,8 @@ func rebalanceCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "rebalance",
 		Usage: "spread instances over the hosts, for example after adding one",
-		Description: "An instance moves only if that spreads the copies of its component, brings it near its data, or evens out\n" +
-			"the load. Instances move one at a time, in the same way as in a drain.\n\n" +
+		Description: "An instance moves only if that spreads the replicas of its component, brings it near its data, or evens\n" +
+			"out the load. Instances move one at a time, in the same way as in a drain.\n\n" +
 			"Without --timeout, the command waits for up to an hour. If it is interrupted, run it again.",
 		Flags:  client.Flags(&cli.BoolFlag{Name: "plan", EnvVars: flags.Env("plan"), Usage: "only show what would move"}),
 		Action: client.Action(rebalance),

@@ -14,7 +14,7 @@ import (
 func rollbackCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "rollback",
-		Usage:     "return to the module and settings before the last update",
+		Usage:     "undo the last update of instances",
 		ArgsUsage: "NAME",
 		Description: "Replaces all updated instances with this name. A second rollback undoes the first. Permissions that were\n" +
 			"revoked since the update stay revoked.\n\n" +

@@ -21,13 +21,15 @@ import (
 func routesCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "routes",
-		Usage:     "list the HTTP routes of guests, their certificates, and requests that failed",
+		Usage:     "list HTTP routes, their certificates and failed requests",
 		ArgsUsage: "[ROUTE]",
 		Description: "Requests, errors, latencies and responses by status cover the last minute on all nodes. Errors are requests\n" +
 			"whose client got a status of 5xx or an incomplete response.\n\n" +
-			"With a route, or with the name of its instances, the latest failed requests follow. Each node remembers ten for\n" +
-			"each route. Status 520 stands for an incomplete response. `wasmatrix logs` shows what the guest printed.\n\n" +
-			"With `agent --ingress-acme`, the certificates of the hosts follow, and why one could not be obtained.\n\n" +
+			"Given a route or the name of its instances, the command also lists the latest failed requests. Each node\n" +
+			"keeps ten per route. Status 520 stands for an incomplete response. `wasmatrix logs` shows what the guest\n" +
+			"printed.\n\n" +
+			"With `agent --ingress-acme`, it also lists the certificate of each domain, or why none could be\n" +
+			"obtained.\n\n" +
 			"    wasmatrix routes /shop",
 		Flags: client.Flags(&cli.StringFlag{
 			Name: "retry", EnvVars: flags.Env("retry"),

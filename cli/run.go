@@ -14,7 +14,7 @@ import (
 func runCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "run",
-		Usage:     "run a module",
+		Usage:     "run a module without an app file",
 		ArgsUsage: "MODULE [-- ARG...]",
 		Description: "MODULE is a .wasm file, a file with JavaScript or TypeScript, the directory of a Go program, - for standard\n" +
 			"input, an image in an OCI registry (REGISTRY/REPOSITORY:TAG or @sha256:DIGITS), or the hash of a module in the\n" +

@@ -48,9 +48,9 @@ func secretCommand() *cli.Command {
 				ArgsUsage: "NAME [VALUE|@FILE|-]",
 				Description: "Without a value, or with -, the command reads standard input; a terminal doesn't show what you type. A\n" +
 					"line break at the end of the input or file is dropped. No command prints the value again.\n\n" +
-					"Instances that use the secret restart their guests, one after the other, and the command waits for that. If\n" +
-					"one fails with the new value, it keeps the old one, and so do the others of its name. --timeout limits only\n" +
-					"the time without progress.\n\n" +
+					"Instances that use the secret restart their guests, one after the other, and the command waits for that.\n" +
+					"If an instance fails with the new value, it keeps the old value, and so do the other instances with the\n" +
+					"same name. --timeout limits only the time without progress.\n\n" +
 					"    wasmatrix secret set api-key\n" +
 					"    wasmatrix secret set tls-key @key.pem\n" +
 					"    wasmatrix run --secret API_KEY=api-key fetch.wasm",

@@ -29,7 +29,7 @@ import (
 func sqlCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "sql",
-		Usage:     "run SQL in a database, or copy, restore, list and delete databases",
+		Usage:     "run SQL, or copy, restore, list and delete databases",
 		ArgsUsage: "DATABASE [STATEMENT|FILE|TABLE FILE]",
 		Description: "Without STATEMENT, it opens a prompt like that of sqlite3, or runs the script on standard input until\n" +
 			"the first error. An app's own database has the name of the app.\n\n" +
@@ -55,7 +55,7 @@ func sqlCommand() *cli.Command {
 			&cli.BoolFlag{
 				Name: "load", Usage: "create or replace the database from an SQLite file; - is standard input",
 			},
-			&cli.BoolFlag{Name: "without-jobs", Usage: "with --load: leave out the jobs that wait in the file"},
+			&cli.BoolFlag{Name: "without-jobs", Usage: "with --load: leave out the pending queue jobs in the file"},
 			&cli.BoolFlag{
 				Name: "import", Usage: "add the rows of a CSV file to a table, which is created if needed; - is standard input",
 			},
@@ -67,10 +67,10 @@ func sqlCommand() *cli.Command {
 				Name:  "spreadsheet",
 				Usage: "with --output csv: add a byte order mark, and an apostrophe before text that looks like a formula",
 			},
-			&cli.BoolFlag{Name: "restore", Usage: "return the database to what it was at an earlier time"},
+			&cli.BoolFlag{Name: "restore", Usage: "restore the database to an earlier point in time"},
 			&cli.StringFlag{
 				Name:  "to",
-				Usage: "`TIME` for --restore: a duration such as 5m for that long ago, a date and time, or \"before release 12\"",
+				Usage: "`TIME` for --restore: a duration such as 5m (ago), a date and time, or \"before release 12\"",
 			},
 			&cli.StringFlag{Name: "as", Usage: "restore into the database with this `NAME`, and leave the original as it is"},
 			&cli.StringFlag{

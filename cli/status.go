@@ -28,7 +28,7 @@ func statusCommand() *cli.Command {
 			"NO_LEADER, and a warning says what to do.",
 		Flags: client.Flags(&cli.BoolFlag{
 			Name: "alive", EnvVars: flags.Env("alive"),
-			Usage: "only check that the node responds, for container health checks; it may lack a leader",
+			Usage: "only check that the node responds, for container health checks; succeeds even without a leader",
 		}, &cli.BoolFlag{Name: "check", Usage: "list only the open problems, and exit with code 1 if there is one"}),
 		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if c.Bool("alive") {

@@ -18,8 +18,8 @@ func stopCommand() *cli.Command {
 		Usage:     "stop one or more instances",
 		ArgsUsage: "REF...",
 		Description: refHelp + " A name stops all instances with that name.\n\n" +
-			"An instance that has ended keeps its status. While a node doesn't answer the leader, a crashed instance\n" +
-			"becomes stopped, because that node may run a copy of it.",
+			"An instance that has ended keeps its status. The exception is a crashed instance while a node is\n" +
+			"unreachable: the instance is marked as stopped, because that node may be running a copy of it.",
 		Flags: client.Flags(),
 		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			refs := c.Args().Slice()

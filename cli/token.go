@@ -36,7 +36,7 @@ func tokenCommand() *cli.Command {
 				Usage:     "create a token for a user",
 				ArgsUsage: " ",
 				Description: "The token is printed once. The user signs in with `wasmatrix login ADDRESS --token TOKEN`.\n\n" +
-					"    viewer    sees everything, including the output of guests\n" +
+					"    viewer    sees everything, including the output of guests, except keys, blobs and database contents\n" +
 					"    operator  also runs and stops instances, and changes their permissions and secrets\n" +
 					"    admin     also manages nodes, providers and tokens",
 				Flags: client.Flags(
@@ -61,9 +61,10 @@ func tokenCommand() *cli.Command {
 				Name: "revoke", Usage: "delete a user's token", ArgsUsage: "NAME", Flags: client.Flags(), Action: client.Action(revokeToken),
 			},
 			{
-				Name: "ca", Usage: "print the certificate with which other programs verify the cluster", ArgsUsage: " ",
-				Description: "NATS clients need it, for example `nats --tlsca FILE`. It is not secret.",
-				Flags:       client.Flags(), Action: client.Action(printAuthority),
+				Name: "ca", Usage: "print the cluster's CA certificate", ArgsUsage: " ",
+				Description: "Other programs verify the cluster with this certificate. NATS clients need it, for example\n" +
+					"`nats --tlsca FILE`. It is not secret.",
+				Flags: client.Flags(), Action: client.Action(printAuthority),
 			},
 		},
 	}

@@ -17,7 +17,7 @@ import (
 func triggerCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "trigger",
-		Usage:     "run a scheduled guest now",
+		Usage:     "run a cron job now",
 		ArgsUsage: "REF",
 		Description: refHelp + "\n" +
 			"The command returns when the run has started, and fails if another run is in progress. The times of the\n" +

@@ -18,8 +18,8 @@ func uiCommand() *cli.Command {
 		Name:      "ui",
 		Usage:     "open the status page, signed in",
 		ArgsUsage: " ",
-		Description: "Serves the page on a free port of 127.0.0.1 until you press Ctrl-C, and forwards to the cluster over\n" +
-			"the connection of the command line. So the browser shows no certificate warning.",
+		Description: "Serves the page on a free port of 127.0.0.1 until you press Ctrl-C, and proxies requests over this\n" +
+			"command's connection to the cluster, so the browser shows no certificate warning.",
 		Flags: client.Flags(&cli.BoolFlag{
 			Name: "no-open", EnvVars: flags.Env("no-open"), Usage: "print the address instead of opening a browser",
 		}),

@@ -14,11 +14,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
-const howUpdatesWork = "For each instance, a new one starts. Once it runs, it gets the HTTP requests, and the old one\n" +
-	"finishes those that it has, for up to 30 seconds. Then the old one is stopped. Instances that serve no HTTP\n" +
-	"requests run together for a second. If a new instance fails before that, all return to what ran before. The\n" +
-	"cluster finishes the update even if the command is interrupted. Instances with --on-partition stop must not run\n" +
-	"twice, so they can't be replaced like this, unless they have a schedule."
+const howUpdatesWork = "A new instance starts for each old one, and takes over the HTTP requests once it runs. The old\n" +
+	"instance gets up to 30 seconds to finish requests in flight, and is then stopped. Without HTTP, old and new\n" +
+	"instances overlap for a second. If a new instance fails before then, all instances are rolled back. The\n" +
+	"cluster finishes the update even if the command is interrupted.\n\n" +
+	"Instances with --on-partition stop must not overlap, so they can be updated only if they are processes\n" +
+	"or have a schedule. Such a process stops before its new version starts."
 
 func updateCommand() *cli.Command {
 	own := slices.DeleteFunc(spec.Flags(), func(f cli.Flag) bool {
@@ -30,11 +31,11 @@ func updateCommand() *cli.Command {
 	}}, own...)
 	return &cli.Command{
 		Name:      "update",
-		Usage:     "replace running instances by a new module or new settings, or change their number",
+		Usage:     "change the module, settings or number of running instances",
 		ArgsUsage: "NAME [MODULE] [-- ARG...]",
-		Description: "Replaces all instances with this name. Flags and arguments that are not given keep their values. A given flag\n" +
-			"replaces all its values, also if it is repeatable. `wasmatrix rollback` undoes an update. If a flag changes\n" +
-			"a setting, variables for settings such as WASMATRIX_MEMORY are ignored.\n\n" +
+		Description: "Replaces all instances with this name. Flags and arguments that you omit keep their values. A repeatable\n" +
+			"flag replaces its whole list of values. If you change any setting with a flag, environment variables for\n" +
+			"settings, such as WASMATRIX_MEMORY, are ignored. `wasmatrix rollback` undoes an update.\n\n" +
 			howUpdatesWork + "\n\n" +
 			"    wasmatrix update web web-2.wasm\n" +
 			"    wasmatrix update --memory 128MiB --env MODE=fast web\n" +

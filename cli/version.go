@@ -16,7 +16,7 @@ import (
 func versionCommand(build Build) *cli.Command {
 	return &cli.Command{
 		Name:      "version",
-		Usage:     "print the version, the commit, and the versions of Go, wazero and the engine for JavaScript",
+		Usage:     "print the versions of wasmatrix, Go and the built-in engines",
 		ArgsUsage: " ",
 		Flags:     []cli.Flag{flags.Output()},
 		Action: func(c *cli.Context) error {

@@ -20,31 +20,31 @@ import (
 func volumeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "volume",
-		Usage:     "list, copy and delete the files of a process",
+		Usage:     "list, copy and delete files in the volume of a process",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name: "ls", Usage: "list a directory of a volume", ArgsUsage: "APP.COMPONENT [PATH]",
-				Description: "PATH is as the process sees it. A relative one begins at the volume.",
+				Description: "PATH is the path that the process sees. A relative PATH starts at the root of the volume.",
 				Flags:       client.Flags(), Action: client.Action(listVolume),
 			},
 			{
 				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH FILE",
-				Description: "The process keeps running. Its databases become files of SQLite. FILE is a new\n" +
-					"path, or a directory that gets the copy. Nothing is overwritten. - is standard output.",
+				Description: "The process keeps running. Databases are exported as SQLite files. FILE is a new path, an existing\n" +
+					"directory to copy into, or - for standard output. Nothing is overwritten.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(getVolume)),
 			},
 			{
 				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT FILE PATH",
-				Description: "PATH gets the content of a directory. Files with the same names are replaced, and\n" +
-					"others stay. Files of SQLite become databases. The process stops meanwhile.\n\n" +
+				Description: "If FILE is a directory, its contents are copied into PATH. Files with the same names are replaced, and\n" +
+					"other files are kept. SQLite files are imported as databases. The process is stopped during the copy.\n\n" +
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
 				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
 				Action: client.Action(putVolume),
 			},
 			{
 				Name: "rm", Usage: "delete a file or an empty directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
-				Description: "The process stops meanwhile.", Flags: client.Flags(), Action: client.Action(removeFromVolume),
+				Description: "The process is stopped during the deletion.", Flags: client.Flags(), Action: client.Action(removeFromVolume),
 			},
 		},
 	}

@@ -48,8 +48,8 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "bootstrap-to", DefaultText: "its newest state", EnvVars: flags.Env("bootstrap-to"),
-			Usage: "take that backup as of this `TIME`, such as 2006-01-02T15:04:05Z, 5m for that long ago, " +
-				"or complete for the last moment that lacks no blob",
+			Usage: "restore the --bootstrap-from backup as of this `TIME`: a timestamp such as 2006-01-02T15:04:05Z, a duration " +
+				"such as 5m (ago), or the word complete for the latest point with no missing blobs",
 		},
 		snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(),
 		&cli.StringFlag{
@@ -98,17 +98,18 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "ingress-tls", EnvVars: flags.Env("ingress-tls"),
-			Usage: "use HTTPS for these requests, with the certificates NAME.crt and keys NAME.key in `DIR`. They are chosen by server " +
-				"name and reloaded when they change. The port then rejects plain HTTP",
+			Usage: "serve apps over HTTPS, with the certificates NAME.crt and keys NAME.key in `DIR`. Certificates are chosen by " +
+				"server name and reloaded when they change. The port then rejects plain HTTP",
 		},
 		&cli.StringFlag{
 			Name: "ingress-acme", EnvVars: flags.Env("ingress-acme"),
 			Usage: "use HTTPS, and obtain and renew certificates for the host names of routes, with this `EMAIL` address as the " +
-				"contact. This accepts the authority's terms. It must reach port 80 or 443; set the same on all nodes",
+				"contact. This accepts the certificate authority's terms. The authority must reach port 80 or 443; set the same " +
+				"on all nodes",
 		},
 		&cli.StringFlag{
 			Name: "ingress-acme-ca", Value: node.LetsEncrypt, DefaultText: "Let's Encrypt", EnvVars: flags.Env("ingress-acme-ca"),
-			Usage: "`URL` of the directory of the ACME authority",
+			Usage: "`URL` of the certificate authority's ACME directory",
 		},
 		&cli.StringFlag{
 			Name: "ingress-acme-eab", EnvVars: flags.Env("ingress-acme-eab"),
@@ -133,7 +134,7 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "ingress-log", Value: "off", EnvVars: flags.Env("ingress-log"),
-			Usage: "write an access log of these requests to stdout in this `FORMAT`: off, common or json",
+			Usage: "write an access log of HTTP requests to guests to stdout in this `FORMAT`: off, common or json",
 		},
 		&cli.GenericFlag{
 			Name: "voters", Value: flags.Whole(3), EnvVars: flags.Env("voters"),
@@ -141,7 +142,7 @@ func Flags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "min-voters", Value: flags.Whole(3), EnvVars: flags.Env("min-voters"),
-			Usage: "once there are `N` voters, keep the vote of a missing one until another node takes it; " +
+			Usage: "once there are `N` voters, count a missing voter toward the quorum size until another node replaces it; " +
 				"with 1, the last voter acknowledges writes alone",
 		},
 		&cli.StringSliceFlag{
@@ -214,7 +215,8 @@ func Flags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "keep-logs", Value: flags.Duration(logbook.DefaultKeep), DefaultText: "7d", EnvVars: flags.Env("keep-logs"),
-			Usage: "keep the output, requests, runs and slow statements of instances on disk for this `TIME`; 0 deletes them",
+			Usage: "log retention: keep output, requests, runs and slow SQL statements on disk for this `TIME`; " +
+				"0 deletes the stored logs",
 		},
 		&cli.StringFlag{
 			Name: "log-level", Value: "info", EnvVars: flags.Env("log-level"),

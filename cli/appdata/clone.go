@@ -39,7 +39,7 @@ func Clone(ctx context.Context, c *client.Client) error {
 		if err := cmp.Or(err, failureOf(r)); err != nil {
 			return err
 		}
-		c.IO.Remark("it has no waiting jobs, routes and secrets; an app that is deployed with the name %s uses it", p.App)
+		c.IO.Remark("the copy has no pending jobs, routes or secrets; to use it, deploy an app named %s", p.App)
 		return p.report(result{}, "%s has the data that %s had at %s.", p.App, args[0], output.Moment(&p.At))
 	})
 }

@@ -36,7 +36,7 @@ func (p *plan) describe() {
 	}
 	if most := p.Buckets.GetUndoableBytes(); dropped > most {
 		p.tooLarge = true
-		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so it may not be undone",
+		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so undo may fail",
 			output.Size(dropped), output.Size(most)))
 	}
 	if !p.c.IO.JSON {
@@ -71,7 +71,7 @@ func (p *plan) leftOut(ctx context.Context) []string {
 
 func (p *plan) noteLeftOut(names []string) {
 	if len(names) > 0 {
-		p.c.IO.Note("this leaves out what isn't named after the app, or isn't replicated: %s", restore.List(names))
+		p.c.IO.Note("skipping data that isn't named after the app or isn't replicated: %s", restore.List(names))
 	}
 }
 
@@ -97,7 +97,7 @@ func (p *plan) noteUndo(ctx context.Context, at time.Time, withRelease bool) *ti
 	}
 	_, lacks := database.Compare(ctx, p.c, &pb.CompareDatabasesRequest{App: p.App, At: timestamppb.New(at)})
 	if p.tooLarge || lacks != nil {
-		p.c.IO.Note("the history may lack some of what %s had before; undoing this with %s then needs --from and a backup",
+		p.c.IO.Note("the history may lack some earlier data of %s; if so, undoing this with %s needs --from and a backup",
 			p.App, flags)
 		return nil
 	}

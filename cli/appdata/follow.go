@@ -131,9 +131,9 @@ func (p *plan) cancel(ctx context.Context, r *pb.Restore) error {
 
 // lostSight returns the error of a command that can't follow its restore to the end.
 func (p *plan) lostSight(ctx context.Context, err error) error {
-	advice := fmt.Sprintf("the cluster finishes what it has begun, unless you run `wasmatrix app cancel %s`", p.App)
+	advice := fmt.Sprintf("the cluster finishes the operation if it has started, unless you run `wasmatrix app cancel %s`", p.App)
 	if p.c.IsSet("from") {
-		advice = fmt.Sprintf("the cluster undoes a restore whose data it lacks; see `wasmatrix app releases %s`", p.App)
+		advice = fmt.Sprintf("the cluster undoes the restore unless it has received all data; see `wasmatrix app releases %s`", p.App)
 	}
 	if exit.Of(ctx) != nil {
 		p.c.IO.Remark("%s", advice)
@@ -162,7 +162,7 @@ func aftermath(r *pb.Restore) string {
 	case mixed && clone:
 		return fmt.Sprintf("the copy is incomplete, so delete it with `wasmatrix app rm %s --data`", r.GetApp())
 	case mixed:
-		return fmt.Sprintf("the data of %s may be mixed, so restore it again", r.GetApp())
+		return fmt.Sprintf("the data of %s may be only partly restored, so restore it again", r.GetApp())
 	case clone:
 		return "no copy was made"
 	}
@@ -189,7 +189,7 @@ func Cancel(ctx context.Context, c *client.Client, app string) (found bool, _ er
 		case err != nil:
 			return err
 		case r.GetOutcome() == pb.Restore_OUTCOME_RESTORED:
-			return cmp.Or[error](failureOf(r), rpc.Errorf(rpc.InvalidRequest, "%s has got all of the data meanwhile", app))
+			return cmp.Or[error](failureOf(r), rpc.Errorf(rpc.InvalidRequest, "the data of %s has already been restored", app))
 		case r.GetStuck() != "", r.GetFailure().GetInstanceId() != "":
 			return failureOf(r)
 		}

@@ -123,5 +123,5 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 		}
 	}
 	c.IO.Remark("snapshots and backups keep what they have")
-	return p.report(result{}, "The voters are erasing the history of %s. One that is away does so when it returns.", p.App)
+	return p.report(result{}, "The voters are erasing the history of %s. An offline voter does so when it returns.", p.App)
 }

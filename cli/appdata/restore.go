@@ -106,7 +106,7 @@ func (p *plan) chooseRelease(req *pb.StartRestoreRequest, planned *pb.RestorePla
 	number := planned.GetRelease()
 	switch {
 	case req.GetWithRelease() && number == 0:
-		p.c.IO.Remark("%s has the code of that moment already", p.App)
+		p.c.IO.Remark("%s already runs the code from that time", p.App)
 	case req.GetWithRelease():
 		return number
 	case number == 0, len(planned.GetUndoneMigrations()) == 0, p.c.IsSet("with-release"):

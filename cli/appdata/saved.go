@@ -89,7 +89,7 @@ func (p *plan) sendSaved(ctx context.Context, f *snapshotfile.File) error {
 // accept returns an error unless the user wants data that lacks something.
 func (p *plan) accept(lack string) error {
 	if !p.c.Bool("incomplete") {
-		return rpc.Errorf(rpc.InvalidRequest, "%s; --incomplete restores what there is", lack)
+		return rpc.Errorf(rpc.InvalidRequest, "%s; --incomplete restores the available data", lack)
 	}
 	p.c.IO.Note("%s", lack)
 	return nil

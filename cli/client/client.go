@@ -72,7 +72,7 @@ func Flags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{
 			Name: "addr", DefaultText: "the node on this host, else " + destination.DefaultAddr, EnvVars: flags.Env("addr"),
-			Usage: "RPC `ADDRESS` of any node of the cluster; the port may be missing if it is 7401",
+			Usage: "RPC `ADDRESS` of any node of the cluster; the default port is 7401",
 		},
 		&cli.StringFlag{
 			Name: "token", DefaultText: "from the last login", EnvVars: flags.Env("token"),

@@ -36,7 +36,7 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.changedVolumes(),
 			r.changedProjects(), all)
 		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // a deploy must work while the databases don't
-			all = append(all, caution{"it is unknown whose data the app gets or leaves: " + err.Error(), asked})
+			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), asked})
 		}
 		r.noteRenamedApp(c)
 	}
@@ -68,7 +68,7 @@ func (r *Resolved) confirm(ctx context.Context, c *client.Client, all []caution)
 	n := slices.IndexFunc(all, func(one caution) bool { return one.level == required })
 	if n >= 0 && !agreed && !c.IO.Interactive() {
 		announce(c, slices.Concat(all[:n], all[n+1:]))
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed; --yes deploys all the same", all[n].text)
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed; --yes deploys anyway", all[n].text)
 	}
 	texts = announce(c, all)
 	if agreed || !c.IO.Interactive() || !slices.ContainsFunc(all, func(one caution) bool { return one.level != noted }) {

@@ -125,7 +125,7 @@ func (r *Resolved) planNewPreview(c *client.Client) (err error) {
 	for _, one := range r.Components {
 		next.Changes = append(next.Changes, &pb.Change{Component: one.GetName(), Kind: pb.Change_KIND_ADDED, Count: one.GetCount()})
 	}
-	text := fmt.Sprintf("This would create %s with a copy of the data of %s. Its migrations and its room are not checked yet.",
+	text := fmt.Sprintf("This would create %s with a copy of the data of %s. Migrations and capacity are not checked yet.",
 		r.source.App, r.source.preview.of)
 	if c.IO.JSON {
 		err = output.JSON(c.IO.Out, planned{
@@ -164,5 +164,6 @@ func (p *previewed) lines() (all []string) {
 	if p.Password != "" {
 		all = append(all, fmt.Sprintf("Sign in as %s with the password %s", p.User, p.Password))
 	}
-	return append(all, fmt.Sprintf("Without another deploy, it is removed with its data at %s.", output.Moment(p.ExpiresAt)))
+	return append(all, fmt.Sprintf("Without another deploy, the preview is removed with its data at %s.",
+		output.Moment(p.ExpiresAt)))
 }

@@ -42,7 +42,7 @@ func WorkerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: "environment", EnvVars: flags.Env("environment"), DefaultText: "$" + wrangler.EnvironmentVariable,
-			Usage: "use the environment `NAME` of wrangler's file",
+			Usage: "use the environment `NAME` of the Wrangler configuration",
 		},
 		&cli.StringSliceFlag{
 			Name: "without", EnvVars: flags.Env("without"),
@@ -50,7 +50,7 @@ func WorkerFlags() []cli.Flag {
 		},
 		&cli.StringSliceFlag{
 			Name: "route", EnvVars: flags.Env("route"),
-			Usage: "serve a Workers app at `[HOST]/PATH`, and not at the routes of wrangler's file; repeatable",
+			Usage: "serve a Workers app at `[HOST]/PATH` instead of the routes in the Wrangler configuration; repeatable",
 		},
 	}
 }

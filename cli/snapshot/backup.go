@@ -36,7 +36,7 @@ func EndpointFlag() cli.Flag {
 func RegionFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "s3-region", DefaultText: "from $AWS_REGION", EnvVars: flags.Env("s3-region"),
-		Usage: "`NAME` of its bucket's region",
+		Usage: "`NAME` of the S3 bucket's region",
 	}
 }
 
@@ -49,14 +49,14 @@ func SourceFlags(others ...cli.Flag) []cli.Flag {
 func TimeFlag() cli.Flag {
 	return &cli.GenericFlag{
 		Name: "to", Value: flags.Moment(), DefaultText: "its newest state",
-		Usage: "take the backup at a URL as of this `TIME`, such as 2006-01-02T15:04:05Z, or 5m for that long ago",
+		Usage: "take the backup at a URL as of this `TIME`, such as 2006-01-02T15:04:05Z, or 5m (ago)",
 	}
 }
 
 // CompleteFlag returns the flag for [Source.Complete].
 func CompleteFlag() cli.Flag {
 	return &cli.BoolFlag{
-		Name: "complete", Usage: "if the backup lacks blobs or keys of that time, go back to its last complete moment",
+		Name: "complete", Usage: "if the backup is missing blobs or keys for that time, go back to its last complete restore point",
 	}
 }
 

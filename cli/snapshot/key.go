@@ -19,7 +19,7 @@ import (
 func KeyFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "backup-key", EnvVars: flags.Env("backup-key"),
-		Usage: "the secret `AGEKEY` that opens an encrypted snapshot or a backup; @FILE reads it from a file",
+		Usage: "the secret `AGEKEY` that decrypts an encrypted snapshot or backup; @FILE reads it from a file",
 	}
 }
 

@@ -16,12 +16,13 @@ func filesFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
 			Name: "files", EnvVars: flags.Env("files"),
-			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`, or one file, as FILE[:/PATH]; by default, they are in /. " +
-				"Each instance has a copy that it may change, and that is lost when it ends; repeatable",
+			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`, or one file, as FILE[:/PATH]; " +
+				"by default, they are in /. Each instance gets a writable copy, and changes are lost when the instance ends; " +
+				"repeatable",
 		},
 		&cli.StringFlag{
 			Name: "scratch", Value: "64MiB", EnvVars: flags.Env("scratch"),
-			Usage: "how much each instance may write to its files and to /tmp, a `SIZE`",
+			Usage: "let each instance write up to `SIZE` to its private files and /tmp; a process defaults to 1GiB",
 		},
 	}
 }

@@ -19,19 +19,21 @@ func httpFlags() []cli.Flag {
 		&cli.StringSliceFlag{
 			Name: "http", EnvVars: flags.Env("http"),
 			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; " +
-				"the word internal serves only other apps; repeatable",
+				"the value internal accepts only calls from other apps; repeatable",
 		},
 		&cli.BoolFlag{
 			Name: "http-reuse", EnvVars: flags.Env("http-reuse"),
-			Usage: "let a guest answer one HTTP request after another, instead of a fresh one for each",
+			Usage: "reuse guests as a pool, instead of starting a fresh guest for each HTTP request",
 		},
 		&cli.StringFlag{
 			Name: "http-check", EnvVars: flags.Env("http-check"),
-			Usage: "send a new instance requests once this `PATH` answers with a status of 2xx or 3xx; fail after a minute",
+			Usage: "readiness check: a new instance gets requests once this `PATH` returns status 2xx or 3xx, and fails if that " +
+				"takes over a minute",
 		},
 		&cli.StringSliceFlag{
 			Name: "warm", EnvVars: flags.Env("warm"),
-			Usage: "let fresh guests begin as a guest was after it had answered GET `PATH`, so that they answer faster; repeatable",
+			Usage: "start fresh guests as copies of a guest that was warmed up with GET `PATH`, so that they respond " +
+				"faster; repeatable",
 		},
 	}
 }

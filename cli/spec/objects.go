@@ -10,8 +10,8 @@ import (
 func objectsFlag() cli.Flag {
 	return &cli.StringSliceFlag{
 		Name: "objects", EnvVars: flags.Env("objects"),
-		Usage: "give a script the Durable Objects of an exported class, as `BINDING=CLASS`; NEW@OLD keeps the objects of a " +
-			"renamed class, and APP/CLASS is another app's; repeatable",
+		Usage: "give a script the Durable Objects of an exported class, as `BINDING=CLASS`; " +
+			"NEW@OLD keeps the objects of a renamed class, and APP/CLASS binds a class of another app; repeatable",
 	}
 }
 

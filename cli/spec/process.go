@@ -15,19 +15,19 @@ func processFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{
 			Name: "process", EnvVars: flags.Env("process"),
-			Usage: "run a program in Go or for Node.js as on a host: once, all the time, with all requests; " +
-				"it gets 512MiB of memory by default",
+			Usage: "run a Go or Node.js program as one long-running guest that handles all requests; " +
+				"its default memory limit is 512MiB",
 		},
 		&cli.StringFlag{
 			Name: "project", EnvVars: flags.Env("project"),
-			Usage: "give a process for Node.js its whole project, the directory `DIR`, as /app, and load its modules from there",
+			Usage: "mount the project directory `DIR` at /app in a Node.js process, and load modules from there",
 		},
 		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),
-			Usage: "replicate the directory `PATH` of a process, so that its files last; / keeps everything but /tmp",
+			Usage: "give a process a persistent, replicated volume at `PATH`; / persists everything except /tmp",
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
-			Usage: "quota of the volume, a `SIZE`"},
+			Usage: "maximum `SIZE` of the volume"},
 	}
 }
 

@@ -16,19 +16,19 @@ func ruleFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
 			Name: "header", EnvVars: flags.Env("header"),
-			Usage: "set a header of all responses, as `NAME=VALUE`; an empty value removes the header; repeatable",
+			Usage: "set a header on all responses, as `NAME=VALUE`; an empty value removes the header; repeatable",
 		},
 		&cli.StringFlag{
 			Name: "redirect", EnvVars: flags.Env("redirect"),
-			Usage: "redirect all requests for --http to this `URL`, with the rest of their path and their query, without a module",
+			Usage: "redirect all requests for --http to this `URL`, keeping the rest of the path and the query string; needs no module",
 		},
 		&cli.StringFlag{
 			Name: "basic-auth", EnvVars: flags.Env("basic-auth"),
-			Usage: "ask clients for a password; the `SECRET` has a line USER:PASSWORD for each user",
+			Usage: "require HTTP basic authentication; the `SECRET` has a line USER:PASSWORD for each user",
 		},
 		&cli.StringFlag{
 			Name: "rate-limit", EnvVars: flags.Env("rate-limit"),
-			Usage: "let each client send `N/s` requests to a route on each node, or N/m or N/h; further ones get status 429",
+			Usage: "limit each client to `N/s` requests (or N/m or N/h) per route and node; excess requests get status 429",
 		},
 	}
 }

@@ -14,8 +14,8 @@ import (
 func scheduleFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "schedule", EnvVars: flags.Env("schedule"),
-		Usage: "run a guest at the times of this cron `EXPRESSION`, such as \"30 4 * * *\" or @daily, once in the cluster; " +
-			"in UTC, unless CRON_TZ=ZONE is in front of it",
+		Usage: "run a guest at the times of this cron `EXPRESSION`, such as \"30 4 * * *\" or @daily, once per cluster; " +
+			"times are in UTC, unless the expression starts with CRON_TZ=ZONE",
 	}
 }
 

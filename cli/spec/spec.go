@@ -29,7 +29,8 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "on-partition", Value: "keep", EnvVars: flags.Env("on-partition"),
-			Usage: "`WHAT` to do when the node loses contact with the leader: keep running, or stop before a replacement may start",
+			Usage: "`WHAT` to do when the node loses contact with the leader: keep running, or stop before a replacement may " +
+				"start; a long-running process defaults to stop",
 		},
 		&cli.GenericFlag{
 			Name: "max-retries", Value: flags.Natural(), EnvVars: flags.Env("max-retries"),
@@ -37,7 +38,7 @@ func Flags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "backoff", Value: flags.Duration(time.Second), EnvVars: flags.Env("backoff"),
-			Usage: "wait this `TIME` before the first restart, and twice as long before each further one, up to a minute",
+			Usage: "wait this `TIME` before the first restart, and double the delay for each further restart, up to a minute",
 		},
 		&cli.StringSliceFlag{
 			Name: "env", EnvVars: flags.Env("env"),
@@ -45,7 +46,7 @@ func Flags() []cli.Flag {
 		},
 		secretFlag(),
 		&cli.StringFlag{Name: "memory", Value: "64MiB", EnvVars: flags.Env("memory"),
-			Usage: "memory limit of each instance, a `SIZE`; nodes reserve it only if it is set"},
+			Usage: "limit the memory of each instance to `SIZE`; nodes reserve the memory only if you set this limit"},
 		&cli.StringSliceFlag{
 			Name: "constraint", EnvVars: flags.Env("constraint"),
 			Usage: "run only on nodes with the label `K=V`; repeatable or comma-separated",

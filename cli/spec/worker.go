@@ -15,8 +15,9 @@ func workerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: "queue", EnvVars: flags.Env("queue"),
-			Usage: "run a fresh guest for each job of this `QUEUE`, with the job on standard input; exit code 0 finishes the job. " +
-				"--run-timeout is 5m by default, and --backoff applies to its attempts, up to an hour",
+			Usage: "run a fresh guest for each job of this `QUEUE`, with the job on standard input; " +
+				"exit code 0 finishes the job. --run-timeout is 5m by default, and --backoff sets the delay between attempts, " +
+				"which grows up to an hour",
 		},
 		&cli.StringFlag{
 			Name: "on-message", EnvVars: flags.Env("on-message"),
@@ -28,7 +29,7 @@ func workerFlags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "attempts", Value: flags.Whole(fact.DefaultAttempts), EnvVars: flags.Env("attempts"),
-			Usage: "a job of --queue is dead when it has failed `N` times",
+			Usage: "mark a job of --queue as dead after `N` failed attempts",
 		},
 	}
 }
