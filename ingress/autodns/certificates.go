@@ -1,7 +1,9 @@
 package autodns
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +52,20 @@ func (k *Keeper) Await(ctx context.Context, name string) {
 
 // Prove adds the answer to a wildcard's challenge, and waits until all name servers should have it.
 func (k *Keeper) Prove(ctx context.Context, wildcard, answer string) error {
+	k.Await(ctx, wildcard)
+	a, err := k.connect(k.cfg.Metadata.DNS())
+	if err != nil || zone.Of(wildcard, a.Zones) == "" {
+		return cmp.Or(err, fmt.Errorf("%s is in none of the zones", wildcard))
+	}
+	c, err := read(ctx, a, zone.Of(wildcard, a.Zones))
+	switch delegated, covering := c.above(wildcard); {
+	case err != nil:
+		return err
+	case delegated != "":
+		return fmt.Errorf("%s is a zone of its own; add it to the URL of `wasmatrix dns set`", delegated)
+	case len(covering) > 0 && covering[0].Name != wildcard:
+		return fmt.Errorf("the TXT record would hide these names from %s; give %s records of its own", covering[0].Name, wildcard)
+	}
 	return k.challenge(ctx, wildcard, answer, false)
 }
 

@@ -41,8 +41,6 @@ const (
 	flushWithin = 5 * time.Second
 	// atOnce limits the names of a zone that are changed in parallel.
 	atOnce = 8
-	// mostKnown limits the addresses of former nodes in the metadata.
-	mostKnown = 1000
 )
 
 var (
@@ -152,7 +150,8 @@ func (k *Keeper) nodes() (all []*pb.DNSEntry) {
 	for _, n := range k.cfg.Metadata.Nodes() {
 		id := n.GetNodeId()
 		m, _ := k.cfg.Cluster.Member(id)
-		left := n.GetState() == pb.NodeState_NODE_STATE_LEFT || m.State == "left"
+		left := n.GetState() == pb.NodeState_NODE_STATE_LEFT || m.State == "left" ||
+			k.cfg.Metadata.Setting(raftfsm.SettingRemoved(id)) == raftfsm.Removed
 		h, seen := before[id]
 		if !seen && before != nil {
 			h.wait = readyAfter
@@ -180,8 +179,8 @@ func (k *Keeper) view(s *pb.DNSSettings) view {
 	for _, n := range nodes {
 		current = append(current, n.GetAddresses()...)
 	}
-	former := without(s.GetAddresses(), current)
-	v.known = slices.Concat(former[max(0, len(former)-mostKnown):], sorted(current))
+	v.former = without(s.GetAddresses(), current)
+	v.known = slices.Concat(v.former, sorted(current))
 	v.wanted, v.tolerated = targets(nodes, v.known)
 	return v
 }
@@ -204,7 +203,9 @@ func (k *Keeper) round(ctx context.Context) {
 	if s.GetUrl() == "" || same && time.Now().Before(last.next) {
 		return
 	}
-	o.err = k.keepZones(ctx, s, o, last)
+	if o.err = k.keepZones(ctx, s, o, last); o.err == nil && same {
+		o.err = k.forget(ctx, o)
+	}
 	pause := readEvery
 	switch {
 	case o.err != nil && ctx.Err() != nil, errors.Is(o.err, errOutdated):
@@ -219,6 +220,20 @@ func (k *Keeper) round(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.last = o
+}
+
+// forget drops the addresses of former nodes that no name has. Their hosts may get other uses.
+func (k *Keeper) forget(ctx context.Context, o outcome) error {
+	free := without(o.view.former, o.view.tolerated)
+	for _, r := range o.names {
+		if r.entry.GetState() != foreign {
+			free = without(free, r.entry.GetAddresses())
+		}
+	}
+	if len(free) == 0 {
+		return nil
+	}
+	return k.edit(ctx, func(s *pb.DNSSettings) { s.Addresses = without(s.GetAddresses(), free) })
 }
 
 // outcome returns the last round, if it belongs to the current term and settings.
@@ -266,6 +281,7 @@ func (k *Keeper) keepZone(ctx context.Context, a *zone.Access, in string, v view
 	if err != nil {
 		return nil, err
 	}
+	v.names = sorted(v.names, v.between(c))
 	var names errgroup.Group
 	names.SetLimit(atOnce)
 	results := map[string]result{}

@@ -346,3 +346,29 @@ func TestOrdersWaitForTheNameServers(t *testing.T) {
 		}
 	})
 }
+
+func TestAddressOfAFormerNodeCanBeReused(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.setState("1", pb.NodeState_NODE_STATE_LEFT)
+		w.after(20*time.Second, "23")
+		w.must(w.Add(w.t.Context(), "", zone.Record{Name: shop, Type: "A", Value: subnet + "1"}))
+		w.after(2*time.Minute, "123")
+	})
+}
+
+func TestRecordsHideNoNamesFromAWildcard(t *testing.T) {
+	simulate(t, func(w *world) {
+		ctx := w.t.Context()
+		w.must(w.Add(ctx, "", zone.Record{Name: "*.other.test", Type: "A", Value: subnet + "9"}))
+		w.locked(func() { w.names = []string{"*.example.test", "api.eu.example.test", "*.pr.other.test"} })
+		if w.keeper.Prove(ctx, "*.pr.other.test", "answer") == nil {
+			w.t.Error("a challenge hides the previews")
+		}
+		all, _ := w.List(ctx, "example.test")
+		for name, want := range map[string]int{"eu.example.test": 3, "*.eu.example.test": 3, "example.test": 0, "pr.other.test": 0} {
+			if got := newContent("", all).find(name, "A"); len(got) != want {
+				w.t.Errorf("%s has %v", name, got)
+			}
+		}
+	})
+}

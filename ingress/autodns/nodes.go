@@ -119,6 +119,8 @@ func targets(nodes []*pb.DNSEntry, known []string) (wanted, tolerated []string) 
 	for _, state := range []string{serving, waiting, drained} { // a drained node still passes requests on
 		if len(wanted) == 0 {
 			wanted = by[state]
+		} else if !slices.ContainsFunc(wanted, isIPv4) {
+			wanted = slices.Concat(wanted, slices.DeleteFunc(slices.Clone(by[state]), func(a string) bool { return !isIPv4(a) }))
 		}
 	}
 	tolerated = slices.Concat(by[waiting], by[missing])

@@ -35,6 +35,7 @@ type view struct {
 	names, adopt      []string
 	wanted, tolerated []string // addresses; see [targets]
 	known             []string // addresses that nodes have had
+	former            []string // those of them that no node has
 }
 
 // content holds the records of a zone.
@@ -85,6 +86,26 @@ func (c content) above(name string) (delegated string, wildcard []zone.Record) {
 	return "", wildcard
 }
 
+// between returns the names that the cluster's records hide from a wildcard for the nodes.
+// Once a.b.example.com exists, *.example.com covers neither b.example.com nor *.b.example.com.
+func (v view) between(c content) (names []string) {
+	for _, name := range v.names {
+		if e, _ := v.plan(c, name); e.GetState() != kept {
+			continue
+		}
+		var hidden []string
+		for strings.HasSuffix(name, "."+c.zone) {
+			_, name, _ = strings.Cut(name, ".")
+			covering := values(c.find("*."+name, "A", "AAAA", "CNAME"))
+			if len(without(covering, v.known)) == 0 && (len(covering) > 0 || slices.Contains(v.names, "*."+name)) {
+				names = append(names, hidden...)
+			}
+			hidden = append(hidden, name, "*."+name)
+		}
+	}
+	return names
+}
+
 // step adds or removes a record.
 type step struct {
 	zone.Record
@@ -126,6 +147,9 @@ func (v view) plan(c content, name string) (e *pb.DNSEntry, steps []step) {
 	}
 	if len(v.wanted) == 0 {
 		return leave(failed, true, "no live node has a public address, so the records stay as they are")
+	}
+	if adopt && slices.ContainsFunc(values(present), isIPv4) && !slices.ContainsFunc(v.wanted, isIPv4) {
+		return leave(failed, true, "it would lose IPv4; give a node the label public-ipv4, or delete the A records yourself")
 	}
 	if !marked {
 		steps = append(steps, step{Record: mark})

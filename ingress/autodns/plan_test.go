@@ -122,3 +122,14 @@ func TestOnlyPublicAddressesAreFoundWithoutALabel(t *testing.T) {
 		}
 	}
 }
+
+func TestIPv6DoesNotReplaceIPv4(t *testing.T) {
+	v := view{names: []string{"z"}, adopt: []string{"z"}, wanted: []string{"::1"}}
+	if e, steps := v.plan(newContent("z", []zone.Record{{Name: "z", Type: "A", Value: "9"}}), "z"); len(steps) > 0 {
+		t.Errorf("the adoption leaves %v", e)
+	}
+	nodes := []*pb.DNSEntry{{State: serving, Addresses: v.wanted}, {State: waiting, Addresses: []string{"2", "::2"}}}
+	if wanted, _ := targets(nodes, nil); !slices.Equal(wanted, []string{"2", "::1"}) {
+		t.Errorf("names get %v", wanted)
+	}
+}

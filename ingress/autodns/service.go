@@ -118,6 +118,9 @@ func (k *Keeper) release(ctx context.Context, name string) error {
 	}
 	c, err := read(ctx, a, zone.Of(name, a.Zones))
 	if v := k.view(s); err == nil {
+		if slices.Contains(v.between(c), name) {
+			return rpc.Errorf(rpc.InvalidRequest, "%s needs records, because a route's name hides it from a wildcard", name)
+		}
 		err = k.take(ctx, a, v, v.release(c, name))
 	}
 	if err != nil {
