@@ -5,6 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if [[ ${1:-} == --play ]]; then
+	echo '$ make demo'
 	scripts/demo.sh 2>&1 | while IFS= read -r line; do
 		printf '%s\n' "$line"
 		if [[ $line == *'# '* ]]; then sleep 2; else sleep 0.4; fi

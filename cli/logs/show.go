@@ -29,7 +29,7 @@ const (
 // `wasmatrix logs` select it.
 func Show(ctx context.Context, c *client.Client, ref string) (err error) {
 	if c.Uint64("tail") > 1<<31 {
-		return usage.Errorf(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
+		return usage.Errorf(c.Context, "--tail %d is too large; choose a smaller number, or use --since", c.Uint64("tail"))
 	}
 	want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
 	if text := c.String("since"); text != "" {

@@ -36,11 +36,13 @@ function sidebar(): DefaultTheme.SidebarItem[] {
 function adapt(markdown: MarkdownRenderer): void {
   markdown.core.ruler.push('repository', (state) => {
     const { relativePath } = state.env as MarkdownEnv;
-    for (const token of state.tokens.flatMap((block) => block.children ?? [])) {
+    for (const token of state.tokens.flatMap((block) => block.children ?? block)) {
       if (token.type === 'link_open') {
         token.attrSet('href', address(relativePath, token.attrGet('href') ?? ''));
       } else if (token.type === 'code_inline') {
         token.attrSet('v-pre', ''); // Vue would evaluate {{ }}
+      } else if (token.type === 'code_block') {
+        token.type = 'fence'; // the theme has no style for indented code
       }
     }
   });
@@ -49,6 +51,11 @@ function adapt(markdown: MarkdownRenderer): void {
 // The search leaves out the pages for contributors, which would crowd out the answers for users.
 function searchable(source: string, env: MarkdownEnv, markdown: Pick<MarkdownRenderer, 'render'>): string {
   return /decisions\/|DESIGN|CHANGELOG/.test(env.relativePath) ? '' : markdown.render(source, env);
+}
+
+// The beginning of a page about a subject ranks above the sections that mention it.
+function boostDocument(_id: string, _term: string, section?: { titles?: string[] }): number {
+  return section?.titles?.length === 0 ? 2 : 1;
 }
 
 export default defineConfig({
@@ -69,6 +76,14 @@ export default defineConfig({
     ],
     sidebar: sidebar(),
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true, disableQueryPersistence: true, _render: searchable } },
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        disableQueryPersistence: true,
+        _render: searchable,
+        miniSearch: { searchOptions: { boostDocument } },
+      },
+    },
   },
 });

@@ -33,7 +33,9 @@ func TestReadersFindTheirWay(t *testing.T) {
 	b, home := browser.Start(t), "http://"+n.Ingress()
 
 	p := b.Open(home, 1300, 900)
-	for words, page := range map[string]string{"restore": "/docs/undo", "cron": "/docs/guests"} {
+	for words, page := range map[string]string{
+		"restore": "/docs/undo", "cron": "/docs/guests", "custom domain": "/docs/http",
+	} {
 		search(p, words)
 		result := fmt.Sprintf(`[...document.querySelectorAll("a.result")].slice(0, 5).find(a => a.pathname === %q)`, page)
 		p.Wait(result)
