@@ -44,7 +44,8 @@ type cache struct {
 	unsent  atomic.Int64  // that can't
 
 	silent  atomic.Pointer[time.Time] // when S3 last gave an eviction no answer
-	refused time.Time                 // when it last refused one; guarded by turn
+	denied  atomic.Bool               // its last answer was a refusal, or that an object is missing
+	refused time.Time                 // when it last refused an eviction; guarded by turn
 }
 
 // cached is a file that can be evicted.

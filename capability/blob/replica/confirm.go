@@ -44,20 +44,28 @@ func (e *Engine) exists(ctx context.Context, at S3, en entry) (bool, error) {
 }
 
 // confirm reports whether the file of an entry may be evicted. While S3 is silent, the catalog's
-// word must do, or an outage would fill the disks.
+// word must do, or an outage would fill the disks. Silence after a denial proves nothing.
 func (c *cache) confirm(ctx context.Context, at S3, en entry) (bool, error) {
-	if silent := c.silent.Load(); silent != nil && time.Since(*silent) < awayAfter {
+	if silent := c.silent.Load(); silent != nil && time.Since(*silent) < awayAfter && !c.denied.Load() {
 		return true, nil
 	}
 	asking, cancel := context.WithTimeout(ctx, max(confirmTime, c.scaled(confirmTime)))
 	defer cancel()
 	switch ok, err := c.exists(asking, at, en); {
-	case errors.Is(err, errRefused), ctx.Err() != nil:
-		return false, cmp.Or(ctx.Err(), err)
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case errors.Is(err, errRefused):
+		c.denied.Store(true)
+		return false, err
+	case err != nil && c.denied.Load():
+		return false, fmt.Errorf("%w, and then: %w", errRefused, err)
 	case err != nil:
 		c.silent.Store(new(time.Now()))
 	case !ok:
+		c.denied.Store(true)
 		return false, c.reportDoubt(ctx, en)
+	default:
+		c.denied.Store(false)
 	}
 	return true, nil
 }

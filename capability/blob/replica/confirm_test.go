@@ -33,6 +33,11 @@ func TestEvictionStopsIfS3DeniesAnObjectButNotIfItIsSilent(t *testing.T) {
 		t.Fatalf("with a closed account, %d bytes are cached: %v", n.cache.bytes.Load(), err)
 	}
 	b.Break(storetest.HangUp)
+	n.cache.refused = time.Time{}
+	if err := n.cache.evict(t.Context(), 1<<40); !errors.Is(err, errRefused) || !n.has(photo) {
+		t.Fatalf("silence after a refusal allows an eviction: %v", err)
+	}
+	n.cache.denied.Store(false)
 	if n.cache.refused = (time.Time{}); c.evict(n) != 0 {
 		t.Error("an outage keeps the cache from giving way")
 	}
