@@ -77,6 +77,7 @@ missing() {
 	have_postgres || echo postgresql
 	command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || echo pgbouncer
 	have_mariadb || echo mariadb
+	if command -v apt-get >/dev/null; then command -v knotd >/dev/null || [[ -x /usr/sbin/knotd ]] || echo knot; fi
 	have_registry || echo docker-registry
 	have_chromium || echo chromium
 	command -v curl >/dev/null || echo curl

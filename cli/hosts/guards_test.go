@@ -40,7 +40,7 @@ func TestNodeCannotAddLinesToTheSurvey(t *testing.T) {
 }
 
 func TestCommandsOnAHostUseOnlyTheSocket(t *testing.T) {
-	contains(t, sh(t, ownCommand, "printenv", "/data", "WASMATRIX_ADDR"), rpc.SocketScheme+rpc.SocketPath("/data"))
+	contains(t, sh(t, ownCommand, "sh", "/data", "-c", `echo "$WASMATRIX_ADDR"`), rpc.SocketScheme+rpc.SocketPath("/data"))
 }
 
 func TestOwnUnitIsNotCustom(t *testing.T) {

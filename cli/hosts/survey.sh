@@ -28,8 +28,11 @@ say hostname "$(uname -n)"
 say arch "$(uname -m)"
 say memory "$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo)"
 say config "$(text /etc/wasmatrix/wasmatrix.yaml | base64)"
-if ufw status 2>/dev/null | grep -q '^Status: active'; then say firewall ufw; fi
-if firewall-cmd --state >/dev/null 2>&1; then say firewall firewalld; fi
+if ufw status 2>/dev/null | grep -q '^Status: active'; then
+	say firewall ufw
+elif firewall-cmd --state >/dev/null 2>&1; then
+	say firewall firewalld
+fi
 
 data=$(text /etc/wasmatrix/wasmatrix.yaml | sed -n 's/^data-dir: *"\{0,1\}\([^" ]*\).*/\1/p')
 for dir in /var/lib/private/wasmatrix /var/lib/wasmatrix; do

@@ -54,7 +54,7 @@ func start(host Host, batch bool) (_ *process, err error) {
 	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap '' INT; exec "$@"`, "sh", cmd.Path}, cmd.Args[1:]...)
 	cmd.SysProcAttr = endWithParent()
 	// After SIGKILL, ssh would neither restore the terminal nor end its ProxyCommand.
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, exitTime
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 5*exitTime
 	var stdin, stdout *os.File
 	if stdin, p.in, err = os.Pipe(); err != nil {
 		return nil, err

@@ -71,10 +71,13 @@ func (d *Dialer) Dial(ctx context.Context) (*tls.Conn, error) {
 				break
 			}
 		}
-		if waiting.Err() != nil || !errors.Is(errors.Join(errs...), errNoNode) {
+		again := waiting.Err() == nil && errors.Is(errors.Join(errs...), errNoNode)
+		if again {
+			retry.Pause(waiting, pause) // the last attempt comes when the time is over
+		}
+		if !again || ctx.Err() != nil {
 			return nil, rpc.Errorf(rpc.CommunicationFailure, "no node answers through SSH: %s", strings.Join(failures, "; "))
 		}
-		retry.Pause(waiting, pause) // the last attempt comes when the time is over
 	}
 }
 
