@@ -93,7 +93,7 @@ func (k *voterKeeper) handVoteOver(ctx context.Context) bool {
 			return true
 		}
 		replaceable := k.hasSpare()
-		awaited := replaceable && len(ids)%2 == 1 && k.sizes().remaining(k.cfg.NodeID) > 0
+		awaited := replaceable && len(ids)%2 == 1 && k.sizes().remaining(k.cfg.NodeID) > 0 && !slices.ContainsFunc(ids, k.isMissing)
 		if awaited || len(ids) == 1 || len(ids) <= k.leastVoters() && !replaceable {
 			return false
 		}

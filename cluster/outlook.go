@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -10,10 +11,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
-
-// countedWithin is how long after its start a voter may take to count its data.
-const countedWithin = time.Minute
 
 // Outlook says why the leader doesn't change the voters.
 type Outlook struct {
@@ -45,8 +44,8 @@ func outlookOf(v votersView, s sizes) *Outlook {
 // WantedVoters returns [Config.Voters].
 func (c *Cluster) WantedVoters() int { return c.voters.cfg.Voters }
 
-// TooSmall reports whether this voter knows that a node's disk can't hold the data.
-func (c *Cluster) TooSmall(nodeID string) bool { return c.voters.sizes().lacks(nodeID) > 0 }
+// TooSmall reports whether this voter knows that a node can't hold the keys and databases.
+func (c *Cluster) TooSmall(nodeID string) bool { return c.voters.sizes().lacksForGroups(nodeID) }
 
 func (k *voterKeeper) sizes() sizes {
 	if s := k.measured.Load(); s != nil {
@@ -80,13 +79,11 @@ func (k *voterKeeper) measure() {
 			}
 		}
 	}
-	var assumed int64
-	if own := seen[k.cfg.NodeID].Size; time.Since(k.opened) < countedWithin {
-		if assumed = own.GetHeld(); own == nil { // it is still listing its files
-			assumed = math.MaxInt64
-		}
+	if own := seen[k.cfg.NodeID]; own.Size == nil { // it is still listing its files
+		own.Size = &pb.CopySize{Counting: true, Held: math.MaxInt64}
+		seen[k.cfg.NodeID] = own
 	}
-	next := k.sizes().after(passed, seen, assumed)
+	next := k.sizes().after(passed, seen)
 	k.measured.Store(&next)
 }
 
@@ -118,10 +115,10 @@ func (k *voterKeeper) hasSuccessor(nodeID string, members map[string]*member) bo
 	return false
 }
 
-// heirs returns the other live nodes that vote, or could: those with room for the data.
+// heirs returns the other live nodes that have a copy, or room for one.
 func (k *voterKeeper) heirs() []string {
-	s, voters := k.sizes(), k.seats.configuredVoters()
-	return slices.DeleteFunc(k.overview.heirs(), func(id string) bool { return s.lacks(id) > 0 && !contains(voters, id) })
+	s, holders := k.sizes(), slices.Concat(k.seats.configuredVoters(), k.seats.standbys())
+	return slices.DeleteFunc(k.overview.heirs(), func(id string) bool { return s.lacks(id) > 0 && !contains(holders, id) })
 }
 
 // CheckSuccessor returns an error if the nodes that could take a node's vote are all too small.
@@ -143,29 +140,50 @@ func (c *Cluster) CheckSuccessor(nodeID string) (err error) {
 }
 
 // EndWait asks the leader to replace a missing voter now, because this voter is about to stop. It
-// reports whether a voter was missing and has been replaced.
+// waits while that is possible, and reports whether the voters have changed. Call it just before
+// Resign.
+//
+// Of two voters that stop together, the one with the lower id goes first, and is replaced. It
+// hesitates, because the other one may have decided to go before it heard of this one.
 func (c *Cluster) EndWait(ctx context.Context) (replaced bool, _ error) {
-	isMissing := func(id string) bool { return id != c.voters.cfg.NodeID && !contains(c.overview.heirs(), id) }
-	waits := func() bool { return slices.ContainsFunc(c.seats.configuredVoters(), isMissing) }
-	if c.voters.sizes().patience == 0 || !c.Votes() || !waits() || !c.voters.hasSpare() {
+	k, before := c.voters, c.seats.configuredVoters()
+	hasOthers := slices.ContainsFunc(c.overview.heirs(), func(id string) bool { return !contains(before, id) })
+	if k.sizes().patience == 0 || !c.Votes() || !hasOthers {
 		return false, nil
 	}
 	c.gossip.stopping.Store(true)
-	if err := c.gossip.tell(); err != nil {
-		return false, fmt.Errorf("announce that this node is about to stop: %w", err)
+	untold := c.gossip.tell() // gossip goes on spreading it
+	told := time.Now()
+	goesFirst := func(id string) bool {
+		m := c.roster.get(id)
+		stops := m != nil && !m.Self && m.meta.GetStopping()
+		return k.isMissing(id) || stops && (id < k.cfg.NodeID || time.Since(told) < announceTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout+c.voters.cfg.timing().settle)
-	defer cancel()
-	for waits() {
+	for led := told; ; {
+		voters := c.seats.configuredVoters()
+		// The leader may have a newer report of a node's room than this voter.
+		hopeless := len(voters)%2 == 1 && !k.hasSpare() && time.Since(told) > voteTimeout
+		if hopeless || !slices.ContainsFunc(voters, goesFirst) {
+			return !slices.Equal(voters, before), nil
+		}
+		if c.Leadership().NodeID != "" {
+			led = time.Now()
+		} else if time.Since(led) > voteTimeout {
+			return false, errors.New("the cluster has no leader")
+		}
 		if !retry.Pause(ctx, 50*time.Millisecond) { // a follower's configuration changes without notice
-			return false, fmt.Errorf("wait for another voter: %w", ctx.Err())
+			return false, fmt.Errorf("wait for another voter: %w", errors.Join(ctx.Err(), untold))
 		}
 	}
-	return true, nil
+}
+
+// isMissing reports whether another node takes no part in Raft, or is leaving.
+func (k *voterKeeper) isMissing(nodeID string) bool {
+	return nodeID != k.cfg.NodeID && (!contains(k.overview.heirs(), nodeID) || k.roster.get(nodeID).meta.GetDiskFails())
 }
 
 // hasSpare reports whether a node without a vote could take one.
 func (k *voterKeeper) hasSpare() bool {
 	voters := k.seats.configuredVoters()
-	return slices.ContainsFunc(k.heirs(), func(id string) bool { return !contains(voters, id) })
+	return slices.ContainsFunc(k.heirs(), func(id string) bool { return !contains(voters, id) && !k.isMissing(id) })
 }

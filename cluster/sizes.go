@@ -37,7 +37,7 @@ type sighting struct {
 // so a new leader continues a wait. A value is never changed.
 type sizes struct {
 	data, blobs int64         // that a new voter needs
-	assumed     int64         // how much data there may be while this voter is still counting it
+	assumed     int64         // how much data there may be while the voters are still counting it
 	patience    time.Duration // with a missing voter
 	nodes       map[string]record
 }
@@ -52,8 +52,9 @@ type record struct {
 }
 
 // after returns the sizes when some time has passed.
-func (s sizes) after(passed time.Duration, seen map[string]sighting, assumed int64) sizes {
-	next := sizes{assumed: assumed, nodes: make(map[string]record, len(seen))}
+func (s sizes) after(passed time.Duration, seen map[string]sighting) sizes {
+	next := sizes{nodes: make(map[string]record, len(seen))}
+	known := false
 	for id, now := range seen {
 		r := s.nodes[id]
 		now.Size = cmp.Or(now.Size, r.Size)
@@ -61,9 +62,19 @@ func (s sizes) after(passed time.Duration, seen map[string]sighting, assumed int
 		next.nodes[id] = r
 		if size := now.Size; now.Voter && now.Alive {
 			next.data, next.blobs = max(next.data, size.GetData()), max(next.blobs, size.GetBlobs())
+			if size.GetCounting() {
+				next.assumed = max(next.assumed, size.GetHeld())
+			} else {
+				known = known || size.GetData() >= littleData
+			}
 		}
 	}
-	if data := max(next.data, assumed); data >= littleData {
+	// The data doesn't shrink because a voter has restarted.
+	next.data, next.blobs = max(next.data, min(s.data, next.assumed)), max(next.blobs, min(s.blobs, next.assumed))
+	if known {
+		next.assumed = 0
+	}
+	if data := max(next.data, next.assumed); data >= littleData {
 		next.patience = time.Duration(min(data/waitBytes, int64(longestWait/time.Second))) * time.Second
 	}
 	for id, r := range next.nodes {
@@ -103,6 +114,11 @@ func (s sizes) lacks(nodeID string) int64 {
 		needs = max(needs, s.blobs+size.GetReserve())
 	}
 	return max(0, needs-size.GetRoom())
+}
+
+// lacksForGroups reports whether a node can't even hold the keys and the databases.
+func (s sizes) lacksForGroups(nodeID string) bool {
+	return s.lacks(nodeID) > 0 && s.nodes[nodeID].Size.GetRoom() < s.data-s.blobs
 }
 
 // remaining returns for how much longer a missing node is awaited.

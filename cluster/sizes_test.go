@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,7 +44,7 @@ func newWorld(nodes string, data int64, rooms ...int64) *world {
 
 func (w *world) copy(bytes int64) {
 	for n, d := range w.disks {
-		if node := w.Nodes[n]; d != nil && node.Alive && (node.Voter || node.Standby) {
+		if node := w.Nodes[n]; d != nil && !d.GetCounting() && node.Alive && (node.Voter || node.Standby) {
 			d.Data = min(d.GetData()+bytes, w.data, d.GetRoom())
 			d.Held = d.GetData()
 		}
@@ -60,7 +63,7 @@ func (w *world) pass(d time.Duration) (taken []string) {
 		for i, n := range w.Nodes {
 			seen[n.ID] = sighting{Voter: n.Voter, Alive: n.Alive, Left: n.Left, Size: w.disks[i]}
 		}
-		w.sizes, w.seen = w.sizes.after(time.Second, seen, w.sizes.assumed), w.after(voterChange{})
+		w.sizes, w.seen = w.sizes.after(time.Second, seen), w.after(voterChange{})
 		for i, n := range w.Nodes {
 			w.seen.Nodes[i] = w.sizes.describe(n)
 		}
@@ -152,10 +155,58 @@ func TestVotersAreChosenByCopyAndThenByRoom(t *testing.T) {
 
 func TestLeaderThatIsStillCountingItsDataPromotesNoSmallNode(t *testing.T) {
 	w := newWorld("vsn", 0, 4000, 4000, 500)
-	w.Target, w.sizes.assumed = 3, gib
+	w.Target, w.disks[0].Counting, w.disks[0].Held = 3, true, gib
 	w.expect(t, time.Second)
-	w.sizes.assumed = 0
+	w.disks[0].Counting = false
 	w.expect(t, time.Second, "+n1", "+n2")
+}
+
+func TestSizesOutlastTheRestartOfTheVoterThatHasCountedThem(t *testing.T) {
+	seen := map[string]sighting{
+		"voter": {Voter: true, Alive: true, Size: &pb.CopySize{Counting: true, Held: 2 * gib}},
+		"small": {Alive: true, Size: &pb.CopySize{Room: 500 * mib}},
+	}
+	s := sizes{data: gib, blobs: 900 * mib}.after(time.Second, seen)
+	if s.lacks("small") != 524*mib || s.lacksForGroups("small") {
+		t.Errorf("the small node should lack room only for the blobs: %+v", s)
+	}
+}
+
+func TestLargeVotersThatStopTogetherLeaveAQuorum(t *testing.T) {
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("needs a quiet machine; run `make large`")
+	}
+	var nodes []*testNode
+	var join []string
+	for n := range 4 {
+		cfg := config(t, fmt.Sprint("n", n), join...)
+		cfg.Size = func(string) *pb.CopySize { return &pb.CopySize{Data: gib, Room: 9 * gib} }
+		nodes, join = append(nodes, start(t, cfg)), append(join, gossipAddr(cfg))
+		waitSettled(t, nodes)
+	}
+	waitFor(t, "the voters to measure", func() string {
+		if nodes[1].voters.sizes().patience == 0 {
+			return "not yet"
+		}
+		return ""
+	})
+	var both sync.WaitGroup
+	for _, n := range nodes[:2] {
+		both.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			_, err := n.EndWait(ctx)
+			t.Log(err, leave(ctx, n))
+			n.kill()
+		})
+	}
+	both.Wait()
+	waitFor(t, "a quorum", func() string {
+		if err := leaderOf(t, nodes[2:]).Barrier(t.Context()); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 }
 
 func TestCrampedVotersAreExchangedOneAtATime(t *testing.T) {

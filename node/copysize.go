@@ -33,10 +33,11 @@ func (n *node) measureCopy(ctx context.Context) error {
 			held, files = sizeOfFiles(ctx, n.cfg.DataDir, "keys", "databases", "blobs")
 			listAt = now.Add(time.Duration(files) * restPerFile)
 		}
-		blobs := n.blobs.Bytes()
+		blobs, counted := n.blobs.Bytes() // a pass waits until the keys are current
+		counting := !counted && n.replicas.Copy() != nil || n.databases.Current() == nil && n.databases.Copy() != nil
 		n.copySize.Store(&pb.CopySize{
 			Data: n.replicas.Bytes() + n.databases.Bytes() + blobs, Blobs: blobs, Held: held, Room: held + free, Reserve: reserve,
-			KeptBecause: n.operator.KeptBecause(),
+			KeptBecause: n.operator.KeptBecause(), Counting: counting,
 		})
 	}
 	return nil

@@ -46,11 +46,11 @@ func (d departure) leave(ctx context.Context, within time.Duration) {
 		var balancers sync.WaitGroup
 		balancers.Go(func() { d.web.Leave(moving) })
 		d.drain(moving)
-		d.endWait(moving)
 		balancers.Wait()
 		stop()
 	}
 	d.agent.StopAll(ctx)
+	d.endWait(ctx, began.Add(within-min(leaveReserve/2, within/4)))
 	if err := errors.Join(d.handOver(ctx), d.cluster.Leave()); err != nil {
 		d.log.WarnContext(ctx, "could not leave the cluster cleanly", "err", err)
 	}
@@ -59,7 +59,9 @@ func (d departure) leave(ctx context.Context, within time.Duration) {
 
 // endWait lets another node replace a voter that the cluster waits for, so that the quorum outlasts
 // this node.
-func (d departure) endWait(ctx context.Context) {
+func (d departure) endWait(ctx context.Context, until time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
 	replaced, err := d.cluster.EndWait(ctx)
 	if voters := d.cluster.Voters(); replaced {
 		err = errors.Join(d.replicas.AwaitVoters(ctx, voters), d.databases.AwaitVoters(ctx, voters))

@@ -51,7 +51,7 @@ func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 
 	t.Log("A host that is too small gets no vote.")
 	disk.Leave(150 << 20)
-	spare.DataDir = filepath.Join(disk.Path(), "data")
+	spare.DataDir = disk.Path()
 	spare.Start("--join", first.Gossip())
 	c.WaitFormed(4)
 	rig.Hold(t, "the nodes to measure their copies", 12*time.Second, func() error { return nil })

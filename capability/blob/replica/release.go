@@ -9,11 +9,12 @@ import (
 )
 
 // Bytes returns how much room a new voter needs for the contents that this node's last pass found.
-func (e *Engine) Bytes() int64 {
+// It reports whether there has been a pass.
+func (e *Engine) Bytes() (_ int64, counted bool) {
 	if r := e.keeper.report(); r != nil {
-		return r.notInS3
+		return r.notInS3, true
 	}
-	return 0
+	return 0, false
 }
 
 // Complete returns an error unless this node or S3 has each content, also those of the history.

@@ -3482,7 +3482,9 @@ type CopySize struct {
 	Room    int64 `protobuf:"varint,4,opt,name=room,proto3" json:"room,omitempty"`
 	Reserve int64 `protobuf:"varint,5,opt,name=reserve,proto3" json:"reserve,omitempty"`
 	// Why a former voter has not deleted its copy, if that has lasted for minutes.
-	KeptBecause   string `protobuf:"bytes,6,opt,name=kept_because,json=keptBecause,proto3" json:"kept_because,omitempty"`
+	KeptBecause string `protobuf:"bytes,6,opt,name=kept_because,json=keptBecause,proto3" json:"kept_because,omitempty"`
+	// The node has not counted all of its copy yet, so data and blobs may be too low.
+	Counting      bool `protobuf:"varint,7,opt,name=counting,proto3" json:"counting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3557,6 +3559,13 @@ func (x *CopySize) GetKeptBecause() string {
 		return x.KeptBecause
 	}
 	return ""
+}
+
+func (x *CopySize) GetCounting() bool {
+	if x != nil {
+		return x.Counting
+	}
+	return false
 }
 
 var File_wasmatrix_v1_types_proto protoreflect.FileDescriptor
@@ -3925,14 +3934,15 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x04copy\x18\x14 \x01(\v2\x16.wasmatrix.v1.CopySizeR\x04copy\x1a[\n" +
 	"\x12FullHistoriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x99\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\xb5\x01\n" +
 	"\bCopySize\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\x03R\x04data\x12\x14\n" +
 	"\x05blobs\x18\x02 \x01(\x03R\x05blobs\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\x03R\x04held\x12\x12\n" +
 	"\x04room\x18\x04 \x01(\x03R\x04room\x12\x18\n" +
 	"\areserve\x18\x05 \x01(\x03R\areserve\x12!\n" +
-	"\fkept_because\x18\x06 \x01(\tR\vkeptBecause*\xfd\x01\n" +
+	"\fkept_because\x18\x06 \x01(\tR\vkeptBecause\x12\x1a\n" +
+	"\bcounting\x18\a \x01(\bR\bcounting*\xfd\x01\n" +
 	"\x0eInstanceStatus\x12\x1f\n" +
 	"\x1bINSTANCE_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x1b\n" +
