@@ -50,6 +50,8 @@ func balance(words []string, edit func([]Candidate)) []string {
 }
 
 // Node a has no data, and d leads the databases.
+//
+//nolint:dupword // equal words are copies of an instance
 func TestInstancesMoveOnlyForAGain(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after string
