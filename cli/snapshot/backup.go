@@ -109,7 +109,9 @@ func readBackup(ctx context.Context, s Source, to io.Writer) (result backup.Resu
 		return result, localfile.Explain(err)
 	}
 	result, err = backup.Read(ctx, q, to)
-	if err = errors.Join(err, os.RemoveAll(q.Dir)); err != nil { // not wrapped: a timeout of the storage is none of the cluster
+	if err = errors.Join(err, os.RemoveAll(q.Dir)); backup.IsBroken(err) {
+		return result, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	} else if err != nil { // not wrapped: a timeout of the storage is none of the cluster
 		return result, rpc.Errorf(rpc.InvalidRequest, "%s", err.Error())
 	}
 	if result.Lacks == "" || s.Incomplete == nil {

@@ -13,11 +13,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/backup"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
+
+const startAnew = "if the cluster itself is sound, write a new base with `wasmatrix backup stop` and `wasmatrix backup start`"
 
 // verified is the JSON output of backup verify.
 type verified struct {
@@ -60,7 +63,9 @@ func Verify(ctx context.Context, c *client.Client) error {
 	}
 	s.noContents = true
 	content, result, err := storeBackup(ctx, s)
-	if err != nil {
+	if backup.IsBroken(err) {
+		return rpc.Errorf(rpc.InvalidRequest, "%w; %s", err, startAnew)
+	} else if err != nil {
 		return err
 	}
 	defer content.Close()
@@ -78,8 +83,7 @@ func Verify(ctx context.Context, c *client.Client) error {
 	if err := v.check(ctx, f); err != nil {
 		return err
 	}
-	return cmp.Or(v.report(), failure("the backup has problems with", v.Problems,
-		"if the cluster itself is sound, write a new one with `wasmatrix backup stop` and `wasmatrix backup start`"))
+	return cmp.Or(v.report(), failure("the backup has problems with", v.Problems, startAnew))
 }
 
 // prepare makes the running backup the source, and brings it up to date.

@@ -42,7 +42,7 @@ func TestIdleClusterOnlyChecksOnceAnHour(t *testing.T) {
 	for range day / interval {
 		c.must(c.round(interval))
 	}
-	if n := c.server.Requests.Load() - before; n < 24 || n > 24*9 {
+	if n := c.server.Requests.Load() - before; n < 24 || n > 24*10+2 {
 		t.Errorf("an idle day has taken %d requests", n)
 	}
 	same()

@@ -30,12 +30,19 @@ func (c chain) checkpoint() *entry {
 // incomplete is the error for a backup that lacks the entries that are asked for.
 type incomplete struct{ error }
 
+// IsBroken reports whether [Read] has failed because an entry is damaged or missing.
+func IsBroken(err error) bool {
+	lack, ok := errors.AsType[incomplete](err)
+	return ok && isDamage(lack.error)
+}
+
 // catalog is what has been listed of a backup.
 type catalog struct {
 	in         store.Store
 	bases      []*entry // with the rollups; sorted
 	log        []*entry // sorted; only those after some base
 	unfinished []*stream
+	sums       []string         // the objects in sumDir; only writers list them
 	spoiled    map[string]error // by path, the entries in which a reader has found damage
 }
 
@@ -182,7 +189,7 @@ func (c *catalog) broken(number uint64, why error) error {
 		}
 	}
 	if last == 0 {
-		return incomplete{fmt.Errorf("%w, and it has nothing earlier", why)}
+		return incomplete{fmt.Errorf("%w, and it has nothing earlier", damaged{why})}
 	}
-	return incomplete{fmt.Errorf("%w; choose the time %s, or an earlier one", why, moment(last))}
+	return incomplete{fmt.Errorf("%w; choose the time %s, or an earlier one", damaged{why}, moment(last))}
 }

@@ -23,7 +23,8 @@ type checkpoints struct {
 	// The sizes of the base and of the rest of the chain.
 	baseBytes, logBytes int64
 	rolledBytes         int64 // the part of logBytes that is in rollups
-	// patched is set if the chain needs increments in the place of a missing checkpoint.
+	// patched is set if the chain needs increments in the place of a bad checkpoint, or has a
+	// checkpoint without checksums.
 	patched bool
 }
 
@@ -47,6 +48,8 @@ func (w *writer) checkpointDue(changed bool) bool {
 		return true
 	case w.age(w.last) < day:
 		return false
+	case w.patched:
+		return true
 	}
 	// Two later bases must exist before one with erased data can be deleted.
 	return changed || w.hasErased(w.base) || w.left.oldest != nil && w.hasErased(w.left.oldest) && w.age(w.base) >= keepDaily
@@ -56,7 +59,7 @@ func (w *writer) checkpointDue(changed bool) bool {
 // data leave the backup.
 func (w *writer) baseDue() bool {
 	return 2*w.logBytes > w.baseBytes || w.age(w.base) >= keepDaily || w.hasErased(w.base) ||
-		w.patched || w.last.lacks > 0 || w.last.untimed
+		w.patched || w.mixed || w.last.lacks > 0 || w.last.untimed
 }
 
 func (w *writer) age(e *entry) time.Duration { return w.now().Sub(time.Unix(0, e.ended)) }

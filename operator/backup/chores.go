@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ type chores struct {
 	tidied, failedAt time.Time
 	failure          error // of the last chore
 	left             inventory
+	scrubbed         int64 // the last hour since 1970 whose parts were read back
 }
 
 func (c *chores) start(ctx context.Context, chore func(context.Context) (result func() error)) {
@@ -67,24 +69,36 @@ func (w *writer) tidy(ctx context.Context) {
 		return
 	}
 	head, before := *w.head, w.left
+	hour := w.now().UnixNano() / int64(tidyEvery)
+	hours := hour - cmp.Or(w.scrubbed, hour-1)
 	w.start(ctx, func(ctx context.Context) func() error {
 		c, found, err := w.check(ctx, &head)
+		var unread error
+		if err == nil {
+			if unread = w.scrub(ctx, c, found, hour, hours); isDamage(unread) {
+				err = unread
+			}
+		}
 		if err != nil {
 			return func() error { // the survey begins a new chain, or says why it can't
 				w.cfg.Log.WarnContext(ctx, "the backup has failed its check; looking at it again", "err", err)
-				w.shelf, w.tidied = nil, w.now()
+				w.shelf, w.tidied, w.scrubbed = nil, w.now(), hour
 				return nil
 			}
 		}
 		left, err := w.prune(ctx, c, before)
 		return func() error {
 			stored := checkpointsOf(found)
-			w.patched = stored.patched || stored.last.number != w.last.number
+			w.patched = stored.patched || stored.last.number != w.last.number || slices.ContainsFunc(found, c.lacksSums)
+			w.scrubbed = hour
 			if err == nil {
 				err = w.tidyModules(ctx, left)
 			}
 			if err != nil {
 				return fmt.Errorf("delete old entries: %w", err)
+			}
+			if unread != nil {
+				return fmt.Errorf("read the backup back: %w", unread)
 			}
 			return nil
 		}

@@ -74,7 +74,10 @@ func (w *writer) complete(u *upload, trailer string) error {
 	if u.err == nil {
 		u.err = w.holds(u.ctx)
 	}
-	return u.finish(trailer)
+	if err := u.finish(trailer); err != nil || u.dir != baseDir && u.dir != rollupDir {
+		return err
+	}
+	return w.to.Put(u.ctx, sumsName(u.dir, u.id), u.sums)
 }
 
 // delete deletes objects that were listed, unless another writer may have written them.

@@ -67,6 +67,8 @@ const (
 	slotBytes = sha256.Size + 8*8
 	// An index with up to slotsInMemory slots needs no file.
 	slotsInMemory = 16 << 10
+	// After an error of the disk, the limit is slotsWithoutDisk, which take 48 MiB.
+	slotsWithoutDisk = 512 << 10
 	// Lookups and scans read this many slots at once.
 	slotsToProbe, slotsToScan = 8, 512
 )
@@ -79,6 +81,8 @@ type index struct {
 	obsolete func(indexed) bool
 	// err is the first error of the disk. After it, the index appears to be empty.
 	err error
+	// diskFailed is set if an error was cleared.
+	diskFailed bool
 
 	seed        maphash.Seed
 	slots, used int64
@@ -176,14 +180,14 @@ func (x *index) read(first int64, buffer []byte) iter.Seq2[int64, indexed] {
 
 // grow moves the contents to a table that is half full.
 func (x *index) grow() {
-	next := &index{dir: x.dir, obsolete: x.obsolete, seed: maphash.MakeSeed(), slots: slotsToScan}
+	next := &index{dir: x.dir, obsolete: x.obsolete, diskFailed: x.diskFailed, seed: maphash.MakeSeed(), slots: slotsToScan}
 	keep := func(r indexed) bool { return x.obsolete == nil || !x.obsolete(r) }
 	for _, r := range x.all(0) {
 		if keep(r) {
 			next.slots += 2
 		}
 	}
-	if next.slots <= slotsInMemory {
+	if next.slots <= slotsInMemory || x.diskFailed && next.slots <= slotsWithoutDisk {
 		next.memory = make([]byte, next.slots*slotBytes)
 	} else if next.file, next.err = os.CreateTemp(x.dir, "backup-index-"); next.err == nil {
 		_ = os.Remove(next.file.Name()) // it stays usable; on Windows, the reader's caller removes it
@@ -204,7 +208,7 @@ func (x *index) clear() {
 	if x.file != nil {
 		_ = x.file.Close() // nothing in it is needed
 	}
-	*x = index{dir: x.dir, obsolete: x.obsolete}
+	*x = index{dir: x.dir, obsolete: x.obsolete, diskFailed: x.diskFailed || x.err != nil}
 }
 
 // failure returns the error of the disk, if there was one.

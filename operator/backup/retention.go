@@ -103,6 +103,9 @@ func (w *writer) prune(ctx context.Context, c *catalog, before inventory) (inven
 			err = w.delete(ctx, b.names())
 		}
 	}
+	if err == nil {
+		err = w.delete(ctx, c.sumsExcept(kept))
+	}
 	return left, err
 }
 

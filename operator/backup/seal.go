@@ -38,17 +38,17 @@ type target struct {
 // name, or of another backup, has another one.
 func label(backupID, name string) string { return backupID + "/" + name + "\n" }
 
-// put compresses, encrypts and stores an object, and returns its size.
-func (t target) put(ctx context.Context, name string, content []byte) (int64, error) {
+// put compresses, encrypts and stores an object, and returns it as it is stored.
+func (t target) put(ctx context.Context, name string, content []byte) ([]byte, error) {
 	z, err := compressor()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	sealed, err := encrypt(z.EncodeAll(content, []byte(label(t.id, name))), t.recipient)
 	if err != nil {
-		return 0, fmt.Errorf("encrypt %s: %w", name, err)
+		return nil, fmt.Errorf("encrypt %s: %w", name, err)
 	}
-	return int64(len(sealed)), t.Put(ctx, name, sealed)
+	return sealed, t.Put(ctx, name, sealed)
 }
 
 func encrypt(plain []byte, to age.Recipient) ([]byte, error) {
@@ -69,7 +69,7 @@ type upload struct {
 	to      target
 	dir, id string
 
-	buffer         []byte
+	buffer, sums   []byte
 	parts, records int
 	size           int64 // of the stored objects
 	err            error // of the storage; all further calls return it
@@ -95,8 +95,9 @@ func (u *upload) Write(content []byte) (int, error) {
 
 func (u *upload) flush(trailer string) {
 	u.parts++
-	size, err := u.to.put(u.ctx, path.Join(u.dir, partName(u.id, u.parts, trailer)), u.buffer)
-	u.buffer, u.size, u.err = u.buffer[:0], u.size+size, err
+	sealed, err := u.to.put(u.ctx, path.Join(u.dir, partName(u.id, u.parts, trailer)), u.buffer)
+	u.buffer, u.size, u.err = u.buffer[:0], u.size+int64(len(sealed)), err
+	u.sums = appendSum(u.sums, sealed)
 }
 
 func (u *upload) record(r *pb.BackupRecord) error {

@@ -165,17 +165,25 @@ func (s *Service) checkStart(req *pb.StartBackupRequest) (store.Store, error) {
 			return nil, err
 		}
 	}
-	for _, n := range s.cfg.Metadata.Nodes() { // an older leader would write nothing, and say nothing
-		gone := n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST || n.GetGivenUp()
-		if !gone && !slices.Contains(n.GetCapabilities(), Feature) {
-			return nil, errors.New("the version of node " + n.GetName() + " does not support backups: upgrade all nodes first")
-		}
+	if n := s.nodeWithout(Feature); n != nil { // an older leader would write nothing, and say nothing
+		return nil, errors.New("the version of node " + n.GetName() + " does not support backups: upgrade all nodes first")
 	}
 	top, err := store.Open(req.GetStorage())
 	if err == nil && store.Within(top, s.cfg.DataDir) {
 		err = errors.New(top.URL() + " is in the data directory of node " + s.cfg.NodeName + ", and would be lost with it")
 	}
 	return top, err
+}
+
+// nodeWithout returns a present node that lacks a feature, or nil.
+func (s *Service) nodeWithout(feature string) *pb.Node {
+	for _, n := range s.cfg.Metadata.Nodes() {
+		gone := n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST || n.GetGivenUp()
+		if !gone && !slices.Contains(n.GetCapabilities(), feature) {
+			return n
+		}
+	}
+	return nil
 }
 
 // ParseRecipient reads the public half of a key.

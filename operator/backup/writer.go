@@ -26,6 +26,8 @@ type writer struct {
 	token  string // random
 	claims claims
 	now    func() time.Time
+	// mixed is set while a node runs version 0.4, which sees no rollups.
+	mixed bool
 
 	// What the storage has. shelf is nil when it must be surveyed again.
 	shelf *shelf
@@ -178,7 +180,11 @@ func (w *writer) openCatalog(ctx context.Context) (*catalog, error) {
 	case err != nil:
 		return nil, err
 	}
-	return openCatalog(ctx, w.to)
+	c, err := openCatalog(ctx, w.to)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.listSums(ctx)
 }
 
 func (w *writer) readMetadata() error {
