@@ -69,6 +69,11 @@ func (p *providerService) StartProvider(ctx context.Context, req *pb.StartProvid
 			// started again without changes
 			now.Config, now.Constraints = known.GetConfig(), known.GetConstraints()
 		}
+		const folders = capability.ConfigVolumeFolders // without it, a restored cluster deletes the original's files
+		if kept := known.GetConfig()[folders]; kept != "" && now.GetConfig()[folders] == "" {
+			now = proto.CloneOf(now)
+			proto.Merge(now, &pb.Provider{Config: map[string]string{folders: kept}})
+		}
 		if known.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING {
 			if maps.Equal(now.GetConfig(), known.GetConfig()) && maps.Equal(now.GetConstraints(), known.GetConstraints()) {
 				return &pb.StartProviderResponse{Provider: l.providers.providerStatus(known)}, nil // a retry

@@ -76,7 +76,9 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 		raftfsm.YieldSecrets(now, saved, b.GetTakenAt().AsTime())
 	}
 	raftfsm.KeepCurrent(now, saved)
-	separateVolumes(now, saved, req.GetSnapshot().GetMetadata().GetClusterId() != ours)
+	if err := separateVolumes(now, saved, req.GetSnapshot().GetMetadata().GetClusterId() != ours); err != nil {
+		return nil, err
+	}
 	settings := len(saved.GetSettings())
 	if err := raftfsm.SetBootstrap(saved, bootstrap); err != nil {
 		return nil, err

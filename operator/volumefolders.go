@@ -7,23 +7,27 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // separateVolumes edits saved metadata whose volumes use the backend s3://. If it is that of
 // another cluster, this one gets a folder of its own. No restore drops a folder that is in use.
-func separateVolumes(now, saved *pb.Metadata, foreign bool) {
+func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
 	config := volumeConfig(saved)
 	next, err := capability.ReadSettings(capability.TypeBlob, config)
 	if err != nil || next.Backend.S3 == nil {
-		return
+		return nil
 	}
 	current, _ := capability.ReadSettings(capability.TypeBlob, volumeConfig(now)) // it was checked when it was stored
 	earlier := slices.Concat(next.VolumeFolders, current.VolumeFolders)
-	mixed := slices.ContainsFunc(now.GetNodes(), func(n *pb.Node) bool { // version 0.4 rejects the setting
-		return n.GetState() != pb.NodeState_NODE_STATE_LEFT && !slices.Contains(n.GetCapabilities(), blobreplica.FeatureS3)
-	})
-	if len(earlier) == 0 && (!foreign || mixed) {
-		return
+	if len(earlier) == 0 && !foreign {
+		return nil
+	}
+	for _, n := range now.GetNodes() { // version 0.4 rejects the setting
+		if foreign && n.GetState() != pb.NodeState_NODE_STATE_LEFT && !slices.Contains(n.GetCapabilities(), blobreplica.FeatureS3) {
+			return rpc.Errorf(rpc.InvalidRequest, "node %s runs an earlier version, which would delete files of the original "+
+				"cluster's volumes in S3; upgrade or remove the node first", n.GetName())
+		}
 	}
 	folders := []string{now.GetClusterId()}
 	for _, folder := range earlier {
@@ -32,6 +36,7 @@ func separateVolumes(now, saved *pb.Metadata, foreign bool) {
 		}
 	}
 	config[capability.ConfigVolumeFolders] = strings.Join(folders, " ")
+	return nil
 }
 
 // volumeConfig returns the configuration of the provider that has the blobs of volumes.

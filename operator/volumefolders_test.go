@@ -18,8 +18,12 @@ func TestRestoredClusterGetsItsOwnFolderForVolumes(t *testing.T) {
 		want       string
 	}{{"", "", false, ""}, {"", "", true, "own"}, {"own a", "b a", true, "own b a"}, {"own", "", false, "own"}} {
 		saved := with(c.saved)
-		if separateVolumes(with(c.now), saved, c.foreign); volumeConfig(saved)[capability.ConfigVolumeFolders] != c.want {
-			t.Errorf("%+v: got %v", c, saved)
+		err := separateVolumes(with(c.now), saved, c.foreign)
+		if err != nil || volumeConfig(saved)[capability.ConfigVolumeFolders] != c.want {
+			t.Errorf("%+v: got %v, %v", c, saved, err)
 		}
+	}
+	if separateVolumes(&pb.Metadata{Nodes: []*pb.Node{{Name: "old"}}}, with(""), true) == nil {
+		t.Error("a cluster with an older node shares the original's folder")
 	}
 }
