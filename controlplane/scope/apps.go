@@ -45,17 +45,23 @@ func (apps Apps) Validate(role string) error {
 
 // Own reports whether all that a name stands for is named after the apps. It may end with a star.
 func (apps Apps) Own(name string) bool {
-	app := name[:strings.IndexAny(name+".", "./")]
+	app := appOf(name)
 	return len(apps) == 0 || app != "" && slices.ContainsFunc(apps, func(own string) bool {
 		prefix, open := strings.CutSuffix(own, "*")
 		return app == own || open && strings.HasPrefix(app, prefix)
 	})
 }
 
+// appOf returns the app that something is named after.
+func appOf(name string) string { return name[:strings.IndexAny(name+".", "./")] }
+
 // Check returns an error unless the apps own something with a name.
 func (apps Apps) Check(what, name string) error {
 	if apps.Own(name) {
 		return nil
+	}
+	if slices.Contains(apps, appOf(name)+OnlyPreviews) {
+		return apps.refusal("can't use %s %.80q, but only previews; deploy one with `wasmatrix deploy --preview NAME`", what, name)
 	}
 	return apps.refusal("can't use %s %.80q, but only what is named APP or APP.NAME", what, name)
 }

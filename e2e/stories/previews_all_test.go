@@ -48,6 +48,8 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	for _, typed := range []string{"deploy", "sql shop-eu 'SELECT 1'", "secret set shop.KEY x", "app previews shop --public"} {
 		p.types(ci+typed, 1, "only for the app shop/previews")
 	}
+	p.has("key.yaml", "app: shop\ncomponents: {api: {module: a.js, http: /, secret: {KEY: shop.KEY}}}")
+	p.types(ci+"deploy key.yaml", 1, "only for the app shop/previews … --preview NAME")
 	p.types(ci+"deploy --preview eu", 1, "in use for data")
 	p.types("wasmatrix deploy --preview ''", 2, "needs a name")
 	p.types("wasmatrix capability grant shop-7.worker sql=sql:database:shop", 1, "is a preview")

@@ -71,3 +71,19 @@ func TestTokenOfAnAppReachesNoOther(t *testing.T) {
 	transport := &http.Transport{TLSClientConfig: identity.ToCluster(parsed.Authority), DisableKeepAlives: true}
 	must(t, contains(answer(transport.RoundTrip(page)), "only for some apps"))
 }
+
+func TestTokenOfAnAppKeepsASecretThatItCannotAdd(t *testing.T) {
+	p := newProject(t)
+	p.has("public/index.html", "hello", "wasmatrix.yaml",
+		"app: shop\ncomponents: {page: {static: public, http: /, basic-auth: '${LOGIN:-login}'}}")
+	p.types("wasmatrix secret set login kim:sesame && wasmatrix secret set other kim:sesame && wasmatrix deploy", 0, "Release 1")
+	token := p.types("wasmatrix token create -q --app shop", 0, ".+")
+	deploy := "WASMATRIX_TOKEN=" + token + " WASMATRIX_ADDR=" + p.node.RPC() + " wasmatrix deploy"
+	p.has("public/index.html", "new")
+	p.types(deploy, 0, "Release 2")
+	for _, name := range []string{"other", "absent"} {
+		p.types("LOGIN="+name+" "+deploy, 1, "shop.page adds a secret that this token can't see")
+	}
+	p.types("LOGIN=shop.absent "+deploy, 1, "shop.absent, which doesn't exist")
+	p.types("LOGIN=absent wasmatrix deploy", 1, "absent, which doesn't exist")
+}
