@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -56,6 +57,7 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	}
 	if err == nil {
 		settleMigrations(ctx, c, work)
+		r.noteUndoWithCode(c, o, work)
 		err = r.deleteObjects(ctx, c)
 	} else if rpc.FromError(err).Details["restore"] != "" {
 		settleMigrations(ctx, c, work) // or a database that wasn't restored would fail the next try, too
@@ -64,6 +66,16 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		err = rpc.FromError(err).With("undo", strings.Join(o.Undo, " && "))
 	}
 	return o, r.explain(err)
+}
+
+// noteUndoWithCode says how to undo a deploy that has both run migrations and replaced a release.
+func (r *Resolved) noteUndoWithCode(c *client.Client, o Outcome, work []*migrations.Work) {
+	foreign := func(w *migrations.Work) bool { return w.Began != nil && !fact.NamedAfter(r.source.App, w.Database) }
+	if !o.Changed || len(o.Undo) == 0 || r.deployed().GetCurrent() == 0 || r.source.isDev() || slices.ContainsFunc(work, foreign) {
+		return
+	}
+	c.IO.Remark("to undo the new code too, and all of the app's writes since: "+
+		`wasmatrix app restore %s --to "before release %d" --with-release`, r.source.App, o.Release.GetNumber())
 }
 
 // checkFit returns an error if the cluster would refuse the release.
