@@ -117,6 +117,7 @@ func TestOtherProjectsGetNoTemplate(t *testing.T) {
 	for _, name := range strings.Fields("Cargo.toml app.py Gemfile index.html server.js src/A.java api/package.json package.json") {
 		wantInOrder(t, adoptFiles(t, map[string]string{name: ""}), name)
 	}
+	wantInOrder(t, adoptFiles(t, map[string]string{"server.js": ""}), "package.json")
 	wantInOrder(t, adoptFiles(t, map[string]string{"README.md": "", "LICENSE": "", ".github/a.js": ""}), "<nil>")
 }
 
