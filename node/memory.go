@@ -117,7 +117,7 @@ type memoryMetrics struct{ budget *ram.Budget }
 
 var (
 	memoryParts = prometheus.NewDesc("wasmatrix_memory_budget_bytes",
-		"What takes the memory of the node, and what is free.", []string{"part"}, nil)
+		"Memory of the node by use, including free memory.", []string{"part"}, nil)
 	memoryOfApps = prometheus.NewDesc("wasmatrix_memory_app_bytes",
 		"Memory that the node holds for each of its ten largest apps.", []string{"app"}, nil)
 )

@@ -26,9 +26,9 @@ func RegisterMetrics(r prometheus.Registerer, current func() *Server) error {
 	for _, c := range []prometheus.Collector{
 		gauge("wasmatrix_messaging_clients", "Clients connected to the NATS server of this node, including providers of all nodes.",
 			func(s *Server) int64 { return int64(s.nats.NumClients()) }),
-		gauge("wasmatrix_messaging_routes", "NATS servers of other nodes that the one of this node is connected to.",
+		gauge("wasmatrix_messaging_routes", "Peers that this node's NATS server is connected to.",
 			func(s *Server) int64 { return int64(s.nats.NumRoutes()) }),
-		gauge("wasmatrix_messaging_wanted_routes", "NATS servers of other nodes that the one of this node should be connected to.",
+		gauge("wasmatrix_messaging_wanted_routes", "Peers that this node's NATS server should be connected to.",
 			func(s *Server) int64 {
 				s.mu.Lock()
 				defer s.mu.Unlock()

@@ -22,9 +22,9 @@ var (
 	jobsMetric = prometheus.NewDesc("wasmatrix_queue_jobs",
 		"Jobs in a queue, by state. The leader of the databases counts them every 5 seconds.", []string{"queue", "state"}, nil)
 	lagMetric = prometheus.NewDesc("wasmatrix_queue_lag_seconds",
-		"For how long the next job of a queue has been due.", []string{"queue"}, nil)
+		"Time that the next job of a queue has been waiting since it became due.", []string{"queue"}, nil)
 	sizeMetric = prometheus.NewDesc("wasmatrix_queue_size_bytes",
-		"What the jobs of a queue count against its quota.", []string{"queue"}, nil)
+		"Size of the jobs in a queue, as counted against its quota.", []string{"queue"}, nil)
 )
 
 // counted holds the queues for the metrics.

@@ -11,7 +11,7 @@ var (
 		"1 for each host name whose certificate could not be obtained or renewed. Only on the node that orders certificates.",
 		[]string{"host", "reason"}, nil)
 	lifeDesc = prometheus.NewDesc("wasmatrix_ingress_certificate_life_ratio",
-		"The smallest part of its lifetime that a certificate from --ingress-acme has left on this node; 1 without any.", nil, nil)
+		"Lowest remaining fraction of the lifetime among this node's --ingress-acme certificates, or 1 if there are none.", nil, nil)
 )
 
 // collector exports the metrics of a node.

@@ -60,7 +60,7 @@ type Book struct {
 func Open(cfg Config) (*Book, error) {
 	b := &Book{cfg: cfg, full: make(chan struct{}, 1), readers: make(chan struct{}, 4), room: mostBytes}
 	b.dropped = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "wasmatrix_logbook_dropped_total", Help: "Log entries of instances that the disk was too slow or too full for.",
+		Name: "wasmatrix_logbook_dropped_total", Help: "Log entries of instances dropped because the disk was slow or full.",
 	})
 	if cfg.Keep == 0 {
 		b.warn(os.RemoveAll(cfg.Dir))

@@ -116,7 +116,7 @@ var (
 	ageMetric = prometheus.NewDesc("wasmatrix_backup_age_seconds",
 		"Age of the last good backup, or 0 if there is none; only on the leader.", nil, nil)
 	missingMetric = prometheus.NewDesc("wasmatrix_backup_missing",
-		"1 if the cluster has data, but no running backup that has been complete, else 0; only on the leader.", nil, nil)
+		"1 if the cluster has data, but no active backup that has completed at least once, else 0; only on the leader.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

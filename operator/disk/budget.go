@@ -228,7 +228,7 @@ func (b *Budget) Report() *pb.DiskBudget {
 func sizeOf(bytes int64) string { return humanize.IBytes(uint64(bytes)) }
 
 var metric = prometheus.NewDesc("wasmatrix_disk_budget_bytes",
-	"What takes the disk with the data directory. The parts add up to its size.", []string{"part"}, nil)
+	"Space on the data directory's disk, by use. The parts add up to the size of the disk.", []string{"part"}, nil)
 
 // Describe implements [prometheus.Collector].
 func (b *Budget) Describe(to chan<- *prometheus.Desc) { to <- metric }

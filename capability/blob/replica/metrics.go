@@ -15,7 +15,7 @@ func newMetrics() metrics {
 	gauge := func(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
 	return metrics{
 		written: counter("wasmatrix_blob_written_bytes_total", "Bytes of the replicated blobs that were stored through this node."),
-		read:    counter("wasmatrix_blob_read_bytes_total", "Bytes of replicated blobs that this node has read, also for healing."),
+		read:    counter("wasmatrix_blob_read_bytes_total", "Bytes of replicated blobs that this node has read, including repairs."),
 		fetched: counter("wasmatrix_blob_fetched_total", "Missing or damaged contents of blobs that this node has fetched."),
 		deleted: counter("wasmatrix_blob_deleted_total", "Unused contents of blobs that this node has deleted."),
 		files:   gauge("wasmatrix_blob_contents", "Contents of blobs on this node. Blobs with the same bytes share one."),
