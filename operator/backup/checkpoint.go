@@ -24,7 +24,7 @@ type checkpoints struct {
 	baseBytes, logBytes int64
 	rolledBytes         int64 // the part of logBytes that is in rollups
 	// patched is set if the chain needs increments in the place of a bad checkpoint, or has a
-	// checkpoint without checksums.
+	// checkpoint that lacks checksums or can't be read.
 	patched bool
 }
 

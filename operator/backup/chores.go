@@ -16,6 +16,8 @@ const (
 	tidyEvery = calendar.Hour
 	// choreAgain is how long a failed chore waits. A new base sends all data again.
 	choreAgain = 15 * time.Minute
+	// mostUnread is how many scrubs in a row must fail before the checkpoints are replaced.
+	mostUnread = 4
 )
 
 // chores is the work beside the increments, which must not delay them: checkpoints, checking and
@@ -29,6 +31,7 @@ type chores struct {
 	failure          error // of the last chore
 	left             inventory
 	scrubbed         int64 // the last hour since 1970 whose parts were read back
+	unread           int   // how many scrubs in a row have failed
 }
 
 func (c *chores) start(ctx context.Context, chore func(context.Context) (result func() error)) {
@@ -70,7 +73,8 @@ func (w *writer) tidy(ctx context.Context) {
 	}
 	head, before := *w.head, w.left
 	hour := w.now().UnixNano() / int64(tidyEvery)
-	hours := hour - cmp.Or(w.scrubbed, hour-1)
+	w.scrubbed = cmp.Or(w.scrubbed, hour-1)
+	hours := hour - w.scrubbed
 	w.start(ctx, func(ctx context.Context) func() error {
 		c, found, err := w.check(ctx, &head)
 		var unread error
@@ -82,15 +86,20 @@ func (w *writer) tidy(ctx context.Context) {
 		if err != nil {
 			return func() error { // the survey begins a new chain, or says why it can't
 				w.cfg.Log.WarnContext(ctx, "the backup has failed its check; looking at it again", "err", err)
-				w.shelf, w.tidied, w.scrubbed = nil, w.now(), hour
+				if w.shelf, w.tidied = nil, w.now(); isDamage(unread) {
+					w.scrubbed = hour
+				}
 				return nil
 			}
 		}
 		left, err := w.prune(ctx, c, before)
 		return func() error {
+			if w.unread++; unread == nil {
+				w.scrubbed, w.unread = hour, 0
+			}
 			stored := checkpointsOf(found)
-			w.patched = stored.patched || stored.last.number != w.last.number || slices.ContainsFunc(found, c.lacksSums)
-			w.scrubbed = hour
+			w.patched = stored.patched || stored.last.number != w.last.number || slices.ContainsFunc(found, c.lacksSums) ||
+				w.unread >= mostUnread
 			if err == nil {
 				err = w.tidyModules(ctx, left)
 			}

@@ -1,9 +1,14 @@
 package backup
 
 import (
+	"context"
 	"path/filepath"
+	"strconv"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 )
 
 func TestDamagedBaseIsReplacedWithinADayByChangingLeaders(t *testing.T) {
@@ -19,6 +24,38 @@ func TestDamagedBaseIsReplacedWithinADayByChangingLeaders(t *testing.T) {
 	}
 	c.hasCheckpoints(2, 2)
 	c.isCurrent()
+}
+
+// badSector is a storage that can't read one object.
+type badSector struct {
+	store.Store
+
+	name string
+}
+
+func (s badSector) Get(ctx context.Context, name string) ([]byte, error) {
+	if name == s.name {
+		return nil, syscall.EIO
+	}
+	return s.Store.Get(ctx, name)
+}
+
+func TestUnreadableBaseIsReplacedOnlyIfItStaysSo(t *testing.T) {
+	for failures, bases := range map[int]int{mostUnread - 1: 1, 25: 2} {
+		t.Run(strconv.Itoa(failures), func(t *testing.T) {
+			c := newArchive(t)
+			sound := c.w.to.Store
+			c.w.to.Store = badSector{sound, c.streams(baseDir)[0].names()[0]}
+			for range 24 + mostUnread + 2 {
+				if c.must(c.round(tidyEvery)); c.w.unread == failures {
+					c.w.to.Store = sound
+				}
+			}
+			if c.must(c.w.failure); len(c.streams(baseDir)) != bases {
+				t.Errorf("up to %d failures leave %d bases, want %d", failures, len(c.streams(baseDir)), bases)
+			}
+		})
+	}
 }
 
 func TestDamagedRollupCausesABase(t *testing.T) {
