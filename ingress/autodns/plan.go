@@ -96,14 +96,42 @@ func (v view) between(c content) (names []string) {
 		var hidden []string
 		for strings.HasSuffix(name, "."+c.zone) {
 			_, name, _ = strings.Cut(name, ".")
-			covering := values(c.find("*."+name, "A", "AAAA", "CNAME"))
-			if len(without(covering, v.known)) == 0 && (len(covering) > 0 || slices.Contains(v.names, "*."+name)) {
+			covering := c.find("*."+name, "A", "AAAA", "CNAME")
+			if !v.leadsElsewhere(covering) && (len(covering) > 0 || slices.Contains(v.names, "*."+name)) {
 				names = append(names, hidden...)
+			}
+			if name == c.zone || !v.hasMarked(c, "*."+name) && v.existsAnyway(c, name) {
+				break
 			}
 			hidden = append(hidden, name, "*."+name)
 		}
 	}
 	return names
+}
+
+// leadsElsewhere reports whether a wildcard has records, and none for a node. One that was made by
+// hand may still list a former node beside the current ones.
+func (v view) leadsElsewhere(wildcard []zone.Record) bool {
+	return len(wildcard) > 0 && !slices.ContainsFunc(wildcard, func(r zone.Record) bool { return slices.Contains(v.known, r.Value) })
+}
+
+// existsAnyway reports whether somebody else has records at or below a name. Wildcards above such
+// a name wouldn't cover it without the cluster's records either.
+func (v view) existsAnyway(c content, name string) bool {
+	for at, records := range c.byName {
+		if at != name && !strings.HasSuffix(at, "."+name) || strings.HasPrefix(at, "_acme-challenge.") {
+			continue
+		}
+		if !v.hasMarked(c, at) || len(c.find(at, "A", "AAAA")) < len(records) {
+			return true
+		}
+	}
+	return false
+}
+
+func (v view) hasMarked(c content, name string) bool {
+	mark := c.mark(name, v.owner)
+	return slices.Contains(values(c.find(mark.Name, "TXT")), mark.Value)
 }
 
 // step adds or removes a record.
@@ -140,7 +168,7 @@ func (v view) plan(c content, name string) (e *pb.DNSEntry, steps []step) {
 		return leave(foreign, false, "it points to other hosts; %s", advice)
 	case len(present) > 0 && !marked:
 		return leave(foreign, true, "somebody else has made its records, so they don't follow the nodes; %s", advice)
-	case !marked && len(without(values(wildcard), v.known)) > 0:
+	case !marked && v.leadsElsewhere(wildcard):
 		return leave(foreign, false, "%s points it to other hosts; %s", wildcard[0].Name, advice)
 	case !routed && len(present) == 0:
 		return leave(unused, false, "only its mark is left; `wasmatrix dns rm '%s'` deletes that", name)

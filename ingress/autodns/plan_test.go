@@ -33,6 +33,7 @@ func TestPlanTouchesOnlyItsOwnRecords(t *testing.T) {
 		{"a.b.z CNAME cdn", true, "foreign"},
 		{"b.z NS ns", true, "outside"},
 		{"*.z A 9", false, "foreign"},
+		{"*.z A 1, *.z A 9", false, "kept +owner=me +1 +2"},
 		{"*.z A 9", true, "kept +owner=me +1 +2"},
 		{"*.z A 9, *.b.z A 1 proxied", false, "kept +owner=me +1 proxied +2 proxied"},
 	} {
@@ -56,6 +57,30 @@ func TestPlanTouchesOnlyItsOwnRecords(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s, adopt %v: got %q, want %q", c.records, c.adopt, got, c.want)
+		}
+	}
+}
+
+func TestOnlyNamesThatAWildcardCoveredArePublished(t *testing.T) {
+	const both = "b.z *.b.z"
+	for lines, want := range map[string]string{
+		"*.z A 9":                        both, // a forgotten node
+		"bb.z MX mail":                   both,
+		"b.z MX mail":                    "",
+		"b.z A 9":                        "",
+		"_dmarc.b.z TXT policy":          "",
+		"_acme-challenge.b.z TXT answer": both,
+		"a.b.z A 1, a.b._wasmatrix.z TXT owner=me":       both,
+		"b.z MX later, _any.b._wasmatrix.z TXT owner=me": both,
+	} {
+		records := []zone.Record{{Name: "*.z", Type: "A", Value: "1"}}
+		for line := range strings.SplitSeq(lines, ", ") {
+			f := strings.Fields(line)
+			records = append(records, zone.Record{Name: f[0], Type: f[1], Value: f[2]})
+		}
+		v := view{owner: "me", names: []string{"a.b.z"}, wanted: []string{"1"}, known: []string{"1"}}
+		if got := strings.Join(v.between(newContent("z", records)), " "); got != want {
+			t.Errorf("%s: got %q, want %q", lines, got, want)
 		}
 	}
 }

@@ -207,12 +207,13 @@ func limitError(until time.Time) error {
 // on the whole list if it can't decode one, such as the flags of a NAPTR record.
 func (e *exchange) read(req *http.Request, answer *cloudflareAnswer) (err error) {
 	var all []cloudflareRecord
+	ofZones := strings.HasSuffix(req.URL.Path, "/zones")
 	switch err := json.Unmarshal(answer.Result, &all); {
 	case err != nil:
 		return fmt.Errorf("read a list: %w", err)
 	case answer.Pages.Size <= 0: // libdns divides by it
 		return errors.New("a list doesn't say whether it is complete")
-	case len(all) == 0 && strings.HasSuffix(req.URL.Path, "/zones"):
+	case len(all) == 0 && ofZones:
 		return errors.New("the token can't read this zone; name a whole zone, and give the token the permission Zone:Read")
 	}
 	for n, r := range all {
@@ -225,10 +226,11 @@ func (e *exchange) read(req *http.Request, answer *cloudflareAnswer) (err error)
 		case "TXT":
 			value = strings.Trim(r.Content, `"`)
 		default:
-			all[n].Type = ""
-			continue
+			all[n].Type, value = "", ""
 		}
-		e.listed = append(e.listed, Record{Normal(r.Name), r.Type, value, time.Duration(r.TTL) * time.Second, r.Proxied})
+		if !ofZones {
+			e.listed = append(e.listed, Record{Normal(r.Name), r.Type, value, time.Duration(r.TTL) * time.Second, r.Proxied})
+		}
 	}
 	answer.Result, err = json.Marshal(all)
 	return err

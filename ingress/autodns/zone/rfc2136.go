@@ -52,9 +52,10 @@ func (s *server) List(ctx context.Context, zone string) (all []Record, err error
 				return fmt.Errorf("%w; check that the key %s may transfer the zone", part.Error, Normal(s.key))
 			}
 			for _, rr := range part.RR {
-				if h, value := rr.Header(), valueOf(rr); value != "" {
+				// The server itself adds these types to the names of a signed zone.
+				if h := rr.Header(); h.Rrtype != dns.TypeRRSIG && h.Rrtype != dns.TypeNSEC {
 					all = append(all, Record{
-						Name: Normal(h.Name), Type: dns.TypeToString[h.Rrtype], Value: value, TTL: time.Duration(h.Ttl) * time.Second,
+						Name: Normal(h.Name), Type: dns.TypeToString[h.Rrtype], Value: valueOf(rr), TTL: time.Duration(h.Ttl) * time.Second,
 					})
 				}
 			}
@@ -64,7 +65,7 @@ func (s *server) List(ctx context.Context, zone string) (all []Record, err error
 	return all, err
 }
 
-// valueOf returns "" for the types that a [Record] can't have.
+// valueOf returns "" for the types that have no value in a [Record].
 func valueOf(rr dns.RR) string {
 	switch rr := rr.(type) {
 	case *dns.A, *dns.AAAA, *dns.CNAME, *dns.NS:

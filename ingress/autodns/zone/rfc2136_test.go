@@ -15,6 +15,7 @@ func TestRealServerTakesUpdates(t *testing.T) {
 	for n := range 4 { // so that a transfer has several messages
 		s.Add(fmt.Sprintf("large%d.example.test. 60 TXT %s", n, strings.Repeat(strings.Repeat("x", 250)+" ", 100)))
 	}
+	s.Add("example.test. 60 SRV 0 0 1 a.test.")
 	open := func(secret string) *Access {
 		a, err := Open(s.URL, secret)
 		if err != nil {

@@ -21,7 +21,7 @@ const (
 	usualPropagation, longestPropagation = 10 * time.Second, time.Minute
 )
 
-// Record represents a record of the type A, AAAA, CNAME, NS or TXT.
+// Record represents a DNS record. Only the types A, AAAA, CNAME, NS and TXT have a Value.
 type Record struct {
 	// Name is the whole name, in lower case and without the final dot.
 	Name, Type, Value string

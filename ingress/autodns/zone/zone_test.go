@@ -8,12 +8,12 @@ import (
 
 const example = "example.test"
 
-// checkService adds and removes each kind of record twice.
+// checkService adds and removes each kind of record twice. The zone must have an SRV record.
 func checkService(t *testing.T, s Service, more ...Record) {
 	t.Helper()
 	before, err := s.List(t.Context(), example)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || !slices.ContainsFunc(before, func(r Record) bool { return r.Type == "SRV" }) {
+		t.Fatalf("the list lacks the SRV record: %v", err)
 	}
 	records := append([]Record{
 		{example, "A", "192.0.2.1", TTL, false}, {example, "A", "192.0.2.11", TTL, false},
