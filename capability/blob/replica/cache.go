@@ -46,6 +46,7 @@ type cache struct {
 	silent  atomic.Pointer[time.Time] // when S3 last gave an eviction no answer
 	denied  atomic.Bool               // its last answer was a refusal, or that an object is missing
 	refused time.Time                 // when it last refused an eviction; guarded by turn
+	probed  atomic.Pointer[time.Time] // when the last probe began
 }
 
 // cached is a file that can be evicted.
@@ -62,6 +63,9 @@ func (c *cache) run(ctx context.Context) {
 				c.slack()
 			}
 			continue
+		}
+		if err := c.probe(ctx); err != nil && ctx.Err() == nil {
+			c.cfg.Log.DebugContext(ctx, "S3 still doesn't confirm contents of blobs", "err", err)
 		}
 		began := time.Now()
 		if rest = cacheLook; began.Before(next) && c.slack() >= c.margin()/2 {

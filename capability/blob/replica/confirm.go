@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net/http"
 	"path"
@@ -68,6 +69,39 @@ func (c *cache) confirm(ctx context.Context, at S3, en entry) (bool, error) {
 		c.denied.Store(false)
 	}
 	return true, nil
+}
+
+// probe asks S3 for an object now and then after a denial. A denial that outlasted its cause
+// would stop the evictions in the next outage.
+func (c *cache) probe(ctx context.Context) error {
+	if last := c.probed.Load(); !c.denied.Load() || last != nil && time.Since(*last) < awayAfter {
+		return nil
+	}
+	c.probed.Store(new(time.Now()))
+	view, err := c.cfg.Keys.View(ctx)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	cat, err := readCatalog(view.Find)
+	if err != nil {
+		return err
+	}
+	var first entry
+	err = eachEntry(ctx, view, func(en entry) error {
+		if first = en; cat.secures(en) {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	if !errors.Is(err, fs.SkipAll) {
+		return err
+	}
+	at, err := c.cfg.Connect(ctx, cat.GetLocation())
+	if err == nil {
+		_, err = c.confirm(ctx, at, first)
+	}
+	return err
 }
 
 func (e *Engine) reportDoubt(ctx context.Context, en entry) error {

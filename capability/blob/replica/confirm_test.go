@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
@@ -37,8 +38,20 @@ func TestEvictionStopsIfS3DeniesAnObjectButNotIfItIsSilent(t *testing.T) {
 	if err := n.cache.evict(t.Context(), 1<<40); !errors.Is(err, errRefused) || !n.has(photo) {
 		t.Fatalf("silence after a refusal allows an eviction: %v", err)
 	}
-	n.cache.denied.Store(false)
-	if n.cache.refused = (time.Time{}); c.evict(n) != 0 {
+	b.Break(storetest.Refuse)
+	if err := n.cache.probe(t.Context()); !n.cache.denied.Load() {
+		t.Fatalf("a refused probe ends the denial: %v", err)
+	}
+	b.Mend()
+	c.await("the end of the denial", func() bool {
+		n.cache.probed.Store(nil)
+		wake.Up(n.cache.short)
+		return !n.cache.denied.Load()
+	})
+	b.Break(storetest.HangUp)
+	c.must(n.cache.turn.take(t.Context()))
+	n.cache.refused = time.Time{}
+	if n.cache.turn.give(); c.evict(n) != 0 {
 		t.Error("an outage keeps the cache from giving way")
 	}
 }
