@@ -50,7 +50,7 @@ func (d departure) leave(ctx context.Context, within time.Duration) {
 		stop()
 	}
 	d.agent.StopAll(ctx)
-	d.endWait(ctx, began.Add(within-min(leaveReserve/2, within/4)))
+	d.endWait(ctx, began.Add(within-min(leaveReserve*4/5, within/3))) // giving up the vote may take 3 s
 	if err := errors.Join(d.handOver(ctx), d.cluster.Leave()); err != nil {
 		d.log.WarnContext(ctx, "could not leave the cluster cleanly", "err", err)
 	}
