@@ -69,7 +69,8 @@ func (w *memberWatch) memberChanged(m cluster.Member, wasThere, first bool) {
 
 func (w *memberWatch) setNodeState(m cluster.Member, state pb.NodeState) {
 	set := &pb.SetNodeState{NodeId: m.NodeID, State: state}
-	if err := w.cluster.Apply(w.term.ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: set}}); err != nil {
+	err := w.cluster.Apply(w.term.ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: set}})
+	if err != nil && w.term.ctx.Err() == nil {
 		w.log.Warn("could not record in the Raft log that a node left or returned", "peer", m.Name, "err", err)
 	}
 }
