@@ -16,7 +16,7 @@ func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
 	config := volumeConfig(saved)
 	next, err := capability.ReadSettings(capability.TypeBlob, config)
 	if err != nil || next.Backend.S3 == nil {
-		return nil
+		return nil //nolint:nilerr // a provider with invalid settings doesn't start, so it deletes nothing
 	}
 	current, _ := capability.ReadSettings(capability.TypeBlob, volumeConfig(now)) // it was checked when it was stored
 	earlier := slices.Concat(next.VolumeFolders, current.VolumeFolders)
