@@ -56,7 +56,7 @@ func (k *voterKeeper) sizes() sizes {
 
 // measure updates the sizes while this node has a copy. Only run calls it.
 func (k *voterKeeper) measure() {
-	// While this node stalls or is cut off, it can't tell who is missing.
+	// While this node stalls or is cut off, it can't tell which nodes are missing.
 	passed := min(time.Since(k.measuredAt), k.cfg.timing().settle)
 	if k.measuredAt = time.Now(); k.overview.leadership().NodeID == "" {
 		passed = 0

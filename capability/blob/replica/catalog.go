@@ -34,14 +34,14 @@ const (
 // refers to the folder.
 const folderIn, folderUnused = " in ", " (unused)"
 
-// catalog says whether contents are in S3, and where. Without its key, they are on the disks.
+// catalog records where contents are stored. If its key is missing, they are on the disks.
 type catalog struct {
 	*pb.BlobCatalog
 
 	revision uint64
 }
 
-// entry says which object has a content. It is empty if its key doesn't exist.
+// entry maps a content to its S3 object. It is empty if its key doesn't exist.
 type entry struct {
 	*pb.BlobCatalogEntry
 

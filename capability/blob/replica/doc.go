@@ -9,7 +9,7 @@
 // has or claims. DESIGN.md explains why that never deletes a content that is needed.
 //
 // If the operator wishes, the leader of the keys copies the contents to S3. The files are then a
-// cache, and a catalog in the keys says which object has a content.
+// cache, and a catalog in the keys maps each content to its S3 object.
 //
 // The package checks no grants, so only nodes that may vote can use it.
 package replica
