@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"path/filepath"
 	"time"
 
@@ -64,6 +66,16 @@ func (b *bench) dial(n *rig.Node) pb.ControlPlaneServiceClient {
 	}
 	b.Cleanup(func() { _ = conn.Close() })
 	return pb.NewControlPlaneServiceClient(conn)
+}
+
+// clientOn returns a client that connects from the host of a node.
+func clientOn(b *bench, n *rig.Node, conns int) *http.Client {
+	client := &http.Client{Timeout: patience, Transport: &http.Transport{
+		MaxIdleConnsPerHost: conns,
+		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address) },
+	}}
+	b.Cleanup(client.CloseIdleConnections)
+	return client
 }
 
 // start starts idle instances.

@@ -83,11 +83,7 @@ type pinned struct {
 func pin(b *bench, n *rig.Node, kind, first string, args ...string) pinned {
 	name := kind + "-" + n.Name
 	n.Run(slices.Concat([]string{"--name", name, "--http", "/" + name, "--memory", "128MiB", "--timeout", "2m"}, on(n), args)...)
-	p := pinned{"http://" + n.Ingress() + "/" + name + "/", &http.Client{Timeout: patience, Transport: &http.Transport{
-		MaxIdleConnsPerHost: distantClients,
-		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address) },
-	}}}
-	b.Cleanup(p.client.CloseIdleConnections)
+	p := pinned{"http://" + n.Ingress() + "/" + name + "/", clientOn(b, n, distantClients)}
 	rig.Wait(b, name, patience, func() error { return p.call(first) })
 	return p
 }

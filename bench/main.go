@@ -37,6 +37,7 @@ const usual = "work/go,work/scripts,process,binary,start,deploy,failover,loss,ca
 const neighbors = "neighbours" //nolint:misspell // the name for -only
 
 var figures = []figure{
+	{"rented", rentedHosts},
 	{"work/go", workInGo},
 	{"work/plain", workInPlainGo},
 	{"work/javascript", workInJavaScript},

@@ -5,3 +5,5 @@ package main
 func sqlFollowers(b *bench) { b.Fatalf("delaying the network needs Linux") }
 
 func distance(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
+func rentedHosts(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,17 +32,14 @@ const (
 
 // pocketBase measures the memory and CPU time of a large Go program, beside its native build.
 func pocketBase(b *bench) {
-	source := b.TempDir()
-	if err := os.CopyFS(source, os.DirFS(filepath.Join(b.root, "e2e", "testdata", "pocketbase"))); err != nil {
-		b.Fatal(err)
-	}
+	source := copyPocketBase(b)
 	n := b.formed(1).Any()
 	first := deployVersion(b, n, source, 1, nil)
 	reportMemory(b, "peak of the compiler", rig.Memory{Anonymous: first.CompilersAnonymous, PSS: first.Compilers}, 250)
 	one := idleMemory(b, n.PID())
 	reportMemory(b, "the idle node with it", one, 100)
 
-	ours := signInToPocketBase(b, n.IP+":8080", n.PID())
+	ours := signInToPocketBase(b, n, n.Ingress(), n.PID())
 	ours.cpuFor(b, 30, pocketClient.create) // one page
 	reportMemory(b, "peak of node and compiler in a redeploy under load", deployVersion(b, n, source, 2, ours.list), 400)
 	versions := max(3, b.versions) // like the first version, the last one serves no requests
@@ -52,7 +50,8 @@ func pocketBase(b *bench) {
 	reportMemory(b, fmt.Sprintf("the idle node after %d versions", versions), last, 0)
 	report(b, "the same, compared to one", float64(last.Anonymous)/float64(one.Anonymous), 1.2, "times")
 
-	native := nativePocketBase(b, source, n.IP+":3000")
+	native := nativePocketBase(b, source, n, (*exec.Cmd).Start)
+	reportMemory(b, "the idle native program", idleMemory(b, native.pid), 0)
 	native.cpuFor(b, 30, pocketClient.create)
 	compare := func(what string, ask func(pocketClient) error, most float64) {
 		var own, theirs []time.Duration
@@ -70,6 +69,14 @@ func pocketBase(b *bench) {
 	}
 	compare("a list", pocketClient.list, 2.2)
 	compare("a create", pocketClient.create, 3)
+}
+
+func copyPocketBase(b *bench) (source string) {
+	source = b.TempDir()
+	if err := os.CopyFS(source, os.DirFS(filepath.Join(b.root, "e2e", "testdata", "pocketbase"))); err != nil {
+		b.Fatal(err)
+	}
+	return source
 }
 
 // deployVersion deploys changed code, and returns the peaks of the node's memory. Meanwhile, it
@@ -123,13 +130,13 @@ func reportMemory(b *bench, what string, m rig.Memory, mostMiB int) {
 	report(b, fmt.Sprintf("%s (PSS: %d MiB)", what, m.PSS/mib), int(m.Anonymous/mib), mostMiB, "MiB")
 }
 
-func nativePocketBase(b *bench, source, address string) pocketClient {
-	dir := b.TempDir()
+// nativePocketBase runs the native build beside a node, on whose host start starts it.
+func nativePocketBase(b *bench, source string, beside *rig.Node, start func(*exec.Cmd) error) pocketClient {
+	dir, address := b.TempDir(), beside.IP+":3000"
 	runIn(b, source, "go", "build", "-o", filepath.Join(dir, "native"), ".")
 	cmd := exec.Command(filepath.Join(dir, "native"), "serve", "--dev=false", "--dir", dir, "--http", address)
-	runNative(b, cmd, "http://"+address+"/api/health")
-	reportMemory(b, "the idle native program", idleMemory(b, cmd.Process.Pid), 0)
-	return signInToPocketBase(b, address, cmd.Process.Pid)
+	runNative(b, cmd, start)
+	return signInToPocketBase(b, beside, address, cmd.Process.Pid)
 }
 
 // pocketClient is the admin of a PocketBase.
@@ -139,19 +146,15 @@ type pocketClient struct {
 	pid            int // of the server
 }
 
-func signInToPocketBase(b *bench, address string, pid int) pocketClient {
-	c := pocketClient{address: address, pid: pid,
-		client: &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: pocketClients}}}
-	b.Cleanup(c.client.CloseIdleConnections)
+// signInToPocketBase waits for a server, and returns a client on the host of a node.
+func signInToPocketBase(b *bench, from *rig.Node, address string, pid int) pocketClient {
+	c := pocketClient{address: address, pid: pid, client: clientOn(b, from, pocketClients)}
 	var answer struct{ Token string }
-	text, err := c.call(http.MethodPost, "_superusers/auth-with-password",
-		`{"identity": "mia@example.com", "password": "only for this test"}`)
-	if err == nil {
-		err = json.Unmarshal(text, &answer)
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
+	rig.Wait(b, "PocketBase", time.Minute, func() error {
+		text, err := c.call(http.MethodPost, "_superusers/auth-with-password",
+			`{"identity": "mia@example.com", "password": "only for this test"}`)
+		return cmp.Or(err, json.Unmarshal(text, &answer))
+	})
 	c.token = answer.Token
 	return c
 }

@@ -68,20 +68,20 @@ func startNative(b *bench, source, address string) string {
 	runIn(b, source, "env", "CGO_ENABLED=1", "go", "build", "-o", filepath.Join(dir, "native"), ".")
 	cmd := exec.Command(filepath.Join(dir, "native"))
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "ADDR="+address)
-	runNative(b, cmd, "http://"+address)
+	runNative(b, cmd, (*exec.Cmd).Start)
+	rig.Wait(b, "the native program", time.Minute, func() error { return getOK("http://" + address) })
 	return "http://" + address
 }
 
-// runNative starts a server, and waits until it answers at an address.
-func runNative(b *bench, cmd *exec.Cmd, address string) {
-	if err := cmd.Start(); err != nil {
+// runNative starts a server, which ends with the figure.
+func runNative(b *bench, cmd *exec.Cmd, start func(*exec.Cmd) error) {
+	if err := start(cmd); err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have failed already
 		_ = cmd.Wait()
 	})
-	rig.Wait(b, "the native program", time.Minute, func() error { return getOK(address) })
 }
 
 func cpuPerRequest(b *bench, n *rig.Node, url string) time.Duration {
