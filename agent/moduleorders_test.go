@@ -144,6 +144,15 @@ func TestModuleIsFetchedAndDroppedByOrder(t *testing.T) {
 	}
 }
 
+// The leader stops at the first error, so static files kept it from loading the modules after them.
+func TestOrderToLoadPassesOverStaticFiles(t *testing.T) {
+	h := newHost(t, "n1", nil, nil)
+	ensure := &pb.EnsureModuleRequest{Fence: fence, ModuleHash: h.push(packed(t)), Compile: true}
+	if _, err := h.modules.EnsureModule(t.Context(), ensure); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // A start that coincides with the deletion of its module keeps the module or fetches it again.
 func TestHammerStartsDuringDeletion(t *testing.T) {
 	voter := newHost(t, "voter", nil, nil)

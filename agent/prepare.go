@@ -117,7 +117,7 @@ func (p *preparer) load(ctx context.Context, h modulestore.Hash, compile bool) e
 	p.mu.Lock()
 	_, ready := p.ready[h]
 	p.mu.Unlock()
-	if !ready && !compile {
+	if !ready && !compile || p.modules.isPacked(h) { // static files have no code
 		return nil
 	}
 	m, err := p.modules.engine.Compile(ctx, string(h), func(context.Context) ([]byte, error) { return p.modules.store.Read(h) })
