@@ -58,8 +58,8 @@ func run(args []string) error {
 
 // event is a line of go test -json.
 type event struct {
-	Action, Package, Test, Output string
-	Elapsed                       float64 // seconds
+	Action, Package, Test, Output, OutputType string
+	Elapsed                                   float64 // seconds
 }
 
 // report turns events into plain output and a list of times.
@@ -112,7 +112,8 @@ func (r report) passed(events []event) {
 	}
 }
 
-// failed prints the output of a package, without the messages of tests that have passed.
+// failed prints the output of a package, without the messages of tests that have passed. The
+// errors of a test follow its verdict again, because the logs of its nodes can bury them.
 func (r report) failed(events []event) {
 	fine := map[string]bool{}
 	for _, e := range events {
@@ -124,6 +125,7 @@ func (r report) failed(events []event) {
 		}
 	}
 	var last string
+	causes := map[string]string{}
 	for _, e := range events {
 		// Go attributes what a process prints, such as a data race, to any test that is running.
 		message := strings.HasPrefix(e.Output, "--- ") || strings.HasPrefix(e.Output, "    ") && !strings.Contains(e.Output, " +0x")
@@ -135,6 +137,12 @@ func (r report) failed(events []event) {
 		}
 		last = e.Test
 		fmt.Fprint(r.out, e.Output)
+		if strings.HasPrefix(e.OutputType, "error") {
+			causes[e.Test] += e.Output
+		} else if strings.HasPrefix(e.Output, "--- FAIL") {
+			fmt.Fprint(r.out, causes[e.Test])
+			delete(causes, e.Test)
+		}
 	}
 	r.record(events)
 }

@@ -46,3 +46,19 @@ FAIL bad
 		t.Errorf("the times are:\n%s", &times)
 	}
 }
+
+func TestErrorsFollowTheVerdictAgain(t *testing.T) {
+	const events = `{"Action":"output","Package":"p","Test":"TestA","Output":"    got 1,\n","OutputType":"error"}
+{"Action":"output","Package":"p","Test":"TestA","Output":"    want 2\n","OutputType":"error-continue"}
+{"Action":"output","Package":"p","Test":"TestA","Output":"    a long log\n"}
+{"Action":"output","Package":"p","Test":"TestA","Output":"--- FAIL: TestA\n","OutputType":"frame"}
+{"Action":"fail","Package":"p"}
+`
+	var out, times strings.Builder
+	if err := (report{out: &out, times: &times}).read(strings.NewReader(events)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.HasSuffix(out.String(), "a long log\n--- FAIL: TestA\n    got 1,\n    want 2\n") {
+		t.Errorf("the output is:\n%s", &out)
+	}
+}
