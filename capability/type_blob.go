@@ -36,7 +36,7 @@ var _ = register(providerType{
 		Provides:    "stores of files",
 		Permissions: "blob:read, blob:write, blob:delete for the app's or instance's bucket; blob:bucket:NAME or PREFIX* for others",
 		Backends:    "raft: (default, replicated across the voters),\ns3://KEY:SECRET@BUCKET/PREFIX?endpoint=URL&region=REGION",
-		Settings:    "quota and bucket_quota (such as 100GiB); a restore sets volume_folders",
+		Settings:    "quota (in total, such as 100GiB), bucket_quota (per bucket) and volume_folders (set only by a restore)",
 	},
 	permissions: []permission{
 		{name: BlobRead},

@@ -29,7 +29,7 @@ var _ = register(providerType{
 	help: Help{
 		Provides: "HTTP",
 		Permissions: "http:request for all hosts; add http:domain:HOST to allow only some; " +
-			"http:app:NAME for http://NAME.internal/; http:component:NAME for scripts",
+			"http:app:NAME for http://NAME.internal/; http:component:NAME for a script's calls to a component of its app",
 		Backends: "direct:",
 		Settings: "max_body (such as 10MiB)",
 	},

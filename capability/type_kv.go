@@ -24,7 +24,7 @@ var _ = register(providerType{
 		Permissions: "kv:read, kv:write, kv:delete for the bucket named after the instance; kv:bucket:NAME or PREFIX* for others",
 		Backends: "raft: (default, replicated across the voters), memory: (on one node, lost when it stops),\n" +
 			"redis://HOST:PORT, rediss://HOST:PORT (TLS), etcd://HOST:PORT, nats://HOST:PORT (JetStream)",
-		Settings: "quota and bucket_quota (such as 1GiB)",
+		Settings: "quota (in total, such as 1GiB) and bucket_quota (per bucket)",
 	},
 	permissions: []permission{
 		{name: KVRead},

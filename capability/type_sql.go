@@ -55,11 +55,12 @@ var _ = register(providerType{
 	name: TypeSQL,
 	help: Help{
 		Provides: "databases",
-		Permissions: "sql:read, and also sql:write for changes, in the instance's own database; " +
+		Permissions: "sql:read to read the instance's own database, plus sql:write to change it; " +
 			"sql:database:NAME or PREFIX* for others",
 		Backends: "raft: (default, SQLite replicated across the voters), mysql://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
 			"postgres://USER:PASSWORD@HOST:PORT/DATABASE (also written postgresql://)",
-		Settings: "quota, max_databases (of each app) and loans (on or off), or with a server max_connections (per node), " +
+		Settings: "quota (per database), max_databases (per app) and loans (on or off: whether a process writes on the voter " +
+			"that runs it); for sql with PostgreSQL or MySQL, max_connections (per node), " +
 			"app_connections (per app and node) and ca (@FILE with certificates)",
 	},
 	permissions: []permission{

@@ -16,10 +16,10 @@ func backupCommand() *cli.Command {
 			{
 				Name: "start", Usage: "start an encrypted backup, and show its key once", ArgsUsage: "URL",
 				Description: "URL is s3://BUCKET/PREFIX, or file:///DIR for a directory that all voters have mounted. The cluster\n" +
-					"stores the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. To change them, run the command again.",
+					"saves the credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. To change them, run the command again.",
 				Flags: client.Flags(snapshot.EndpointFlag(), snapshot.RegionFlag(), &cli.StringFlag{
-					Name: "recipient", DefaultText: "that of a new key", EnvVars: flags.Env("recipient"),
-					Usage: "encrypt for this public key of age, a `TEXT` that begins with age1",
+					Name: "recipient", DefaultText: "the public key of a new key pair", EnvVars: flags.Env("recipient"),
+					Usage: "encrypt for this age public key, a `TEXT` that begins with age1",
 				}),
 				Action: client.Action(backup.Start),
 			},
@@ -29,8 +29,9 @@ func backupCommand() *cli.Command {
 			},
 			{
 				Name: "verify", Usage: "restore a backup into a temporary file, and check it", ArgsUsage: "[URL]",
-				Description: "Fails if something is damaged or missing. Without URL, it takes the running backup, and also compares the\n" +
-					"databases with the cluster's. It needs the key, the credentials of the storage, and room for twice the data.",
+				Description: "Fails if something is damaged or missing. Without URL, the command checks the running backup, and also\n" +
+					"compares its databases with the cluster's databases. It needs the backup key, the credentials of the storage,\n" +
+					"and disk space for twice the size of the data.",
 				Flags:  client.Flags(snapshot.SourceFlags(snapshot.TimeFlag(), snapshot.CompleteFlag())...),
 				Action: client.Action(snapshot.Verify),
 			},

@@ -29,7 +29,8 @@ func blobMoveCommand() *cli.Command {
 	return &cli.Command{
 		Name: "move", Usage: "move the contents of blobs and volumes to S3, or back", ArgsUsage: "URL|disks",
 		Description: "Apps keep running, and the disks become a cache. The cluster finishes the move even if the command ends.\n" +
-			"It stores the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. To change them, run the command again.\n\n" +
+			"The cluster saves the credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n" +
+			"To change them, run the command again.\n\n" +
 			"    wasmatrix blob move s3://my-bucket/contents --s3-endpoint fsn1.your-objectstorage.com\n" +
 			"    wasmatrix blob move disks",
 		Flags: client.Flags(snapshot.EndpointFlag(), snapshot.RegionFlag(),

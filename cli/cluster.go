@@ -36,7 +36,8 @@ func clusterUpCommand() *cli.Command {
 			"and root or sudo. A password for sudo comes from the terminal, or from WASMATRIX_SUDO_PASSWORD.\n\n" +
 			"The command first checks memory, disks, clocks, ports and the network, and prefers private addresses. It\n" +
 			"never replaces data. Run it again to continue after an interruption, to add hosts or HTTPS, or to sign in\n" +
-			"from another machine. If all named hosts are empty, it offers to add them to the cluster of your login.\n\n" +
+			"from another machine. If none of the named hosts has a node yet, the command offers to add them to the\n" +
+			"cluster that you are signed in to.\n\n" +
 			"    wasmatrix cluster up root@a root@b root@c --acme me@example.com\n" +
 			"    wasmatrix cluster up root@d",
 		Flags: hostFlags(
@@ -46,11 +47,11 @@ func clusterUpCommand() *cli.Command {
 			},
 			&cli.StringFlag{Name: "acme-ca", DefaultText: "Let's Encrypt", Usage: "`URL` of the directory of the ACME authority"},
 			&cli.StringFlag{
-				Name: "network", DefaultText: "a private one if it works",
+				Name: "network", DefaultText: "a private network if it works",
 				Usage: "connect the nodes by their addresses in this `CIDR` range",
 			},
 			&cli.BoolFlag{Name: "new", Usage: "don't add the hosts to the cluster that you are signed in to"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "add the hosts to that cluster without a question"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before adding the hosts to your current cluster"},
 		),
 		Action: func(c *cli.Context) error {
 			_, err := netip.ParsePrefix(c.String("network"))
@@ -73,12 +74,15 @@ func clusterUpgradeCommand() *cli.Command {
 		Usage:     "restart the nodes with this version, one at a time",
 		ArgsUsage: "[HOST...]",
 		Description: "Saves a snapshot on this machine. Then each node is drained and restarted, the leader last. The command\n" +
-			"stops at the first node that doesn't become ready, and says how to go on or back. Run it again to continue.\n\n" +
-			"It uses the hosts of `cluster up`. For any other cluster that systemd runs, name all hosts.\n\n" +
+			"stops at the first node that doesn't become ready, and says how to proceed or roll back. Run it again to continue.\n\n" +
+			"By default, it upgrades the hosts that `cluster up` set up.\n" +
+			"For any other cluster that systemd runs, name all hosts.\n\n" +
 			"    wasmatrix cluster upgrade\n" +
 			"    wasmatrix cluster upgrade root@a root@b root@c --binary bin/wasmatrix-linux-arm64",
 		Flags: hostFlags(
-			&cli.StringFlag{Name: "snapshot", DefaultText: "beside the login", Usage: "save the snapshot in this new `FILE`"},
+			&cli.StringFlag{
+				Name: "snapshot", DefaultText: "in the directory of the saved login", Usage: "save the snapshot in this new `FILE`",
+			},
 			&cli.BoolFlag{Name: "no-snapshot", Usage: "save no snapshot, for a cluster with much data and a backup"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "allow an older version, and stop instances that can't move"},
 		),
@@ -93,7 +97,7 @@ func clusterUpgradeCommand() *cli.Command {
 
 func hostFlags(own ...cli.Flag) []cli.Flag {
 	return append(own,
-		&cli.StringSliceFlag{Name: "binary", Usage: "install this `FILE` instead of the running binary; repeatable for platforms"},
+		&cli.StringSliceFlag{Name: "binary", Usage: "install this `FILE` instead of the running binary; repeat for each platform"},
 		&cli.BoolFlag{Name: "plan", Usage: "only check the hosts, and show what would change"},
 		&cli.GenericFlag{Name: "timeout", Value: flags.Duration(5 * time.Minute), Usage: "wait this `TIME` for each node"},
 		flags.Output(),

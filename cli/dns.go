@@ -29,12 +29,13 @@ func dnsCommand() *cli.Command {
 			{
 				Name: "set", Usage: "give the cluster access to DNS zones", ArgsUsage: "[URL]",
 				Description: "Asks for the API token or the key's secret, or reads it from standard input. Commas separate zones.\n" +
-					"Existing records stay unless you adopt their name. Without URL, the stored access is used.\n\n" +
+					"Existing records stay unless you name their host with --adopt. Without URL, the stored URL and credentials are used.\n\n" +
 					"    wasmatrix dns set cloudflare://example.com\n" +
 					"    wasmatrix dns set rfc2136://KEYNAME@ns1.example.com/example.com,example.org\n" +
 					"    wasmatrix dns set --adopt shop.example.com",
 				Flags: client.Flags(&cli.StringSliceFlag{
-					Name: "adopt", Usage: "replace the existing addresses of this `HOST`, or with all, of all routes; repeatable",
+					Name:  "adopt",
+					Usage: "replace the existing A and AAAA records of this `HOST`; the word all means the hosts of all routes; repeatable",
 				}),
 				Action: client.Action(setDNS),
 			},
@@ -43,7 +44,7 @@ func dnsCommand() *cli.Command {
 				Flags: client.Flags(), Action: client.Action(showDNS),
 			},
 			{
-				Name: "rm", Usage: "stop keeping records, or delete those of an unused name", ArgsUsage: "[HOST]",
+				Name: "rm", Usage: "stop managing DNS records, or delete the records of a host that no route uses", ArgsUsage: "[HOST]",
 				Description: "Without HOST, the cluster deletes the credentials, and all records stay as they are.",
 				Flags:       client.Flags(), Action: client.Action(removeDNS),
 			},

@@ -120,7 +120,7 @@ func adoptProject(c *cli.Context, dir string) error {
 		fmt.Fprintf(c.App.Writer, "\nTo deploy it, run this in its directory:\n\n    %s\n", output.Clean(deploy))
 	}
 	if len(copyData) > 0 {
-		fmt.Fprint(c.App.Writer, "\nThe app starts without its uploads and databases. To copy them in, then run:\n\n")
+		fmt.Fprint(c.App.Writer, "\nThe app starts without its uploads and databases. To copy them in, run this after the deploy:\n\n")
 	}
 	for _, command := range copyData {
 		fmt.Fprintf(c.App.Writer, "    %s\n", output.Clean(command))

@@ -29,11 +29,11 @@ func loginCommand() *cli.Command {
 		Name:      "login",
 		Usage:     "sign in to a cluster, or show which one commands use",
 		ArgsUsage: "[ADDRESS]",
-		Description: "ADDRESS is the RPC address of any node. Its cluster is recognized by the token, so there is no\n" +
-			"certificate to copy. Without --token, the command asks for it. If the node is down later, commands\n" +
-			"use another one of its cluster.\n\n" +
+		Description: "ADDRESS is the RPC address of any node. The token identifies the cluster, so there is no\n" +
+			"certificate to copy. Without --token, the command asks for the token. If the node is down later,\n" +
+			"commands use another node of the cluster.\n\n" +
 			"Other commands then use this cluster, unless --addr or WASMATRIX_ADDR names another one, or a\n" +
-			"node runs on this host whose socket you can open.\n\n" +
+			"node runs on this host and you can open its socket.\n\n" +
 			"    wasmatrix login 10.0.0.5 --token @token.txt\n" +
 			"    wasmatrix login 10.0.0.5 --ssh me@203.0.113.5\n" +
 			"    wasmatrix login",

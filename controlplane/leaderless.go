@@ -233,7 +233,7 @@ func (v *vacancy) registered() []*pb.Node {
 }
 
 // fewerVoters names the ways to a cluster that does without missing voters.
-const fewerVoters = "To do with fewer hosts in future, take them out with `wasmatrix node remove`, or set --min-voters 1"
+const fewerVoters = "To run with fewer hosts from now on, remove hosts with `wasmatrix node remove`, or set --min-voters 1"
 
 // explainVacancy explains why there is no leader, as seen by a node that can't reach some of the
 // voters.
@@ -248,6 +248,6 @@ func explainVacancy(voters int, silent []string, node string) (reason, advice st
 		start = fmt.Sprintf("%d of them", missing)
 	}
 	return fmt.Sprintf("%d of %d voters can't be reached (%s)", len(silent), voters, strings.Join(silent, ", ")),
-		fmt.Sprintf("start %s again, without deleting any data. Only if that is impossible, found a new quorum: "+
+		fmt.Sprintf("start %s again, without deleting any data. Only if that is impossible, create a new quorum: "+
 			"`wasmatrix operator recover` on %s previews it. "+fewerVoters, start, node)
 }

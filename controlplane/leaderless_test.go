@@ -70,7 +70,7 @@ func TestVoterAnswersFromItsCopyAfterAnElectionWouldBeOver(t *testing.T) {
 }
 
 func TestExplanationOfAMissingLeaderSaysHowManyVotersMustReturn(t *testing.T) {
-	const otherwise = ", without deleting any data. Only if that is impossible, found a new quorum: " +
+	const otherwise = ", without deleting any data. Only if that is impossible, create a new quorum: " +
 		"`wasmatrix operator recover` on here previews it. " + fewerVoters
 	for _, test := range []struct {
 		voters         int

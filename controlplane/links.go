@@ -17,8 +17,8 @@ func linksAndClocks(members []*pb.Member, find func(alive []string) linkwatch.Fi
 	found := find(ids)
 	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Unreached[m.GetNodeId()] }) {
 		all.Add(problem.Critical, problem.Link, l.node.GetName(), "/nodes",
-			"large packets are lost between %s and %s, so calls and copies hang: "+
-				"lower the MTU of the hosts to that of the path, or allow ICMP in the firewalls", l.node.GetName(), l.others)
+			"large packets are lost between %s and %s, so calls and replication hang: "+
+				"lower the MTU of the hosts to the MTU of the network path, or allow ICMP in the firewalls", l.node.GetName(), l.others)
 	}
 	for _, id := range ids {
 		if offset, off := found.Clocks[id]; off {

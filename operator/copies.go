@@ -186,7 +186,7 @@ func (t tally) warnings() (all problem.List) {
 		for _, why := range []string{isDead, hasLeft, isSilent} {
 			if groups := lacking[why]; groups != nil {
 				all.Add(problem.Warning, problem.Copy, m.Name+" away", "/nodes", "%[1]s %[2]s, so a copy of the %[3]s is missing: "+
-					"%[4]s. To do without it for good, run `wasmatrix node remove %[1]s`",
+					"%[4]s. To remove the node permanently, run `wasmatrix node remove %[1]s`",
 					m.Name, why, and(groups), t.remedy(m))
 			}
 		}
@@ -199,7 +199,7 @@ func (t tally) warnings() (all problem.List) {
 		if standby.State == "alive" {
 			all.Add(problem.Note, problem.Quorum, "one voter", "",
 				"%[1]s is the only voter. If it is lost, keys and databases are unavailable "+
-					"until you run `wasmatrix operator recover` on %[2]s, whose copy may lack the last moment's writes. "+
+					"until you run `wasmatrix operator recover` on %[2]s, whose copy may lack the latest writes. "+
 					"With three voters, nothing is lost",
 				voter.Name, standby.Name)
 		}

@@ -33,7 +33,7 @@ func (s *Service) sizeWarnings(o cluster.Outlook) (all problem.List) {
 		}
 		if why := s.cfg.Size(m.NodeID).GetKeptBecause(); why != "" {
 			all.Add(problem.Warning, problem.Copy, m.Name+" kept", "/nodes",
-				"%s has no vote, but keeps an old copy of the data, which deleting and erasing don't reach: %s", m.Name, why)
+				"%s has no vote, but keeps an old copy of the data, which may still contain deleted or erased data: %s", m.Name, why)
 		}
 	}
 	return all

@@ -60,7 +60,7 @@ func readGoImage(s *goSource, name string) (*goImage, error) {
 		i.addBuild(s, rest[0], goBuild{flags: flags, output: command}, path.Clean)
 		i.Args = slices.DeleteFunc(rest[1:], goFile.MatchString)
 	case slices.Contains([]string{"go", "air", "dlv", "reflex", "CompileDaemon"}, command):
-		i.Notes = append(i.Notes, "can't follow "+command+", so its arguments are left out")
+		i.Notes = append(i.Notes, "can't tell which program "+command+" starts, so its arguments are left out")
 		i.Program, i.Args = "", nil
 	}
 	i.program = i.started(s)

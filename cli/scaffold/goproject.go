@@ -120,7 +120,7 @@ func (g *goProject) chooseProgram(choices Choices) (string, error) {
 	case 1:
 		others := slices.DeleteFunc(g.programs(), func(dir string) bool { return dir == likely[0] || auxiliary.MatchString(dir) })
 		if others = only(others, g.serves); len(others) > 0 {
-			g.result.notef("these programs may be servers, too: %.200s; --program chooses one", strings.Join(asModules(others), ", "))
+			g.result.notef("these programs may be servers, too: %.200s; choose one with --program", strings.Join(asModules(others), ", "))
 		}
 		return likely[0], nil
 	}
@@ -176,12 +176,12 @@ func (g *goProject) chooseImage(program string, given bool) *goImage {
 	})
 	if len(fitting) == 0 {
 		if len(g.images) > 0 {
-			g.result.notef("no Dockerfile seems to start %s, so none was used; --dockerfile chooses one", asModule(program))
+			g.result.notef("no Dockerfile seems to start %s, so none was used; choose one with --dockerfile", asModule(program))
 		}
 		return nil
 	}
 	if len(fitting) > 1 && !fitting[0].preferred {
-		g.result.notef("%s starts the program, too; --dockerfile chooses one", fitting[1].name)
+		g.result.notef("%s starts the program, too; choose a Dockerfile with --dockerfile", fitting[1].name)
 	}
 	return fitting[0]
 }

@@ -82,9 +82,9 @@ func TestAppFileHasTheSettingsOfTheDockerfile(t *testing.T) {
       A: "$$1"
       PORT: "81"
       PWD: "/app"
-    files: # the module has only code; these are the files that it reads
+    files: # the files that the program reads; the module contains only code
       - "config.yml:/app/c.yml"
-    process: true # it runs once, all the time, with all requests
+    process: true # one long-running process handles all requests
     volume: /d #`,
 		copied + "EXPOSE 1025 8025\nCMD /app/x":                  `PORT: "8025"`,
 		copied + "VOLUME /a /b\nCMD /app/x":                      "mkdir: [/a, /b]",
@@ -95,7 +95,7 @@ func TestAppFileHasTheSettingsOfTheDockerfile(t *testing.T) {
 		copied + `CMD ["/wait.sh", "db", "--", "/app/x", "run"]`: "args: [run]",
 		built + "CMD go run -tags a m.go run":                    "build-tags: [a]\n    args: [run]",
 
-		built + "CMD ./x": "reads\n      - \"config.yml:/s/config.yml\"\n      - \"views:/s/views\"\n    process",
+		built + "CMD ./x": "only code\n      - \"config.yml:/s/config.yml\"\n      - \"views:/s/views\"\n    process",
 		"nonsense":        "# Dockerfile: line 1:",
 	} {
 		files := sources{"Dockerfile": dockerfile, "m.go": aServer, "config.yml": "", "views/a": "", ".env": "", "x": "a binary"}

@@ -95,12 +95,13 @@ func (p *project) takeFiles(root fs.FS, image *dockerfile.Image) {
 			p.takeUsualFiles(root, f.Path)
 		default:
 			if p.files = append(p.files, f.Source+":"+f.Path); f.Edited {
-				p.imageNotef("it edits its copy of %s, but the guest gets the file as it is", f.Source)
+				p.imageNotef("it edits its copy of %s, but the program gets the unedited file", f.Source)
 			}
 		}
 	}
 	if made != nil {
-		p.imageNotef("the project lacks %.200s; if the program reads that, build it, and add it to `files`", strings.Join(made, ", "))
+		p.imageNotef("the project lacks %.200s; if the program reads these paths, build them, and add them to `files`",
+			strings.Join(made, ", "))
 	}
 	p.mkdir = append(p.mkdir, image.Workdir)
 	slices.Sort(p.mkdir)
@@ -109,7 +110,7 @@ func (p *project) takeFiles(root fs.FS, image *dockerfile.Image) {
 			slices.ContainsFunc(p.files, func(mount string) bool { return strings.Contains(mount+"/", ":"+dir+"/") })
 	})
 	if most := fact.MaxMounts - min(1, len(p.mkdir)); len(p.files) > most {
-		p.imageNotef("`files` can have %d entries; put some of them into one directory", most)
+		p.imageNotef("`files` can have at most %d entries; put some of the files into one directory", most)
 	}
 }
 

@@ -81,7 +81,7 @@ func readNodeProject(dir string) (*project, error) {
 			return nil, invalid("%s: %s. Nothing was created", filepath.Join(dir, "package.json"), err)
 		}
 		if !errors.Is(err, errNoStart) {
-			n.notef("%s is a guess: %s", n.Module, err)
+			n.notef("%s is a guess at the server's entry point: %s", n.Module, err)
 		}
 	}
 	if n.outsidePackage() == "" { // a bundle lacks the files of migrations
@@ -198,7 +198,7 @@ func (n *nodeProject) entry(name string) (string, error) {
 	case strings.HasPrefix(name, "node_modules/") && !n.has("node_modules"):
 		return "", errNotInstalled
 	case len(n.Builds) == 0:
-		return "", fmt.Errorf("%s is no file with JavaScript, and there is no script build that could create it", name)
+		return "", fmt.Errorf("%s is not a JavaScript file, and there is no build script that could create it", name)
 	case jsbuild.Is(n.local(name)):
 		return name, nil
 	case strings.Contains(name, "/"):

@@ -70,7 +70,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"sequelize db:migrate && node web":    "install the project's packages first",
 		"next start":                          "docs/frameworks.md … Nothing was created",
 		"cd api && npm start":                 "run init there",
-		"npm start":                           "without an end",
+		"npm start":                           "in an endless loop",
 		"node 'web":                           "read the script",
 		"":                                    "found no server",
 	} {

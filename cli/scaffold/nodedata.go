@@ -66,7 +66,7 @@ func (n *nodeProject) takeDotEnv() error {
 		n.notef("these variables are empty, and stay unset: %s", strings.Join(empty, ", "))
 	}
 	if len(n.secrets) > fact.MaxSecrets {
-		n.notef("a component can have %d secrets: move plain settings from app-secrets to env", fact.MaxSecrets)
+		n.notef("a component can have at most %d secrets: move plain settings from app-secrets to env", fact.MaxSecrets)
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (n *nodeProject) takeOtherEnvFiles(server map[string]string) error {
 		for _, name := range slices.Sorted(maps.Keys(own)) {
 			if own[name] != "" && own[name] != server[name] && step.env[name] == "" {
 				n.steps[i].ownSecrets = append(n.steps[i].ownSecrets, name)
-				n.notef("before the deploy, store %s of %s with `wasmatrix secret set %s`",
+				n.notef("before the deploy, store the value of %s from %s with `wasmatrix secret set %s`",
 					name, strings.Join(step.envFiles, " or "), stepSecret(n.App, i, name))
 			}
 		}
@@ -233,7 +233,7 @@ func (n *nodeProject) keepDirectories(dir string) {
 		case !entry.IsDir():
 		case strings.ContainsAny(entry.Name(), "0123456789.") && !n.has(name+"/.gitkeep") && !n.has(name+"/.gitignore"):
 		case len(n.mkdir) >= most:
-			n.notef("the data has more directories than mkdir lists: add those that the app expects")
+			n.notef("`mkdir` lists only some of the data directories: add any others that the app expects")
 		default:
 			n.mkdir = append(n.mkdir, projectDir+"/"+name)
 			n.keepDirectories(name)

@@ -73,7 +73,7 @@ func (n *nodeProject) expandScript(from dockerfile.Command, name string, args []
 
 func (n *nodeProject) expandText(from dockerfile.Command, text string, params []string) (all []dockerfile.Command, _ error) {
 	if n.followed++; n.followed > maxFollowed {
-		return nil, errors.New("the scripts start each other without an end")
+		return nil, errors.New("the scripts start each other in an endless loop")
 	}
 	commands, err := from.Commands(text, params)
 	if err != nil {
@@ -233,7 +233,7 @@ func (n *nodeProject) takeFile(p *program, runner string) (options []option, err
 		options = only(options, func(o option) bool { return !slices.Contains(strings.Fields(nodemonOptions), o.name) })
 	}
 	if len(rest) == 0 || slices.ContainsFunc(options, func(o option) bool { return o.name == "-e" || o.name == "--eval" }) {
-		return nil, errors.New("it names no file; put its code into one")
+		return nil, errors.New("it names no file; move the code into a file, and run that file")
 	}
 	if p.args = rest[1:]; strings.Contains(rest[0], "node_modules/.bin/") {
 		p.module, err = n.binary(path.Base(rest[0]))

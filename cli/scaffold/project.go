@@ -138,7 +138,7 @@ func (p *project) appFile() (text string) {
 		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
 		text += p.settings(step, "release-step: true")
 		if step.onRequest {
-			text += "    count: 0 # remove this line to run it for each release\n"
+			text += "    count: 0 # remove this line to run the step for each release\n"
 		}
 		if len(step.ownSecrets) > 0 {
 			text += "    secret:\n"
@@ -172,24 +172,24 @@ func (p *project) settings(of program, role string) string {
 		text += "    project: . # the process sees these files in " + p.guestDir + "\n"
 	}
 	if len(p.files) > 0 {
-		text += "    files: # the module has only code; these are the files that it reads\n"
+		text += "    files: # the files that the program reads; the module contains only code\n"
 	}
 	for _, mount := range p.files {
 		text += "      - " + quoted(mount) + "\n"
 	}
 	text += list("mkdir", p.mkdir) + "    process: true"
 	if strings.HasPrefix(role, "http") {
-		text += " # it runs once, all the time, with all requests"
+		text += " # one long-running process handles all requests"
 	}
 	text += "\n"
 	if p.volume == "" {
-		text += "    volume: / # all files last, except for /tmp\n"
+		text += "    volume: / # all files are persistent, except those in /tmp\n"
 	} else {
-		text += "    volume: " + scalar(p.volume) + " # only the files in this directory last\n"
+		text += "    volume: " + scalar(p.volume) + " # only the files in this directory are persistent\n"
 	}
 	text += "    " + role + `
     capability:
-      sql: [sql:read, sql:write] # its SQLite files are replicated databases
+      sql: [sql:read, sql:write] # the program's SQLite files are replicated databases
       http: [http:request] # to public hosts; add http:domain:HOST to allow only some
 `
 	var connections []string
@@ -199,7 +199,7 @@ func (p *project) settings(of program, role string) string {
 		}
 	}
 	if len(connections) > 0 {
-		text += "      # tcp: [" + strings.Join(connections, ", ") + "] # name the servers that it uses\n"
+		text += "      # tcp: [" + strings.Join(connections, ", ") + "] # name the servers that the program connects to\n"
 	}
 	return text
 }

@@ -32,9 +32,10 @@ func (n *nodeProject) outsidePackage() string {
 
 // useBundle suits a member of a workspace, whose own directory lacks the packages that it needs.
 func (n *nodeProject) useBundle(outside string) {
-	n.notef("%s is installed outside of this directory, so the app is a bundle: list what it reads in files", outside)
+	n.notef("%s is installed outside of this directory, so the app is deployed as a bundle: "+
+		"list the files that the app reads in `files`", outside)
 	if n.env["NODE_OPTIONS"] != "" {
-		n.notef("a bundle ignores NODE_OPTIONS: import those modules in %s", n.Module)
+		n.notef("a bundle ignores NODE_OPTIONS: import the modules that it preloads in %s", n.Module)
 	}
 	n.guestDir, n.ignored = "", nil
 	for i, dir := range n.mkdir {

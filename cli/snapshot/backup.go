@@ -49,7 +49,7 @@ func SourceFlags(others ...cli.Flag) []cli.Flag {
 func TimeFlag() cli.Flag {
 	return &cli.GenericFlag{
 		Name: "to", Value: flags.Moment(), DefaultText: "its newest state",
-		Usage: "take the backup at a URL as of this `TIME`, such as 2006-01-02T15:04:05Z, or 5m (ago)",
+		Usage: "for a backup URL, use the state at this `TIME`, such as 2006-01-02T15:04:05Z, or 5m (ago)",
 	}
 }
 

@@ -123,7 +123,7 @@ func OfRestores(restores []*pb.Restore, now time.Time) (all List) {
 		case clone:
 			add(Note, "%s is cloning %s", r.GetStartedBy(), r.GetApp())
 		case now.Sub(r.GetStartedAt().AsTime()) > restoreTakes:
-			add(Warning, "The restore of %s has stopped it for more than %.0f minutes: ask %s, or "+cancel,
+			add(Warning, "The restore of %s has kept the app stopped for more than %.0f minutes: ask %s, or "+cancel,
 				r.GetApp(), restoreTakes.Minutes(), r.GetStartedBy())
 		default:
 			add(Note, "%s is restoring %s", r.GetStartedBy(), r.GetApp())

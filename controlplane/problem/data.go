@@ -64,7 +64,7 @@ func OfData(data Data, records []*pb.Instance, apps []api.App) (all List) {
 		full("Bucket", b.GetProviderId(), b.GetName(), "/blobs", share(b.GetUsedBytes(), b.GetQuotaBytes()))
 	}
 	for _, b := range data.Keys {
-		full("The bucket of keys", b.GetProviderId(), b.GetName(), "", share(b.GetUsedBytes(), b.GetQuotaBytes()))
+		full("Key-value bucket", b.GetProviderId(), b.GetName(), "", share(b.GetUsedBytes(), b.GetQuotaBytes()))
 	}
 	for _, q := range data.Queues {
 		name, link := q.GetName(), "/queues?name="+url.QueryEscape(q.GetName())
@@ -81,7 +81,7 @@ func OfData(data Data, records []*pb.Instance, apps []api.App) (all List) {
 		}
 		if q.GetWorkers() == 0 && q.GetRunning() == 0 && q.GetLag().AsDuration() > unservedAfter {
 			p := all.Add(level(), Job, name+" unserved", link,
-				"Queue %s has jobs, but no worker: deploy a component with this queue, or purge them", name)
+				"Queue %s has jobs, but no worker: deploy a component with this queue, or purge the jobs", name)
 			p.App, p.Grace = appOf(name), durationpb.New(soon) // workers need a moment to find a new leader
 			if slices.ContainsFunc(apps, func(a api.App) bool { return holdsBack(a, name) }) {
 				p.Level = Note
@@ -164,7 +164,7 @@ func OfHistories(members []*pb.Member, earlier List) (all List) {
 		if node != "" {
 			span := humanize.RelTime(time.Time{}, time.Time{}.Add(max(shortest, time.Second)), "", "")
 			all.Add(Warning, History, of, "/nodes/"+url.PathEscape(node),
-				"The history of the %s reaches back only %s instead of a week: it has filled its room on node %s. "+
+				"The history of the %s reaches back only %s instead of a week: it has used up its disk budget on node %s. "+
 					"Enlarge the disk, or change less data", of, strings.TrimSpace(span), node)
 		} else if unsure && before != nil {
 			all = append(all, proto.CloneOf(before))

@@ -5,7 +5,7 @@ import pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 // OfDNS returns the problems of the DNS records.
 func OfDNS(s *pb.DNSStatus) (all List) {
 	if s.GetError() != "" {
-		all.Add(Warning, DNS, "", "", "The DNS records don't follow the nodes: %s. `wasmatrix dns set URL` replaces the credentials",
+		all.Add(Warning, DNS, "", "", "The DNS records can't be kept up to date: %s. `wasmatrix dns set URL` replaces the credentials",
 			s.GetError())
 	}
 	for _, e := range s.GetNodes() {
@@ -15,7 +15,7 @@ func OfDNS(s *pb.DNSStatus) (all List) {
 	}
 	for _, e := range s.GetNames() {
 		if e.GetProblem() {
-			all.Add(Warning, DNS, e.GetName(), "", "The cluster doesn't keep %s in DNS: %s", e.GetName(), e.GetDetail())
+			all.Add(Warning, DNS, e.GetName(), "", "The cluster doesn't manage the DNS records of %s: %s", e.GetName(), e.GetDetail())
 		}
 	}
 	return all

@@ -49,7 +49,7 @@ func OfInstances(status api.Status, records []*pb.Instance, apps []api.App) (all
 		}
 		p.Subject, p.App, p.Link = subject, i.GetSpec().GetApp(), linkTo(i)
 		p.Text = textOf("%s (%s): %.200s. See `wasmatrix logs %[2]s`, and deploy or run it again",
-			p.GetText(), name, cmp.Or(i.GetLastError(), "it has no error"))
+			p.GetText(), name, cmp.Or(i.GetLastError(), "no error was recorded"))
 	}
 	return all
 }

@@ -89,8 +89,8 @@ func (s *Service) Problems() (all problem.List) {
 	d := s.Status()
 	uploads := d.GetState() == api.InS3 || d.GetState() == api.Moving
 	if uploads && d.GetError() != "" && d.GetPendingBytes() > 0 && s.cfg.Filling() {
-		all.Add(problem.Critical, problem.Disk, "s3", "/blobs", "The disks are filling with blobs that %s doesn't take, "+
-			"and writes fail when they are full: `wasmatrix blob status` says why", d.GetUrl())
+		all.Add(problem.Critical, problem.Disk, "s3", "/blobs", "The disks are filling with blobs that %s doesn't accept, "+
+			"and writes fail when the disks are full: `wasmatrix blob status` says why", d.GetUrl())
 	}
 	return all
 }

@@ -1,7 +1,7 @@
 # `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
 # The settings of a component are the flags of `wasmatrix run --help`.
 app: "{{app}}" # also the name of the database
-private-subjects: true # its messages reach no other app, and no other stage
+private-subjects: true # messages that the app publishes don't reach other apps or stages
 
 # SQL files. Each runs once, before the new version starts.
 migrations: migrations
@@ -9,7 +9,7 @@ migrations: migrations
 components:
   api:
     module: . # a directory with a Go program, which dev and deploy build
-    process: false # a pool of guests, since all state is in the database; true runs it once, as on a host
+    process: false # run a pool of copies, since all state is in the database; true runs one long-running process
     args: [-migrate=false] # the cluster applies the migrations
     http: /api # the component answers this path and those below it
     count: 2 # instances, which the cluster spreads over its hosts

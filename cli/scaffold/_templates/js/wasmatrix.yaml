@@ -1,7 +1,7 @@
 # `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
 # The settings of a component are the flags of `wasmatrix run --help`.
 app: "{{app}}" # also the name of the database
-private-subjects: true # its messages reach no other app, and no other stage
+private-subjects: true # messages that the app publishes don't reach other apps or stages
 
 # SQL files. Each runs once, before the new version starts.
 migrations: migrations
@@ -10,7 +10,7 @@ components:
   api:
     module: src/index.ts # dev and deploy bundle it with all that it imports
     http: /api # the component answers this path and those below it
-    warm: [/api/notes] # fresh guests begin where one that has answered these paths ended, with libraries ready
+    warm: [/api/notes] # requests start from a snapshot taken after a GET of these paths, with libraries already loaded
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write] # env.DB
