@@ -150,7 +150,7 @@ type build struct {
 }
 
 func (h *host) buildOf(ctx context.Context, path string) (build, error) {
-	out, err := h.shell.Output(ctx, `version=$("$1" version); echo "$version" | awk '{ printf "%s,", $2; exit }'
+	out, err := h.shell.Output(ctx, h.open(path)+`version=$("$1" version); echo "$version" | awk '{ printf "%s,", $2; exit }'
 		grep -a -m 1 '^build.vcs\.time=' "$1" | tr -cd 0-9
 		if "$1" cluster probe --help >/dev/null 2>&1; then echo ,probes; fi`, path)
 	if err != nil {

@@ -71,6 +71,7 @@ type facts struct {
 	binary    string // its path; empty if there is none
 	installed string // the checksum of that file
 	running   string // the checksum of the node's program
+	file      string // the device, inode and owner of that program
 	pid       string // empty unless systemd runs a node
 	disabled  bool   // the unit does not start at boot
 	service   string // the commands and variables of the unit and its drop-ins
@@ -112,7 +113,7 @@ func (h *host) readSurvey(out string) error {
 	h.facts = facts{
 		machine: said["machine"], hostname: said["hostname"], arch: cmp.Or(architectures[said["arch"]], said["arch"]),
 		firewall: said["firewall"], memory: size("memory"), disk: size("disk"), room: size("room"),
-		binary: said["binary"], installed: said["installed"], running: said["running"], pid: said["pid"],
+		binary: said["binary"], installed: said["installed"], running: said["running"], file: said["file"], pid: said["pid"],
 		disabled: said["unit"] == "disabled", service: string(service),
 		dataDir: said["data"], hasData: said["files"] != "", nodeID: said["node"], clusterID: said["cluster"],
 	}
@@ -147,17 +148,36 @@ func (h *host) customUnit() bool {
 // member reports whether the host runs a node that has joined a cluster.
 func (h *host) member() bool { return h.clusterID != "" && h.pid != "" }
 
-// program returns the path of the node's own binary, also if another one is installed already.
+// openProgram is the path of a node's program in a script that begins with [host.open].
+const openProgram = "/proc/self/fd/9"
+
+// program returns the path of the node's own binary, also if another one is installed already. A
+// script that uses the path must begin with [host.open].
 func (h *host) program() string {
 	if h.pid != "" && h.running != h.installed {
-		return "/proc/" + h.pid + "/exe"
+		return openProgram
 	}
 	return h.binary
 }
 
+// open returns the commands that make a path from [host.program] valid. They fail unless the node
+// still runs the file that the survey has checked: a hostile node must not choose what root runs.
+func (h *host) open(path string) string {
+	if path != openProgram {
+		return ""
+	}
+	return fmt.Sprintf(`exec 9</proc/%s/exe
+		if [ "$(stat -L -c %%d:%%i:%%u %s)" != %q ]; then
+			echo "the node has changed its program during this command; check the host, and run the command again" >&2; exit 1
+		fi
+		`, h.pid, openProgram, h.file)
+}
+
 // ask runs a command of wasmatrix on the host, and decodes its output.
 func (h *host) ask(ctx context.Context, answer any, args ...string) error {
-	out, err := h.shell.Output(ctx, ownCommand, slices.Concat([]string{h.program(), h.dataDir}, args, []string{"-o", "json"})...)
+	path := h.program()
+	args = slices.Concat([]string{path, h.dataDir}, args, []string{"-o", "json"})
+	out, err := h.shell.Output(ctx, h.open(path)+ownCommand, args...)
 	if err == nil {
 		return json.Unmarshal([]byte(out), answer)
 	}

@@ -29,7 +29,7 @@ func (f *Fleet) signedIn(ctx context.Context, h *host) (same bool, err error) {
 	}
 	token, wrong := identity.ParseUserToken(f.login.Token)
 	err = patiently(ctx, func() error {
-		out, err := h.shell.Output(ctx, ownCommand, h.program(), h.dataDir, "token", "ca")
+		out, err := h.shell.Output(ctx, h.open(h.program())+ownCommand, h.program(), h.dataDir, "token", "ca")
 		block, _ := pem.Decode([]byte(out))
 		same = wrong == nil && block != nil && sha256.Sum256(block.Bytes) == token.Authority
 		return err

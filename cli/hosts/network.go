@@ -58,7 +58,7 @@ func startProbe(ctx context.Context, h *host) *prober {
 		path = stagedBinary
 	}
 	go func() {
-		err := h.shell.Run(ctx, in, out, `exec "$1" cluster probe`, path)
+		err := h.shell.Run(ctx, in, out, h.open(path)+`exec "$1" cluster probe`, path)
 		in.CloseWithError(err)
 		out.CloseWithError(err)
 	}()

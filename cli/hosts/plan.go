@@ -359,7 +359,8 @@ func (s *setup) checkSettings(ctx context.Context) error {
 	if empty := find(s.hosts, (*host).empty); empty != nil {
 		h, path = empty, stagedBinary
 	}
-	_, err = h.shell.Output(ctx, `dir=$(mktemp -d); trap 'rm -rf "$dir"' EXIT; cd "$dir"; printf %s "$2" >wasmatrix.yaml
+	_, err = h.shell.Output(ctx, h.open(path)+`dir=$(mktemp -d); trap 'rm -rf "$dir"' EXIT; cd "$dir"
+		printf %s "$2" >wasmatrix.yaml
 		"$1" agent --check-config --config wasmatrix.yaml --name node --data-dir "$dir/data" >&2 2>/dev/null`, path, c.text)
 	if err != nil {
 		return fmt.Errorf("the nodes would not start: %w", err)

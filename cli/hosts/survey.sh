@@ -40,16 +40,20 @@ for dir in /var/lib/private/wasmatrix /var/lib/wasmatrix; do
 done
 binary=$(command -v wasmatrix || true)
 pid=$(systemctl show --property MainPID --value wasmatrix.service)
+user=$(awk '$1 == "Uid:" { print $2 }' "/proc/$pid/status" 2>/dev/null || true)
+# The node can start another program at any time, so all checks use one open file.
 # The process may be a wrapper, or still a copy of systemd. An upgrade must not replace those programs.
-if exe=$(readlink "/proc/$pid/exe" | grep '/wasmatrix[^/]*$'); then
+exe=
+if [ -n "$user" ] && { command exec 9<"/proc/$pid/exe"; } 2>/dev/null && exe=$(readlink /proc/self/fd/9 | grep '/wasmatrix[^/]*$'); then
 	binary=${exe% (deleted)}
-	owner=$(stat -L -c %u "/proc/$pid/exe" 2>/dev/null || echo 0)
-	if [ "$owner" != 0 ] && grep -qs "^Uid:.${owner}[^0-9]" "/proc/$pid/status"; then
+	file=$(stat -L -c %d:%i:%u /proc/self/fd/9)
+	if [ "${file##*:}" != 0 ] && [ "${file##*:}" = "$user" ]; then
 		echo "the node can change its program $binary, which this command runs as root; check it, and give it to root with chown" >&2
 		exit 1
 	fi
 	say pid "$pid"
-	running=$(sum "/proc/$pid/exe")
+	say file "$file"
+	running=$(sum /proc/self/fd/9)
 	say running "$running"
 	lock=$(find "/proc/$pid/fd" -lname '*/lock' -exec readlink {} \; 2>/dev/null | head -n 1)
 	if [ -f "${lock%/lock}/node-id" ]; then data=${lock%/lock}; fi

@@ -225,7 +225,8 @@ func (u *upgrade) save(ctx context.Context) error {
 	h := cmp.Or(find(u.hosts, func(h *host) bool { return h != u.broken && u.pending(h) }), u.hosts[len(u.hosts)-1])
 	u.say(h, "saving a snapshot")
 	file, err := localfile.Save(ctx, u.c.IO, path, func(ctx context.Context, file *localfile.Output) error {
-		return h.shell.Run(ctx, strings.NewReader(""), file, ownCommand, h.program(), h.dataDir, "operator", "snapshot", "save", "-")
+		return h.shell.Run(ctx, strings.NewReader(""), file, h.open(h.program())+ownCommand,
+			h.program(), h.dataDir, "operator", "snapshot", "save", "-")
 	})
 	if err != nil {
 		return h.failed(err)
@@ -270,7 +271,7 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 	}
 	u.say(h, "restarting with version %s", u.version)
 	path := h.binary
-	kept, err := h.shell.Output(ctx, replaceBinary, path, previous)
+	kept, err := h.shell.Output(ctx, h.open(previous)+replaceBinary, path, previous)
 	if err != nil {
 		return h.failed(err)
 	}

@@ -61,6 +61,8 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 		must(t, rig.Want("the leader's process", leader.pid(), before))
 
 		followers[1].run("rm " + dropIn)
+		// As after the upgrade of a package, the leader's program is no longer the installed one.
+		leader.run("rm /usr/local/bin/wasmatrix; cp /rig/wasmatrix /usr/local/bin")
 		w.types("cluster upgrade " + three)
 	})
 	if t.Logf("%d of %d requests failed", failed, sent); failed > 0 {
