@@ -166,14 +166,21 @@ func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caut
 	return all, err
 }
 
-// keyBuckets returns the app's own bucket of keys, and those that its grants name.
+// keyBuckets returns the buckets of keys of the app and of its components, and the buckets
+// that its grants name.
 func (r *Resolved) keyBuckets() (all []*pb.Bucket) {
+	names := []string{r.source.App}
+	for _, c := range r.Components {
+		names = append(names, r.source.App+"."+c.GetName())
+	}
+	for _, a := range accessOf(r.source.App, r.Components) {
+		if a.kind == toKeys && !slices.Contains(names, a.name) && !strings.HasSuffix(a.name, "*") {
+			names = append(names, a.name)
+		}
+	}
 	for _, id := range r.providersOf(capability.TypeKV) {
-		all = append(all, &pb.Bucket{ProviderId: id, Name: r.source.App})
-		for _, a := range accessOf(r.source.App, r.Components) {
-			if a.kind == toKeys && a.name != r.source.App && !strings.HasSuffix(a.name, "*") {
-				all = append(all, &pb.Bucket{ProviderId: id, Name: a.name})
-			}
+		for _, name := range names {
+			all = append(all, &pb.Bucket{ProviderId: id, Name: name})
 		}
 	}
 	return all

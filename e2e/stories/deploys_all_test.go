@@ -116,6 +116,15 @@ func TestCompatibilityDateChangesTheAPIs(t *testing.T) {
 	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: database shop, the keys in shop.KEYS")
 }
 
+func TestNewAppIsToldOfTheKeysOfItsComponents(t *testing.T) {
+	p := newProject(t)
+	p.has("a.js", `export default { async fetch(r, env) { await env.KV.put('a', '1'); return new Response('stored') } }`,
+		"wasmatrix.yaml", "app: shop\ncomponents:\n  api: {module: a.js, http: /, capability: {kv: [kv:read, kv:write]}}")
+	p.types("wasmatrix deploy", 0, "")
+	serves(t, p.node, "/", "200 stored")
+	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: the keys in shop.api")
+}
+
 func TestDeployNamesWhatStagesShare(t *testing.T) {
 	p := newProject(t)
 	p.has("a.js", "export default { queue() {} }", "wasmatrix.yaml", `app: $APP
