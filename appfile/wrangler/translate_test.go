@@ -125,6 +125,9 @@ var translations = []struct {
 			"worker bindings: [{Q queue mail}]", "queue-mail queue: mail", "queue-mail attempts: 4", "queue-mail backoff: 30s",
 			"queue-mail concurrency: 2", "queue-b attempts: 1", "worker capability: http=http:request queue=queue:send",
 		}},
+	{"long retry_delay", start + `queues.consumers = [{queue = "a", retry_delay = 600}]`, Options{},
+		[]string{"queue-a backoff: 60s",
+			"note w.toml:3:35: retry_delay is reduced to 60 seconds; for a longer delay, call retry({delaySeconds})"}},
 	{"batches", start + `queues.producers = [{binding = "Q", queue = "a", delivery_delay = 9}]
 		queues.consumers = [{queue = "a", max_batch_size = "3", dead_letter_queue = "b"}, {queue = "b", max_batch_timeout = 1}]`,
 		Options{}, []string{"worker bindings: [{Q queue a 9}]", "queue-a consumer: {3 5 b}", "queue-b consumer: {10 1 }", "!note"}},

@@ -183,7 +183,11 @@ func (t *translator) addConsumers() {
 			c.Add("concurrency", n.Get("max_concurrency").Place, strconv.Itoa(most))
 		}
 		if delay, _ := t.number(n.Get("retry_delay"), 0, maxDelay); delay > 0 {
-			c.Add("backoff", n.Get("retry_delay").Place, fmt.Sprint(min(delay, int(fact.MaxBackoff.Seconds())), "s"))
+			at, most := n.Get("retry_delay").Place, int(fact.MaxBackoff.Seconds())
+			c.Add("backoff", at, fmt.Sprint(min(delay, most), "s"))
+			if delay > most {
+				t.note(at, "retry_delay is reduced to %d seconds; for a longer delay, call retry({delaySeconds})", most)
+			}
 		}
 		settings := t.settings
 		if settings.Consumer = t.consumer(n); settings.Consumer.DeadLetters != "" {
