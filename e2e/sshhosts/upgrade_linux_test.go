@@ -75,7 +75,7 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	w.types("operator snapshot inspect first.snapshot")
 	w.changesNothing(func() {
 		w.types("cluster up "+three, "you are signed in")
-		w.types("cluster upgrade", "nothing was changed")
+		w.types(w.fromReadme("cluster upgrade"), "nothing was changed")
 	})
 }
 

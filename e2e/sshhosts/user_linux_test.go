@@ -34,7 +34,18 @@ const (
 
 // up returns the command that sets up three hosts with HTTPS.
 func (w *world) up() string {
-	return "cluster up " + three + " --acme me@example.test --acme-ca " + w.authority.URL
+	return w.fromReadme("cluster up ") + " --acme-ca " + w.authority.URL
+}
+
+// fromReadme returns the arguments of the README's command that begins with some words.
+func (w *world) fromReadme(words string) string {
+	w.t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
+	found := regexp.MustCompile(`(?m)^wasmatrix (` + words + `[^#\n]*)`).FindSubmatch(page)
+	if found == nil {
+		w.t.Fatalf("the README has no command %q: %v", words, err)
+	}
+	return strings.ReplaceAll(strings.TrimSpace(string(found[1])), "example.com", "example.test")
 }
 
 // types runs a command of wasmatrix on the laptop. It must succeed, and print all wanted texts.
