@@ -293,7 +293,7 @@ func reference(t *testing.T, families map[string]*dto.MetricFamily) string {
 		"Each node exposes its metrics for Prometheus at `/metrics` on its HTTP port. See\n" +
 		"[deploy/prometheus](../deploy/prometheus) for a scrape configuration and alert rules,\n" +
 		"[deploy/grafana](../deploy/grafana) for a dashboard, and [alerts](alerts.md) for what each alert means.\n\n" +
-		"Labels never contain IDs or names of instances, so the number of series stays small. Counters start\n" +
+		"No metric has a label for single instances, so the number of series stays small. Counters start\n" +
 		"at 0 with the process. The usual metrics of the Go runtime (`go_*`) and the process (`process_*`) are\n" +
 		"also available.\n")
 	left := slices.DeleteFunc(slices.Sorted(maps.Keys(families)), func(name string) bool {
