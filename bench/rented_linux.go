@@ -14,12 +14,13 @@ import (
 // rentedHosts takes PocketBase through the life of an app on three rented hosts: requests, a
 // deploy, a restore and the loss of its host. It needs the right to create network namespaces.
 func rentedHosts(b *bench) {
+	source := copyPocketBase(b)
+	runIn(b, source, "go", "mod", "download") // the hosts can't reach the internet
 	c, network, err := b.product.FormRented(b, 3)
 	if err != nil {
 		b.Fatalf("simulate rented hosts: %v", err)
 	}
 	b.threeVoters(c)
-	source := copyPocketBase(b)
 	deployVersion(b, c.Any(), source, 1, nil)
 	home, other := hostOfApp(b, c)
 	near, far := signInToPocketBase(b, home, home.Ingress(), home.PID()), signInToPocketBase(b, other, other.Ingress(), home.PID())
