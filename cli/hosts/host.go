@@ -166,9 +166,8 @@ func (h *host) open(path string) string {
 	if path != openProgram {
 		return ""
 	}
-	return fmt.Sprintf(`exec 9</proc/%s/exe
-		if [ "$(stat -L -c %%d:%%i:%%u %s)" != %q ]; then
-			echo "the node has changed its program during this command; check the host, and run the command again" >&2; exit 1
+	return fmt.Sprintf(`if ! command exec 9</proc/%s/exe || [ "$(stat -L -c %%d:%%i:%%u %s)" != %q ]; then
+			echo "the node has restarted or changed its program; check the host, and run the command again" >&2; exit 1
 		fi
 		`, h.pid, openProgram, h.file)
 }

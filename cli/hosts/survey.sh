@@ -40,14 +40,15 @@ for dir in /var/lib/private/wasmatrix /var/lib/wasmatrix; do
 done
 binary=$(command -v wasmatrix || true)
 pid=$(systemctl show --property MainPID --value wasmatrix.service)
-user=$(awk '$1 == "Uid:" { print $2 }' "/proc/$pid/status" 2>/dev/null || true)
 # The node can start another program at any time, so all checks use one open file.
 # The process may be a wrapper, or still a copy of systemd. An upgrade must not replace those programs.
 exe=
-if [ -n "$user" ] && { command exec 9<"/proc/$pid/exe"; } 2>/dev/null && exe=$(readlink /proc/self/fd/9 | grep '/wasmatrix[^/]*$'); then
+if { command exec 9<"/proc/$pid/exe"; } 2>/dev/null && exe=$(readlink /proc/self/fd/9 | grep '/wasmatrix[^/]*$'); then
 	binary=${exe% (deleted)}
 	file=$(stat -L -c %d:%i:%u /proc/self/fd/9)
-	if [ "${file##*:}" != 0 ] && [ "${file##*:}" = "$user" ]; then
+	owner=${file##*:}
+	user=$(awk '$1 == "Uid:" { print $2 }' "/proc/$pid/status" 2>/dev/null || true)
+	if [ "$owner" != 0 ] && [ "$owner" = "${user:-$owner}" ]; then
 		echo "the node can change its program $binary, which this command runs as root; check it, and give it to root with chown" >&2
 		exit 1
 	fi
