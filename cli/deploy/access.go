@@ -171,7 +171,7 @@ func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caut
 func (r *Resolved) keyBuckets() (all []*pb.Bucket) {
 	names := []string{r.source.App}
 	for _, c := range r.Components {
-		names = append(names, r.source.App+"."+c.GetName())
+		names = append(names, fact.ComponentName(r.source.App, c.GetName()))
 	}
 	for _, a := range accessOf(r.source.App, r.Components) {
 		if a.kind == toKeys && !slices.Contains(names, a.name) && !strings.HasSuffix(a.name, "*") {
