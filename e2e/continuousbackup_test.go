@@ -157,8 +157,8 @@ func TestBackupBringsAnAppUnderLoadToNewHosts(t *testing.T) {
 	var join struct{ Token string }
 	via.JSON(&join, "join-token")
 	waitNoBackup(t, old)
-	if _, page, err := via.Get("/"); err != nil || !strings.Contains(page, noBackup) {
-		t.Errorf("the status page says nothing about the backup: %v", err)
+	if code, page, err := via.Get("/"); err != nil || !strings.Contains(page, noBackup) {
+		t.Errorf("the status page says nothing about the backup: status %d, %v", code, err)
 	}
 
 	_, key := startBackup(via, server.Storage.GetUrl())

@@ -229,3 +229,22 @@ func runsOn(n *rig.Node) (ids []string, err error) {
 		}
 	}
 }
+
+// A voter refused a token that `token create` had just returned, because the token was on its way.
+func TestNewTokenWorksAtOnceOnASlowVoter(t *testing.T) {
+	t.Parallel()
+	network, err := rig.NewNetwork(t, 3)
+	if err != nil {
+		t.Skip(err)
+	}
+	c := product.FormOn(t, network.Hosts())
+	waitVoters(t, c, 3)
+	rig.WaitReady(t, c.Nodes()...)
+	leader, slow := c.Leader(), c.Followers()[0]
+	network.Slow(slow, rig.Weather{Delay: 100 * time.Millisecond})
+	var created struct{ Token string }
+	leader.JSON(&created, "token", "create", "--name", "new")
+	if err := slow.CLIAs(created.Token, "ps").Err(); err != nil {
+		t.Fatal(err)
+	}
+}

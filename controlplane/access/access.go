@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -175,7 +176,9 @@ func (s *Server) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustRes
 	if err != nil {
 		return nil, err
 	}
-	return &pb.GetTrustResponse{GossipKeys: gossipKeys(security), RevokedNodeIds: security.GetRevokedNodeIds()}, nil
+	return &pb.GetTrustResponse{
+		GossipKeys: gossipKeys(security), RevokedNodeIds: security.GetRevokedNodeIds(), Version: security.GetVersion(),
+	}, nil
 }
 
 // GetAuthority returns the certificate of the cluster's authority.
@@ -197,6 +200,7 @@ func (s *Server) GetJoinToken(ctx context.Context, req *pb.GetJoinTokenRequest) 
 		if err != nil {
 			return nil, err
 		}
+		s.awaitVoters(ctx)
 	}
 	security, err := s.newest(ctx)
 	return &pb.GetJoinTokenResponse{Token: security.GetJoinTokens()[string(role)]}, err
@@ -262,6 +266,7 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 		return nil, err
 	}
 	s.announceChange(ctx, eventTokenCreated, "", user.GetName(), map[string]string{"role": user.GetRole()})
+	s.awaitVoters(ctx)
 	return &pb.CreateTokenResponse{Token: token.Reveal(), User: withoutHash(user)}, nil
 }
 
@@ -331,6 +336,35 @@ func (s *Server) put(ctx context.Context, security *pb.Security) error {
 		return err
 	}
 	return s.cluster.Barrier(ctx)
+}
+
+// awaitVoters waits until the other voters have this node's settings, so that none of them refuses
+// a new token. It gives up on a voter that is away or far behind, and leaves the caller time to get
+// the token.
+func (s *Server) awaitVoters(ctx context.Context) {
+	limit := 2 * time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	version := s.fsm.Security().GetVersion()
+	lags := func(voter cluster.Member) bool {
+		resp, err := s.trustOf(ctx, voter)
+		return err == nil && resp.GetVersion() != 0 && resp.GetVersion() < version
+	}
+	var asking sync.WaitGroup
+	for _, voter := range s.cluster.Members() {
+		if voter.Self || voter.State != "alive" || !voter.Voter {
+			continue
+		}
+		asking.Go(func() {
+			for lags(voter) {
+				retry.Pause(ctx, 10*time.Millisecond)
+			}
+		})
+	}
+	asking.Wait()
 }
 
 // User returns the user with a token.

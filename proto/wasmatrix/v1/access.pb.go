@@ -492,8 +492,10 @@ type GetTrustResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	GossipKeys     [][]byte               `protobuf:"bytes,1,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
 	RevokedNodeIds []string               `protobuf:"bytes,2,rep,name=revoked_node_ids,json=revokedNodeIds,proto3" json:"revoked_node_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The version of the voter's security settings; 0 if the voter runs 0.4 or earlier.
+	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetTrustResponse) Reset() {
@@ -538,6 +540,13 @@ func (x *GetTrustResponse) GetRevokedNodeIds() []string {
 		return x.RevokedNodeIds
 	}
 	return nil
+}
+
+func (x *GetTrustResponse) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
 }
 
 type GetAuthorityRequest struct {
@@ -1373,11 +1382,12 @@ const file_wasmatrix_v1_access_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1f\n" +
 	"\vgossip_addr\x18\x02 \x01(\tR\n" +
 	"gossipAddr\"\x11\n" +
-	"\x0fGetTrustRequest\"]\n" +
+	"\x0fGetTrustRequest\"w\n" +
 	"\x10GetTrustResponse\x12\x1f\n" +
 	"\vgossip_keys\x18\x01 \x03(\fR\n" +
 	"gossipKeys\x12(\n" +
-	"\x10revoked_node_ids\x18\x02 \x03(\tR\x0erevokedNodeIds\"\x15\n" +
+	"\x10revoked_node_ids\x18\x02 \x03(\tR\x0erevokedNodeIds\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\x15\n" +
 	"\x13GetAuthorityRequest\"8\n" +
 	"\x14GetAuthorityResponse\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\"A\n" +
