@@ -63,8 +63,10 @@ func webSockets(b *bench) {
 
 	room.join(url+"/chat", wantedWebSockets)
 	beside := askFor(b, 2*time.Second, url, workConns)
-	room.broadcast(b) // fails if one was closed
-	b.add(row{what: "open WebSockets after 1,000 more were tried", result: strconv.Itoa(len(room.conns))})
+	room.full = true
+	room.broadcast(b)
+	b.reportNone("WebSockets that the full node has closed", float64(room.closed))
+	b.add(row{what: "open WebSockets after 1,000 more were tried", result: strconv.Itoa(len(room.conns) - room.closed)})
 	b.add(row{what: "requests per second", result: fmt.Sprintf("beside those: %.0f; alone: %.0f", beside.rate, alone.rate)})
 	report(b, "memory (PSS) of the node then", float64(memoryOf(b, node).PSS)/(1<<20), streamsMemory, "MiB")
 }
@@ -79,7 +81,11 @@ func getOK(url string) error {
 }
 
 // chatRoom holds the clients of a chat.
-type chatRoom struct{ conns []*websocket.Conn }
+type chatRoom struct {
+	conns  []*websocket.Conn
+	full   bool // the node may close connections because it is short of memory
+	closed int  // how many it has closed
+}
 
 // join adds clients. Those that are refused are just not counted.
 func (r *chatRoom) join(url string, count int) {
@@ -106,7 +112,9 @@ func (r *chatRoom) broadcast(b *bench) time.Duration {
 		b.Fatal(err)
 	}
 	for _, c := range r.conns {
-		if _, _, err := c.Read(ctx); err != nil {
+		if _, _, err := c.Read(ctx); r.full && websocket.CloseStatus(err) == websocket.StatusTryAgainLater {
+			r.closed++
+		} else if err != nil {
 			b.Fatal(err)
 		}
 	}
