@@ -65,7 +65,7 @@ func sqlLarge(b *bench) {
 		markDatabase(b, leader, version)
 		awaitCopy(b, leader, fresh, uint32(version))
 	}
-	report(b, what+"a voter leaves until a new one has a copy", time.Since(began), time.Minute, "")
+	report(b, what+"a voter leaves until a new one has a copy, with the wait for its return", time.Since(began), 0, "")
 	report(b, what+"more memory (RSS) of a voter meanwhile, at most", memory(), 200, "MiB")
 	if hashOfCopy(b, fresh) != hashOfCopy(b, leader) {
 		b.Fatalf("the copy of %s differs from that of %s", fresh.Name, leader.Name)
