@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/wasmatrix/wasmatrix/fact"
-	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -29,18 +27,23 @@ func (s *Server) Call(c fact.Call, r *http.Request) (*http.Response, error) {
 	if t == nil {
 		return nil, errors.New("this node does not know the routes yet")
 	}
+	var patience time.Duration
 	for began := time.Now(); ; t = s.table.Load() {
 		name := fact.ComponentName(c.App, c.Component)
-		to, patience := t.names[name], newRoutesWithin // see pass
+		to := t.names[name]
 		if to == nil && (c.Component == "" || c.App != fact.AppOf(c.Caller)) {
 			to, name = t.findInApp(c.App, r.URL.Path), c.App
 		}
 		resp, err := s.callInstances(to, name, c, r)
-		again := isAbsent(err) && isRepeatable(r)
-		if to != nil && to.process {
-			again, patience = again || errors.Is(err, errUnsent) || len(to.targets) == 0 && isAbsent(err), processWithin
+		if to == nil {
+			to = &route{} // the next table may have it
 		}
-		if !again || time.Since(began) > patience || !retry.Pause(r.Context(), processAgain) {
+		if err == nil && patience > 0 {
+			to.held.release()
+		}
+		again := errors.Is(err, errUnsent) || isAbsent(err) && (isRepeatable(r) || to.process && len(to.targets) == 0)
+		patience = max(patience, to.patience(err))
+		if !again || !to.held.wait(r.Context(), t, began.Add(patience)) {
 			return resp, err
 		}
 	}
@@ -91,7 +94,10 @@ func mayCallAgain(err error, r *http.Request) bool {
 }
 
 func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Request) (*http.Response, error) {
-	ctx := context.WithValue(r.Context(), nodeKey{}, to.nodeID)
+	ctx, node := r.Context(), s.peerOf(to)
+	if err := node.confirm(ctx, c.Envelope == "" && isHarmless(r)); err != nil {
+		return nil, err
+	}
 	var link net.Conn
 	if c.Upgrade {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { link = got.Conn }})
@@ -118,12 +124,12 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	out.Header.Set("X-Forwarded-Host", r.URL.Host)
 	out.Header.Set("User-Agent", r.UserAgent()) // or else the transport sets its own
 	propagation.TraceContext{}.Inject(r.Context(), propagation.HeaderCarrier(out.Header))
-	over, conns := s.nodes.short, &s.shares.requests
+	over, conns := node.short, &s.shares.requests
 	if r.Body != nil {
-		over, out.Body = s.nodes.long, io.NopCloser(r.Body)
+		over, out.Body = node.long, io.NopCloser(r.Body)
 	}
 	if c.Envelope != "" {
-		over, conns = s.nodes.calls, &s.shares.calls
+		over, conns = node.calls, &s.shares.calls
 	}
 	leave, err := takeConn(conns, to, fact.AppOf(c.Caller))
 	if err != nil {
@@ -136,6 +142,9 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	defer to.busy.Add(-1)
 	resp, err := over.RoundTrip(out)
 	leaveAfter(ctx, resp, leave)
+	if err == nil {
+		node.noteAnswer()
+	}
 	switch {
 	case unseen(err) || err != nil && r.Context().Err() != nil:
 		return nil, err //nolint:wrapcheck // the caller says what was called

@@ -22,7 +22,6 @@ func TestCallsGoToAnotherInstanceIfThatIsSafe(t *testing.T) {
 		t.Fatal(err)
 	}
 	plain := &http.Transport{DisableKeepAlives: true}
-	s.nodes = transports{plain, plain, plain}
 	node := httptest.NewServer(http.HandlerFunc(s.answer))
 	defer node.Close()
 	crashing := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
@@ -36,6 +35,10 @@ func TestCallsGoToAnotherInstanceIfThatIsSafe(t *testing.T) {
 	routes := []*pb.Route{route("moved", node), route("lost", crashing), {Name: "a.paused", Maintenance: true}}
 	if _, err := s.SetRoutes(t.Context(), &pb.SetRoutesRequest{Routes: routes}); err != nil {
 		t.Fatal(err)
+	}
+	for _, to := range s.table.Load().targets {
+		p := s.peerOf(to)
+		p.short, p.long = plain, plain
 	}
 	for _, c := range []struct{ method, name, want string }{
 		{"POST", "moved", "there"},

@@ -50,6 +50,9 @@ const (
 	nodeSilence = 5 * time.Second
 	// lossCheck is how often a long request checks that its node is still there.
 	lossCheck = time.Second
+	// After a move, an agent gives the requests of a process 10 seconds to finish, and others 30.
+	// These limits apply if that agent hangs.
+	afterProcessMove, afterMove = 12 * time.Second, 35 * time.Second
 	// nodeConnIdle is how long a connection is kept for further requests.
 	nodeConnIdle = 30 * time.Second
 	// copied is how many bytes of a response are read at once.
@@ -63,60 +66,25 @@ var (
 	errLost = errors.New("the node of the instance was lost")
 )
 
-// nodeKey is the key of a context for the id of the node that gets the request.
-type nodeKey struct{}
-
-// transports are for requests to other nodes.
-type transports struct {
-	// short is for requests whose whole body is known, and long for others and for WebSockets. A
-	// guest may pause before it reads more of those, which looks like a lost node.
-	short, long *http.Transport
-	// calls is for objects and entrypoints. Slow ones must leave connections for requests.
-	calls *http.Transport
-}
-
-func newTransports(links *rpc.RaftStream, otherVersion func(nodeID string) bool) (all transports) {
-	requests, calls := newNodeLimit(nodeConns, otherVersion), newNodeLimit(callConns, otherVersion)
-	all.short = newTransport(links, requests, nodeSilence, func() { all.long.CloseIdleConnections() })
-	all.long = newTransport(links, requests, stall, all.short.CloseIdleConnections)
-	all.calls = newTransport(links, calls, stall, func() {})
-	return all
-}
-
-// newTransport returns a transport whose connections count in a limit. makeRoom closes the idle
-// connections of other transports with the same limit.
-func newTransport(links *rpc.RaftStream, limit nodeLimit, silence time.Duration, makeRoom func()) *http.Transport {
-	return &http.Transport{
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			nodeID, _ := ctx.Value(nodeKey{}).(string)
-			open := limit(nodeID)
-			for range 2 {
-				conn, err := links.DialNode(nodeID, addr, silence)
-				if err != nil {
-					return nil, fmt.Errorf("%w: %w", errUnsent, err)
-				}
-				if conn = open.Hold(conn); conn != nil {
-					return conn, nil
-				}
-				makeRoom()
-			}
-			return nil, rpc.Errorf(rpc.ResourceExhausted, "the node at %s already has %d requests from this one", addr, open.PerAddr)
-		},
-		DisableCompression: true, MaxIdleConnsPerHost: nodeConns, IdleConnTimeout: nodeConnIdle,
-	}
-}
-
 // forward lets an instance on another node answer a request.
 func (s *Server) forward(to *target, w *response, r *http.Request) error {
+	node := s.peerOf(to)
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer time.AfterFunc(lossCheck, func() {
+		node.check() // after a broken link, the transport would try each idle connection in turn
+		s.awaitLoss(ctx, to)
+		cancel()
+	}).Stop()
+	if err := node.confirm(ctx, isHarmless(r)); err != nil {
+		return err
+	}
 	leave, err := takeConn(&s.shares.requests, to, to.app)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), nodeKey{}, to.nodeID))
-	defer cancel()
-	defer time.AfterFunc(lossCheck, func() { s.awaitLoss(ctx, to); cancel() }).Stop()
-	out, over := passOn(to, r).WithContext(ctx), s.nodes.short
+	out, over := passOn(to, r).WithContext(ctx), node.short
 	if w.redirects > 0 {
 		out.Header.Set(redirectsHeader, strconv.Itoa(w.redirects))
 	}
@@ -128,12 +96,12 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		out.Header.Set(upgradeHeader, "websocket")
 	}
 	if w.upgrade.wanted() {
-		over, out = s.nodes.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		over, out = node.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GotConn: func(got httptrace.GotConnInfo) { link = got.Conn },
 		}))
 	}
 	if long, ok := out.Body.(*lentBody); ok {
-		over, out = s.nodes.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		over, out = node.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			Got1xxResponse: func(int, textproto.MIMEHeader) error {
 				long.ask()
 				return nil
@@ -152,6 +120,7 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		return fmt.Errorf("%w: %w", errLost, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // errors of reading matter
+	node.noteAnswer()
 	w.takeShown(resp.Header)
 	if resp.StatusCode == notAnswered {
 		return readError(resp.Header.Get(errorHeader))
@@ -177,15 +146,29 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	return nil
 }
 
-// awaitLoss returns when ctx ends, or when the node of an instance is dead and no route leads
-// there. The kernel of a frozen node keeps its connections open.
+// awaitLoss returns when ctx ends, or when an instance won't answer: its node is dead and no route
+// leads there, or it has moved away some time ago. The kernel of a frozen node keeps its
+// connections open, and a node with a hanging disk even stays alive.
 func (s *Server) awaitLoss(ctx context.Context, to *target) {
+	var overdue <-chan time.Time
 	for tick := time.Tick(lossCheck); ; {
-		if now := s.table.Load().target(to.instanceID); (now == nil || now.nodeID != to.nodeID) && !s.cfg.Alive(to.nodeID) {
+		t := s.table.Load()
+		switch now := t.target(to.instanceID); {
+		case now != nil && now.nodeID == to.nodeID:
+			overdue = nil
+		case !s.cfg.Alive(to.nodeID):
 			return
+		case now == nil || overdue != nil:
+		case to.process:
+			overdue = time.After(afterProcessMove)
+		default:
+			overdue = time.After(afterMove)
 		}
 		select {
 		case <-tick:
+		case <-t.outdated:
+		case <-overdue:
+			return
 		case <-ctx.Done():
 			return
 		}

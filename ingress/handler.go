@@ -36,8 +36,10 @@ const (
 	routesWithin = 5 * time.Second
 	// newRoutesWithin is how long requests wait for new routes if all instances have moved away.
 	newRoutesWithin = time.Second
-	// processWithin is how long requests wait for a process, and processAgain how often they try it.
-	processWithin, processAgain = time.Minute, 100 * time.Millisecond
+	// failoverWithin is how long requests wait if the nodes of all instances can't be reached.
+	failoverWithin = 15 * time.Second
+	// processWithin is how long requests wait for a process.
+	processWithin = time.Minute
 )
 
 // ServeHTTP implements [http.Handler].
@@ -192,49 +194,39 @@ func removeHop(h http.Header) {
 	}
 }
 
-// pass lets an instance answer a request. If none runs where this node last knew them, one may be
-// about to start elsewhere. So it waits for new routes.
+// pass lets an instance answer a request. It holds the request while the instances are replaced,
+// restarted or moved.
 func (s *Server) pass(to *route, w *response, r *http.Request) error {
-	if to.process {
-		return s.passToProcess(to, w, r)
-	}
-	before := s.table.Load()
-	err := s.tryInstances(to, w, r)
-	if !isAbsent(err) || w.begun {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), newRoutesWithin)
-	defer cancel()
-	for isAbsent(err) && !w.begun && before.awaitNewer(ctx) {
-		before = s.table.Load()
-		if before.routes[to.text] == nil {
-			return errNoRoute
-		}
-		repeat(w, r)
-		err = s.tryInstances(to, w, r)
-	}
-	return err
-}
-
-// passToProcess holds a request while its process is replaced, restarted or moved.
-func (s *Server) passToProcess(to *route, w *response, r *http.Request) error {
+	var patience time.Duration
 	for began := time.Now(); ; repeat(w, r) {
-		before := s.table.Load()
-		if before.routes[to.text] == nil {
+		t := s.table.Load()
+		if to = t.routes[to.text]; to == nil {
 			return errNoRoute
 		}
 		err := s.tryInstances(to, w, r)
-		if again := isAbsent(err) || errors.Is(err, errUnsent) || lost(err, r); !again || w.begun ||
-			time.Since(began) > processWithin {
+		if err == nil && patience > 0 {
+			to.held.release()
+		}
+		// If a live node drops a request twice, the request may be the cause.
+		if again := isAbsent(err) || errors.Is(err, errUnsent) || lost(err, r) && (to.process || patience == 0); !again || w.begun {
 			return err
 		}
-		select {
-		case <-before.outdated:
-		case <-time.After(processAgain):
-		case <-r.Context().Done():
+		patience = max(patience, to.patience(err))
+		if !to.held.wait(r.Context(), t, began.Add(patience)) {
 			return err
 		}
 	}
+}
+
+// patience returns how long a request may be held after no instance has taken it.
+func (r *route) patience(err error) time.Duration {
+	switch {
+	case r.process:
+		return processWithin
+	case isAbsent(err):
+		return newRoutesWithin
+	}
+	return failoverWithin
 }
 
 // isAbsent reports whether a request failed because there was no instance where it should be.
@@ -350,9 +342,12 @@ func unseen(err error) bool {
 }
 
 // lost reports whether another node was lost with a request that may be repeated.
-func lost(err error, r *http.Request) bool {
+func lost(err error, r *http.Request) bool { return isHarmless(r) && errors.Is(err, errLost) }
+
+// isHarmless reports whether two guests may see a request.
+func isHarmless(r *http.Request) bool {
 	safe := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
-	return safe && r.ContentLength == 0 && errors.Is(err, errLost)
+	return safe && r.ContentLength == 0
 }
 
 // statusOf returns the status and text that a client gets for an error.

@@ -56,6 +56,8 @@ type Config struct {
 	Obey func(context.Context, *pb.Fence) error
 	// Alive reports whether a node can be reached.
 	Alive func(nodeID string) bool
+	// Nodes returns the nodes that are alive. Without it, requests take only direct links.
+	Nodes func() []Node
 	// OtherVersion reports whether a node may run another version than this one; nil for never.
 	OtherVersion func(nodeID string) bool
 	// IsNode reports whether an address belongs to a node of the cluster.
@@ -94,7 +96,7 @@ type Server struct {
 	pb.UnimplementedIngressServiceServer
 
 	cfg     Config
-	nodes   transports
+	peers   peers
 	shares  *shares
 	secure  *certificates // nil without files for HTTPS
 	access  *accessLog    // nil if it is off
@@ -113,7 +115,10 @@ type Server struct {
 
 // New returns a server without routes.
 func New(cfg Config) (*Server, error) {
-	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links, cfg.OtherVersion), shares: newShares(), known: make(chan struct{})}
+	s := &Server{cfg: cfg, shares: newShares(), known: make(chan struct{})}
+	s.peers = peers{
+		requests: newNodeLimit(nodeConns, cfg.OtherVersion), calls: newNodeLimit(callConns, cfg.OtherVersion), all: map[Node]*peer{},
+	}
 	s.webSockets = webSockets{
 		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]struct{}{},
 		places: share.Pool{Limits: share.WithSpare(maxWebSockets)},

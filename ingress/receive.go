@@ -73,6 +73,13 @@ func (w *response) Acknowledge() { w.ResponseWriter.WriteHeader(http.StatusProce
 // answer lets an instance answer a request from another node.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	about := r.Header[aboutRequest]
+	if r.Method == http.MethodConnect && about == nil { // the calls of guests always have that header
+		if err := s.tunnel(w, r); err != nil {
+			status, _ := statusOf(err)
+			http.Error(w, err.Error(), status)
+		}
+		return
+	}
 	if len(about) != aboutClient && len(about) != aboutCall {
 		http.Error(w, "only nodes of the cluster may use this connection", http.StatusBadRequest)
 		return

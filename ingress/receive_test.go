@@ -73,8 +73,9 @@ func pair(t *testing.T, answer guest) (first, second *node) {
 		n := &node{newServer(s), port, sync.OnceFunc(func() { cancel(); parts.Wait() })}
 		t.Cleanup(func() {
 			n.Close()
-			s.nodes.short.CloseIdleConnections()
-			s.nodes.long.CloseIdleConnections()
+			for _, p := range s.peers.all {
+				p.closeIdle()
+			}
 			n.stop()
 		})
 		return n
@@ -312,7 +313,6 @@ func TestLostNodesMayHaveSeenARequest(t *testing.T) {
 	})
 	post("/lost", http.StatusBadGateway)
 	losing.Wait()
-	post("/unsent", http.StatusServiceUnavailable)
 }
 
 // Until the guest reads on, the other node can send nothing. It must not take that for a lost node.
@@ -406,7 +406,7 @@ func TestReadingPastTheLimitLeavesTheHeaderAlone(t *testing.T) {
 // In a burst of 100 requests on a busy host, a handshake took too long, and its client got 503.
 func TestLiveNodeGetsAnotherHandshake(t *testing.T) {
 	_, second := pair(t, func(http.ResponseWriter, *http.Request) error { return nil })
-	over := second.Config.Handler.(*Server).nodes.short
+	over := second.peer().short
 	dial, tried := over.DialContext, atomic.Bool{}
 	over.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if !tried.Swap(true) {

@@ -135,7 +135,7 @@ func TestStreamsOfOneAppLeaveConnectionsToAnother(t *testing.T) {
 func TestNodeOfAnotherVersionGetsNoSpareConnections(t *testing.T) {
 	for other, want := range map[bool]int{false: 6, true: 4} {
 		n, got := newTwoApps(t), 0
-		n.nodes.calls = newTransport(n.cfg.Links, newNodeLimit(4, func(string) bool { return other }), stall, func() {})
+		n.peers.calls = newNodeLimit(4, func(string) bool { return other })
 		for got <= want && n.open(t, "calls", "feed") != nil {
 			got++
 		}

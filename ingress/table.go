@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"cmp"
-	"context"
 	"net"
 	"path"
 	"slices"
@@ -40,6 +39,7 @@ type route struct {
 	route   *pb.HTTPRoute
 	targets []*target
 	traffic *traffic
+	held    heldRequests
 	log     *logbook.Source // for requests that no instance got
 
 	headers     map[string]string // of all responses
@@ -55,7 +55,7 @@ type target struct {
 	app                      string
 	busy                     *atomic.Int64 // requests from this node
 	log                      *logbook.Source
-	preview                  bool
+	preview, process         bool
 }
 
 // newTable returns the table that a leader has sent. It keeps the counts of the previous one.
@@ -75,7 +75,9 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 			known := t.targets[to.GetInstanceId()]
 			if known == nil {
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
-				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log, r.GetPreview()}
+				known = &target{
+					to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log, r.GetPreview(), one.process,
+				}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy
 				}
@@ -135,16 +137,6 @@ func (t *table) sharesApp(nodeID, instanceID string) bool {
 	return to != nil && slices.ContainsFunc(t.apps[to.app], func(r *route) bool {
 		return slices.ContainsFunc(r.targets, func(other *target) bool { return other.nodeID == nodeID })
 	})
-}
-
-// awaitNewer waits until a leader has sent a newer table. It returns false if ctx ends first.
-func (t *table) awaitNewer(ctx context.Context) bool {
-	select {
-	case <-t.outdated:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // trafficOf returns the traffic of a route, which is new if the table has never had the route.

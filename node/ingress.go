@@ -33,6 +33,14 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 			m, _ := n.cluster.Member(nodeID)
 			return m.Version != n.cfg.Version
 		},
+		Nodes: func() (alive []ingress.Node) {
+			for _, m := range n.cluster.Members() {
+				if m.State == "alive" {
+					alive = append(alive, ingress.Node{ID: m.NodeID, Addr: m.RPCAddr})
+				}
+			}
+			return alive
+		},
 		IsNode: func(addr netip.Addr) bool {
 			return slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool {
 				known, err := netip.ParseAddrPort(m.GossipAddr)

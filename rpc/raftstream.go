@@ -68,13 +68,28 @@ func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 // the node doesn't accept requests. The connection breaks if the node takes no data for as long as
 // silence.
 func (s *RaftStream) DialNode(nodeID, address string, silence time.Duration) (net.Conn, error) {
+	conn, err := DialPort(address, silence)
+	if err != nil {
+		return nil, err
+	}
+	return s.GreetNode(nodeID, conn)
+}
+
+// DialPort is the first half of [RaftStream.DialNode]: it opens the TCP connection.
+func DialPort(address string, silence time.Duration) (net.Conn, error) {
+	d := net.Dialer{Timeout: connectTimeout, Control: limitSilence(silence), KeepAliveConfig: net.KeepAliveConfig{
+		Enable: true, Idle: clientKeepalive, Interval: time.Second, Count: int(keepaliveTimeout / time.Second),
+	}}
+	return d.Dial("tcp", address)
+}
+
+// GreetNode is the second half of [RaftStream.DialNode]. It closes conn if it fails.
+func (s *RaftStream) GreetNode(nodeID string, conn net.Conn) (net.Conn, error) {
 	var peer *tls.Config
 	if s.identity != nil {
 		peer = s.identity.Client(nodeID)
 	}
-	c, err := s.connect(&net.Dialer{Timeout: connectTimeout, Control: limitSilence(silence), KeepAliveConfig: net.KeepAliveConfig{
-		Enable: true, Idle: clientKeepalive, Interval: time.Second, Count: int(keepaliveTimeout / time.Second),
-	}}, address, peer)
+	c, err := s.secure(conn, peer)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +99,7 @@ func (s *RaftStream) DialNode(nodeID, address string, silence time.Duration) (ne
 	}
 	if err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("%s doesn't accept requests: %w", address, err)
+		return nil, fmt.Errorf("%s doesn't accept requests: %w", conn.RemoteAddr(), err)
 	}
 	return c, nil
 }
@@ -99,6 +114,11 @@ func (s *RaftStream) connect(d *net.Dialer, address string, peer *tls.Config) (*
 	if err != nil {
 		return nil, err
 	}
+	return s.secure(conn, peer)
+}
+
+// secure tracks a new connection, and adds TLS unless peer is nil. It closes conn if it fails.
+func (s *RaftStream) secure(conn net.Conn, peer *tls.Config) (*raftConn, error) {
 	if peer != nil {
 		conn = tls.Client(conn, peer)
 	}
