@@ -29,6 +29,7 @@ type Cluster struct {
 	flags   []string
 	env     []string // additional variables, as NAME=VALUE
 	crashes bool     // see ExpectCrashes
+	noLogs  bool     // see OmitLogs
 
 	mu     sync.Mutex                     // guards tokens
 	tokens map[string]*identity.UserToken // by role
@@ -71,6 +72,9 @@ func (c *Cluster) Setenv(vars ...string) { c.env = append(c.env, vars...) }
 
 // ExpectCrashes keeps the test from failing because a node has crashed.
 func (c *Cluster) ExpectCrashes() { c.crashes = true }
+
+// OmitLogs keeps a failed test from printing the logs of the nodes.
+func (c *Cluster) OmitLogs() { c.noLogs = true }
 
 // Form starts a cluster of nodes n1, n2 and so on, and waits until it is formed.
 func (p Product) Form(t T, nodes int, flags ...string) *Cluster {
@@ -133,6 +137,9 @@ func (c *Cluster) NodeOn(name string, host Host) *Node {
 	n := &Node{
 		Name: name, IP: ip, shift: port - gossipPort, enter: host.enter, start: host.start, cluster: c, t: c.t,
 		DataDir: cmp.Or(host.DataDir, filepath.Join(c.dir, name)), logPath: filepath.Join(c.dir, name+".log"), Env: host.Env,
+	}
+	if host.Disk != nil {
+		n.Disk, n.DataDir = host.Disk, host.Disk.path
 	}
 	c.nodes = append(c.nodes, n)
 	return n
@@ -242,7 +249,7 @@ func (c *Cluster) end() {
 			c.t.Errorf("%s: %s", n.Name, crash)
 		}
 	}
-	if !c.t.Failed() {
+	if !c.t.Failed() || c.noLogs {
 		return
 	}
 	for _, n := range c.nodes {

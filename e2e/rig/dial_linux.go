@@ -35,6 +35,15 @@ func (h Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, err
 }
 
+// Listen listens on a free TCP port of a network's host.
+func (h Host) Listen() (listener net.Listener, err error) {
+	err = inNamespace(h.namespace(), func() (err error) {
+		listener, err = net.Listen("tcp", net.JoinHostPort(h.IP, "0"))
+		return err
+	})
+	return listener, err
+}
+
 // inNamespace calls do on a thread in a network namespace. Sockets opened by do belong to the
 // namespace.
 func inNamespace(name string, do func() error) error {

@@ -14,6 +14,8 @@
 // more for each sync, and with 1 GiB of memory. Nodes plan with that memory, but nothing enforces
 // it, so check [Node.Memory]. A node's commands and [Node.Dial] reach it without delay.
 //
+// A host with a [Disk] loses what its node has not synced, and its writes can hang or fail.
+//
 // All processes end with the test. It fails if a node panicked or had a data race. The logs of a
 // failed test's nodes are printed.
 //

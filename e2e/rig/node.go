@@ -21,6 +21,7 @@ import (
 type Host struct {
 	IP      string   // by default, the next address of the cluster's subnet
 	DataDir string   // by default, a directory of the cluster
+	Disk    *Disk    // replaces DataDir, if not nil
 	Env     []string // additional variables of its node
 	enter   []string // command prefix that enters the host's namespace; empty for this machine
 
@@ -39,6 +40,7 @@ type Node struct {
 	Name    string
 	IP      string
 	DataDir string
+	Disk    *Disk    // see Host
 	Env     []string // additional variables
 
 	cluster *Cluster

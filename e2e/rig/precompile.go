@@ -78,11 +78,15 @@ func (p Product) precompile(command []string, cached string) (dir string) {
 	return dir
 }
 
-// installCode gives a node without a data directory the code of its product, if that has any.
+// installCode gives a new node the code of its product, if that has any.
 func (n *Node) installCode() error {
 	code := n.installed().code
-	if _, err := os.Stat(n.DataDir); code == "" || !errors.Is(err, fs.ErrNotExist) {
+	files, err := os.ReadDir(n.DataDir)
+	if isNew := errors.Is(err, fs.ErrNotExist) || n.Disk != nil && len(files) == 0; code == "" || !isNew {
 		return nil
+	}
+	if n.Disk != nil {
+		defer n.Disk.Sync()
 	}
 	return errors.Join(os.MkdirAll(n.DataDir, 0o700), os.CopyFS(n.codeDir(), os.DirFS(code)))
 }

@@ -30,20 +30,16 @@ type Volume struct {
 // else goes wrong.
 func NewVolume(t T, path string, size uint64) (*Volume, error) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		return nil, fmt.Errorf("mounting needs root, but this is user %d", os.Geteuid())
+	name, err := newMountPoint(t, path)
+	if err != nil {
+		return nil, err
 	}
-	unmountOrphans(t)
-	if err := os.Mkdir(path, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	name := fmt.Sprintf("wasmatrix-%d-volume%d", os.Getpid(), volumes.Add(1))
 	if err := unix.Mount(name, path, "tmpfs", 0, fmt.Sprintf("mode=0700,size=%d", size)); err != nil {
 		return nil, errors.Join(fmt.Errorf("mount a file system at %s: %w", path, err), os.Remove(path))
 	}
-	v := &Volume{t: t, path: path, size: size}
-	t.Cleanup(v.end)
-	return v, nil
+	// A process that another test has just forked may still have a file of the volume open.
+	t.Cleanup(func() { keepFiles(t, path, func() error { return unix.Unmount(path, unix.MNT_DETACH) }) })
+	return &Volume{t: t, path: path, size: size}, nil
 }
 
 // Path returns the mount point.
@@ -80,27 +76,38 @@ func (v *Volume) resize(size uint64) error {
 	return nil
 }
 
-// end replaces the volume with a copy of its content.
-func (v *Volume) end() {
-	kept := v.path + ".kept"
-	if err := os.Remove(filepath.Join(v.path, "node.sock")); err != nil && !errors.Is(err, fs.ErrNotExist) { // CopyFS rejects it
-		v.t.Errorf("remove the socket: %v", err)
+// newMountPoint creates a directory, and returns a name for the file system that is mounted there.
+func newMountPoint(t T, path string) (string, error) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		return "", fmt.Errorf("mounting needs root, but this is user %d", os.Geteuid())
 	}
-	// A process that another test has just forked may still have a file of the volume open.
-	if err := errors.Join(os.CopyFS(kept, os.DirFS(v.path)), unix.Unmount(v.path, unix.MNT_DETACH), os.Remove(v.path),
-		os.Rename(kept, v.path)); err != nil {
-		v.t.Errorf("replace a volume: %v", err)
+	unmountOrphans(t)
+	if err := os.Mkdir(path, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("wasmatrix-%d-volume%d", os.Getpid(), volumes.Add(1)), nil
+}
+
+// keepFiles replaces a mounted file system with a copy of its content.
+func keepFiles(t T, path string, unmount func() error) {
+	kept := path + ".kept"
+	if err := os.Remove(filepath.Join(path, "node.sock")); err != nil && !errors.Is(err, fs.ErrNotExist) { // CopyFS rejects it
+		t.Errorf("remove the socket: %v", err)
+	}
+	if err := errors.Join(os.CopyFS(kept, os.DirFS(path)), unmount(), os.Remove(path), os.Rename(kept, path)); err != nil {
+		t.Errorf("replace %s with a copy: %v", path, err)
 	}
 }
 
-// unmountOrphans unmounts the volumes of test processes that were killed.
+// unmountOrphans unmounts the volumes and disks of test processes that were killed.
 func unmountOrphans(t T) {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(mounts)) {
-		if words := strings.Fields(line); len(words) > 2 && words[2] == "tmpfs" && orphaned(words[0]) {
+		if words := strings.Fields(line); len(words) > 2 && orphaned(words[0]) {
 			if err := unix.Unmount(words[1], unix.MNT_DETACH); err != nil {
 				t.Logf("%s: %v", words[1], err) // another process may have unmounted it
 			}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+func main() {
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	if err := serve(os.Args[1], os.Args[2], os.Args[3]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func serve(name, path, size string) (err error) {
+	bytes, err := strconv.ParseInt(size, 10, 64)
+	if err != nil {
+		return err
+	}
+	d := &disk{name: name, path: path, size: bytes / pageSize, limit: bytes / pageSize}
+	d.root = d.newFile(syscall.S_IFDIR | 0o700)
+	if err := d.mount(); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.unmount()) }()
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		if err := d.obey(lines.Text()); err != nil {
+			return err
+		}
+		if _, err := os.Stdout.WriteString("\n"); err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}
+
+// disk is a mounted file system.
+type disk struct {
+	name, path string
+	size       int64 // in pages, like limit and used
+
+	mu          sync.Mutex // guards what follows, and all files
+	root        *file
+	limit, used int64
+	fault       fault
+}
+
+// fault holds the results of changes and of syncs. Reads always work, as if from the page cache.
+type fault struct{ change, sync syscall.Errno }
+
+// hangs is the result of a call that waits until the fault ends.
+const hangs = syscall.EINPROGRESS
+
+// faults has the values of rig.DiskFault.
+var faults = map[string]fault{
+	"repair":     {},
+	"hang":       {hangs, hangs},
+	"hang-syncs": {0, hangs},
+	"fail":       {syscall.EIO, syscall.EIO},
+	"fail-syncs": {0, syscall.EIO},
+	"read-only":  {syscall.EROFS, syscall.EROFS},
+}
+
+func (d *disk) mount() error {
+	cached := 24 * time.Hour // all changes pass through the kernel
+	_, err := fs.Mount(d.path, d.root, &fs.Options{
+		EntryTimeout: &cached, AttrTimeout: &cached, NegativeTimeout: &cached,
+		MountOptions: fuse.MountOptions{
+			FsName: d.name, DirectMountStrict: true, DirectMountFlags: syscall.MS_NOATIME, DisableXAttrs: true,
+		},
+	})
+	return err
+}
+
+// unmount also ends the calls that hang.
+func (d *disk) unmount() error { return syscall.Unmount(d.path, syscall.MNT_FORCE|syscall.MNT_DETACH) }
+
+func (d *disk) obey(command string) error {
+	if number, ok := strings.CutPrefix(command, "lose-power "); ok {
+		seed, err := strconv.ParseUint(number, 10, 64)
+		if err != nil {
+			return err
+		}
+		return d.losePower(seed)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch command {
+	case "fill":
+		d.limit = d.used
+	case "free":
+		d.limit = d.size
+	case "sync":
+		d.root.syncAll()
+	default:
+		next, ok := faults[command]
+		if !ok {
+			return fmt.Errorf("unknown command %q", command)
+		}
+		d.fault = next
+	}
+	return nil
+}
+
+// losePower mounts the disk again, because the kernel must forget what it has cached.
+func (d *disk) losePower(seed uint64) error {
+	if err := d.unmount(); err != nil {
+		return err
+	}
+	random := rand.New(rand.NewPCG(seed, 0))
+	d.mu.Lock()
+	d.used, d.fault = 0, fault{}
+	d.root = d.root.afterPowerFailure(func() bool { return seed != 0 && random.IntN(2) == 0 })
+	d.mu.Unlock()
+	return d.mount()
+}
+
+// change calls do with the lock held, unless the fault prevents that.
+func (d *disk) change(ctx context.Context, do func() syscall.Errno) syscall.Errno {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if errno := d.await(ctx, &d.fault.change); errno != 0 {
+		return errno
+	}
+	return do()
+}
+
+// await returns a result of the fault, and releases the lock for as long as the call hangs. The
+// kernel lets no process exit before its calls are answered, so a kill ends the wait.
+func (d *disk) await(ctx context.Context, result *syscall.Errno) syscall.Errno {
+	for *result == hangs {
+		d.mu.Unlock()
+		<-time.After(50 * time.Millisecond)
+		killed := callerWasKilled(ctx)
+		d.mu.Lock()
+		if killed {
+			return syscall.EINTR
+		}
+	}
+	return *result
+}
+
+// callerWasKilled reports whether SIGKILL is pending for the calling thread. The context can't
+// tell: it ends at the first signal of any kind, and Go's scheduler sends many.
+func callerWasKilled(ctx context.Context) bool {
+	caller, _ := fuse.FromContext(ctx)
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", caller.Pid))
+	if err != nil {
+		return true
+	}
+	_, rest, _ := strings.Cut(string(status), "SigPnd:")
+	var pending uint64
+	_, err = fmt.Sscanf(rest, "%x", &pending)
+	return err != nil || pending&(1<<(syscall.SIGKILL-1)) != 0
+}
