@@ -95,6 +95,20 @@ func (k *seatKeeper) openStores(dir string) (s stores, err error) {
 	return s, nil
 }
 
+// hasState reports whether the node has been part of a cluster. It undoes an interrupted founding,
+// which leaves term 1 without an entry. Nothing else does, because the first election is in term 2.
+func (s stores) hasState() (bool, error) {
+	termless := raft.NewInmemStore()
+	if entries, err := raft.HasExistingState(s.bolt, termless, s.snapshots); entries || err != nil {
+		return entries, err
+	}
+	key := []byte("CurrentTerm")
+	if term, err := s.bolt.GetUint64(key); err == nil && term == 1 {
+		return false, s.bolt.SetUint64(key, 0)
+	}
+	return raft.HasExistingState(s.bolt, s.bolt, s.snapshots)
+}
+
 // openSeat opens the log and starts Raft.
 func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 	dir := q.dir(k.cfg.DataDir)
@@ -102,7 +116,7 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 	if err != nil {
 		return nil, err
 	}
-	has, err := raft.HasExistingState(opened.bolt, opened.bolt, opened.snapshots)
+	has, err := opened.hasState()
 	snapshots := datedSnapshots{opened.snapshots, k.metrics}
 	if err = errors.Join(err, snapshots.look()); err != nil {
 		return nil, errors.Join(fmt.Errorf("read the log: %w", err), opened.bolt.Close())

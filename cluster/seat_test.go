@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
+	"path/filepath"
 	"testing"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -63,4 +66,19 @@ func TestVoterSurvivesRaftRequestsThatDoNotDecode(t *testing.T) {
 	waitLeads(t, n)
 	n.kill()
 	waitLeads(t, start(t, again(t, n.cfg)))
+}
+
+// Raft stores the first term, and then the first entry. A node that died in between took the term
+// for a cluster, and waited for its leader forever.
+func TestInterruptedFoundingIsRepeated(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, "n1")
+	store, err := raftlink.Open(raftboltdb.Options{Path: filepath.Join(cfg.DataDir, logFile)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(store.SetUint64([]byte("CurrentTerm"), 1), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	waitLeads(t, start(t, cfg))
 }

@@ -199,7 +199,7 @@ func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) erro
 		} else if err = os.Rename(path, aside); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err = errors.Join(err, atomicfile.SyncPath(filepath.Dir(path))); err != nil {
+		if err = errors.Join(err, atomicfile.SyncPath(g.cfg.AsideDir), atomicfile.SyncPath(filepath.Dir(path))); err != nil {
 			return fmt.Errorf("set a damaged copy aside: %w", err)
 		}
 	}

@@ -44,7 +44,13 @@ func Open(options raftboltdb.Options) (*Bolt, error) {
 }
 
 func open(options raftboltdb.Options) (*Bolt, error) {
-	found, err := survey(options.Path)
+	var found contents
+	info, err := os.Stat(options.Path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		err = create(options.Path)
+	} else {
+		found, err = survey(options.Path)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +73,23 @@ func open(options raftboltdb.Options) (*Bolt, error) {
 	return b, nil
 }
 
+// create writes a file without entries under another name first. bbolt would write it in place, and
+// what a power failure leaves of that looks like a damaged log.
+func create(path string) error {
+	temporary := path + unfinished
+	if err := atomicfile.Remove(temporary); err != nil {
+		return err
+	}
+	store, err := raftboltdb.New(raftboltdb.Options{Path: temporary, BoltOptions: boltOptions(new(*os.File)), NoSync: true})
+	if err == nil {
+		err = errors.Join(atomicfile.SyncPath(temporary), store.Close())
+	}
+	if err != nil {
+		return errors.Join(err, atomicfile.Remove(temporary))
+	}
+	return os.Rename(temporary, path) // open syncs the name
+}
+
 // boltOptions returns options with which bbolt shares the file that it opens.
 func boltOptions(file **os.File) *bbolt.Options {
 	return &bbolt.Options{
@@ -87,9 +110,6 @@ type contents struct {
 
 // survey checks all pages and values of a file, before bbolt may rely on them.
 func survey(path string) (found contents, err error) {
-	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return found, nil
-	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 var termKey, voteKey = []byte("CurrentTerm"), []byte("LastVoteCand")
@@ -181,4 +182,19 @@ func TestFileInUseIsNotDamaged(t *testing.T) {
 	if _, err := Open(raftboltdb.Options{Path: path}); err == nil || damage.Is(err) || !strings.Contains(err.Error(), "in use") {
 		t.Error(err)
 	}
+}
+
+// A power failure during the first start left a file of zeros, which every later start refused.
+func TestPowerFailureLeavesNoHalfOfANewFile(t *testing.T) {
+	disk, left := disktest.New(t, t.TempDir()), t.TempDir()
+	disktest.Intercept(t, left, func(*os.File) error { return nil })
+	disk.BeforeSync(func(string) error {
+		disk.BeforeSync(nil) // the disk doesn't see the syncs of bbolt's later commits
+		for seed := range uint64(40) {
+			disk.AfterPowerFailure(left, seed)
+			must(t, openBolt(t, filepath.Join(left, "raft.db")).Close())
+		}
+		return nil
+	})
+	openBolt(t, filepath.Join(disk.Dir, "raft.db"))
 }

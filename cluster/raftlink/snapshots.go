@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // unfinished ends the name of a snapshot that is being written or deleted.
@@ -42,6 +43,9 @@ func OpenSnapshots(dir string, keep int, logger hclog.Logger) (*Snapshots, error
 	// Raft would delete old snapshots file by file, and a crash meanwhile would look like damage.
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, math.MaxInt, logger)
 	if err != nil {
+		return nil, err
+	}
+	if err := atomicfile.SyncPath(dir); err != nil { // Raft creates its directory without a sync
 		return nil, err
 	}
 	s := &Snapshots{store: store, dir: filepath.Join(dir, "snapshots"), keep: max(keep, 1)}
@@ -190,6 +194,10 @@ func (s *sink) Close() error {
 	}
 	s.ended = true
 	one := snapshotIn(filepath.Join(s.store.dir, s.ID()))
+	// Raft syncs the files and the new name of their directory, but not the names of the files.
+	if err := atomicfile.SyncPath(one.dir + unfinished); err != nil {
+		return errors.Join(err, s.SnapshotSink.Cancel(), s.store.removeUnfinished(s.ID()))
+	}
 	err := s.SnapshotSink.Close()
 	if err == nil {
 		err = one.load()

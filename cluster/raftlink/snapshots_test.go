@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 func openSnapshots(t *testing.T, dir string) *Snapshots {
@@ -194,4 +196,25 @@ func TestSnapshotSurvivesAnotherOfTheSameName(t *testing.T) {
 		}
 		wantSnapshots(t, dir, s, 7)
 	})
+}
+
+// Raft creates the directory snapshots without a sync. A power failure then lost all keys on all
+// hosts, because their log begins after a snapshot.
+func TestSnapshotSurvivesAPowerFailure(t *testing.T) {
+	disk, left := disktest.New(t, t.TempDir()), t.TempDir()
+	sink := beginSnapshot(t, openSnapshots(t, disk.Dir), 7)
+	dir := filepath.Join(disk.Dir, "snapshots", sink.ID())
+	// Our first sync after Raft's rename is that of the checksum. The disk doesn't see Raft's syncs.
+	disk.BeforeSync(func(path string) error {
+		if filepath.Dir(path) == dir {
+			disk.BeforeSync(nil)
+			for _, name := range []string{stateFile, metaFile, ".."} {
+				must(t, atomicfile.SyncPath(filepath.Join(dir, name)))
+			}
+			disk.AfterPowerFailure(left, 0)
+		}
+		return nil
+	})
+	must(t, sink.Close())
+	wantSnapshots(t, left, openSnapshots(t, left), 7)
 }
