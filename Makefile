@@ -55,12 +55,12 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos availability soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-build engine check lint-go test setup setup-and-compile sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
+build engine check lint-go test setup setup-and-compile availability sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
 
 $(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
@@ -288,7 +288,7 @@ test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	@code=0; \
 	$(TESTS_E2E) -skip $(call beginning,$(ALONE) $(LONG)) ./e2e || code=1; \
 	$(TESTS_E2E) $(call select,$(call untested,$(call files-in,./e2e/rig ./e2e/stories))) || code=1; \
-	$(TESTS_E2E) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|site|stories)$$|/e2e/sim') && exit $$code
+	$(TESTS_E2E) $$(go list ./e2e/... | grep -vE '/(e2e|availability|chaos|pages|rig|site|stories)$$|/e2e/sim') && exit $$code
 
 test-slow: ## run the next two targets
 	$(MAKE) -j1 -k test-long test-alone
@@ -304,6 +304,7 @@ test-long: setup ## run the end-to-end tests that wait for minutes
 test-alone: setup ## run the end-to-end tests that need a quiet machine, and a few storms; RACE=1 as above
 	@code=0; \
 	$(TESTS_E2E) -run $(call beginning,$(ALONE)) ./e2e || code=1; \
+	$(TESTS_E2E) ./e2e/availability || code=1; \
 	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos && exit $$code
 
 test-stock: setup ## test the sandbox with the compiler that `go install` uses
@@ -351,6 +352,10 @@ test-wazero: ## run wazero's own tests with our patches
 
 chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances and transactions
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
+	$(if $(CHAOS_FLAGS)$(filter-out 0,$(CHAOS_SEED)),,$(MAKE) availability)
+
+availability: ## check that apps answer while a fault lasts, for each fault and role; ROWS=disk/app-host selects some
+	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 2 -v -run 'Lasts/$(ROWS)' ./e2e/availability
 
 soak: setup ## run a month's work on three small hosts in 30 minutes
 	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run Month ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)

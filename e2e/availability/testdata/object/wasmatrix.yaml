@@ -1,0 +1,6 @@
+app: object
+components:
+  web:
+    module: index.js
+    http: /object
+    objects: {ITEMS: Items}
