@@ -54,6 +54,9 @@ func (g *gossip) tellIf(necessary func(told *pb.GossipMeta) bool) error {
 // starts, and for tellIf.
 func (g *gossip) NodeMeta(limit int) []byte {
 	g.published = g.meta()
+	for len(g.published.GetBrokenLinks()) > 0 && proto.Size(g.published) > limit {
+		g.published.BrokenLinks = g.published.GetBrokenLinks()[1:]
+	}
 	for len(g.published.GetHostAddrs()) > 0 && proto.Size(g.published) > limit {
 		g.published.HostAddrs = g.published.GetHostAddrs()[:len(g.published.GetHostAddrs())-1]
 	}
@@ -88,7 +91,8 @@ func (g *gossip) meta() *pb.GossipMeta {
 		NatsPort: uint32(g.cfg.NATSPort), NatsRoutePort: uint32(g.cfg.NATSRoutePort),
 		Voter: voter, LeaderId: leader.NodeID, LeaderTerm: leader.Term,
 		BootstrapExpect: uint32(g.cfg.BootstrapExpect), Unfounded: id == "", Leaving: g.leaving,
-		AgentOnly: !g.cfg.Identity.MayVote(), DiskFails: g.seats.diskFails.Load(), Stopping: g.stopping.Load(),
+		AgentOnly: !g.cfg.Identity.MayVote(), DiskFails: g.seats.disk.Bad(), Stopping: g.stopping.Load(),
+		BrokenLinks: g.brokenLinks(),
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -61,9 +63,13 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 		return nil, err
 	}
 	c := &Cluster{changes: changes, id: id, roster: newRoster(cfg, changes, id)}
+	disk := diskwatch.New(diskwatch.Config{
+		Path: filepath.Join(cfg.DataDir, "disk-probe"), Limit: cfg.timing().DiskHang, Log: cfg.Log,
+		Alone: func() bool { return c.roster.size() <= 1 }, Changed: func() { wake.Up(news) },
+	})
 	c.seats = &seatKeeper{
 		cfg: cfg, fsm: fsm, openStream: openStream, guard: guard, peers: peers, metrics: metrics,
-		changes: changes, news: news, id: id, roster: c.roster,
+		changes: changes, news: news, disk: disk, id: id, roster: c.roster,
 	}
 	c.overview = &overview{cfg: cfg, fsm: fsm, roster: c.roster, seats: c.seats}
 	c.admission = &admission{cfg: cfg, peers: peers, id: id, roster: c.roster}
@@ -118,6 +124,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g.Go(func() error { return c.claims.run(ctx) })
 	g.Go(func() error { return c.seats.followQuorum(ctx) })
 	g.Go(func() error { return c.seats.replaceUnfit(ctx) })
+	g.Go(func() error { return c.seats.disk.Run(ctx) })
 	return g.Wait()
 }
 
@@ -135,6 +142,9 @@ func (c *Cluster) Answer(ctx context.Context) error {
 	c.gossip.list.NumMembers()
 	return nil
 }
+
+// Disk returns the state of this node's disk.
+func (c *Cluster) Disk() *diskwatch.Watch { return c.seats.disk }
 
 // ClusterID returns the cluster's id, or "" until this node knows it.
 func (c *Cluster) ClusterID() string { return c.id.get() }

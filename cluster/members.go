@@ -32,8 +32,22 @@ type Member struct {
 	ClaimsVote bool
 	// AgentOnly marks a node that can't become a voter.
 	AgentOnly bool
-	Version   string
-	Self      bool
+	// BadDisk marks a node whose disk hangs or fails: see package diskwatch.
+	BadDisk bool
+	Version string
+	Self    bool
+}
+
+// MostVotersWork reports whether a majority of the voters is alive and has good disks. Only then
+// can the cluster do without a node whose disk is bad.
+func MostVotersWork(members []Member, voters []string) bool {
+	working := 0
+	for _, m := range members {
+		if m.State == stateAlive && !m.BadDisk && contains(voters, m.NodeID) {
+			working++
+		}
+	}
+	return 2*working > len(voters)
 }
 
 // member is what this node remembers about another one, even after gossip has forgotten it. It is

@@ -75,7 +75,7 @@ func (k *voterKeeper) measure() {
 		if left := m.meta.GetLeaving(); !m.AgentOnly {
 			seen[id] = sighting{
 				Voter: contains(voters, id), Left: left, Size: k.cfg.Size(id),
-				Alive: m.Self || m.State == stateAlive && !left && !m.meta.GetDiskFails(),
+				Alive: m.Self || m.State == stateAlive && !left && !m.BadDisk,
 			}
 		}
 	}
@@ -179,7 +179,7 @@ func (c *Cluster) EndWait(ctx context.Context) (replaced bool, _ error) {
 
 // isMissing reports whether another node takes no part in Raft, or is leaving.
 func (k *voterKeeper) isMissing(nodeID string) bool {
-	return nodeID != k.cfg.NodeID && (!contains(k.overview.heirs(), nodeID) || k.roster.get(nodeID).meta.GetDiskFails())
+	return nodeID != k.cfg.NodeID && (!contains(k.overview.heirs(), nodeID) || k.roster.get(nodeID).BadDisk)
 }
 
 // hasSpare reports whether a node without a vote could take one.

@@ -14,7 +14,8 @@ import (
 
 // peerFile stores the gossip addresses of known nodes across restarts.
 type peerFile struct {
-	path string
+	path    string
+	writing sync.Mutex // held during an update; gossip reads the peers, and must not wait for the disk
 
 	mu    sync.Mutex        // guards peers
 	peers map[string]string // node id → gossip address
@@ -54,14 +55,14 @@ func (p *peerFile) has(nodeID string) bool {
 
 // update adds nodes, removes those that left, and writes the file if anything changed.
 func (p *peerFile) update(now map[string]string, left []string) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	next := maps.Clone(p.peers)
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	next := p.addresses()
 	maps.Copy(next, now)
 	for _, id := range left {
 		delete(next, id)
 	}
-	if maps.Equal(next, p.peers) {
+	if maps.Equal(next, p.addresses()) {
 		return nil
 	}
 	raw, err := json.MarshalIndent(next, "", "  ")
@@ -71,6 +72,8 @@ func (p *peerFile) update(now map[string]string, left []string) error {
 	if err := atomicfile.Write(p.path, raw); err != nil {
 		return err
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.peers = next
 	return nil
 }

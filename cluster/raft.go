@@ -66,12 +66,12 @@ func (k *seatKeeper) raftLog() raftlink.LineLog {
 // between the two reads, an old leader could be announced as the leader of the new term. Raft
 // clears the leader before it enters a later term.
 func (k *seatKeeper) raftLeader() (id string, term uint64) {
-	r := k.raft()
+	s := k.current()
 	for {
-		before := r.CurrentTerm()
-		_, leader := r.LeaderWithID()
-		if term = r.CurrentTerm(); term == before {
-			return string(leader), term
+		before := s.raft.CurrentTerm()
+		leader := s.copy.Leader()
+		if term = s.raft.CurrentTerm(); term == before {
+			return leader, term
 		}
 	}
 }
@@ -132,6 +132,9 @@ func (k *seatKeeper) barrier(ctx context.Context) error {
 
 // Term returns this node's Raft term. The node has voted in no later one.
 func (c *Cluster) Term() uint64 { return c.seats.raft().CurrentTerm() }
+
+// ConfiguredAt returns a time at which this node already had its newest list of voters.
+func (c *Cluster) ConfiguredAt() time.Time { return c.seats.current().copy.ConfiguredAt() }
 
 // VerifyLeader asks a majority of the voters whether this node still leads.
 func (c *Cluster) VerifyLeader(ctx context.Context) error {

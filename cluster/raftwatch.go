@@ -55,7 +55,7 @@ func (w *raftWatch) follow(ctx context.Context, ticking time.Time) error {
 			watched = now
 		}
 		w.keepPace()
-		now := fmt.Sprint(w.overview.leadership(), w.seats.configuredVoters(), w.seats.standbys())
+		now := fmt.Sprint(w.overview.leadership(), w.seats.configuredVoters(), w.seats.standbys(), w.gossip.brokenLinks())
 		if now != before {
 			before = now
 			w.announce()

@@ -86,7 +86,7 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 		Member: Member{
 			NodeID: n.Name, Name: meta.GetName(), State: state, Voter: meta.GetVoter(), Version: meta.GetVersion(),
 			GossipAddr: n.Address(), RPCAddr: at(meta.GetRpcPort()), HTTPAddr: at(meta.GetHttpPort()),
-			AgentOnly: meta.GetAgentOnly(), Self: n.Name == r.cfg.NodeID,
+			AgentOnly: meta.GetAgentOnly(), BadDisk: meta.GetDiskFails(), Self: n.Name == r.cfg.NodeID,
 		},
 		meta:  meta,
 		since: time.Now(),

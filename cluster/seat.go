@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
@@ -47,12 +48,12 @@ type seatKeeper struct {
 	peers      *peerFile
 	metrics    *metrics
 	changes    *changes
-	news       chan struct{} // raised when the seat or diskFails has changed
+	news       chan struct{} // raised when the seat has changed, or was cut off
+	disk       *diskwatch.Watch
 	id         *idKeeper
 	roster     *roster
 
-	seat      atomic.Pointer[seat] // set by open
-	diskFails atomic.Bool          // Raft can't write, so its connections are cut
+	seat atomic.Pointer[seat] // set by open
 
 	switching sync.Mutex // held while the seat changes; guards closed
 	closed    bool
@@ -122,7 +123,6 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 		return nil, errors.Join(fmt.Errorf("read the log: %w", err), opened.bolt.Close())
 	}
 	s, stream, founding := &seat{stores: opened, quorum: q}, k.openStream(), raftlink.Founding(q)
-	k.diskFails.Store(false)
 	s.copy, err = k.guard.Start(raftcopy.Parts{
 		Founding: founding, Dir: dir, Timing: k.cfg.timing().Timing, Config: k.raftConfig(), Log: k.cfg.Log.With("component", "raft"),
 		Store: s.bolt, Snapshots: snapshots, State: k.fsm, Read: s.read,
@@ -149,13 +149,12 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 	return s, nil
 }
 
-// cut records that Raft's connections were cut, because the disk hangs or fails, or restored. The
-// leader replaces a voter that announces this.
+// cut records that Raft's connections were cut, because the disk hangs or fails, or restored.
 func (k *seatKeeper) cut(cut bool) {
 	if cut {
 		k.metrics.hangs.Inc()
 	}
-	k.diskFails.Store(cut)
+	k.disk.Report(raftcopy.Metadata, cut)
 	wake.Up(k.news)
 }
 

@@ -53,6 +53,9 @@ func (u *udpWatch) heard(line string) {
 	// One probe may log both lines, and an announcement sends many pings at once.
 	if was := u.nodes[id]; time.Since(was.last) >= 2*u.cfg.timing().probeInterval {
 		u.nodes[id] = unanswered{pings: was.pings + 1, last: time.Now()}
+		if was.pings < udpPings {
+			u.links.Suspect(id)
+		}
 	}
 }
 
@@ -76,9 +79,6 @@ func (u *udpWatch) silent() []string {
 	slices.Sort(ids)
 	return ids[:min(len(ids), maxUDPSilent)]
 }
-
-// Links returns the watch that hears the answers to pings.
-func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
 
 // AckPayload returns what this node adds to its answer to a ping.
 func (u *udpWatch) AckPayload() []byte { return u.links.Answer() }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -50,7 +51,7 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 		return now.GetEpoch() == req.GetNodeEpoch()
 	}) {
 		return nil, rpc.Errorf(rpc.NoLeader,
-			"node %s has not reported its instances to the new leader yet; try again", node.GetName())
+			"node %s has not reported its instances to the new leader yet, or they are being moved; try again", node.GetName())
 	}
 	// Check this after the lease was recorded and before answering. Any later leader is then
 	// elected after this point, and waits for leases from then on.
@@ -66,22 +67,29 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 
 // leases holds the leases that this leader has granted, and tells when they are over.
 type leases struct {
-	term     *term
-	nodes    *directory
-	fsm      *raftfsm.FSM
-	plans    *ledger.Term
-	recovery *recovery
-	orders   *orders
-	holding  singleflight.Group // by instance id
+	term      *term
+	nodes     *directory
+	fsm       *raftfsm.FSM
+	plans     *ledger.Term
+	recovery  *recovery
+	orders    *orders
+	reporters *reporters
+	holding   singleflight.Group // by instance id
 
-	mu      sync.Mutex          // guards granted
-	granted map[grant]time.Time // when this leader last granted each lease
+	mu       sync.Mutex          // guards the fields below
+	granted  map[grant]time.Time // when this leader last granted each lease
+	withheld map[string]int      // by node id: how many callers wait for the end of its lease
+	earlier  time.Duration       // how long before this term the last lease of an earlier leader began, at least
 }
 
 // judgeWaiting decides about the instances that wait on a node for permission to run.
 func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
 		Hold: ls.hold,
+		Unreliable: func(nodeID string) bool {
+			m, _ := ls.nodes.member(nodeID)
+			return ls.unreliable(m)
+		},
 		Outdating: func(i *pb.Instance) *pb.Step {
 			return release.Outdating(release.History(ls.fsm.Releases(fact.AppOf(i.GetSpec().GetName()))).Active(), i)
 		},
@@ -97,12 +105,68 @@ func (ls *leases) hold(i *pb.Instance) {
 		ctx, cancel := context.WithTimeout(ls.term.ctx, requestsWithin)
 		defer cancel()
 		sent := time.Now()
-		err := ls.orders.orderHold(ctx, i)
+		err := ls.interrupt(ctx, i)
 		if err == nil {
 			ls.plans.Held(i, sent)
 		}
 		return nil, err
 	})
+}
+
+// unreliable reports whether another node is alive, but may never carry out an order.
+func (ls *leases) unreliable(m cluster.Member) bool {
+	return reachable(m) && m.NodeID != ls.nodes.selfID && (m.BadDisk || !ls.reporters.reporting(m.NodeID))
+}
+
+// interrupt returns nil once an instance doesn't run, and needs permission to run again.
+//
+// An unreliable node gets no lease until it confirms that, or its last lease has expired. An expiry
+// doesn't stop an instance that has yet to start, or a command that has taken its volume.
+func (ls *leases) interrupt(ctx context.Context, i *pb.Instance) error {
+	m, _ := ls.nodes.member(i.GetNodeId())
+	if !ls.unreliable(m) || i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING || fact.PausesProcess(i.GetSpec()) {
+		return ls.orders.orderHold(ctx, i)
+	}
+	ls.withhold(m.NodeID, 1)
+	defer ls.withhold(m.NodeID, -1)
+	sent := time.Now()
+	leased, cancel := context.WithDeadline(ctx, ls.endOn(m.NodeID))
+	defer cancel()
+	if err := ls.orders.orderHold(leased, i); err != nil {
+		<-leased.Done()
+		if time.Now().Before(ls.endOn(m.NodeID)) {
+			return err
+		}
+	}
+	ls.plans.Held(i, sent)
+	return nil
+}
+
+func (ls *leases) withhold(nodeID string, callers int) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.withheld[nodeID] += callers
+}
+
+// endOn returns when the last lease of a node has expired.
+func (ls *leases) endOn(nodeID string) time.Time {
+	return ls.endsBy(func(to grant) bool { return to.nodeID == nodeID })
+}
+
+// dateEarlier asks the voters when they last confirmed an earlier term. Each lease of an earlier
+// leader began before a majority did so. Without their answers, these leases count from the election.
+//
+// Two majorities share a voter only if the voters have hardly changed. So leases also count from
+// the last change.
+func (ls *leases) dateEarlier(configuredAt func() time.Time) {
+	confirmed, ok := ls.term.earlierConfirmedAt(ls.term.ctx)
+	if !ok {
+		return
+	}
+	before := min(ls.term.began.Sub(confirmed), ls.term.began.Sub(configuredAt()))
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.earlier = max(0, before)
 }
 
 // grant identifies the holder of a lease: a node during one of its epochs.
@@ -119,6 +183,9 @@ func (ls *leases) grant(to grant, may func() bool) bool {
 	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	if ls.withheld[to.nodeID] > 0 {
+		return false
+	}
 	ls.granted[to] = time.Now()
 	return may()
 }
@@ -128,7 +195,7 @@ func (ls *leases) grant(to grant, may func() bool) bool {
 func (ls *leases) endsBy(over func(grant) bool) time.Time {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	last := ls.term.began
+	last := ls.term.began.Add(-ls.earlier)
 	if at := ls.lastGrantLocked(over); at.After(last) {
 		last = at
 	}
@@ -154,7 +221,7 @@ func (ls *leases) over(to grant) bool {
 // allHeard reports whether this leader knows of every instance that runs under a lease: either each
 // node has reported, or the leases of earlier leaders have expired.
 func (ls *leases) allHeard() bool {
-	return time.Since(ls.term.began) > contactFor+contactMargin || len(ls.recovery.silentNodes()) == 0
+	return time.Now().After(ls.endsBy(func(grant) bool { return false })) || len(ls.recovery.silentNodes()) == 0
 }
 
 // waitEnded delays the first start or move of an instance that must not run twice. An earlier

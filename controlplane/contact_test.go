@@ -1,11 +1,15 @@
 package controlplane
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // TestNothingRunsTwiceWhateverHappensToTheLeader simulates a node that renews its lease and runs an
@@ -54,4 +58,66 @@ func TestNothingRunsTwiceWhateverHappensToTheLeader(t *testing.T) {
 			}
 		})
 	})
+}
+
+// The agent of n1 can't be called, like one whose guest is stuck in a write.
+func TestUnconfirmedInterruptionWaitsForTheLeaseAndPreventsItsRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l, _ := leads(t)
+		renews := func() bool { return l.leases.grant(grant{nodeID: "n1"}, func() bool { return true }) }
+		time.Sleep(time.Minute)
+		renews()
+		granted := time.Now()
+		time.AfterFunc(time.Second, func() {
+			if renews() {
+				t.Error("the lease was renewed")
+			}
+		})
+		i := &pb.Instance{NodeId: "n1", Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING}
+		impatient, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if l.leases.interrupt(impatient, i) == nil {
+			t.Error("the instance counts as interrupted during its lease")
+		}
+		if err := l.leases.interrupt(t.Context(), i); err != nil || time.Since(granted) != contactFor+contactMargin {
+			t.Errorf("%s after the grant: %v", time.Since(granted), err)
+		}
+		i.Status = pb.InstanceStatus_INSTANCE_STATUS_STARTING
+		if l.leases.interrupt(t.Context(), i) == nil {
+			t.Error("an instance that may start under the next lease counts as interrupted")
+		}
+		if !renews() {
+			t.Error("the node gets no lease afterwards")
+		}
+	})
+}
+
+func TestEarlierLeasesCountFromTheLastMomentAtWhichOneMayHaveBegun(t *testing.T) {
+	// The times are seconds since the start of the process. The election is at second 60.
+	for name, c := range map[string]struct {
+		voters                      []string
+		confirmed, configured, want time.Duration
+	}{
+		"the last confirmation":  {[]string{"me"}, 58, 0, 58},
+		"a change of the voters": {[]string{"me"}, 58, 59, 59},
+		"no majority answers":    {[]string{"me", "n1", "n2"}, 58, 0, 60},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _, members := leads(t)
+			started, term := time.Now(), new(atomic.Uint64)
+			surroundingsOf(s).Cluster = votingCluster{members, c.voters, term, false}
+			term.Store(1)
+			time.Sleep(c.confirmed * time.Second)
+			if _, err := s.CheckTerm(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute - time.Since(started))
+			term.Store(2)
+			l := s.newLead(t.Context(), 2, time.Now())
+			l.leases.dateEarlier(func() time.Time { return started.Add(c.configured * time.Second) })
+			if got := l.leases.endOn("n1").Sub(started) - contactFor - contactMargin; got != c.want*time.Second {
+				t.Errorf("%s: leases count from %s", name, got)
+			}
+		})
+	}
 }

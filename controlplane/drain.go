@@ -62,10 +62,11 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 		return nil, err
 	}
 	defer l.balancer.endDrain()
-	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID)), nil
+	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID), "drain"), nil
 }
 
-func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance) *pb.DrainNodeResponse {
+// moveAll moves instances to any nodes except the given ones.
+func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason string, except ...string) *pb.DrainNodeResponse {
 	var (
 		mu   sync.Mutex // guards resp
 		resp = &pb.DrainNodeResponse{}
@@ -79,7 +80,7 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance) *pb.Drai
 		g.Go(func() error {
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
-			moved, err := mv.move(ctx, i, "drain", mv.placer.choose(i))
+			moved, err := mv.move(ctx, i, reason, mv.placer.choose(i, except...))
 			rpc.EndSpan(span, err)
 			mu.Lock()
 			defer mu.Unlock()
@@ -135,7 +136,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose
 		if fact.TakesOver(i.GetSpec()) {
 			mv.compileOn(ctx, reserved.GetNodeId(), i)
 		}
-		if err := mv.orders.orderHold(ctx, i); err != nil {
+		if err := mv.leases.interrupt(ctx, i); err != nil {
 			mv.plans.Refused(call, &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.CodeOf(err)),
 				Message: "it could not be stopped on its present node first: " + rpc.FromError(err).Message})
 			return nil, err

@@ -92,6 +92,8 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.mover.relocate)
 	g.Go(l.mover.followVoters)
 	g.Go(l.balancer.keepReturning)
+	g.Go(l.balancer.keepEvacuating)
+	g.Go(func() { l.leases.dateEarlier(s.cfg.ConfiguredAt) })
 	g.Go(l.modules.maintainModules)
 	g.Go(l.starter.giveUpUnanswered)
 	g.Go(l.rollouts.noteCompleted)

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"time"
 
@@ -10,11 +11,17 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// linksAndClocks names the links that lose large packets, and the clocks that are off.
+// linksAndClocks names the links that are broken or lose large packets, and the clocks that are off.
 func linksAndClocks(members []*pb.Member, find func(alive []string) linkwatch.Findings) (all problem.List) {
 	alive := aliveByID(members)
 	ids := slices.Sorted(maps.Keys(alive))
 	found := find(ids)
+	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Broken[m.GetNodeId()] }) {
+		_, port, _ := net.SplitHostPort(l.node.GetRpcAddr())
+		all.Add(problem.Critical, problem.Link, l.node.GetName()+" broken", "/nodes",
+			"the link between %s and %s is broken, although the nodes are alive: "+
+				"check the routes of their hosts, and allow TCP port %s in the firewalls", l.node.GetName(), l.others, port)
+	}
 	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Unreached[m.GetNodeId()] }) {
 		all.Add(problem.Critical, problem.Link, l.node.GetName(), "/nodes",
 			"large packets are lost between %s and %s, so calls and replication hang: "+

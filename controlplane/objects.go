@@ -89,6 +89,9 @@ func (mv *mover) deploying() func(name string) bool {
 // moveToVoter moves one instance, if a host lacks one.
 func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 	for _, host := range hosts {
+		if m, _ := mv.nodes.member(host); m.BadDisk {
+			continue
+		}
 		i := placement.Spare(named, hosts, host)
 		if n, ok := mv.fsm.Node(host); i == nil || !ok || !mv.nodes.orderable(host) || !mv.recovery.hasAnswered(host) ||
 			mv.nodes.isDraining(n) || gone(n) {

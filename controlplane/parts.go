@@ -41,7 +41,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	nodes, log := s.directory, s.cfg.Log
 	t := &term{
 		nodes: nodes, cluster: s.cluster, fsm: s.fsm, peers: s.peers, log: log, ctx: ctx, began: began, plans: s.ledger.Lead(),
-		fence: &pb.Fence{Term: number, LeaderId: s.cfg.NodeID, LeaderAddr: s.cfg.RPCAddr},
+		fence: &pb.Fence{Term: number, LeaderId: s.cfg.NodeID, LeaderAddr: s.cfg.RPCAddr}, checks: s.checks,
 	}
 	l := &lead{term: t}
 	l.orders = &orders{term: t, nodes: nodes, local: s.local, ledger: s.ledger, plans: t.plans}
@@ -57,7 +57,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	l.members = &memberWatch{term: t, cluster: s.cluster, fsm: s.fsm, local: s.local, log: log, seen: map[string]string{}}
 	l.leases = &leases{
 		term: t, nodes: nodes, fsm: s.fsm, plans: t.plans,
-		recovery: l.recovery, orders: l.orders, granted: map[grant]time.Time{},
+		recovery: l.recovery, orders: l.orders, reporters: s.reporters, granted: map[grant]time.Time{}, withheld: map[string]int{},
 	}
 	l.placer = &placer{
 		nodes: nodes, cluster: s.cluster, fsm: s.fsm, board: s.board, metrics: s.metrics, usages: s.usages,

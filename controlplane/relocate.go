@@ -91,6 +91,7 @@ func (mv *mover) relocate() {
 	defer func() { _ = g.Wait() }() // they return no errors: failures are retried
 	for {
 		waiting, changed := mv.ledger.Waiting()
+		leased := time.Until(mv.leases.endsBy(mv.leases.over))
 		for _, i := range waiting {
 			if mv.term.ctx.Err() != nil {
 				return
@@ -99,7 +100,11 @@ func (mv *mover) relocate() {
 		}
 		var again <-chan time.Time
 		if len(waiting) > 0 {
-			changed, again = nil, time.After(relocateAgain)
+			pause := relocateAgain
+			if leased > 0 {
+				pause = min(pause, leased)
+			}
+			changed, again = nil, time.After(pause)
 		}
 		select {
 		case <-changed:

@@ -78,6 +78,9 @@ type Config struct {
 	AdaptClone func(ctx context.Context, data pb.DataServiceClient, r *pb.Restore, providerID, database string) error
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
+	// ConfiguredAt returns a time at which this node already had its newest list of voters. Default:
+	// the present.
+	ConfiguredAt func() time.Time
 	// DataLeader returns the leader of the keys or the databases, or "". Default: always "".
 	DataLeader func(capability.Group) (nodeID string)
 	// SpareNodes returns the live nodes whose loss would end no quorum. Default: none.
@@ -97,6 +100,9 @@ func (c Config) withDefaults() Config {
 	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
 	if c.ObjectHosts == nil {
 		c.ObjectHosts = func() []string { return nil }
+	}
+	if c.ConfiguredAt == nil {
+		c.ConfiguredAt = time.Now
 	}
 	if c.DataLeader == nil {
 		c.DataLeader = func(capability.Group) string { return "" }
@@ -171,6 +177,7 @@ type Server struct {
 	ledger    *ledger.Ledger
 	events    *EventLog
 	reporters *reporters
+	checks    *termChecks
 	board     *board
 	usages    *usages
 	metrics   *metrics
@@ -196,6 +203,7 @@ func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalA
 	s := &Server{
 		directory: &directory{cfg.NodeID, cfg.NodeName, c, fsm, peers}, cfg: cfg.withDefaults(), local: local, started: time.Now(),
 		ledger: ledger.New(cfg.NodeID), events: NewEventLog(), reporters: &reporters{}, board: newBoard(), usages: newUsages(),
+		checks:  newTermChecks(),
 		metrics: newMetrics(), updating: make(chan struct{}, 1),
 	}
 	s.usage = &usageReader{nodes: s.directory, reporters: s.reporters, usages: s.usages, log: s.cfg.Log}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -22,6 +23,7 @@ type term struct {
 	cluster Cluster
 	fsm     *raftfsm.FSM
 	peers   *rpc.Peers
+	checks  *termChecks
 	log     *slog.Logger
 
 	ctx   context.Context // ends with the leadership
@@ -69,17 +71,36 @@ func (t *term) waitStarted(ctx context.Context, id string) error {
 // before the call and read only now, which may be long ago if the process was frozen. It is the
 // fallback during an upgrade, when too few voters support CheckTerm.
 func (t *term) inItsTerm(ctx context.Context) bool {
+	confirmed, older, majority := t.askVoters(ctx)
+	return len(confirmed) >= majority || len(confirmed)+older >= majority && t.cluster.VerifyLeader(ctx) == nil
+}
+
+// earlierConfirmedAt returns a time after which a majority of the voters has confirmed no earlier
+// term. It reports false if too few voters can tell.
+func (t *term) earlierConfirmedAt(ctx context.Context) (last time.Time, ok bool) {
+	confirmed, _, majority := t.askVoters(ctx)
+	for _, resp := range confirmed {
+		if at := time.Now().Add(-resp.GetSinceEarlierTerm().AsDuration()); at.After(last) {
+			last = at
+		}
+	}
+	return last, len(confirmed) >= majority
+}
+
+// askVoters returns the answers of the voters that are in this term, as soon as they are a majority.
+// older counts the voters whose version lacks the call.
+func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse, older, majority int) {
 	asking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	voters := t.cluster.Voters()
+	majority = len(voters)/2 + 1
 	var (
-		g            errgroup.Group
-		mu           sync.Mutex // guards votes and older
-		votes, older int
+		g  errgroup.Group
+		mu sync.Mutex // guards confirmed and older
 	)
 	for _, id := range voters {
 		g.Go(func() error {
-			term, err := t.termOf(asking, id)
+			resp, err := t.termOf(asking, id)
 			if err != nil && asking.Err() == nil {
 				t.log.DebugContext(ctx, "a voter did not report its term", "peer_id", id, "err", err)
 			}
@@ -88,39 +109,56 @@ func (t *term) inItsTerm(ctx context.Context) bool {
 			switch {
 			case status.Code(err) == codes.Unimplemented: // its version does not have this call
 				older++
-			case err == nil && term == t.fence.GetTerm():
-				votes++
+			case err == nil && resp.GetTerm() == t.fence.GetTerm():
+				confirmed = append(confirmed, resp)
 			}
-			if 2*votes > len(voters) {
+			if len(confirmed) >= majority {
 				cancel() // no need to wait for the others
 			}
 			return nil
 		})
 	}
 	_ = g.Wait() // they return no errors
-	if 2*votes > len(voters) {
-		return true
-	}
-	return 2*(votes+older) > len(voters) && t.cluster.VerifyLeader(ctx) == nil
+	return confirmed, older, majority
 }
 
 // termOf asks a voter for its term.
-func (t *term) termOf(ctx context.Context, voterID string) (uint64, error) {
+func (t *term) termOf(ctx context.Context, voterID string) (*pb.CheckTermResponse, error) {
 	if voterID == t.nodes.selfID {
-		return t.cluster.Term(), nil
+		return t.checks.answer(t.cluster), nil
 	}
 	m, ok := t.nodes.member(voterID)
 	if !ok || !reachable(m) && t.nodes.replaced(m) {
-		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.nodes.selfName, voterID)
+		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.nodes.selfName, voterID)
 	}
 	conn := t.peers.Conn(m.NodeID, m.RPCAddr)
-	resp, err := pb.NewControlPlaneServiceClient(conn).CheckTerm(ctx, &pb.CheckTermRequest{})
-	return resp.GetTerm(), err
+	return pb.NewControlPlaneServiceClient(conn).CheckTerm(ctx, &pb.CheckTermRequest{})
 }
 
 // CheckTerm returns this node's Raft term.
 func (s *Server) CheckTerm(context.Context, *pb.CheckTermRequest) (*pb.CheckTermResponse, error) {
-	return &pb.CheckTermResponse{Term: s.cluster.Term()}, nil
+	return s.checks.answer(s.cluster), nil
+}
+
+// termChecks remembers when this node has told its term to a leader, which may be itself.
+type termChecks struct {
+	mu      sync.Mutex // guards the fields below
+	term    uint64     // in the last answer
+	last    time.Time  // of that answer
+	earlier time.Time  // of the last answer with another term
+}
+
+// newTermChecks assumes that this node has answered just before its process started.
+func newTermChecks() *termChecks { return &termChecks{last: time.Now(), earlier: time.Now()} }
+
+func (c *termChecks) answer(from Cluster) *pb.CheckTermResponse {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if term := from.Term(); term != c.term {
+		c.term, c.earlier = term, c.last
+	}
+	c.last = time.Now()
+	return &pb.CheckTermResponse{Term: c.term, SinceEarlierTerm: durationpb.New(c.last.Sub(c.earlier))}
 }
 
 func putSetting(ctx context.Context, c Cluster, key, value string) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ const cutOff = "this node lost contact with most others at the same time, so it 
 
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
-	all := s.cfg.Warnings()
+	all := append(s.cfg.Warnings(), s.badDisks()...)
 	if s.cfg.Links != nil {
 		all = append(all, linksAndClocks(members, s.cfg.Links)...)
 	}
@@ -74,6 +75,18 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 		}
 	}
 	return names
+}
+
+// badDisks names the live nodes whose disks hang or fail.
+func (s *Server) badDisks() (all problem.List) {
+	for _, m := range s.cluster.Members() {
+		if m.BadDisk && reachable(m) {
+			all.Add(problem.Critical, problem.Disk, m.Name+" bad", "/nodes/"+url.PathEscape(m.Name),
+				"the disk of node %s hangs or fails, so the node can't store anything: "+
+					"see its log and `dmesg` on its host, and repair the disk or replace the host", m.Name)
+		}
+	}
+	return all
 }
 
 // fullDisks names the voters that soon can't keep their copies current.

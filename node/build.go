@@ -239,7 +239,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.replicas.Room = n.budget.ForRecovery
 	databases := n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)
-	databases.Unfit = func(nodeID string) bool { return n.control.RefusesObjects(nodeID) }
+	databases.Unfit = func(nodeID string) bool { return n.disks().bad(nodeID) || n.control.RefusesObjects(nodeID) }
 	if n.databases, err = sqlreplica.New(databases); err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
-		Log: n.cfg.Log, Registerer: n.metrics,
+		Stuck: n.cluster.Disk().Report, Unfit: n.disks().bad, Log: n.cfg.Log, Registerer: n.metrics,
 	}
 }
 
@@ -310,7 +310,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		AdaptClone:  restore.AdaptClone,
 		BlobStorage: n.contents.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
-		Links:    n.cluster.Links().Findings,
+		Links: n.cluster.LinkFaults, ConfiguredAt: n.cluster.ConfiguredAt,
 		FlushDNS: n.dns.Flush,
 		Reported: func() problem.List { return n.alerts.Reported() },
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },

@@ -12,7 +12,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
-	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -99,21 +98,4 @@ func (s *Service) otherVoters(ctx context.Context) (all []*pb.RaftState) {
 		}
 	}
 	return all
-}
-
-// linksLook is how often a node checks whether its links still allow it to lead.
-const linksLook = 5 * time.Second
-
-// leaveFaultyLinks gives up the leadership of all groups while this node's links lose large
-// packets. A transfer would need new connections, whose handshakes are lost, too.
-func (s *Service) leaveFaultyLinks(ctx context.Context) {
-	faulty := func(nodeID string) bool {
-		m, _ := s.cluster.Member(nodeID)
-		return m.State == "alive" && s.cluster.Links().Fault(nodeID) != ""
-	}
-	for range wake.Every(ctx, linksLook) {
-		for _, c := range s.copies {
-			c.StepDownIf(faulty)
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -20,6 +21,9 @@ const promotedWithin = 10 * time.Second
 func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse) error {
 	if err := s.bootstrapStuck(); err != nil {
 		return err
+	}
+	if s.cluster.Disk().Bad() && cluster.MostVotersWork(s.cluster.Members(), s.cluster.Voters()) {
+		return rpc.Errorf(rpc.NoLeader, "this node's disk hangs or fails, or has just done so; check the disk")
 	}
 	if self, _ := s.cluster.Member(s.cfg.NodeID); self.AgentOnly {
 		return nil

@@ -86,15 +86,16 @@ type Access interface {
 type Service struct {
 	pb.UnimplementedOperatorServiceServer
 
-	cfg     Config
-	cluster *cluster.Cluster
-	fsm     *raftfsm.FSM
-	peers   *rpc.Peers
-	copies  map[string]Copy // by group
-	census  census
-	far     *farWatch
-	started time.Time
-	kept    atomic.Value // the string for KeptBecause
+	cfg      Config
+	cluster  *cluster.Cluster
+	fsm      *raftfsm.FSM
+	peers    *rpc.Peers
+	copies   map[string]Copy // by group
+	census   census
+	far      *farWatch
+	impaired *impairedWatch
+	started  time.Time
+	kept     atomic.Value // the string for KeptBecause
 
 	revokeSoon chan string // ids of removed nodes
 
@@ -112,6 +113,9 @@ func New(cfg Config, c *cluster.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers) *Se
 		copies: map[string]Copy{raftcopy.Metadata: c.Metadata(), raftcopy.Keys: cfg.Keys, raftcopy.Databases: cfg.Databases},
 	}
 	s.far = &farWatch{copies: s.copies, distance: c.Distance, voters: s.otherVoters, log: cfg.Log}
+	s.impaired = &impairedWatch{
+		nodeID: cfg.NodeID, copies: s.copies, members: c.Members, links: c.LinkFaults, losesPackets: s.losesPackets, log: cfg.Log,
+	}
 	return s
 }
 
@@ -124,7 +128,7 @@ func (s *Service) Run(ctx context.Context) error {
 	work.Go(func() { s.keepRevoking(ctx) })
 	work.Go(func() { s.endBootstrap(ctx) })
 	work.Go(func() { s.far.run(ctx) })
-	work.Go(func() { s.leaveFaultyLinks(ctx) })
+	work.Go(func() { s.impaired.run(ctx) })
 	work.Wait()
 	return nil
 }

@@ -21,15 +21,17 @@ import (
 
 const (
 	// roundEvery is the interval between probes of the nodes that have failed a call or a probe.
-	roundEvery = 5 * time.Second
+	roundEvery = time.Second
 	// routineRounds is how many rounds pass until a random node is probed, too.
-	routineRounds = 12
+	routineRounds = 60
 	// probesAtOnce limits a round.
 	probesAtOnce = 8
 	// These sizes fill no packet, one of Ethernet, and a jumbo frame.
 	smallSize, routineSize, jumboSize = 16, 1500, 9216
 	// A probe waits in steps, so that a pause of this process costs it only one.
 	step, steps = 250 * time.Millisecond, 6
+	// dialPatience allows for one lost SYN, which is sent again after a second.
+	dialPatience = 1500 * time.Millisecond
 	// portPatience is a little less than the time after which the port closes a silent connection.
 	portPatience = 4500 * time.Millisecond
 )
@@ -41,7 +43,8 @@ type Node struct{ Name, RPCAddr string }
 type Network struct {
 	// Others returns the other nodes that are alive, by id.
 	Others func() map[string]Node
-	// Unanswered returns the ids of the nodes that have not answered a call since it was last called.
+	// Unanswered returns the ids of the nodes that have not answered a call since it was last called,
+	// or whose reports are missing.
 	Unanswered func() []string
 	Dial       func(ctx context.Context, network, addr string) (net.Conn, error)
 	Log        *slog.Logger
@@ -52,8 +55,11 @@ func (w *Watch) Run(ctx context.Context, n Network) error {
 	round := 0
 	for range wake.Every(ctx, roundEvery) {
 		round++
+		unanswered := n.Unanswered()
 		w.mu.Lock()
-		suspects := append(slices.Sorted(maps.Keys(w.losses)), n.Unanswered()...)
+		suspects := slices.Concat(
+			slices.Sorted(maps.Keys(w.losses)), slices.Sorted(maps.Keys(w.failed)), unanswered, slices.Collect(maps.Keys(w.suspects)))
+		clear(w.suspects)
 		affected := w.anyFaultLocked()
 		w.mu.Unlock()
 		if affected { // a leader must find out whether its other links are faulty, too
@@ -64,6 +70,13 @@ func (w *Watch) Run(ctx context.Context, n Network) error {
 		}
 	}
 	return nil
+}
+
+// Suspect has the link to a node probed in the next round.
+func (w *Watch) Suspect(nodeID string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.suspects[nodeID] = true
 }
 
 // anyFaultLocked reports whether a link of this node is faulty, in either direction.
@@ -81,6 +94,7 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 	w.mu.Lock()
 	maps.DeleteFunc(w.peers, func(id string, _ *peer) bool { return others[id] == Node{} })
 	maps.DeleteFunc(w.losses, func(id string, _ int) bool { return others[id] == Node{} })
+	maps.DeleteFunc(w.failed, func(id string, _ failedDials) bool { return others[id] == Node{} })
 	w.mu.Unlock()
 	if routine && len(others) > 0 {
 		sizes[slices.Collect(maps.Keys(others))[rand.IntN(len(others))]] = routineSize //nolint:gosec // not a secret
@@ -94,7 +108,12 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 	defer probes.Wait()
 	for id, size := range sizes {
 		probes.Go(func() {
-			if lost, sure := n.probe(ctx, others[id].RPCAddr, size); sure && w.count(id, lost) == inARow {
+			began := time.Now()
+			found := n.probe(ctx, others[id].RPCAddr, size)
+			if ctx.Err() == nil && w.dialed(id, began, found != noConnection) {
+				n.Log.InfoContext(ctx, "a node seems alive, but this node can't connect to it", "peer", others[id].Name)
+			}
+			if (found == arrived || found == lost) && w.count(id, found == lost) == inARow {
 				n.Log.WarnContext(ctx, "large packets don't reach a node, although small ones do; check the MTU", "peer", others[id].Name)
 			}
 		})
@@ -102,37 +121,57 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 }
 
 // count records the result of a probe, and returns how many in a row were lost.
-func (w *Watch) count(nodeID string, lost bool) int {
+func (w *Watch) count(nodeID string, wasLost bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.losses[nodeID]++; !lost {
+	if w.losses[nodeID]++; !wasLost {
 		delete(w.losses, nodeID)
 	}
 	return w.losses[nodeID]
 }
 
-// probe reports whether a large packet is lost, although a later, small one arrives. The result is
-// not sure if the node is away or stalls.
-func (n Network) probe(ctx context.Context, addr string, size int) (lost, sure bool) {
+// outcome is the result of a probe.
+type outcome int
+
+const (
+	unsure outcome = iota // the node stalls
+	noConnection
+	arrived
+	lost // although a later, small packet has arrived
+)
+
+// probe finds out what happens to a large packet.
+func (n Network) probe(ctx context.Context, addr string, size int) outcome {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, portPatience)
 	defer cancel()
 	large, err := n.send(ctx, addr, size)
-	if err != nil {
-		return false, false
+	if large == nil {
+		return noConnection
 	}
+	if err != nil {
+		return unsure
+	}
+	found := arrived
 	if !getsClosed(large) {
 		if small, err := n.send(ctx, addr, smallSize); err != nil || !getsClosed(small) {
-			return false, false
+			return unsure
 		}
-		lost = !getsClosed(large)
+		if !getsClosed(large) {
+			found = lost
+		}
 	}
-	return lost, ctx.Err() == nil && time.Since(began) < portPatience
+	if ctx.Err() != nil || time.Since(began) >= portPatience {
+		return unsure
+	}
+	return found
 }
 
 // send sends zeros on a new connection, which is closed when ctx ends.
 func (n Network) send(ctx context.Context, addr string, size int) (net.Conn, error) {
-	conn, err := n.Dial(ctx, "tcp", addr)
+	dialing, cancel := context.WithTimeout(ctx, dialPatience)
+	defer cancel()
+	conn, err := n.Dial(dialing, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

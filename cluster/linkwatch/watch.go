@@ -27,10 +27,12 @@ const (
 type Watch struct {
 	selfID string
 
-	mu     sync.Mutex       // guards the fields below
-	peers  map[string]*peer // by node id
-	losses map[string]int   // by node id: how many large probes in a row were lost
-	looked time.Time        // when this node's clock was last checked for a jump
+	mu       sync.Mutex             // guards the fields below
+	peers    map[string]*peer       // by node id
+	losses   map[string]int         // by node id: how many large probes in a row were lost
+	failed   map[string]failedDials // by node id
+	suspects map[string]bool        // the ids of the nodes to probe in the next round
+	looked   time.Time              // when this node's clock was last checked for a jump
 }
 
 // peer is what the answers of another node have said.
@@ -45,7 +47,10 @@ type peer struct {
 
 // New returns the watch of a node.
 func New(nodeID string) *Watch {
-	return &Watch{selfID: nodeID, peers: map[string]*peer{}, losses: map[string]int{}, looked: time.Now()}
+	return &Watch{
+		selfID: nodeID, peers: map[string]*peer{}, losses: map[string]int{}, looked: time.Now(),
+		failed: map[string]failedDials{}, suspects: map[string]bool{},
+	}
 }
 
 // Answer returns the payload for an answer to a ping.
@@ -115,6 +120,8 @@ func (w *Watch) Fault(nodeID string) string {
 type Findings struct {
 	// Unreached has the nodes that a node's large packets don't reach.
 	Unreached map[string][]string
+	// Broken has the nodes to which a voter can't connect. Package cluster adds them from gossip.
+	Broken map[string][]string
 	// Clocks has the clocks that are off, and how far they are ahead of the median.
 	Clocks map[string]time.Duration
 }
@@ -133,7 +140,23 @@ func (w *Watch) Findings(alive []string) Findings {
 			}
 		}
 	}
-	return Findings{unreached, clocksOff(offsets, len(alive))}
+	return Findings{Unreached: unreached, Clocks: clocksOff(offsets, len(alive))}
+}
+
+// FaultyLinks counts the links between live nodes that are broken or lose large packets, by node id.
+// A link counts once for each end, whichever end has found the fault.
+func (f Findings) FaultyLinks(alive []string) map[string]int {
+	counts, seen := map[string]int{}, map[[2]string]bool{}
+	for _, a := range alive {
+		for _, b := range slices.Concat(f.Broken[a], f.Unreached[a]) {
+			if link := [2]string{min(a, b), max(a, b)}; !seen[link] && slices.Contains(alive, b) {
+				seen[link] = true
+				counts[a]++
+				counts[b]++
+			}
+		}
+	}
+	return counts
 }
 
 // clocksOff compares clocks with their median. It returns none while the nodes that are not

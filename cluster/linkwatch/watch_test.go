@@ -97,7 +97,7 @@ func TestRealPortAnswersAProbe(t *testing.T) {
 	go func() { _ = port.Run(t.Context()) }()
 	for range 10 { // the machine may stall
 		n := Network{Dial: new(net.Dialer).DialContext}
-		if lost, sure := n.probe(t.Context(), port.Addr().String(), jumboSize); sure && !lost {
+		if n.probe(t.Context(), port.Addr().String(), jumboSize) == arrived {
 			return
 		}
 	}

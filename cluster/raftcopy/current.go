@@ -29,6 +29,9 @@ var ErrNoVote = errors.New("it has no vote yet")
 // Ready returns an error unless this node votes, and has a good copy with everything that was
 // acknowledged before the call. Damage that nothing can heal doesn't count: waiting won't help.
 func (s *Seat) Ready(ctx context.Context) error {
+	if s.isCut.Load() {
+		return errors.New("its disk hangs or fails")
+	}
 	for _, f := range s.guard.Damage.Open() {
 		if f.State == damage.Found {
 			return fmt.Errorf("it is getting a new copy, because %s", f.Cause)

@@ -254,8 +254,7 @@ func (g *Guard) Describe(s *Seat) *pb.DataCopy {
 	if s == nil {
 		return c
 	}
-	_, leader := s.Raft.LeaderWithID()
-	c.Generation, c.FounderId, c.LeaderId = s.Founding.Generation, s.Founding.Founder, string(leader)
+	c.Generation, c.FounderId, c.LeaderId = s.Founding.Generation, s.Founding.Founder, s.Leader()
 	c.LastIndex, c.LastTerm = s.lastEntry()
 	c.CommittedIndex = max(c.GetCommittedIndex(), s.Raft.CommitIndex())
 	if voters := raftlink.Voters(s.Raft); len(voters) > 0 && !m.Abstains { // an old log has old voters

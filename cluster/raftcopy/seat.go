@@ -67,15 +67,18 @@ type Seat struct {
 
 	Raft *raft.Raft
 
-	guard     *Guard
-	transport *raftlink.Transport
-	running   atomic.Bool
-	suspected chan error // damage with which Raft can go on
-	unfit     chan error
-	done      chan struct{} // closed before Raft is stopped
-	gone      chan struct{} // closed when it has stopped
-	stop      sync.Once
-	work      sync.WaitGroup
+	guard      *Guard
+	transport  *raftlink.Transport
+	running    atomic.Bool
+	isCut      atomic.Bool // a write to the log hangs or fails
+	working    atomic.Pointer[period]
+	configured atomic.Pointer[time.Time] // see [Seat.ConfiguredAt]
+	suspected  chan error                // damage with which Raft can go on
+	unfit      chan error
+	done       chan struct{} // closed before Raft is stopped
+	gone       chan struct{} // closed when it has stopped
+	stop       sync.Once
+	work       sync.WaitGroup
 
 	configuring sync.Mutex // held while Raft's settings change
 }
@@ -102,15 +105,19 @@ func (g *Guard) Start(p Parts) (*Seat, error) {
 }
 
 func (g *Guard) newSeat(p Parts) *Seat {
-	return &Seat{
+	s := &Seat{
 		Parts: p, guard: g, suspected: make(chan error, 1), unfit: make(chan error, 1),
 		done: make(chan struct{}), gone: make(chan struct{}),
 	}
+	s.working.Store(newPeriod())
+	s.configured.Store(new(time.Now()))
+	return s
 }
 
 func (s *Seat) startRaft() (err error) {
 	store := &raftlink.Watchdog{
-		Store: watched{s.Store, s}, Limit: s.Timing.DiskHang, Stream: s.Stream, Log: s.Log, Done: s.done, Wrote: s.Wrote, Cut: s.Cut,
+		Store: watched{s.Store, s}, Limit: s.Timing.DiskHang, Stream: s.Stream, Log: s.Log, Done: s.done,
+		Wrote: s.Wrote, Cut: s.setCut,
 	}
 	var log raft.LogStore = withoutGaps{store}
 	if s.CachedLogs > 0 {
@@ -156,8 +163,8 @@ func (s *Seat) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raftlink.Address(string(id), addr), nil
 }
 
-// Wait waits for a Raft future until ctx ends or Raft stops.
-func (s *Seat) Wait(ctx context.Context, f raft.Future) error { return raftlink.Wait(ctx, f, s.gone) }
+// ConfiguredAt returns a time at which this node already had its newest list of members.
+func (s *Seat) ConfiguredAt() time.Time { return *s.configured.Load() }
 
 // KeepPace sets Raft's heartbeat timeout for this node's role. A follower waits that long before it
 // stands for election. A leader only derives its heartbeat interval from it.
@@ -203,6 +210,9 @@ func (s *Seat) Stop() (err error) {
 		err = errors.Join(s.Gate.Close(), s.Raft.Shutdown().Error()) // in this order: Raft waits for requests in flight
 		close(s.gone)
 		s.work.Wait()
+		if s.isCut.Load() { // the write has ended with Raft
+			s.setCut(false)
+		}
 	})
 	return err
 }

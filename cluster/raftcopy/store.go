@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -43,8 +45,15 @@ func (w watched) isOldestAndApplied(index uint64) bool {
 	return err == nil && index == first && r != nil && index <= r.AppliedIndex()
 }
 
-func (w watched) StoreLog(l *raft.Log) error        { return w.check(w.Store.StoreLog(l)) }
-func (w watched) StoreLogs(l []*raft.Log) error     { return w.check(w.Store.StoreLogs(l)) }
+func (w watched) StoreLogs(entries []*raft.Log) error {
+	err := w.check(w.Store.StoreLogs(entries))
+	if slices.ContainsFunc(entries, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
+		w.seat.configured.Store(new(time.Now()))
+	}
+	return err
+}
+
+func (w watched) StoreLog(l *raft.Log) error        { return w.StoreLogs([]*raft.Log{l}) }
 func (w watched) DeleteRange(from, to uint64) error { return w.check(w.Store.DeleteRange(from, to)) }
 func (w watched) Set(key, value []byte) error       { return w.check(w.Store.Set(key, value)) }
 
@@ -93,6 +102,7 @@ type snapshots struct {
 }
 
 func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.seat.configured.Store(new(time.Now())) // Raft opens each snapshot that it receives
 	meta, content, err := s.SnapshotStore.Open(id)
 	if damage.Is(err) {
 		s.seat.Suspect(err)

@@ -85,6 +85,8 @@ func (s *Seat) greet(ctx context.Context) {
 	}
 }
 
+// leader returns the leader that Raft names. Unlike [Seat.Leader], it changes only with an
+// observation.
 func (s *Seat) leader() string {
 	_, id := s.Raft.LeaderWithID()
 	return string(id)

@@ -36,6 +36,8 @@ type Config struct {
 	TooSmall func(nodeID string) bool
 	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.
 	Unfit func(nodeID string) bool
+	// Stuck is called when a write to the log begins or ceases to hang or fail. nil for no calls.
+	Stuck func(group string, stuck bool)
 	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
 	// nothing.
 	Missing func(voters []string) string
@@ -68,6 +70,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Cramped == nil {
 		c.Cramped = func(string) bool { return false }
+	}
+	if c.Stuck == nil {
+		c.Stuck = func(string, bool) {}
 	}
 	if c.Missing == nil {
 		c.Missing = func([]string) string { return "" }

@@ -124,9 +124,8 @@ func (g *Group[S]) Leader() (nodeID string, self bool) {
 	if s == nil {
 		return "", false
 	}
-	_, id := s.Raft.LeaderWithID()
-	if string(id) != g.cfg.NodeID {
-		return string(id), false
+	if id := s.copy.Leader(); id != g.cfg.NodeID {
+		return id, false
 	}
 	if s.Leads() {
 		return g.cfg.NodeID, true
@@ -159,8 +158,8 @@ func (g *Group[S]) Leading() (*Seat[S], error) {
 func (g *Group[S]) NotLeader() *NotLeader {
 	e := &NotLeader{of: g.kind.Name}
 	if s := g.Current(); s != nil {
-		if _, id := s.Raft.LeaderWithID(); string(id) != g.cfg.NodeID {
-			e.NodeID = string(id)
+		if id := s.copy.Leader(); id != g.cfg.NodeID {
+			e.NodeID = id
 		}
 	}
 	if e.NodeID == "" {

@@ -61,7 +61,7 @@ func (g *Group[S]) keepLeadership(ctx context.Context) {
 // has ended. Half as long again allows for clocks of different rates.
 func (g *Group[S]) makeReady(ctx context.Context, s *Seat[S]) {
 	term := s.Raft.CurrentTerm()
-	if s.Raft.State() != raft.Leader || s.ready.Load() == term {
+	if !s.copy.Leads() || s.ready.Load() == term {
 		return
 	}
 	leaseEnded := time.After(g.kind.Lease * 3 / 2)

@@ -79,6 +79,10 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	s.copy, err = g.guard.Start(raftcopy.Parts{
 		Founding: p.Founding, Dir: dir, Timing: g.timing.Timing, Config: g.raftConfig(), Log: g.cfg.Log.With("component", "replica"),
 		Store: s.store, CachedLogs: cachedLogs, Snapshots: s.Snapshots, State: s.State, Stream: stream, Gate: s.gate, Addr: g.addrOf,
+		Cut: func(cut bool) {
+			g.cfg.Stuck(g.kind.Group, cut)
+			g.look()
+		},
 		Read: func(ctx context.Context, pace damage.Pace) error {
 			<-started // the kind uses s.Raft
 			return g.read(ctx, s, pace)
@@ -220,7 +224,13 @@ const (
 // Gone returns a channel that is closed when Raft has stopped.
 func (s *Seat[S]) Gone() <-chan struct{} { return s.copy.Gone() }
 
-// Wait waits for a Raft future until ctx ends or Raft stops.
+// Stalled is [raftcopy.Seat.Stalled].
+func (s *Seat[S]) Stalled() <-chan struct{} { return s.copy.Stalled() }
+
+// Apply is [raftcopy.Seat.Apply].
+func (s *Seat[S]) Apply(entry []byte) (raft.ApplyFuture, error) { return s.copy.Apply(entry) }
+
+// Wait is [raftcopy.Seat.Wait].
 func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error { return s.copy.Wait(ctx, f) }
 
 // LastTerm is [raftcopy.Seat.LastTerm].
@@ -255,7 +265,7 @@ func (g *Group[S]) ask(s *Seat[S], who, nodeID string) (raftlink.Standing, error
 
 // Leads reports whether this node leads and has applied all earlier writes.
 func (s *Seat[S]) Leads() bool {
-	return s.Raft.State() == raft.Leader && s.ready.Load() == s.Raft.CurrentTerm()
+	return s.copy.Leads() && s.ready.Load() == s.Raft.CurrentTerm()
 }
 
 func (g *Group[S]) raftConfig() *raft.Config {

@@ -3,6 +3,7 @@ package raftlink
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,7 +17,8 @@ var errStuck = errors.New("this node has given up its leadership, because its en
 
 // stuckWatch finds out that a leader can't replicate.
 type stuckWatch struct {
-	timeout time.Duration // of a request
+	timeout   time.Duration // of a request
+	abandoned atomic.Uint64 // a term; see [Transport.Abandon]
 
 	mu       sync.Mutex // guards the fields below
 	term     uint64     // the newest one in which this node has led
@@ -42,6 +44,9 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 func (t *Transport) appendWatched(
 	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if t.Abandoned(req.Term) {
+		return errStuck
+	}
 	if err := t.stuck.begin(id, req); err != nil {
 		return err
 	}
@@ -51,6 +56,13 @@ func (t *Transport) appendWatched(
 	}
 	return err
 }
+
+// Abandon stops this node's heartbeats and entries of a term for good. If it leads in that term,
+// Raft steps down as soon as it can.
+func (t *Transport) Abandon(term uint64) { t.stuck.abandoned.Store(term) }
+
+// Abandoned reports whether this node has abandoned a term.
+func (t *Transport) Abandoned(term uint64) bool { return term > 0 && t.stuck.abandoned.Load() == term }
 
 // faultyRest is the least time after which a node steps down again only because of its links. If
 // all links are faulty, no other leader is better, and small writes still succeed.

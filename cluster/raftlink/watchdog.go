@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	bbolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
 )
 
 // Store holds Raft's log, term and vote.
@@ -41,8 +43,8 @@ type Watchdog struct {
 
 	mu      sync.Mutex  // guards the fields below
 	writing int         // writes in flight
-	late    *time.Timer // fires when no write has ended for Limit; nil without writes in flight
-	round   uint64      // identifies late, so that a timer that was replaced has no effect
+	stop    func() bool // of the timer that fires when no write has ended for Limit; nil without writes in flight
+	round   uint64      // identifies that timer, so that one that was replaced has no effect
 	cut     bool
 	failed  bool // the last write has failed
 }
@@ -90,8 +92,8 @@ func (w *Watchdog) watch(write func() error) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.writing--
-		w.late.Stop()
-		w.late = nil
+		w.stop()
+		w.stop = nil
 		w.startTimerLocked()
 	}()
 	for {
@@ -122,8 +124,8 @@ func (w *Watchdog) wrote(err error) {
 	switch {
 	case err != nil && !w.failed:
 		w.failed = true
-		w.Log.Error("could not write to the raft log: this node takes no part in raft until that works; check its disk", "err", err)
 		w.cutLocked(true)
+		w.Log.Error("could not write to the raft log: this node takes no part in raft until that works; check its disk", "err", err)
 	case err == nil && w.cut:
 		w.failed = false
 		w.cutLocked(false)
@@ -133,10 +135,10 @@ func (w *Watchdog) wrote(err error) {
 
 // startTimerLocked starts the timer if writes are in flight and it isn't running.
 func (w *Watchdog) startTimerLocked() {
-	if w.writing > 0 && w.late == nil {
+	if w.writing > 0 && w.stop == nil {
 		w.round++
 		round := w.round
-		w.late = time.AfterFunc(w.Limit, func() { w.hangs(round) })
+		w.stop = diskwatch.AfterHang(w.Limit, func() { w.hangs(round) })
 	}
 }
 
@@ -144,7 +146,7 @@ func (w *Watchdog) startTimerLocked() {
 func (w *Watchdog) hangs(round uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.cut || w.late == nil || w.round != round {
+	if w.cut || w.stop == nil || w.round != round {
 		return
 	}
 	w.cutLocked(true)

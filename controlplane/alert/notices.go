@@ -31,7 +31,7 @@ func beginsAfter(p *pb.Problem) time.Duration {
 		return 0
 	case problem.Quorum, problem.Disk, problem.Quota:
 		return checkEvery / 2
-	case problem.Node, problem.Route, problem.Backup:
+	case problem.Node, problem.Link, problem.Route, problem.Backup:
 		return 15 * time.Second
 	case problem.Version:
 		return time.Hour

@@ -48,8 +48,8 @@ type Config struct {
 type Service struct {
 	pb.UnimplementedAlertServiceServer
 	cfg      Config
-	changing sync.Mutex // held while the receivers in the metadata change
-	saving   sync.Mutex // held while the file is written
+	changing sync.Mutex    // held while the receivers in the metadata change
+	unsaved  chan struct{} // has a token when the file may be outdated
 
 	mu      sync.Mutex // guards the fields below
 	alerts  *pb.Alerts
@@ -60,7 +60,8 @@ type Service struct {
 
 // New reads the file. If that is damaged, open problems may be reported again.
 func New(cfg Config) *Service {
-	s, state := &Service{cfg: cfg, notices: newNotices(), senders: map[string]*sender{}}, &pb.AlertState{}
+	s := &Service{cfg: cfg, unsaved: make(chan struct{}, 1), notices: newNotices(), senders: map[string]*sender{}}
+	state := &pb.AlertState{}
 	if err := keptfile.Read(cfg.Path, state); err == nil {
 		s.alerts = state.GetAlerts()
 		s.notices.merge(state.GetNotices()...)
@@ -73,7 +74,9 @@ func New(cfg Config) *Service {
 // Run checks the cluster and sends messages until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	var sending sync.WaitGroup
+	defer s.save(ctx)
 	defer sending.Wait()
+	sending.Go(func() { s.keepSaving(ctx) })
 	for range wake.Every(ctx, checkEvery) {
 		open, err := s.cfg.Control.Problems(ctx) // without a leader, `status` may ask any voter
 		speaks := err == nil && s.cfg.Control.Speaks() && ctx.Err() == nil
@@ -90,7 +93,7 @@ func (s *Service) Run(ctx context.Context) error {
 			clear(s.senders)
 		}
 		s.mu.Unlock()
-		s.save(ctx)
+		wake.Up(s.unsaved)
 	}
 	return nil
 }
@@ -109,7 +112,7 @@ func (s *Service) speakLocked(ctx context.Context, alerts []*pb.Alert, sending *
 			sending.Go(func() {
 				s.sent(d, s.send(ctx, d))
 				s.share(ctx)
-				s.save(ctx)
+				wake.Up(s.unsaved)
 			})
 		}
 	}
@@ -146,9 +149,19 @@ func (s *Service) learnLocked(all *pb.Alerts) {
 	}
 }
 
+// keepSaving writes the file in the background, so that alerts also report a disk that hangs.
+func (s *Service) keepSaving(ctx context.Context) {
+	for {
+		select {
+		case <-s.unsaved:
+			s.save(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 func (s *Service) save(ctx context.Context) {
-	s.saving.Lock()
-	defer s.saving.Unlock()
 	s.mu.Lock()
 	state, changed := &pb.AlertState{Alerts: s.alerts, Notices: s.notices.list()}, s.notices.changed
 	s.notices.changed = false

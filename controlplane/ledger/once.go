@@ -26,6 +26,8 @@ type Waits struct {
 	Ended func(nodeID string, epoch uint64) bool
 	// Hold begins to end the guest of a process that another one waits for. It must not block.
 	Hold func(*pb.Instance)
+	// Unreliable reports whether a node is alive, but may never carry out an order. nil for never.
+	Unreliable func(nodeID string) bool
 	// Outdating returns the release step after which a process with a volume must not run, or nil.
 	Outdating func(*pb.Instance) *pb.Step
 }
@@ -73,9 +75,20 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 		case e.call() == nil && starting(known) && slices.ContainsFunc(e.others(), runs):
 			// Neither could go on: the other copy is only stopped once this one runs.
 			superseded = append(superseded, id)
+		default:
+			t.holdStuck(e.others(), w)
 		}
 	}
 	return cleared, superseded
+}
+
+// holdStuck interrupts the copies that may still run, on nodes that may never confirm their stop.
+func (t *Term) holdStuck(copies []*pb.Instance, w Waits) {
+	for _, i := range copies {
+		if t.mayRun(i, w) && w.Unreliable != nil && w.Unreliable(i.GetNodeId()) {
+			w.Hold(i)
+		}
+	}
 }
 
 // prune forgets the copies that have ended, since a term can last for months. If such a copy

@@ -182,7 +182,7 @@ func (c *clusterView) membersLocked() []cluster.Member {
 		}
 		m := cluster.Member{
 			NodeID: p.node.id, Name: p.node.name, RPCAddr: p.node.addr, State: "dead",
-			Voter: slices.Contains(voters, p.node.id), Self: p.node == c.life.node,
+			Voter: slices.Contains(voters, p.node.id), Self: p.node == c.life.node, BadDisk: p.node.badDisk.Load(),
 		}
 		if p.alive {
 			m.State = "alive"

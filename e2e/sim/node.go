@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -33,6 +34,8 @@ type node struct {
 	id, name, addr string
 	voter          *voter // nil if it is not a voter
 	dir            string // has a journal for each life, and the files with copies and claims
+
+	badDisk atomic.Bool // gossip says so; the disk works all the same
 
 	lives int
 	life  *life // nil while its process is not running
@@ -106,7 +109,7 @@ func (n *node) start() error {
 	}
 	l.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: n.name, RPCAddr: n.addr, CopiesPath: filepath.Join(n.dir, "copies"), Log: log,
-		ClaimsPath: filepath.Join(n.dir, "claims"),
+		ClaimsPath: filepath.Join(n.dir, "claims"), ConfiguredAt: n.sim.quorum.changedAt,
 	}, l.cluster, l.fsm, peers, l.agent)
 	l.before, l.around = rpc.Interceptors(rpc.ServerConfig{Leader: leaderOf{l.cluster, l.control}, Peers: peers, Log: log})
 	l.agent.Register(l)

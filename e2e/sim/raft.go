@@ -37,6 +37,7 @@ type quorum struct {
 	mu      sync.Mutex // guards what follows
 	voters  []*voter   // in the order of their numbers
 	stepped chan struct{}
+	changed time.Time // when the voters last changed
 }
 
 // voter is the Raft state of a node.

@@ -1,6 +1,9 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // replace gives the vote of a wiped node to its host's new node, once that has registered with a
 // leader that has a majority. Unlike in Raft, the new voter gets the whole log in the same step.
@@ -19,10 +22,17 @@ func (q *quorum) replace(old, fresh *voter) {
 		if _, registered := v.life.fsm.Node(fresh.id); registered {
 			fresh.term, fresh.votedIn, fresh.log = v.term, v.term, slices.Clone(v.log)
 			q.waitLocked(fresh)
-			q.voters[at] = fresh
+			q.voters[at], q.changed = fresh, time.Now()
 			return
 		}
 	}
+}
+
+// changedAt returns when the voters last changed.
+func (q *quorum) changedAt() time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.changed
 }
 
 // ids returns the ids of the voters.

@@ -156,7 +156,7 @@ func (k *Keeper) nodes() (all []*pb.DNSEntry) {
 		if !seen && before != nil {
 			h.wait = readyAfter
 		}
-		k.health[id] = h.after(passed, m.State == "alive" && !left, left)
+		k.health[id] = h.after(passed, m.State == "alive" && !m.BadDisk && !left, left)
 		if left || n.GetIngressUrl() == "" {
 			continue
 		}

@@ -85,6 +85,7 @@ type world struct {
 
 	names   []string
 	dead    string // ids
+	badDisk string // ids
 	deposed bool   // without knowing it
 }
 
@@ -138,7 +139,7 @@ func (w *world) Member(id string) (cluster.Member, bool) {
 	if strings.Contains(w.dead, id) {
 		return cluster.Member{State: "dead"}, true
 	}
-	return cluster.Member{State: "alive"}, true
+	return cluster.Member{State: "alive", BadDisk: strings.Contains(w.badDisk, id)}, true
 }
 
 func (w *world) VerifyLeader(context.Context) error {
@@ -210,6 +211,15 @@ func TestDeadNodeLeavesAndReturnsAfterProbation(t *testing.T) {
 		w.setDead("")
 		w.after(25*time.Second, "23")
 		w.after(10*time.Second, "123")
+	})
+}
+
+func TestNodeWithABadDiskLeavesUnlessItIsTheLast(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.badDisk = "1" })
+		w.after(9*time.Second, "23")
+		w.locked(func() { w.badDisk = "123" })
+		w.after(time.Minute, "23")
 	})
 }
 

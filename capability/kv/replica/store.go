@@ -256,6 +256,8 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 		return o.number, o.err
 	case <-at.Gone():
 		return 0, s.group.writeError(raft.ErrRaftShutdown)
+	case <-at.Stalled():
+		return 0, s.group.writeError(raft.ErrLeadershipLost)
 	case <-ctx.Done():
 		return 0, ended(ctx.Err())
 	}

@@ -846,10 +846,12 @@ type GossipMeta struct {
 	HostAddrs [][]byte `protobuf:"bytes,17,rep,name=host_addrs,json=hostAddrs,proto3" json:"host_addrs,omitempty"`
 	// The node joined with an agent token, so it can't become a voter.
 	AgentOnly bool `protobuf:"varint,18,opt,name=agent_only,json=agentOnly,proto3" json:"agent_only,omitempty"`
-	// The node takes no part in Raft, because its disk hangs or fails.
+	// The node's disk hangs or fails, or hasn't recovered from that yet.
 	DiskFails bool `protobuf:"varint,19,opt,name=disk_fails,json=diskFails,proto3" json:"disk_fails,omitempty"`
 	// The voter is about to stop, so the leader must not wait for another one that is missing.
-	Stopping      bool `protobuf:"varint,20,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Stopping bool `protobuf:"varint,20,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	// Some live nodes to which this voter can't connect, as UUIDs of 16 bytes.
+	BrokenLinks   [][]byte `protobuf:"bytes,21,rep,name=broken_links,json=brokenLinks,proto3" json:"broken_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1024,6 +1026,13 @@ func (x *GossipMeta) GetStopping() bool {
 	return false
 }
 
+func (x *GossipMeta) GetBrokenLinks() [][]byte {
+	if x != nil {
+		return x.BrokenLinks
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_raft_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_raft_proto_rawDesc = "" +
@@ -1084,7 +1093,7 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\bsecurity\x18\x05 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x05\n" +
 	"\n" +
 	"GossipMeta\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
@@ -1112,7 +1121,8 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"agent_only\x18\x12 \x01(\bR\tagentOnly\x12\x1d\n" +
 	"\n" +
 	"disk_fails\x18\x13 \x01(\bR\tdiskFails\x12\x1a\n" +
-	"\bstopping\x18\x14 \x01(\bR\bstoppingB\xad\x01\n" +
+	"\bstopping\x18\x14 \x01(\bR\bstopping\x12!\n" +
+	"\fbroken_links\x18\x15 \x03(\fR\vbrokenLinksB\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tRaftProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (

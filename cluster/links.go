@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+)
+
+// Links returns the watch that hears the answers to pings.
+func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
+
+// LinkFaults returns the faults of the nodes that are alive, which include this one.
+func (c *Cluster) LinkFaults(alive []string) linkwatch.Findings {
+	found := c.udp.links.Findings(alive)
+	found.Broken = map[string][]string{}
+	for id, m := range c.roster.all() {
+		for _, raw := range m.meta.GetBrokenLinks() {
+			if other, err := uuid.FromBytes(raw); err == nil {
+				found.Broken[id] = append(found.Broken[id], other.String())
+			}
+		}
+	}
+	return found
+}
+
+// brokenLinks returns the nodes that this one announces as unreachable. Only voters announce any:
+// otherwise one closed port would make all nodes flood the network.
+func (g *gossip) brokenLinks() (ids [][]byte) {
+	if !contains(g.seats.configuredVoters(), g.cfg.NodeID) {
+		return nil
+	}
+	for _, nodeID := range g.udp.links.Broken() {
+		if id, err := uuid.Parse(nodeID); err == nil {
+			ids = append(ids, id[:])
+		}
+	}
+	return ids
+}

@@ -1,0 +1,70 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// follower returns a node that doesn't lead, and the names of all others.
+func (s scene) follower() (_ *node, others string) {
+	at := slices.IndexFunc(s.sim.nodes, func(n *node) bool { return n.id != s.sim.quorum.leader().id })
+	return s.sim.nodes[at], strings.Join(slices.Delete([]string{"n1", "n2", "n3"}, at, at+1), " ")
+}
+
+// The simulated leader stays, as a real one does if no voter reaches more nodes.
+func TestInstanceThatCannotGetItsLeaseMoves(t *testing.T) {
+	play(t, 1, 3, func(s scene) {
+		s.startThree("daemon", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_KEEP)
+		s.startThree("alone", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_STOP)
+		leader := s.sim.quorum.leader()
+		cutOff, others := s.follower()
+		s.sim.net.change(func() {
+			s.sim.net.cut[way{cutOff.addr, leader.addr}], s.sim.net.cut[way{leader.addr, cutOff.addr}] = true, true
+		})
+		time.Sleep(16 * time.Second)
+		running := 0
+		for _, l := range s.sim.alive() {
+			list := &agentList{}
+			s.must(list.refresh(l))
+			running += len(list.once)
+		}
+		if running != 3 {
+			s.t.Errorf("%d of 3 instances run while the link is broken", running)
+		}
+		s.sim.net.change(func() { clear(s.sim.net.cut) })
+		time.Sleep(time.Minute)
+		s.runsOn("alone", others)
+		s.runsOn("daemon", "n1 n2 n3")
+	})
+}
+
+func TestSchedulesLeaveABadDiskAndReturnButCommandsStay(t *testing.T) {
+	play(t, 1, 3, func(s scene) {
+		s.startThree("daemon", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_KEEP)
+		s.must(s.startGroup(s.t.Context(), s.random, 3, &pb.InstanceSpec{
+			Name: "daily", ModuleHash: s.sim.module, Schedule: "@every 24h",
+			RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS},
+		}))
+		bad, others := s.follower()
+		for _, n := range s.sim.nodes {
+			n.badDisk.Store(n.id != s.sim.quorum.leader().id)
+		}
+		time.Sleep(time.Minute)
+		s.runsOn("daily", "n1 n2 n3") // one good disk is no majority
+
+		for _, n := range s.sim.nodes {
+			n.badDisk.Store(n == bad)
+		}
+		time.Sleep(5 * time.Second)
+		s.runsOn("daily", others)
+		s.runsOn("daemon", "n1 n2 n3")
+
+		bad.badDisk.Store(false)
+		time.Sleep(time.Minute)
+		s.runsOn("daily", "n1 n2 n3")
+	})
+}

@@ -1,0 +1,111 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
+)
+
+const (
+	// impairedLook is how often a leader checks its disk and its links.
+	impairedLook = time.Second
+	// linkLooks is how many looks in a row must find a voter with better links. That voter may be about
+	// to report the same fault.
+	linkLooks = 3
+	// impairedAgain is the delay after a transfer that failed. It may have held up writes.
+	impairedAgain = 5 * time.Second
+)
+
+// impairedWatch hands over the groups that this node leads, if its disk is bad, or another voter
+// has fewer faulty links.
+type impairedWatch struct {
+	nodeID  string
+	copies  map[string]Copy // by group
+	members func() []cluster.Member
+	links   func(alive []string) linkwatch.Findings
+	// losesPackets reports whether the link to a live node loses large packets.
+	losesPackets func(nodeID string) bool
+	log          *slog.Logger
+}
+
+// run watches each group by itself, since a transfer may wait for the disk.
+func (w *impairedWatch) run(ctx context.Context) {
+	var groups sync.WaitGroup
+	for group, c := range w.copies {
+		groups.Go(func() { w.watch(ctx, group, c) })
+	}
+	groups.Wait()
+}
+
+func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
+	var (
+		looks     int // in a row that have found an heir
+		notBefore time.Time
+	)
+	for now := range wake.Every(ctx, impairedLook) {
+		c.StepDownIf(w.losesPackets) // a transfer would need new connections, whose handshakes are lost, too
+		heirs, badDisk := w.heirs(c)
+		if len(heirs) == 0 {
+			looks = 0
+			continue
+		}
+		looks++
+		if !badDisk && looks < linkLooks || now.Before(notBefore) {
+			continue
+		}
+		if err := w.handOver(ctx, group, heirs); err != nil && ctx.Err() == nil {
+			notBefore = time.Now().Add(impairedAgain)
+			w.log.WarnContext(ctx, "this node has a bad disk or link, but could not hand over its leadership; retrying",
+				"group", "the "+group, "err", err)
+		}
+	}
+}
+
+// heirs returns the voters that are in better shape than this node, the best first, if this node
+// leads a group. It also reports whether this node's disk is bad.
+func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, badDisk bool) {
+	if c.LeadsIn() == 0 {
+		return nil, false
+	}
+	members := slices.DeleteFunc(w.members(), func(m cluster.Member) bool { return m.State != "alive" })
+	var alive []string
+	for _, m := range members {
+		alive = append(alive, m.NodeID)
+		badDisk = badDisk || m.NodeID == w.nodeID && m.BadDisk
+	}
+	faults := w.links(alive).FaultyLinks(alive)
+	members = slices.DeleteFunc(members, func(m cluster.Member) bool {
+		return !m.Voter || m.BadDisk || !badDisk && faults[m.NodeID] >= faults[w.nodeID]
+	})
+	slices.SortStableFunc(members, func(a, b cluster.Member) int { return faults[a.NodeID] - faults[b.NodeID] })
+	return members, badDisk
+}
+
+// handOver gives a group to the first voter that may lead it, if there is one.
+func (w *impairedWatch) handOver(ctx context.Context, group string, heirs []cluster.Member) error {
+	for _, heir := range heirs {
+		err := w.copies[group].HandOver(ctx, heir.NodeID)
+		if errors.Is(err, raftcopy.ErrUnfit) || errors.Is(err, raftcopy.ErrNoHeir) {
+			continue
+		}
+		if err == nil {
+			w.log.InfoContext(ctx, "this node has a bad disk or link, and has handed over its leadership",
+				"group", "the "+group, "peer", heir.Name)
+		}
+		return err
+	}
+	return nil
+}
+
+func (s *Service) losesPackets(nodeID string) bool {
+	m, _ := s.cluster.Member(nodeID)
+	return m.State == "alive" && s.cluster.Links().Fault(nodeID) != ""
+}

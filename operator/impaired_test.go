@@ -1,0 +1,60 @@
+package operator
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+)
+
+func (*reelected) StepDownIf(func(string) bool) {}
+
+// Node a leads. Nodes b and c vote, x doesn't, and z is dead.
+func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
+	type links = map[string][]string
+	for name, c := range map[string]struct {
+		badDisks string
+		broken   links
+		want     string // in three looks
+	}{
+		"all is well":                  {},
+		"a bad disk":                   {badDisks: "a", want: "bbb"},
+		"two bad disks":                {badDisks: "ab", want: "ccc"},
+		"only bad disks":               {badDisks: "abc"},
+		"a follower's bad disk":        {badDisks: "b"},
+		"a broken link":                {broken: links{"a": {"b"}, "b": {"a"}}, want: "c"},
+		"only the other end knows":     {broken: links{"b": {"a"}}, want: "c"},
+		"a link between followers":     {broken: links{"b": {"c"}}},
+		"a link to an agent":           {broken: links{"a": {"x"}, "b": {"x"}}, want: "c"},
+		"an agent that nobody reaches": {broken: links{"a": {"x"}, "b": {"x"}, "c": {"x"}}},
+		"a link to a dead node":        {broken: links{"a": {"z"}}},
+		"the third has a bad disk":     {broken: links{"a": {"b"}}, badDisks: "c"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			keys := &reelected{}
+			w := &impairedWatch{
+				nodeID: "a", copies: map[string]Copy{raftcopy.Keys: keys}, log: slog.New(slog.DiscardHandler),
+				links: func([]string) linkwatch.Findings { return linkwatch.Findings{Broken: c.broken} },
+				members: func() []cluster.Member {
+					all := []cluster.Member{{NodeID: "z", State: "dead", Voter: true}, {NodeID: "x", State: "alive"}}
+					for _, id := range []string{"a", "b", "c"} {
+						all = append(all, cluster.Member{NodeID: id, State: "alive", Voter: true, BadDisk: strings.Contains(c.badDisks, id)})
+					}
+					return all
+				},
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			defer cancel()
+			w.run(ctx)
+			if keys.tried != c.want {
+				t.Errorf("%s: transfers to %q, want %q", name, keys.tried, c.want)
+			}
+		})
+	}
+}
