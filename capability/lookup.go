@@ -23,7 +23,10 @@ func (s *Session) Resolve(ctx context.Context, host string) (addrs []netip.Addr,
 	if err := checkHost(host); err != nil {
 		return nil, err
 	}
-	ctx, began := s.begin(ctx, TypeTCP, "lookup")
+	ctx, began, err := s.begin(ctx, TypeTCP, "lookup")
+	if err != nil {
+		return nil, err
+	}
 	if rights.mayAsk(host) {
 		addrs, err = lookUp(ctx, host)
 		s.allLinks().remember(host, addrs)
@@ -43,7 +46,10 @@ func (s *Session) Records(ctx context.Context, resolver *net.Resolver, kind, nam
 	if err := checkHost(host); err != nil {
 		return nil, err
 	}
-	ctx, began := s.begin(ctx, TypeTCP, "lookup")
+	ctx, began, err := s.begin(ctx, TypeTCP, "lookup")
+	if err != nil {
+		return nil, err
+	}
 	if rights.mayDial(host) || rights.mayAsk(host) {
 		records, err = lookUpRecords(ctx, resolver, kind, name)
 	} else {

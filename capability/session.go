@@ -31,6 +31,8 @@ type Session struct {
 	Watch func(Step)
 	// CallApp lets another app answer a request. It may be nil, and is set before the first call.
 	CallApp AppCaller
+	// Gate holds the calls of a process back. It may be nil, and is set before the first call.
+	Gate *Gate
 
 	caller    Caller
 	directory Directory
@@ -114,8 +116,17 @@ func (s *Session) Close() {
 	}
 }
 
-// begin notifies the observer that a call begins.
-func (s *Session) begin(ctx context.Context, providerType, operation string) (context.Context, time.Time) {
+// begin waits at the gate, and notifies the observer that a call begins.
+func (s *Session) begin(ctx context.Context, providerType, operation string) (context.Context, time.Time, error) {
+	if err := s.Gate.Pass(ctx); err != nil {
+		return ctx, time.Time{}, err
+	}
+	ctx, began := s.beginLocal(ctx, providerType, operation)
+	return ctx, began, nil
+}
+
+// beginLocal is like begin, for a call that sends nothing of the guest, such as a refused one.
+func (s *Session) beginLocal(ctx context.Context, providerType, operation string) (context.Context, time.Time) {
 	return s.observer.Calling(ctx, providerType, operation), time.Now()
 }
 

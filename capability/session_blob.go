@@ -17,7 +17,7 @@ func (s *Session) Blobs(capabilityID string) Blobs { return sessionBlobs{s, capa
 // CheckBlobs returns the name of a bucket, or an error unless the operations are allowed in it.
 func (s *Session) CheckBlobs(ctx context.Context, capabilityID string, does Key, bucket string) (string, error) {
 	if _, err := (sessionBlobs{s, capabilityID}).engine(does, &bucket); err != nil {
-		ctx, began := s.begin(ctx, TypeBlob, "head")
+		ctx, began := s.beginLocal(ctx, TypeBlob, "head")
 		return "", s.observed(ctx, TypeBlob, "head", capabilityID, began, err)
 	}
 	return bucket, nil
@@ -53,7 +53,10 @@ func (b sessionBlobs) engine(does Key, bucket *string) (Blobs, error) {
 func (b sessionBlobs) call(
 	ctx context.Context, operation string, does Key, bucket *string, do func(context.Context, Blobs) error,
 ) error {
-	ctx, began := b.session.begin(ctx, TypeBlob, operation)
+	ctx, began, err := b.session.begin(ctx, TypeBlob, operation)
+	if err != nil {
+		return err
+	}
 	engine, err := b.engine(does, bucket)
 	if err == nil {
 		err = do(share.WithApp(ctx, b.session.caller.Database()), engine)
@@ -68,7 +71,7 @@ func (b sessionBlobs) Put(ctx context.Context, bucket, key string, body io.Reade
 			err = o.normalize()
 		}
 		if err == nil {
-			info, err = engine.Put(ctx, bucket, key, &blobBody{from: body, size: o.Size}, o)
+			info, err = engine.Put(ctx, bucket, key, &blobBody{from: b.session.Gate.Body(ctx, body), size: o.Size}, o)
 		}
 		return err
 	})

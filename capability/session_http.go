@@ -14,7 +14,14 @@ import (
 // Request makes an HTTP request. Each redirect is checked against the grants at that time. The
 // caller must close the response's body.
 func (s *Session) Request(ctx context.Context, capabilityID string, r *HTTPRequest) (resp *HTTPResponse, err error) {
-	ctx, began := s.begin(ctx, TypeHTTP, "request")
+	ctx, began, err := s.begin(ctx, TypeHTTP, "request")
+	if err != nil {
+		return nil, err
+	}
+	if s.Gate != nil {
+		r = new(*r) // the caller keeps its own body
+		r.Body = s.Gate.Body(ctx, r.Body)
+	}
 	resp, err = s.request(ctx, capabilityID, r)
 	call := Step{Type: TypeHTTP, Operation: "request", Text: r.Method + " " + r.URL, Took: time.Since(began)}
 	if err = s.ended(ctx, call, capabilityID, err); err != nil {

@@ -81,6 +81,9 @@ func (s *Session) RequestOfProcess(ctx context.Context, capabilityID string, r *
 	if err != nil || r.Body != nil {
 		return nil, Errorf(InvalidRequest, "%s needs a valid URL, and has no body", r.Method)
 	}
+	if err := s.Gate.Pass(ctx); err != nil {
+		return nil, err
+	}
 	began, resp := time.Now(), &HTTPResponse{Status: 200, Body: io.NopCloser(io.MultiReader())}
 	switch r.Allow = s.allowHosts(capabilityID); r.Method {
 	case stepPlan:
@@ -91,7 +94,7 @@ func (s *Session) RequestOfProcess(ctx context.Context, capabilityID string, r *
 		resp.Header, err = r.Over.Handshake(ctx, r)
 	}
 	if e := FromError(err); e != nil && e.Status != NotFound && e.Status != Interrupted {
-		ctx, _ = s.begin(ctx, TypeHTTP, "request")
+		ctx, _ = s.beginLocal(ctx, TypeHTTP, "request")
 		s.failed(capabilityID, r, s.observed(ctx, TypeHTTP, "request", capabilityID, began, err))
 	}
 	if err != nil && resp.Header == nil {

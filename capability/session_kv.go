@@ -28,14 +28,17 @@ func (s *Session) CheckBucket(ctx context.Context, capabilityID, bucket string) 
 	if err == nil {
 		return nil
 	}
-	ctx, began := s.begin(ctx, TypeKV, "exists")
+	ctx, began := s.beginLocal(ctx, TypeKV, "exists")
 	return s.observed(ctx, TypeKV, "exists", capabilityID, began, err)
 }
 
 // Get returns the value of a key. For all operations, an empty bucket is the instance's own, which
 // it shares with its replicas.
 func (s *Session) Get(ctx context.Context, capabilityID, bucket, key string) (e Entry, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "get")
+	ctx, began, err := s.begin(ctx, TypeKV, "get")
+	if err != nil {
+		return e, err
+	}
 	kv, err := s.keys(capabilityID, ReadKey, &bucket)
 	if err == nil {
 		err = ValidateKey(key)
@@ -48,7 +51,10 @@ func (s *Session) Get(ctx context.Context, capabilityID, bucket, key string) (e 
 
 // Exists reports whether a key exists, and returns its revision.
 func (s *Session) Exists(ctx context.Context, capabilityID, bucket, key string) (revision uint64, ok bool, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "exists")
+	ctx, began, err := s.begin(ctx, TypeKV, "exists")
+	if err != nil {
+		return 0, false, err
+	}
 	kv, err := s.keys(capabilityID, ReadKey, &bucket)
 	if err == nil {
 		err = ValidateKey(key)
@@ -63,7 +69,10 @@ func (s *Session) Exists(ctx context.Context, capabilityID, bucket, key string) 
 func (s *Session) Set(
 	ctx context.Context, capabilityID, bucket, key string, value []byte, o SetOptions,
 ) (revision uint64, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "set")
+	ctx, began, err := s.begin(ctx, TypeKV, "set")
+	if err != nil {
+		return 0, err
+	}
 	kv, err := s.keys(capabilityID, WriteKey, &bucket)
 	switch {
 	case err != nil:
@@ -81,7 +90,10 @@ func (s *Session) Set(
 
 // Delete removes a key.
 func (s *Session) Delete(ctx context.Context, capabilityID, bucket, key string, ifRevision *uint64) (existed bool, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "delete")
+	ctx, began, err := s.begin(ctx, TypeKV, "delete")
+	if err != nil {
+		return false, err
+	}
 	kv, err := s.keys(capabilityID, DeleteKey, &bucket)
 	if err == nil {
 		err = ValidateKey(key)
@@ -94,7 +106,10 @@ func (s *Session) Delete(ctx context.Context, capabilityID, bucket, key string, 
 
 // Increment adds to a number and returns the sum. It needs both read and write permission.
 func (s *Session) Increment(ctx context.Context, capabilityID, bucket, key string, by int64) (sum int64, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "increment")
+	ctx, began, err := s.begin(ctx, TypeKV, "increment")
+	if err != nil {
+		return 0, err
+	}
 	kv, err := s.keys(capabilityID, ReadKey|WriteKey, &bucket)
 	if err == nil {
 		err = ValidateKey(key)
@@ -109,7 +124,10 @@ func (s *Session) Increment(ctx context.Context, capabilityID, bucket, key strin
 func (s *Session) List(
 	ctx context.Context, capabilityID, bucket, prefix, after string, limit int,
 ) (keys []string, more bool, err error) {
-	ctx, began := s.begin(ctx, TypeKV, "list")
+	ctx, began, err := s.begin(ctx, TypeKV, "list")
+	if err != nil {
+		return nil, false, err
+	}
 	kv, err := s.keys(capabilityID, ReadKey, &bucket)
 	switch {
 	case err != nil:

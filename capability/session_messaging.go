@@ -29,7 +29,10 @@ func validateMessage(subject string, data []byte) error {
 
 // Publish sends a message.
 func (s *Session) Publish(ctx context.Context, capabilityID, subject string, data []byte) (err error) {
-	ctx, began := s.begin(ctx, TypeMessaging, "publish")
+	ctx, began, err := s.begin(ctx, TypeMessaging, "publish")
+	if err != nil {
+		return err
+	}
 	m, err := s.messaging(capabilityID, func(r *Right) error { return r.PublishTo(subject) })
 	if err == nil {
 		err = validateMessage(subject, data)
@@ -42,7 +45,10 @@ func (s *Session) Publish(ctx context.Context, capabilityID, subject string, dat
 
 // Ask sends a message and waits for one reply, until ctx ends.
 func (s *Session) Ask(ctx context.Context, capabilityID, subject string, data []byte) (reply Message, err error) {
-	ctx, began := s.begin(ctx, TypeMessaging, "request")
+	ctx, began, err := s.begin(ctx, TypeMessaging, "request")
+	if err != nil {
+		return reply, err
+	}
 	m, err := s.messaging(capabilityID, func(r *Right) error { return r.PublishTo(subject) })
 	if err == nil {
 		err = validateMessage(subject, data)
@@ -55,7 +61,10 @@ func (s *Session) Ask(ctx context.Context, capabilityID, subject string, data []
 
 // Answer replies to the message received last. It needs no permission to publish.
 func (s *Session) Answer(ctx context.Context, data []byte) (err error) {
-	ctx, began := s.begin(ctx, TypeMessaging, "answer")
+	ctx, began, err := s.begin(ctx, TypeMessaging, "answer")
+	if err != nil {
+		return err
+	}
 	asked, err := s.inbox.takeAsked()
 	if err != nil {
 		return s.observed(ctx, TypeMessaging, "answer", "", began, err)
@@ -81,7 +90,10 @@ func (s *Session) maySubscribe(rights *Rights, capabilityID, subject string) err
 // Subscribe subscribes to a subject and returns the id of the subscription. Replicas share the
 // messages, unless each is true.
 func (s *Session) Subscribe(ctx context.Context, capabilityID, subject string, each bool) (id uint32, err error) {
-	ctx, began := s.begin(ctx, TypeMessaging, "subscribe")
+	ctx, began, err := s.begin(ctx, TypeMessaging, "subscribe")
+	if err != nil {
+		return 0, err
+	}
 	id, err = s.subscribe(ctx, capabilityID, subject, each)
 	return id, s.observed(ctx, TypeMessaging, "subscribe", capabilityID, began, err)
 }
@@ -120,7 +132,7 @@ func (s *Session) subscribe(ctx context.Context, capabilityID, subject string, e
 
 // Unsubscribe ends a subscription and drops its unreceived messages.
 func (s *Session) Unsubscribe(id uint32) error {
-	ctx, began := s.begin(context.Background(), TypeMessaging, "unsubscribe")
+	ctx, began := s.beginLocal(context.Background(), TypeMessaging, "unsubscribe")
 	capabilityID, err := s.inbox.unsubscribe(id)
 	return s.observed(ctx, TypeMessaging, "unsubscribe", capabilityID, began, err)
 }
@@ -148,7 +160,7 @@ func (s *Session) EndSubscription(id uint32) (left []Message) {
 // Receive waits for a message of one subscription, or of any if id is 0. It returns Timeout if none
 // arrives in time, and PermissionDenied if the subscription is revoked.
 func (s *Session) Receive(ctx context.Context, id uint32, wait time.Duration) (from uint32, m Message, err error) {
-	ctx, began := s.begin(ctx, TypeMessaging, "receive")
+	ctx, began := s.beginLocal(ctx, TypeMessaging, "receive")
 	from, m, capabilityID, err := s.inbox.receive(ctx, id, wait)
 	return from, m, s.observed(ctx, TypeMessaging, "receive", capabilityID, began, err)
 }

@@ -53,7 +53,10 @@ func (s *Session) SendJobInTransaction(ctx context.Context, capabilityID, queue 
 func (s *Session) send(
 	ctx context.Context, capabilityID, queue string, j Job, in func(QueueName) (*connection, error),
 ) (id string, err error) {
-	ctx, began := s.begin(ctx, TypeQueue, "send")
+	ctx, began, err := s.begin(ctx, TypeQueue, "send")
+	if err != nil {
+		return "", err
+	}
 	queues, q, err := s.queue(capabilityID, queue, &j)
 	var c *connection
 	if err == nil {

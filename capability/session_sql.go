@@ -48,7 +48,7 @@ type lastStatement struct {
 func (s *Session) CheckDatabase(ctx context.Context, capabilityID, database string) (Dialect, error) {
 	_, engine, err := s.database(capabilityID, database)
 	if err != nil {
-		ctx, began := s.begin(ctx, TypeSQL, "statement")
+		ctx, began := s.beginLocal(ctx, TypeSQL, "statement")
 		return "", s.observed(ctx, TypeSQL, "statement", capabilityID, began, err)
 	}
 	return engine.Dialect(), nil
@@ -62,7 +62,10 @@ func (s *Session) CheckDatabase(ctx context.Context, capabilityID, database stri
 // If MySQL commits a transaction by itself, the statements go on, and it counts as open until then,
 // too.
 func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Result, err error) {
-	ctx, began := s.begin(ctx, TypeSQL, "statement")
+	ctx, began, err := s.begin(ctx, TypeSQL, "statement")
+	if err != nil {
+		return Result{InTransaction: s.inTransaction(id.Number)}, err
+	}
 	var c *connection
 	if err = st.Validate(); err == nil {
 		c, err = s.connection(id, &st)

@@ -47,7 +47,10 @@ func (s *Session) CheckTCP(ctx context.Context, capabilityID string) error {
 
 // Lookup returns the addresses of a host. The permissions for the host then apply to them.
 func (s *Session) Lookup(ctx context.Context, capabilityID, host string) ([]netip.Addr, error) {
-	ctx, began := s.begin(ctx, TypeTCP, "lookup")
+	ctx, began, err := s.begin(ctx, TypeTCP, "lookup")
+	if err != nil {
+		return nil, err
+	}
 	addrs, err := s.lookup(ctx, capabilityID, host)
 	return addrs, s.observed(ctx, TypeTCP, "lookup", capabilityID, began, err)
 }
@@ -126,7 +129,7 @@ func (s *Session) tcp(capabilityID string) (*Right, TCP, error) {
 }
 
 func (s *Session) refuseLink(ctx context.Context, capabilityID string, err error) error {
-	ctx, began := s.begin(ctx, TypeTCP, "connect")
+	ctx, began := s.beginLocal(ctx, TypeTCP, "connect")
 	return s.observed(ctx, TypeTCP, "connect", capabilityID, began, err)
 }
 
@@ -156,10 +159,16 @@ func (s *Session) adoptLinks(earlier *Session) {
 
 // Dial opens the connection, which ends with the link.
 func (l *Link) Dial() (*net.TCPConn, error) {
-	ctx, began := l.session.begin(l.life, TypeTCP, "connect")
+	ctx, began, err := l.session.begin(l.life, TypeTCP, "connect")
+	if err != nil {
+		return nil, err
+	}
 	conn, err := l.engine.Dial(ctx, &l.session.caller, l.to)
 	return conn, l.session.observed(ctx, TypeTCP, "connect", l.capabilityID, began, err)
 }
+
+// Pass waits at the gate of a process before bytes are sent, or until the link ends.
+func (l *Link) Pass() error { return l.session.Gate.Pass(l.life) }
 
 // Done returns a channel that is closed when the link has ended.
 func (l *Link) Done() <-chan struct{} { return l.life.Done() }
