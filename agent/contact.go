@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -41,8 +42,27 @@ type contact struct {
 // run is a run of a guest that needs contact.
 type run struct {
 	end  context.CancelCauseFunc
-	kill context.CancelCauseFunc // of a process, which takes its time after end; may be nil
-	done chan struct{}           // closed when the run has ended
+	done chan struct{} // closed when the run has ended
+	// lapsed says that contact was lost, so a new grant alone doesn't let the run go on.
+	lapsed bool
+
+	// Only a process has these fields.
+	kill    context.CancelCauseFunc // it takes its time after end
+	gate    *capability.Gate        // closes when the grant ends
+	suspend chan struct{}           // receives a value when contact is lost; nil if that ends the run
+}
+
+// lapse suspends or ends a run that has no contact.
+func (r *run) lapse() {
+	r.lapsed = true
+	if r.suspend != nil {
+		wake.Up(r.suspend)
+		return
+	}
+	r.end(errNoContact)
+	if r.kill != nil {
+		r.kill(errNoContact)
+	}
 }
 
 // clearance is the permission that an instance waits for before it may run.
@@ -81,7 +101,10 @@ func (c *contact) mayRunLocked(i *instance) bool {
 
 // await waits until the instance may run. It reports false if the instance must end instead. An
 // instance that may run twice never waits.
-func (c *contact) await(i *instance) bool {
+func (c *contact) await(i *instance) bool { return c.awaitWithin(i.ctx, i) }
+
+// awaitWithin is like await, but gives up when ctx ends.
+func (c *contact) awaitWithin(ctx context.Context, i *instance) bool {
 	if !fact.StopsOnPartition(i.rec.Load().GetSpec()) {
 		return true
 	}
@@ -106,8 +129,8 @@ func (c *contact) await(i *instance) bool {
 		c.mu.Lock()
 		i.lease = lease{lapses: w.lapses}
 		c.mu.Unlock()
-		return i.ctx.Err() == nil
-	case <-i.ctx.Done():
+		return ctx.Err() == nil
+	case <-ctx.Done():
 		return false
 	}
 }
@@ -183,17 +206,54 @@ func (c *contact) register(ctx context.Context, i *instance) (context.Context, f
 	}
 }
 
-// lasts returns a context for the current run that ends only if the node loses contact.
-func (c *contact) lasts(i *instance) (context.Context, context.CancelCauseFunc) {
+// lasts returns a context for the current run of a process that ends only if the node loses
+// contact, and a gate that is open while it has contact.
+func (c *contact) lasts(i *instance) (context.Context, context.CancelCauseFunc, *capability.Gate) {
 	ctx, kill := context.WithCancelCause(context.WithoutCancel(i.ctx))
+	gate := capability.NewGate(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.runs[i]; r != nil {
-		if r.kill = kill; !c.mayRunLocked(i) {
-			kill(errNoContact)
+		r.kill, r.gate = kill, gate
+		if c.mayRunLocked(i) {
+			gate.OpenUntil(c.until)
+		} else {
+			gate.OpenUntil(time.Time{})
+			r.lapse()
 		}
 	}
-	return ctx, kill
+	return ctx, kill, gate
+}
+
+// suspendOnLapse lets the current run of a process outlast a loss of contact, behind its closed
+// gate. The channel then receives a value. stop ends that, and kills a suspended process.
+func (c *contact) suspendOnLapse(i *instance) (lapsed <-chan struct{}, stop func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.runs[i]
+	r.suspend = make(chan struct{}, 1)
+	return r.suspend, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		r.suspend = nil
+		if r.lapsed {
+			r.lapse()
+		}
+	}
+}
+
+// resume opens the gate of a suspended process. It reports false if ctx has ended, or if the
+// process needs a new clearance.
+func (c *contact) resume(ctx context.Context, i *instance) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.mayRunLocked(i) || ctx.Err() != nil {
+		return false
+	}
+	r := c.runs[i]
+	r.lapsed = false
+	r.gate.OpenUntil(c.until)
+	return true
 }
 
 // hold ends the current run of an instance and waits until it has ended. The next run needs the
@@ -234,6 +294,11 @@ func (c *contact) granted(sent time.Time, validFor time.Duration, cleared []stri
 		return
 	}
 	c.expiry.Reset(left)
+	for _, r := range c.runs {
+		if r.gate != nil && !r.lapsed {
+			r.gate.OpenUntil(c.until)
+		}
+	}
 	for _, id := range cleared {
 		if w := c.waiting[id]; w != nil && !w.since.After(sent) {
 			w.lapses = c.lapses
@@ -263,7 +328,7 @@ func (c *contact) expire() {
 	c.lapseLocked()
 }
 
-// lapseLocked ends all runs that need contact if the grant has expired.
+// lapseLocked suspends or ends all runs that need contact if the grant has expired.
 func (c *contact) lapseLocked() {
 	if c.until.IsZero() || time.Now().Before(c.until) {
 		return
@@ -271,8 +336,8 @@ func (c *contact) lapseLocked() {
 	c.until = time.Time{}
 	c.lapses++
 	for _, r := range c.runs {
-		if r.end(errNoContact); r.kill != nil {
-			r.kill(errNoContact)
+		if !r.lapsed {
+			r.lapse()
 		}
 	}
 }

@@ -293,3 +293,60 @@ func TestCommandTakesAVolumeOnlyWithContact(t *testing.T) {
 		after(0, errStopped.Error())
 	})
 }
+
+// The timer of a frozen node is late, and the next grant may arrive before it.
+func TestGateOpensOnlyAfterAClearanceWithoutANewLapse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, i := newContact(), single(t.Context())
+		defer c.expiry.Stop()
+		c.granted(time.Now(), 4*time.Second, nil)
+		ctx, over := c.during(i)
+		defer over()
+		life, kill, gate := c.lasts(i)
+		defer kill(nil)
+		_, stop := c.suspendOnLapse(i)
+		freeze := func() {
+			t.Helper()
+			c.expiry.Stop()
+			time.Sleep(4 * time.Second)
+			early := gate.IsOpen()
+			c.granted(time.Now(), 4*time.Second, nil)
+			if early || c.resume(ctx, i) || gate.IsOpen() || !runs(life) {
+				t.Fatal("the process is not suspended")
+			}
+		}
+		allow := func() {
+			go c.await(i)
+			synctest.Wait()
+			c.granted(time.Now(), 4*time.Second, []string{i.id})
+			synctest.Wait()
+		}
+		freeze()
+		allow()
+		freeze() // while it checks its data
+		allow()
+		if !c.resume(ctx, i) || !gate.IsOpen() {
+			t.Fatal("the process was cleared, but its gate stays closed")
+		}
+		freeze()
+		stop()
+		if runs(life) || gate.IsOpen() {
+			t.Fatal("a suspended process outlasts its stop")
+		}
+	})
+}
+
+func TestSuspensionHasALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, p := newContact(), &process{instance: single(t.Context())}
+		defer c.expiry.Stop()
+		p.out = newOutput(&outputLimits{bytes: 1 << 16, rate: 1 << 16, burst: 1 << 16})
+		p.asked, p.ask = context.WithCancelCause(t.Context())
+		lapsed, began := make(chan struct{}, 1), time.Now()
+		lapsed <- struct{}{}
+		p.outlastLapses(c, lapsed)
+		if _, waits := c.wants(); waits || time.Since(began) != suspendedFor || !errors.Is(context.Cause(p.asked), errNoContact) {
+			t.Errorf("it ends after %s with %v, and still waits: %t", time.Since(began), context.Cause(p.asked), waits)
+		}
+	})
+}

@@ -46,6 +46,7 @@ const (
 	reading = math.MaxUint32 - iota
 	writing
 	checking
+	resuming
 	collecting
 	loading // the first of several
 	// cataloging is the first of those that the catalog uses at once.
@@ -98,6 +99,15 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	}
 	d.tidy(ctx)
 	return d, nil
+}
+
+// putBehind makes the guest's calls wait at a gate, and the gate wait for the volume. The volume
+// goes on storing while the gate is closed, because its database refuses a replaced writer.
+func (d *disk) putBehind(gate *capability.Gate) {
+	d.guest.Gate, d.forCatalog.Gate = gate, gate
+	if d.volume != nil {
+		gate.Changes = d.volume
+	}
 }
 
 // tidy only logs a failure. The catalog tries again when it needs to.
@@ -190,16 +200,26 @@ func runOn(s *capability.Session, number uint32, database string) volume.Run {
 // watch returns why the process must give its data up, or nil when ctx ends.
 func (d *disk) watch(ctx context.Context) error {
 	for retry.Pause(ctx, diskEvery) {
-		var batch int64
 		if d.volume != nil {
-			batch = d.volume.Batch()
 			d.of.volumeBytes.Store(new(d.volume.Used()))
 		}
-		if err := d.writer.Check(ctx, d.tables(checking), batch); yieldsVolume(err) {
+		if err := d.check(ctx, checking); yieldsVolume(err) {
 			return err
 		}
 	}
 	return nil
+}
+
+// check returns an error unless the process is still the writer of its data, if it ever was.
+func (d *disk) check(ctx context.Context, connection uint32) error {
+	if d.writer == 0 {
+		return nil
+	}
+	var batch int64
+	if d.volume != nil {
+		batch = d.volume.Batch()
+	}
+	return d.writer.Check(ctx, d.tables(connection), batch)
 }
 
 // yieldsVolume reports whether a process has stopped for another writer, which is no failure.

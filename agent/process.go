@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
@@ -44,7 +45,10 @@ type process struct {
 	asked     context.Context //nolint:containedctx // of the run
 	ask, kill context.CancelCauseFunc
 
-	restarting sync.Once
+	// checkData returns an error unless the process is still the writer of its data.
+	checkData   func(context.Context) error
+	suspensions atomic.Uint64
+	restarting  sync.Once
 }
 
 // runProcess runs a process until it ends. begun is called when it serves. It has time to stop
@@ -67,11 +71,11 @@ func (g *guests) runProgram(
 	ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func(), again *selfRestart,
 ) (e end) {
 	p := &process{instance: i, handlers: g.handlers, guest: live.New(), ended: make(chan struct{})}
-	life, kill := g.contact.lasts(i)
+	life, kill, gate := g.contact.lasts(i)
 	defer kill(nil)
 	p.asked, p.ask = context.WithCancelCause(ctx)
 	defer p.ask(nil)
-	p.kill = kill
+	p.kill, p.guest.Gate = kill, gate
 	var d *disk
 	if err := g.contact.take(p.asked, i, func(ctx context.Context) (err error) {
 		d, err = g.openDisk(ctx, life, i, p.ask)
@@ -84,6 +88,8 @@ func (g *guests) runProgram(
 			e.exited, e.why = false, "its last changes of the volume may be lost"
 		}
 	}()
+	d.putBehind(gate)
+	p.checkData = func(ctx context.Context) error { return d.check(ctx, resuming) }
 	calls := &recentCalls{}
 	calls.watch(d.guest, i.out)
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
@@ -123,11 +129,14 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 	g.begin(p.instance, p.running)
 	parts.Go(func() {
 		e = g.run(life, p.instance, p.running)
-		interrupted = context.Cause(p.asked)
+		withheld := p.guest.Gate.Pass(life) // the exit code leaves the process, too
+		interrupted = cmp.Or(context.Cause(p.asked), withheld)
 		p.ask(errClosed)
 		close(p.ended)
 		p.guest.Close()
 	})
+	// The clients of a killed guest must not wait for its end, as its call may hang on a bad disk.
+	defer context.AfterFunc(life, p.guest.Close)()
 	// After a move or a crash, there is no old version to fall back on. So its policy restarts it.
 	first := p.served != nil && p.isStarting() && !p.relocated
 	if !first {
@@ -143,7 +152,7 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 			begun()
 		}
 	}
-	<-p.asked.Done()
+	p.awaitStop(g.contact, &parts)
 	p.terminate()
 	parts.Wait()
 	p.out.flush()
@@ -200,7 +209,12 @@ func (p *process) watch() {
 		if path == "" {
 			continue
 		}
-		if status, err := p.handlers.ask(p.asked, p.instance, p.served, http.MethodGet, path); err == nil && status < 400 {
+		suspensions, wasOpen := p.suspensions.Load(), p.guest.Gate.IsOpen()
+		status, err := p.handlers.ask(p.asked, p.instance, p.served, http.MethodGet, path)
+		if !wasOpen || !p.guest.Gate.IsOpen() || p.suspensions.Load() != suspensions {
+			continue // a suspended process can't answer
+		}
+		if err == nil && status < 400 {
 			fails = 0
 		} else if fails++; fails == failedChecks {
 			p.ask(fmt.Errorf("it hangs: GET %s (--http-check) has failed %d times in a row", path, fails))
@@ -233,6 +247,9 @@ func (p *process) terminate() {
 // serveProcess passes the request of an exchange to a process, and ends the exchange.
 func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 	defer r.end(x)
+	if !r.process.Gate.IsOpen() { // the ingress holds the request for this copy or the next one
+		return hs.noRequests(i)
+	}
 	r.start(x)
 	x.timing.begin(r.server)
 	err := r.process.Serve(x.ctx, x, x.request)
@@ -245,6 +262,8 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 		return nil
 	case x.over() != nil:
 		err = rpc.Errorf(failureCode(x.over()), "%w", x.over())
+	case !r.process.Gate.IsOpen() && x.isRepeatable():
+		return hs.noRequests(i)
 	default:
 		err = rpc.Errorf(rpc.Internal, "the process failed: %s", i.shown(err.Error()))
 	}
@@ -252,6 +271,13 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 		x.remark(err.Error())
 	}
 	return err
+}
+
+// isRepeatable reports whether another copy may answer a request that a killed process has seen, as
+// after the loss of a node.
+func (x *exchange) isRepeatable() bool {
+	safe := x.request.Method == http.MethodGet || x.request.Method == http.MethodHead || x.request.Method == http.MethodOptions
+	return safe && x.request.ContentLength == 0 && !x.answered.Load()
 }
 
 var errStreamEnds = errors.New("its process stops")

@@ -12,6 +12,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/sys"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
@@ -30,7 +31,8 @@ type work struct {
 	pace  pace
 	fuel  fuel
 	stack callStack
-	runs  bool // the guest has a slot or waits for one
+	runs  bool             // the guest has a slot or waits for one
+	gate  *capability.Gate // a process doesn't compute while it is closed; may be nil
 
 	spending spending
 	charges  charges
@@ -62,6 +64,9 @@ func (e *Engine) newWork(m *Module, s Spec) *work {
 	}
 	if w.turn.owner = s.Owner; s.Cap {
 		w.pace = pace{share: w.turn.share, paid: -mostCredit}
+	}
+	if s.Process != nil {
+		w.gate = s.Process.Gate
 	}
 	return w
 }
@@ -125,6 +130,12 @@ func (w *work) giveWay(ctx context.Context, computed time.Duration) error {
 		return w.begin(ctx)
 	case !w.runs:
 		return nil
+	case !w.gate.IsOpen():
+		w.turn.leave()
+		if err := w.gate.Pass(ctx); err != nil {
+			return err
+		}
+		return w.turn.enter(ctx)
 	}
 	pause := w.pace.pause(w.turn.cpu.now(), computed)
 	if pause == 0 {
@@ -196,7 +207,7 @@ func (w *work) resume(ctx context.Context) {
 		}
 		w.turn.leave()
 	}
-	if !w.spending.wake() || w.turn.enter(ctx) != nil {
+	if w.gate.Pass(ctx) != nil || !w.spending.wake() || w.turn.enter(ctx) != nil {
 		interrupt()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
@@ -36,8 +37,26 @@ func main() {
 	for _, result := range results {
 		println(<-result)
 	}
+	os.WriteFile("/data/log", []byte("first"), 0o600)
+	log, _ := os.OpenFile("/data/log", os.O_APPEND|os.O_WRONLY, 0)
+	log.WriteString("entry")
+	log.Close()
 }
 `
+
+// countedVolume counts the closed files for which responses would wait.
+type countedVolume struct {
+	files.Volume
+
+	awaited int
+}
+
+func (v *countedVolume) Closed(file uint64, changed bool) {
+	v.Volume.Closed(file, changed)
+	if changed {
+		v.awaited++
+	}
+}
 
 // All goroutines waited while the node fetched a file for one of them.
 func TestUncachedFileStopsOnlyItsGoroutine(t *testing.T) {
@@ -57,6 +76,8 @@ func TestUncachedFileStopsOnlyItsGoroutine(t *testing.T) {
 	var output bytes.Buffer
 	process := &runtime.Process{Guest: live.New(), Disk: jstest.ColdVolume(t, "whole", "broken", "parts")}
 	defer process.Close()
+	volume := &countedVolume{Volume: process.Disk.Volume}
+	process.Disk.Volume = volume
 	guest, err := engine.Instantiate(t.Context(), module, runtime.Spec{
 		Args: []string{"app"}, MemoryLimit: 128 << 20, Scratch: 1 << 20, Stderr: &output, Process: process,
 		Session: jstest.OpenProviders(t, false).Session(),
@@ -67,5 +88,8 @@ func TestUncachedFileStopsOnlyItsGoroutine(t *testing.T) {
 	exit := guest.Run(t.Context())
 	if want := "whole\nread /data/broken: input/output error\npa\nrt\n"; output.String() != want {
 		t.Errorf("got %q and %+v, want %q", &output, exit, want)
+	}
+	if volume.awaited != 1 {
+		t.Errorf("responses wait for %d closed files; want the new one, but no read or log entry", volume.awaited)
 	}
 }

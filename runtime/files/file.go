@@ -11,13 +11,19 @@ import (
 type File struct {
 	fs   *FS
 	node *node
+
+	changed bool // its content, apart from the entries of a log
+	logged  int  // bytes of those entries
 }
+
+// mostLogged is how many bytes a guest may append before it closes a file that counts as a log.
+const mostLogged = 16 << 10
 
 func (f *FS) hold(n *node) *File {
 	f.open++
 	n.open++
 	n.attach()
-	return &File{f, n}
+	return &File{fs: f, node: n}
 }
 
 // Close closes the file. It must be called once.
@@ -25,7 +31,7 @@ func (h *File) Close() {
 	h.fs.open--
 	h.node.open--
 	if h.node.stored != 0 {
-		h.fs.disk.Volume.Closed(h.node.stored)
+		h.fs.disk.Volume.Closed(h.node.stored, h.changed)
 	}
 	h.fs.release(h.node)
 	h.node.detach()
@@ -107,6 +113,18 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	return h.fs.write(&h.node.data, b, at)
 }
 
+// Append is like Write, for a file that was opened for appending. at is the end of the file. A few
+// bytes after earlier content count as the entry of a log, for which no response waits.
+func (h *File) Append(b []byte, at int64) (int, error) {
+	changed := h.changed
+	n, err := h.Write(b, at)
+	h.logged += n
+	if at > 0 && h.logged <= mostLogged {
+		h.changed = changed
+	}
+	return n, err
+}
+
 // SetSize changes the size of a regular file. New bytes are zeros.
 func (h *File) SetSize(size int64) error {
 	if h.node.kind != Regular {
@@ -140,6 +158,7 @@ func (h *File) change() error {
 		return err
 	}
 	n.touch()
+	h.changed = true
 	return nil
 }
 
@@ -205,7 +224,9 @@ func (h *File) Open(path string, how How) (*File, error) {
 		if err := f.addNew(at, n); err != nil {
 			return nil, err
 		}
-		return f.hold(n), nil
+		created := f.hold(n)
+		created.changed = true
+		return created, nil
 	case how.Create && how.Exclusive:
 		return nil, ErrExist
 	case n.kind == Link:

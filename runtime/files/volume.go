@@ -44,8 +44,9 @@ type Volume interface {
 	Load(file uint64, at, size int64, done func(error)) bool
 	Write(file uint64, b []byte, at int64) (int, error)
 	Resize(file uint64, size int64) error
-	// Closed notes that the guest has closed a file.
-	Closed(file uint64)
+	// Closed notes that the guest has closed a file. If the guest has changed more than the end of a
+	// log, responses wait for the file.
+	Closed(file uint64, changed bool)
 
 	// Sync waits until all changes are stored, and SyncClosed until names and closed files are. Any
 	// goroutine may call them.

@@ -101,14 +101,19 @@ func (l *loop) admits(o *operation) bool {
 	return true
 }
 
-// gated returns the function of an operation, which waits for the gate if an object begins it.
+// gated returns the function of an operation, which waits for the gate of its object or process.
 func (l *loop) gated(o *operation, later native.Later) native.Later {
-	if l.run.Object == nil {
+	var gate func(context.Context) error
+	switch {
+	case l.run.Object != nil:
+		l.started++
+		o.number, o.cause = l.started, new(l.run.Object.Cause)
+		gate = l.run.Object.Gate()
+	case l.run.Process != nil:
+		gate = l.run.Process.Gate.Pass
+	default:
 		return later
 	}
-	l.started++
-	o.number, o.cause = l.started, new(l.run.Object.Cause)
-	gate := l.run.Object.Gate()
 	return func(ctx context.Context) (any, error) {
 		if err := gate(ctx); err != nil {
 			return nil, err

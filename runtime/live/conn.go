@@ -19,6 +19,8 @@ type Conn struct {
 
 	in, out  []byte // for the guest, and from it
 	received int64  // by the guest, in all
+	written  int64  // by the guest, for the current request
+	mark     uint64 // of the gate, at the guest's last write
 	waits    bool   // the guest wants the event Ready
 	closed   bool   // by the node
 	shut     bool   // the guest writes no more
@@ -136,7 +138,8 @@ func (c *Conn) Send(b []byte) (int, error) {
 		return 0, ErrPending
 	}
 	b = b[:min(len(b), window-len(c.out))]
-	c.out = append(c.out, b...)
+	c.out, c.mark = append(c.out, b...), c.guest.Gate.Mark()
+	c.written += int64(len(b))
 	c.changed.Broadcast()
 	return len(b), nil
 }
@@ -149,6 +152,9 @@ func (c *Conn) Shut(both bool) {
 }
 
 func (c *Conn) shutLocked(both bool) {
+	if !c.shut { // that may end a response
+		c.mark = c.guest.Gate.Mark()
+	}
 	if c.shut = true; both {
 		c.deaf, c.waits, c.in = true, false, nil
 		delete(c.guest.conns, c.number)

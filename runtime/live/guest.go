@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/capability"
 )
 
 // Event is what a guest is told. The numbers are part of the guest ABI.
@@ -32,6 +34,9 @@ var (
 
 // Guest is one run of a live guest. It is safe for concurrent use.
 type Guest struct {
+	// Gate holds the guest and its output back. It may be nil, and is set before the guest runs.
+	Gate *capability.Gate
+
 	listening chan struct{}
 	listen    sync.Once
 
@@ -42,6 +47,8 @@ type Guest struct {
 	conns  map[uint32]*Conn // that the guest has not closed; nil after its end
 	last   uint32
 	idle   []*client // the last one was used last
+	// awaited is the highest mark of the gate for which a response has begun to wait.
+	awaited uint64
 }
 
 type event struct {

@@ -117,7 +117,7 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 			sending.Wait()
 		}
 	}()
-	before := c.progress()
+	before, out := c.progress(), c.outputFor(ctx, r)
 	if _, err := c.Write(head); err == nil && long {
 		sending.Go(func() { c.sendBody(r) })
 	}
@@ -130,11 +130,14 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	case err != nil:
 		return fmt.Errorf("read its response: %w", err)
 	}
+	if err := out.pass(); err != nil {
+		return fmt.Errorf("its response is withheld: %w", err)
+	}
 	maps.Copy(w.Header(), resp.Header)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
-		return c.relay(w)
+		return c.relay(w, out)
 	}
-	err = respond(w, resp)
+	err = respond(w, resp, out.bodyOf(resp))
 	reusable = err == nil && !long && !resp.Close && c.reader.Buffered() == 0
 	return err
 }
@@ -171,12 +174,12 @@ func (c *client) readHead(r *http.Request) (*http.Response, error) {
 
 var buffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
 
-func respond(w http.ResponseWriter, resp *http.Response) error {
+func respond(w http.ResponseWriter, resp *http.Response, body io.Reader) error {
 	w.Header()["Content-Type"] = resp.Header["Content-Type"] // also if it is nil, so that none is guessed
 	w.WriteHeader(resp.StatusCode)
 	buffer, _ := buffers.Get().(*[16 << 10]byte)
 	defer buffers.Put(buffer)
-	if _, err := io.CopyBuffer(w, resp.Body, buffer[:]); err != nil {
+	if _, err := io.CopyBuffer(w, body, buffer[:]); err != nil {
 		return fmt.Errorf("pass on its response: %w", err)
 	}
 	for name, values := range resp.Trailer {
@@ -186,7 +189,7 @@ func respond(w http.ResponseWriter, resp *http.Response) error {
 }
 
 // relay passes the bytes of a WebSocket or another protocol on. Either side may end at any time.
-func (c *client) relay(w Response) error {
+func (c *client) relay(w Response, out *output) error {
 	frames, err := w.Accept()
 	if err != nil {
 		return err
@@ -198,13 +201,17 @@ func (c *client) relay(w Response) error {
 		_, _ = io.CopyBuffer(c, frames, make([]byte, lastBytes))
 		c.drain()
 	})
+	var withheld error
 	for b, err := c.reader.Peek(c.reader.Buffered()); err == nil; b, err = c.next(window) {
+		if withheld = out.pass(); withheld != nil {
+			break
+		}
 		if _, err := frames.Write(b); err != nil {
 			break
 		}
 	}
 	c.Close()
-	return frames.Close()
+	return errors.Join(withheld, frames.Close())
 }
 
 // takeIdle returns a connection that the client at an address has used before, or nil.

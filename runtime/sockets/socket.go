@@ -23,6 +23,7 @@ const (
 type link interface {
 	Done() <-chan struct{}
 	Err() error
+	Pass() error
 	Close()
 }
 
@@ -95,6 +96,9 @@ func (s *Socket) send(conn stream) {
 		s.mu.Lock()
 		out, shut, closed, err := s.out, s.shut, s.closed, s.outErr
 		s.mu.Unlock()
+		if s.link.Pass() != nil { // the link or the guest has ended
+			return
+		}
 		if len(out) > 0 && err == nil {
 			_, err = conn.Write(out)
 			s.change(func() { s.out, s.outErr = s.out[len(out):], classify(err) })

@@ -263,6 +263,9 @@ func (v *Volume) end(b *batch, number int64, err error) {
 	close(v.attempted)
 	if v.failure, v.attempted = err, make(chan struct{}); err == nil {
 		v.stored, v.batch = b.upTo, number
+		if v.due.Load() <= v.stored {
+			v.due.Store(0)
+		}
 		v.room.rows, v.room.blobs = v.room.rows-b.bytes, v.room.blobs-b.bytes
 		for f := range b.files {
 			f.valid, f.batch = f.cut, number
@@ -292,6 +295,12 @@ func (v *Volume) Sync(ctx context.Context) error { return v.syncUpTo(ctx, &v.cha
 
 // SyncClosed implements [files.Volume].
 func (v *Volume) SyncClosed(ctx context.Context) error { return v.syncUpTo(ctx, &v.closed) }
+
+// Unstored implements [capability.Changes].
+func (v *Volume) Unstored() uint64 { return v.due.Load() }
+
+// AwaitStored implements [capability.Changes].
+func (v *Volume) AwaitStored(ctx context.Context, upTo uint64) error { return v.syncUpTo(ctx, &upTo) }
 
 func (v *Volume) syncUpTo(ctx context.Context, change *uint64) error {
 	v.mu.Lock()

@@ -48,6 +48,8 @@ type Volume struct {
 	// They have a value when something has changed, and when somebody waits for that.
 	wake, hurry chan struct{}
 	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
+	// due is the last change that responses wait for, or 0 if that is stored. It changes under mu.
+	due atomic.Uint64
 
 	together sync.Mutex // taken before mu
 	writing  sync.Mutex // held during the transaction of a batch
@@ -92,6 +94,7 @@ type file struct {
 	size, modified int64
 	target         string // of a link, or the mode of another file
 	released       bool
+	unnamed        bool   // it has just been created
 	changed        uint64 // the number of its last change
 	batch          int64  // the last stored one that has changed it
 
@@ -212,7 +215,7 @@ func (v *Volume) Create(kind files.Kind, target string) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.last++
-	v.files[v.last] = &file{number: v.last, kind: kind, target: target, cut: end}
+	v.files[v.last] = &file{number: v.last, kind: kind, target: target, cut: end, unnamed: true}
 	v.touchLocked(v.files[v.last])
 	return v.last
 }
@@ -230,6 +233,11 @@ func (v *Volume) setName(n name, file uint64, more int) {
 	v.forNames.Set(int64(v.names)*nameMemory + v.longTexts)
 	v.touchLocked(v.files[n.dir])
 	v.closed = v.changed
+	if f := v.files[file]; f != nil && f.unnamed && f.kind == files.Regular {
+		f.unnamed = false // it is due when it is closed, so that nobody waits for the beginning of an upload
+		return
+	}
+	v.due.Store(v.changed)
 }
 
 // Release implements [files.Volume].
@@ -254,11 +262,14 @@ func (v *Volume) Touch(number uint64, modified int64) {
 }
 
 // Closed implements [files.Volume].
-func (v *Volume) Closed(number uint64) {
+func (v *Volume) Closed(number uint64, changed bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if f := v.files[number]; f != nil {
 		v.closed = max(v.closed, f.changed)
+	}
+	if changed && v.stored < v.changed {
+		v.due.Store(v.changed)
 	}
 }
 

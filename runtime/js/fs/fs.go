@@ -165,11 +165,11 @@ func write(c *native.Call, f *file) (any, error) {
 	if !f.has(writeOnly | readWrite) {
 		return nil, errDescriptor
 	}
-	position := c.Int(2)
+	do, position := f.Write, c.Int(2)
 	if f.has(appends) {
-		position, f.position = -1, f.Info().Size
+		do, position, f.position = f.Append, -1, f.Info().Size
 	}
-	n, err := f.transfer(f.Write, c.Bytes(1), position)
+	n, err := f.transfer(do, c.Bytes(1), position)
 	if err == nil && f.has(syncs) {
 		err = f.Sync(c.Ctx)
 	}

@@ -23,6 +23,10 @@ func toComponent(run *native.Run, service string) transport {
 			if err := session.MayCall(httpCapability, service); err != nil {
 				return nil, err
 			}
+			if err := session.Gate.Pass(ctx); err != nil { // the request may have waited for others
+				return nil, err
+			}
+			r.Body = session.Gate.Body(ctx, r.Body)
 		}
 		return components.Fetch(ctx, service, cause, r)
 	}

@@ -29,6 +29,7 @@ func (p *Providers) RunProcess(ctx context.Context, t testing.TB, app App) (runt
 	s.Session = own.Session()
 	defer s.Session.Close()
 	s.Process = cmp.Or(s.Process, &runtime.Process{Guest: live.New()})
+	s.Session.Gate = s.Process.Gate
 	s.Process.Memory = memory.NewSession(own.Caller, p.engines, t.TempDir(), 64<<20, nil)
 	defer s.Process.Memory.Close()
 	defer s.Process.Close()

@@ -68,6 +68,9 @@ func stream(c *native.Call) (any, error) {
 	from, to := io.Pipe()
 	reading, done := context.WithCancel(c.Ctx)
 	all.stream = closer{from, done}
+	if c.Process != nil {
+		all.stream = closer{c.Process.Gate.Body(reading, from), done}
+	}
 	context.AfterFunc(reading, func() { to.CloseWithError(errors.New("its sender has ended")) })
 	return native.Later(func(context.Context) (any, error) {
 		go func() { // it ends when the script closes the body, or the run ends
@@ -137,6 +140,9 @@ func call(c *native.Call) (any, error) {
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
+		}
+		if err := session.Gate.Pass(ctx); err != nil { // it may have closed during that wait
+			return nil, err
 		}
 		m, err := components.Send(ctx, target, out)
 		if session.Watch != nil {

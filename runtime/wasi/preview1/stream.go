@@ -127,16 +127,20 @@ func write(c *call, given bool) error {
 	if d.socket != nil {
 		return c.writeSocket(d)
 	}
-	if d.flags&flagAppend != 0 && !given {
+	appends := d.flags&flagAppend != 0 && !given
+	if appends {
 		at = d.file.Info().Size
 	}
 	total := uint32(0)
 	err = c.buffers(func(b []byte) (bool, error) {
 		var n int
 		var err error
-		if d.file == nil {
+		switch {
+		case d.file == nil:
 			n, err = c.print(*d.out, b)
-		} else {
+		case appends:
+			n, err = d.file.Append(b, at)
+		default:
 			n, err = d.file.Write(b, at)
 		}
 		at, total = at+int64(n), total+uint32(n)

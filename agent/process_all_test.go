@@ -1,0 +1,268 @@
+//go:build all
+
+package agent
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
+	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/volume"
+)
+
+// evaluates is a server that answers with the value of its query.
+const evaluates = `globalThis.fs = process.getBuiltinModule('fs'); process.chdir('/data');
+process.on('SIGTERM', () => { console.log('SIGTERM'); process.exit() });
+process.getBuiltinModule('http').createServer(async (q, r) =>
+	r.end(String(await (0, eval)(decodeURIComponent(q.url.slice(2)))))).listen(1)`
+
+// stores are the providers for a volume.
+type stores struct {
+	noProviders
+	capability.SQL
+
+	blobs memory.Blobs
+	hangs atomic.Pointer[chan struct{}] // statements wait for it, whatever their context says
+}
+
+func (s *stores) Find(c capability.Call) (any, error) {
+	if c.Grant.GetProviderType() == capability.TypeBlob {
+		return &s.blobs, nil
+	}
+	if hangs := s.hangs.Load(); hangs != nil {
+		<-*hangs
+	}
+	return s.SQL, nil
+}
+
+func (s *stores) hang() (mend func()) {
+	hangs := make(chan struct{})
+	s.hangs.Store(&hangs)
+	return func() { close(hangs) }
+}
+
+// leased is a real process with a volume. The test plays its leader.
+type leased struct {
+	*host
+
+	id     string
+	stores *stores
+}
+
+func (p leased) start(t *testing.T, change func(*pb.InstanceSpec)) leased {
+	t.Helper()
+	p.host = new(*p.host)
+	p.t, p.id = t, newID()
+	module, err := (&script.Script{
+		Source: []byte(evaluates), Settings: script.Settings{Process: true, Node: true, NodeTimers: true},
+	}).Module()
+	p.must(err)
+	s := withPolicy(spec(p.push(module)), always, 0, minBackoff)
+	s.Process, s.OnPartition, s.Http = true, pb.OnPartition_ON_PARTITION_STOP, []*pb.HTTPRoute{{Path: "/"}}
+	s.MemoryLimitBytes, s.Volume, s.VolumeBytes = 128<<20, "/data", 1<<20
+	change(s)
+	started := make(chan error, 1)
+	go func() {
+		_, err := p.host.start(s, p.id, 1)
+		started <- err
+	}()
+	p.until("the start", func() bool {
+		p.contact.granted(time.Now(), time.Hour, []string{p.id})
+		return len(started) > 0
+	})
+	p.must(<-started)
+	i := p.find(p.id)
+	t.Cleanup(func() {
+		i.stop(errStopped)
+		<-i.done
+	})
+	p.answers("globalThis.kept = 'kept'", "kept")
+	return p
+}
+
+func (p leased) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p leased) until(what string, holds func() bool) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), 5*time.Minute)
+	defer cancel()
+	for !holds() {
+		if !retry.Pause(ctx, 5*time.Millisecond) {
+			p.t.Fatalf("waited for %s; the log has %q", what, p.lines())
+		}
+	}
+}
+
+func (p leased) lines() []string { return p.logs(&pb.StreamLogsRequest{InstanceId: p.id}) }
+
+func (p leased) ask(method, code string) (string, error) {
+	w := httptest.NewRecorder()
+	err := p.Serve(p.id, w, httptest.NewRequestWithContext(p.t.Context(), method, "/?"+url.PathEscape(code), http.NoBody))
+	return w.Body.String(), err
+}
+
+// answers repeats a request as the ingress does, and clears the process whenever it asks.
+func (p leased) answers(code, want string) {
+	p.t.Helper()
+	var got string
+	var err error
+	p.until("an answer", func() bool {
+		p.contact.granted(time.Now(), time.Hour, []string{p.id})
+		got, err = p.ask(http.MethodPost, code)
+		return rpc.CodeOf(err) != rpc.InstanceNotFound
+	})
+	if err != nil || got != want {
+		p.t.Fatalf("%s: got %q, %v; want %q; the log has %q", code, got, err, want, p.lines())
+	}
+}
+
+// begin sends a request that ends when the guest calls the function with the name of its method.
+func (p leased) begin(method string) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := p.ask(method, strings.ReplaceAll("new Promise((end) => { globalThis.$ = end; console.log('$') })", "$", method))
+		ended <- err
+	}()
+	p.waitForLine(p.id, method)
+	return ended
+}
+
+// lapse lets the lease run out, and returns when the process asks for clearance.
+func (p leased) lapse() {
+	i := p.find(p.id)
+	p.until("the end of the start", func() bool {
+		p.contact.mu.Lock()
+		defer p.contact.mu.Unlock()
+		return p.contact.runs[i].suspend != nil
+	})
+	p.contact.mu.Lock()
+	p.contact.until = time.Now()
+	p.contact.runs[i].gate.OpenUntil(p.contact.until)
+	p.contact.mu.Unlock()
+	p.contact.expire()
+	p.until("the suspension", func() bool { return p.contact.waited(p.id, time.Now()) })
+}
+
+func (p leased) takeVolume() {
+	conn := p.stores.Connect(capability.VolumeOf("actor"), false)
+	defer conn.Close()
+	p.must(volume.NewWriter().Take(p.t.Context(), conn.Run))
+}
+
+func TestProcessBehindItsGate(t *testing.T) {
+	t.Parallel()
+	node := leased{stores: &stores{SQL: sqltest.Open(t)}}
+	node.host = newHost(t, "n1", nil, func(c *Config) { c.Providers = node.stores })
+	for name, run := range map[string]func(leased){
+		"it continues with its memory and requests":  leased.continues,
+		"it starts anew after another writer":        leased.startsAnew,
+		"a hold kills it while its disk hangs":       leased.isHeld,
+		"responses wait for files, but not for logs": leased.awaitsFiles,
+		"a file that is not stored gets no success":  leased.losesFile,
+	} {
+		t.Run(name, func(t *testing.T) { run(node.start(t, func(*pb.InstanceSpec) {})) })
+	}
+	t.Run("its timers and health checks rest", func(t *testing.T) {
+		node.start(t, func(s *pb.InstanceSpec) { s.HttpCheck, s.RunTimeout = "/", durationpb.New(3*time.Second) }).rests()
+	})
+}
+
+func (p leased) continues() {
+	inFlight := p.begin(http.MethodPost)
+	for range 2 {
+		p.lapse()
+		p.contact.granted(time.Now(), time.Hour, nil)
+		if _, err := p.ask(http.MethodPost, "kept = 'seen'"); rpc.CodeOf(err) != rpc.InstanceNotFound {
+			p.t.Fatalf("before the clearance, a request got %v", err)
+		}
+		p.answers("globalThis.kept", "kept")
+	}
+	p.answers("POST()", "undefined")
+	p.must(<-inFlight)
+}
+
+func (p leased) startsAnew() {
+	p.lapse()
+	p.takeVolume()
+	p.answers("globalThis.kept", "undefined")
+}
+
+func (p leased) isHeld() {
+	get, post, held := p.begin(http.MethodGet), p.begin(http.MethodPost), make(chan error)
+	mend := p.stores.hang()
+	p.lapse()
+	p.contact.granted(time.Now(), time.Hour, []string{p.id})
+	go func() { held <- p.contact.hold(p.t.Context(), p.find(p.id)) }()
+	if get, post := <-get, <-post; rpc.CodeOf(get) != rpc.InstanceNotFound || rpc.CodeOf(post) != rpc.Internal {
+		p.t.Errorf("only the GET may be repeated, but it got %v, and the POST %v", get, post)
+	}
+	mend()
+	p.must(<-held)
+	if slices.ContainsFunc(p.lines(), func(line string) bool { return strings.Contains(line, "SIGTERM") }) {
+		p.t.Errorf("the process got time to exit: %q", p.lines())
+	}
+}
+
+func (p leased) rests() {
+	p.answers(`var last = Date.now(), gap = 0, tick = () => { gap = Math.max(gap, Date.now() - last); last = Date.now() };
+		!setInterval(tick, 20)`, "false")
+	p.lapse()
+	retry.Pause(p.t.Context(), failedChecks*time.Second+time.Second/2) // the length of the outage
+	p.answers("globalThis.kept && (tick(), gap > 2000)", "true")
+}
+
+func (p leased) awaitsFiles() {
+	conn := p.stores.Connect(capability.VolumeOf("actor"), true)
+	defer conn.Close()
+	for _, step := range [][2]string{
+		{"fs.writeFileSync('a', 'one')", "a:3"},
+		{"fs.promises.writeFile('a', 'longer')", "a:6"},
+		{"new Promise((end) => fs.createWriteStream('a').on('finish', end).end('four'))", "a:4"},
+		{"fs.renameSync('a', 'b')", "b:4"},
+		{"fs.truncateSync('b', 1)", "b:1"},
+		{"fs.appendFileSync('b', Buffer.alloc(20000))", "b:20001"},
+		{"fs.unlinkSync('b')", ""},
+		{"fs.mkdirSync('d')", "d:0"},
+		{"fs.writeFileSync('log', '')", "d:0,log:0"},
+		{"fs.appendFileSync('log', 'first')", "d:0,log:5"},
+	} {
+		p.answers(step[0], "undefined")
+		r, err := conn.Run(p.t.Context(), capability.Statement{
+			Text: "SELECT group_concat(name || ':' || size ORDER BY name) FROM names JOIN files USING (file)",
+		})
+		p.must(err)
+		if stored, _, _ := r.Rows.Next(); string(stored.Bytes) != step[1] {
+			p.t.Errorf("after %s, the database has %q, want %q", step[0], stored.Bytes, step[1])
+		}
+	}
+	defer p.stores.hang()()
+	p.answers("fs.appendFileSync('log', ' second'), fs.readFileSync('log')", "first second")
+	p.answers("fs.writeSync(fs.openSync('open', 'w'), 'part')", "4")
+}
+
+func (p leased) losesFile() {
+	p.takeVolume()
+	if _, err := p.ask(http.MethodPut, "fs.writeFileSync('lost', 'upload')"); err == nil {
+		p.t.Error("the client got a response")
+	}
+}

@@ -1,0 +1,81 @@
+package live
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+)
+
+// output takes one response through the gate. Each part needs the lease. The node can't tell which
+// request has written a file, so a response waits for all files that were closed before it. Two
+// exceptions keep readers fast beside uploads; see outputFor and Read.
+type output struct {
+	conn   *Conn
+	ctx    context.Context //nolint:containedctx // of the request
+	reads  bool            // the request is a GET or a HEAD
+	passed uint64          // the mark up to which the response needn't wait
+
+	response *http.Response
+	events   bool
+}
+
+// outputFor begins the output for a request that the guest has not seen yet. A request that only
+// reads doesn't wait for the files of earlier responses. Any other one may be the retry of a failed
+// upload, and find its file in memory.
+func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	c.written = 0
+	o := &output{conn: c, ctx: ctx, reads: r.Method == http.MethodGet || r.Method == http.MethodHead}
+	if o.reads {
+		o.passed = c.guest.awaited
+	}
+	return o
+}
+
+// pass waits until all that the guest has written so far may leave.
+func (o *output) pass() error {
+	g := o.conn.guest
+	g.mu.Lock()
+	mark := o.conn.mark
+	g.awaited = max(g.awaited, mark)
+	g.mu.Unlock()
+	if mark <= o.passed {
+		return g.Gate.Pass(o.ctx)
+	}
+	o.passed = mark
+	return g.Gate.PassAfter(o.ctx, mark)
+}
+
+// bodyOf returns the body of a response whose head has passed.
+func (o *output) bodyOf(resp *http.Response) io.Reader {
+	o.response, o.events = resp, fact.IsEventStream(resp.Header)
+	return o
+}
+
+// Read implements [io.Reader]. If each part of a download waited for files, it would move one
+// window for each batch of the volume. So only the end of a long body waits, and not even that
+// if the head has announced the length of a download.
+func (o *output) Read(b []byte) (int, error) {
+	n, err := o.response.Body.Read(b) // the last bytes of a known length come with io.EOF
+	download := o.reads && o.response.ContentLength > window
+	var withheld error
+	if o.events || !download && (err != nil || o.isShort()) {
+		withheld = o.pass()
+	} else {
+		withheld = o.conn.guest.Gate.Pass(o.ctx)
+	}
+	if withheld != nil {
+		return 0, withheld
+	}
+	return n, err //nolint:wrapcheck // io.Reader
+}
+
+// isShort reports whether the guest has written less than a window of the response so far.
+func (o *output) isShort() bool {
+	o.conn.guest.mu.Lock()
+	defer o.conn.guest.mu.Unlock()
+	return o.conn.written < window
+}

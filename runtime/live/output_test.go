@@ -1,0 +1,168 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// slowVolume takes a second for each wait.
+type slowVolume struct {
+	closed  atomic.Uint64
+	failure error
+}
+
+func (v *slowVolume) Unstored() uint64 { return v.closed.Load() }
+
+func (v *slowVolume) AwaitStored(ctx context.Context, _ uint64) error {
+	select {
+	case <-time.After(time.Second):
+		return v.failure
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// watcher is a client that counts all that it is told.
+type watcher struct {
+	*io.PipeReader
+
+	told atomic.Int64
+}
+
+func (w *watcher) Header() http.Header { return http.Header{} }
+func (w *watcher) WriteHeader(int)     { w.told.Add(1) }
+
+func (w *watcher) Write(b []byte) (int, error) {
+	w.told.Add(int64(len(b)))
+	return len(b), nil
+}
+
+func (w *watcher) Accept() (io.ReadWriteCloser, error) {
+	w.told.Add(1)
+	w.PipeReader, _ = io.Pipe()
+	return w, nil
+}
+
+func gated(life context.Context) (*Guest, *slowVolume) {
+	g, v := New(), &slowVolume{}
+	g.Gate = capability.NewGate(life)
+	g.Gate.Changes = v
+	return g, v
+}
+
+func watch(t *testing.T, g *Guest, method string) (*watcher, *Conn) {
+	t.Helper()
+	w := &watcher{}
+	go func() {
+		if g.Serve(t.Context(), w, httptest.NewRequest(method, "/", nil)) == nil {
+			w.told.Add(1)
+		}
+	}()
+	return w, accept(g)
+}
+
+func send(t *testing.T, c *Conn, text string) {
+	t.Helper()
+	for b := []byte(text); len(b) > 0; synctest.Wait() {
+		n, err := c.Send(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b = b[n:]
+	}
+}
+
+func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
+	const ok, upgrade = "HTTP/1.1 200 OK\r\n", "HTTP/1.1 101 Switching Protocols\r\n\r\n"
+	long := "\r\n" + strings.Repeat("x", window)
+	sized := fmt.Sprintf("%sContent-Length: %d\r\n%s", ok, window+1, long)
+	for _, exit := range []struct {
+		name, method, before, next string // without next, the guest closes the connection
+		awaitsFiles                bool
+	}{
+		{"head", "GET", "", empty, true},
+		{"short body", "GET", ok + "Content-Length: 2\r\n\r\n", "ok", true},
+		{"progress", "POST", ok + "\r\n", "saved", true},
+		{"end of a connection", "GET", ok + long, "", true},
+		{"last byte", "POST", sized, "x", true},
+		{"event", "GET", ok + "Content-Type: text/event-stream\r\n" + long, "data", true},
+		{"upgrade", "GET", "", upgrade, true},
+		{"frame", "GET", upgrade + long, "frame", true},
+		{"middle of a long body", "POST", ok + long, "x", false},
+		{"end of a download", "GET", sized, "x", false},
+	} {
+		for _, cause := range []string{"lease", "file"} {
+			t.Run(exit.name+"/"+cause, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					g, v := gated(t.Context())
+					w, c := watch(t, g, exit.method)
+					send(t, c, exit.before)
+					before := w.told.Load()
+					if cause == "lease" {
+						g.Gate.OpenUntil(time.Now())
+					} else {
+						v.closed.Add(1)
+					}
+					send(t, c, exit.next)
+					if exit.next == "" {
+						c.Shut(true)
+					}
+					synctest.Wait()
+					if waits := w.told.Load() == before; waits != (cause == "lease" || exit.awaitsFiles) {
+						t.Errorf("it waits: %t", waits)
+					}
+					g.Gate.OpenUntil(time.Now().Add(time.Hour))
+					time.Sleep(time.Minute)
+					if w.told.Load() == before {
+						t.Error("it never leaves")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestFailedUploadAndItsRetryGetNoSuccessWhileReadersGoOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, v := gated(t.Context())
+		v.failure = errors.New("as ordered")
+		v.closed.Add(1)
+		for _, method := range []string{"PUT", "PUT", "GET"} {
+			w, c := watch(t, g, method)
+			answer(t, c, empty)
+			time.Sleep(time.Minute)
+			if answered := w.told.Load() > 0; answered != (method == "GET") {
+				t.Errorf("%s is answered: %t", method, answered)
+			}
+		}
+	})
+}
+
+func TestLastResponseLeavesOnlyWithTheLease(t *testing.T) {
+	for lease, want := range map[time.Duration]error{time.Hour: nil, time.Millisecond: capability.ErrWithheld} {
+		synctest.Test(t, func(t *testing.T) {
+			life, kill := context.WithCancel(t.Context())
+			g, v := gated(life)
+			g.Gate.OpenUntil(time.Now().Add(lease))
+			upload := begin(t, g, nil)
+			v.closed.Add(1)
+			answer(t, accept(g), empty)
+			kill()
+			g.Close()
+			if err := <-upload.ended; !errors.Is(err, want) {
+				t.Errorf("with a lease of %s: got %v, want %v", lease, err, want)
+			}
+		})
+	}
+}
