@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -85,6 +86,9 @@ func (rollback) Inject(n *nemesis, f Fault, nodes []*rig.Node) ([]*rig.Node, []s
 		if err := errors.Join(erase(node), os.CopyFS(node.DataDir, os.DirFS(older)), os.RemoveAll(older)); err != nil {
 			n.field.t.Errorf("restore the older data of %s: %v", node.Name, err)
 		}
+		if node.Disk != nil {
+			node.Disk.Sync()
+		}
 		node.Restart()
 	}}}
 }
@@ -107,14 +111,28 @@ func (pause) Inject(n *nemesis, f Fault, nodes []*rig.Node) ([]*rig.Node, []step
 
 type powerLoss struct{}
 
-// Inject kills all nodes, and restarts each at its planned time.
+// lastMoment is how long syncs hang before the power fails, so that writes are in flight.
+const lastMoment = 100 * time.Millisecond
+
+// Inject kills all nodes, and restarts each at its planned time. About half of the disks lose all
+// that wasn't synced, and the others a random part.
 func (powerLoss) Inject(n *nemesis, f Fault, nodes []*rig.Node) ([]*rig.Node, []step) {
+	for _, node := range nodes {
+		if node.Disk != nil {
+			node.Disk.Break(rig.SyncsHang)
+		}
+	}
+	<-time.After(lastMoment)
 	for _, node := range nodes {
 		node.Signal(syscall.SIGKILL) // signal all nodes before waiting for the first
 	}
 	var undo []step
 	for i, node := range nodes {
 		node.Kill()
+		if node.Disk != nil {
+			random := rand.New(rand.NewPCG(uint64(f.At), uint64(i)))
+			node.Disk.LosePower(random.Uint64N(2) * random.Uint64())
+		}
 		n.down[node] = true
 		undo = append(undo, step{f.Starts[i], func() {
 			node.Restart()

@@ -14,7 +14,7 @@ const (
 	Hunt Kind = "hunt"
 	// Pause freezes a node, and resumes it later.
 	Pause Kind = "pause"
-	// PowerLoss kills all nodes at once, and restarts them in random order.
+	// PowerLoss kills all nodes at once, loses unsynced data, and restarts them in random order.
 	PowerLoss Kind = "power-loss"
 	// Rollback replaces the data of a node by an older copy, like a backup of its host.
 	Rollback Kind = "rollback"

@@ -39,12 +39,19 @@ func newMeans(t rig.T, s Storm) (means, []rig.Host) {
 			m.lacking[kind] = err
 		}
 	}
-	if slices.Contains(faults, FullDisk) || s.Uneven {
+	if slices.Contains(faults, FullDisk) || slices.Contains(faults, PowerLoss) || s.Uneven {
 		for i := range all {
 			name := fmt.Sprintf("n%d", i+1)
 			size := uint64(volumeSize)
 			if s.Uneven {
 				size, all[i].Env = unevenHosts[i].disk<<20, []string{fmt.Sprintf("WASMATRIX_MAX_MEMORY=%dMiB", unevenHosts[i].memory)}
+			}
+			if slices.Contains(faults, PowerLoss) {
+				if all[i].Disk, err = rig.NewDisk(t, filepath.Join(s.Dir, name), size); err == nil {
+					m.disks[name] = all[i].Disk
+					continue
+				}
+				t.Logf("%s keeps unsynced data in a power failure: %v", name, err)
 			}
 			volume, err := rig.NewVolume(t, filepath.Join(s.Dir, name), size)
 			if err != nil && s.Uneven {
