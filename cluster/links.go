@@ -12,15 +12,25 @@ func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
 // LinkFaults returns the faults of the nodes that are alive, which include this one.
 func (c *Cluster) LinkFaults(alive []string) linkwatch.Findings {
 	found := c.udp.links.Findings(alive)
-	found.Broken = map[string][]string{}
-	for id, m := range c.roster.all() {
+	found.Broken = c.BrokenLinks()
+	return found
+}
+
+// BrokenLinks returns the nodes to which each live voter can't connect, by node id.
+func (c *Cluster) BrokenLinks() map[string][]string {
+	broken := map[string][]string{}
+	for _, id := range c.Voters() {
+		m := c.roster.get(id)
+		if m == nil || m.State != stateAlive {
+			continue
+		}
 		for _, raw := range m.meta.GetBrokenLinks() {
 			if other, err := uuid.FromBytes(raw); err == nil {
-				found.Broken[id] = append(found.Broken[id], other.String())
+				broken[id] = append(broken[id], other.String())
 			}
 		}
 	}
-	return found
+	return broken
 }
 
 // brokenLinks returns the nodes that this one announces as unreachable. Only voters announce any:

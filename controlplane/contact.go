@@ -27,6 +27,9 @@ const (
 	// contactMargin is added for the time that an agent takes to stop instances after its lease
 	// expired, and for clocks that run at different rates.
 	contactMargin = time.Second
+	// holdPatience is how long a node with a bad disk may take to interrupt an instance. Then its lease
+	// is withheld, which affects its other instances, too.
+	holdPatience = 2 * time.Second
 )
 
 // RenewContact renews a node's lease, if this node is verifiably the leader and knows which
@@ -115,31 +118,52 @@ func (ls *leases) hold(i *pb.Instance) {
 
 // unreliable reports whether another node is alive, but may never carry out an order.
 func (ls *leases) unreliable(m cluster.Member) bool {
-	return reachable(m) && m.NodeID != ls.nodes.selfID && (m.BadDisk || !ls.reporters.reporting(m.NodeID))
+	return reachable(m) && m.NodeID != ls.nodes.selfID && (m.BadDisk || !ls.connected(m.NodeID))
+}
+
+// connected reports whether a node has answered this leader, and its reports arrive.
+func (ls *leases) connected(nodeID string) bool {
+	return ls.recovery.hasAnswered(nodeID) && ls.reporters.reporting(nodeID)
 }
 
 // interrupt returns nil once an instance doesn't run, and needs permission to run again.
 //
-// An unreliable node gets no lease until it confirms that, or its last lease has expired. An expiry
-// doesn't stop an instance that has yet to start, or a command that has taken its volume.
+// If an unreliable node doesn't confirm that, the end of its lease counts instead. That doesn't
+// stop an instance that has yet to start, or a command that has taken its volume.
 func (ls *leases) interrupt(ctx context.Context, i *pb.Instance) error {
 	m, _ := ls.nodes.member(i.GetNodeId())
 	if !ls.unreliable(m) || i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING || fact.PausesProcess(i.GetSpec()) {
 		return ls.orders.orderHold(ctx, i)
 	}
-	ls.withhold(m.NodeID, 1)
-	defer ls.withhold(m.NodeID, -1)
 	sent := time.Now()
-	leased, cancel := context.WithDeadline(ctx, ls.endOn(m.NodeID))
+	patient, cancel := context.WithTimeout(ctx, holdPatience)
 	defer cancel()
-	if err := ls.orders.orderHold(leased, i); err != nil {
-		<-leased.Done()
-		if time.Now().Before(ls.endOn(m.NodeID)) {
+	if !ls.connected(m.NodeID) || ls.orders.orderHold(patient, i) != nil {
+		if err := ls.holdOrExpire(ctx, i); err != nil {
 			return err
 		}
 	}
 	ls.plans.Held(i, sent)
 	return nil
+}
+
+// holdOrExpire withholds the lease of an instance's node, until the node has interrupted the
+// instance or its last lease has expired.
+func (ls *leases) holdOrExpire(ctx context.Context, i *pb.Instance) error {
+	ls.withhold(i.GetNodeId(), 1)
+	defer ls.withhold(i.GetNodeId(), -1)
+	end := ls.endOn(i.GetNodeId())
+	leased, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	err := ls.orders.orderHold(leased, i)
+	if err == nil {
+		return nil
+	}
+	<-leased.Done()
+	if time.Now().Before(end) {
+		return err
+	}
+	return ls.term.leadsStill(ctx) // a later leader may have renewed the lease
 }
 
 func (ls *leases) withhold(nodeID string, callers int) {

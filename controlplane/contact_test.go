@@ -63,7 +63,10 @@ func TestNothingRunsTwiceWhateverHappensToTheLeader(t *testing.T) {
 // The agent of n1 can't be called, like one whose guest is stuck in a write.
 func TestUnconfirmedInterruptionWaitsForTheLeaseAndPreventsItsRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, l, _ := leads(t)
+		s, l, members := leads(t)
+		term := new(atomic.Uint64)
+		term.Store(1)
+		surroundingsOf(s).Cluster = votingCluster{members, []string{"me"}, term, false}
 		renews := func() bool { return l.leases.grant(grant{nodeID: "n1"}, func() bool { return true }) }
 		time.Sleep(time.Minute)
 		renews()
@@ -85,6 +88,11 @@ func TestUnconfirmedInterruptionWaitsForTheLeaseAndPreventsItsRenewal(t *testing
 		i.Status = pb.InstanceStatus_INSTANCE_STATUS_STARTING
 		if l.leases.interrupt(t.Context(), i) == nil {
 			t.Error("an instance that may start under the next lease counts as interrupted")
+		}
+		i.Status = pb.InstanceStatus_INSTANCE_STATUS_RUNNING
+		term.Store(2)
+		if l.leases.interrupt(t.Context(), i) == nil {
+			t.Error("a deposed leader relies on the end of its own lease")
 		}
 		if !renews() {
 			t.Error("the node gets no lease afterwards")

@@ -111,7 +111,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose
 		return nil, rpc.Errorf(rpc.InvalidRequest, "its restart policy is never, so it is not moved to another node")
 	}
 	from := i.GetNodeId()
-	if !mv.recovery.hasAnswered(from) {
+	if !mv.recovery.hasAnswered(from) && reason != noContact.reason {
 		// the leader's records may be outdated: some instances may have been stopped since
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"node %s has not reported its instances to the new leader yet; drain it again when it is back. "+

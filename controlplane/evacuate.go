@@ -35,7 +35,7 @@ var (
 		return fact.KindOf(s) != fact.Command || s.GetProcess()
 	}}
 	// The patience lets the leadership move to a voter that the node reaches, which restarts nothing.
-	noContact = &impairment{"its node can't reach the leader", 6 * time.Second, func(s *pb.InstanceSpec) bool {
+	noContact = &impairment{"its node has no contact with the leader", 6 * time.Second, func(s *pb.InstanceSpec) bool {
 		return fact.StopsOnPartition(s) && !fact.HasSchedule(s)
 	}}
 )
@@ -83,7 +83,7 @@ func (b *balancer) impairmentOf(m cluster.Member, members []cluster.Member) *imp
 		return nil
 	case m.BadDisk && cluster.MostVotersWork(members, b.cluster.Voters()):
 		return badDisk
-	case !b.leases.reporters.reporting(m.NodeID) && time.Now().After(b.leases.endOn(m.NodeID)):
+	case !b.leases.connected(m.NodeID) && b.recovery.mostCopied() && time.Now().After(b.leases.endOn(m.NodeID)):
 		return noContact
 	}
 	return nil
@@ -94,7 +94,9 @@ func (b *balancer) evacuate(ctx context.Context, from cluster.Member, cause *imp
 	instances := slices.DeleteFunc(b.ledger.List("", from.NodeID), func(i *pb.Instance) bool {
 		return !fact.Live(i.GetStatus()) || fact.RunsOnce(i.GetSpec()) || !cause.affects(i.GetSpec())
 	})
-	if len(instances) == 0 {
+	asking, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if len(instances) == 0 || cause == badDisk && b.isReady(asking, from.NodeID) { // gossip may be outdated or forged
 		return
 	}
 	// A return would restart a resident guest once more.

@@ -75,6 +75,11 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 	if err := checkLogReader(ctx, m.NodeID); err != nil {
 		return nil, err
 	}
+	if m.BadDisk { // the search of the other nodes must not wait for it
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+	}
 	ctx, done := s.whileReachable(ctx, m)
 	defer done()
 	resp, err := pb.NewLogServiceClient(s.peers.Conn(m.NodeID, m.RPCAddr)).ReadLogbook(ctx, &pb.ReadLogbookRequest{Search: req})
@@ -86,7 +91,9 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 			g.Latest.NodeName = m.Name
 		}
 	}
-	if rpc.CodeOf(err) == rpc.Timeout {
+	if err != nil && m.BadDisk {
+		err = errors.New("its disk hangs or fails")
+	} else if rpc.CodeOf(err) == rpc.Timeout {
 		err = errors.New("it took too long; search a shorter time")
 	}
 	return resp.GetFound(), err

@@ -95,7 +95,7 @@ func (b blobHolders) describe(id string) blobreplica.Node {
 		n.S3 = slices.Contains(registered.GetCapabilities(), blobreplica.FeatureS3)
 	}
 	if m, ok := b.cluster.Member(id); ok {
-		n.Name, n.Addr, n.Alive = m.Name, m.RPCAddr, m.State == "alive"
+		n.Name, n.Addr, n.Alive, n.BadDisk = m.Name, m.RPCAddr, m.State == "alive", m.BadDisk
 	}
 	return n
 }

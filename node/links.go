@@ -10,8 +10,7 @@ import (
 // probeLinks looks for links that are broken or lose large packets, until ctx ends.
 func (n *node) probeLinks(ctx context.Context) error {
 	return n.cluster.Links().Run(ctx, linkwatch.Network{
-		Unanswered: func() []string { return append(n.peers.Unanswered(), n.control.NotReporting()...) },
-		Dial:       new(net.Dialer).DialContext, Log: n.cfg.Log,
+		Unanswered: n.unanswered, Dial: new(net.Dialer).DialContext, Log: n.cfg.Log,
 		Others: func() map[string]linkwatch.Node {
 			others := map[string]linkwatch.Node{}
 			for _, m := range n.cluster.Members() {
@@ -22,4 +21,16 @@ func (n *node) probeLinks(ctx context.Context) error {
 			return others
 		},
 	})
+}
+
+// unanswered returns the nodes whose links may be faulty. A voter also checks the nodes that other
+// voters can't reach, so that it doesn't only seem to be the better leader.
+func (n *node) unanswered() []string {
+	ids := append(n.peers.Unanswered(), n.control.NotReporting()...)
+	if n.cluster.Votes() {
+		for _, others := range n.cluster.BrokenLinks() {
+			ids = append(ids, others...)
+		}
+	}
+	return ids
 }

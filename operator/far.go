@@ -86,8 +86,12 @@ func (w *farWatch) handOver(ctx context.Context, group string, own cluster.Dista
 	return 0
 }
 
-// otherVoters returns the states of the other voters, or nil unless all of them answer.
+// otherVoters returns the states of the other voters, or nil unless all of them answer. It also
+// returns nil during a broken link, which matters more than the distance.
 func (s *Service) otherVoters(ctx context.Context) (all []*pb.RaftState) {
+	if len(s.cluster.BrokenLinks()) > 0 {
+		return nil
+	}
 	states, _ := s.askAll(ctx, slices.DeleteFunc(s.cluster.Members(), func(m cluster.Member) bool { return !m.Voter }))
 	for _, id := range s.cluster.Voters() {
 		if states[id] == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
@@ -20,9 +21,11 @@ const (
 	// linkLooks is how many looks in a row must find a voter with better links. That voter may be about
 	// to report the same fault.
 	linkLooks = 3
-	// impairedAgain is the delay after a transfer that failed. It may have held up writes.
-	impairedAgain = 5 * time.Second
 )
+
+// impairedAgain is the delay between the transfers of a group, each of which holds up writes. A node
+// that closes its port to whoever leads must not keep the leadership moving.
+var impairedAgain = retry.Backoff{First: 3 * time.Second, Most: time.Hour}
 
 // impairedWatch hands over the groups that this node leads, if its disk is bad, or another voter
 // has fewer faulty links.
@@ -48,6 +51,7 @@ func (w *impairedWatch) run(ctx context.Context) {
 func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 	var (
 		looks     int // in a row that have found an heir
+		transfers int // that have followed each other
 		notBefore time.Time
 	)
 	for now := range wake.Every(ctx, impairedLook) {
@@ -58,11 +62,18 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 			continue
 		}
 		looks++
-		if !badDisk && looks < linkLooks || now.Before(notBefore) {
+		if !badDisk && (looks < linkLooks || now.Before(notBefore)) {
 			continue
 		}
-		if err := w.handOver(ctx, group, heirs); err != nil && ctx.Err() == nil {
-			notBefore = time.Now().Add(impairedAgain)
+		err := w.handOver(ctx, group, heirs)
+		if errors.Is(err, raftcopy.ErrNoHeir) {
+			continue
+		}
+		if now.Sub(notBefore) > impairedAgain.Most {
+			transfers = 0
+		}
+		notBefore, transfers = time.Now().Add(impairedAgain.Delay(transfers)), transfers+1
+		if err != nil && ctx.Err() == nil && c.LeadsIn() != 0 {
 			w.log.WarnContext(ctx, "this node has a bad disk or link, but could not hand over its leadership; retrying",
 				"group", "the "+group, "err", err)
 		}
@@ -76,12 +87,15 @@ func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, badDisk bool) {
 		return nil, false
 	}
 	members := slices.DeleteFunc(w.members(), func(m cluster.Member) bool { return m.State != "alive" })
-	var alive []string
+	var alive, voters []string
 	for _, m := range members {
 		alive = append(alive, m.NodeID)
+		if m.Voter {
+			voters = append(voters, m.NodeID)
+		}
 		badDisk = badDisk || m.NodeID == w.nodeID && m.BadDisk
 	}
-	faults := w.links(alive).FaultyLinks(alive)
+	faults := w.links(alive).FaultyLinks(alive, voters)
 	members = slices.DeleteFunc(members, func(m cluster.Member) bool {
 		return !m.Voter || m.BadDisk || !badDisk && faults[m.NodeID] >= faults[w.nodeID]
 	})
@@ -89,7 +103,7 @@ func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, badDisk bool) {
 	return members, badDisk
 }
 
-// handOver gives a group to the first voter that may lead it, if there is one.
+// handOver gives a group to the first voter that may lead it.
 func (w *impairedWatch) handOver(ctx context.Context, group string, heirs []cluster.Member) error {
 	for _, heir := range heirs {
 		err := w.copies[group].HandOver(ctx, heir.NodeID)
@@ -102,7 +116,7 @@ func (w *impairedWatch) handOver(ctx context.Context, group string, heirs []clus
 		}
 		return err
 	}
-	return nil
+	return raftcopy.ErrNoHeir
 }
 
 func (s *Service) losesPackets(nodeID string) bool {

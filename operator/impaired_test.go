@@ -21,7 +21,8 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 	for name, c := range map[string]struct {
 		badDisks string
 		broken   links
-		want     string // in three looks
+		longer   time.Duration // than three looks
+		want     string
 	}{
 		"all is well":                  {},
 		"a bad disk":                   {badDisks: "a", want: "bbb"},
@@ -33,6 +34,8 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 		"a link between followers":     {broken: links{"b": {"c"}}},
 		"a link to an agent":           {broken: links{"a": {"x"}, "b": {"x"}}, want: "c"},
 		"an agent that nobody reaches": {broken: links{"a": {"x"}, "b": {"x"}, "c": {"x"}}},
+		"an agent's claim":             {broken: links{"x": {"a"}}},
+		"an hour of broken links":      {broken: links{"a": {"b"}}, longer: time.Hour, want: "ccccccccccc"},
 		"a link to a dead node":        {broken: links{"a": {"z"}}},
 		"the third has a bad disk":     {broken: links{"a": {"b"}}, badDisks: "c"},
 	} {
@@ -49,7 +52,7 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 					return all
 				},
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond+c.longer)
 			defer cancel()
 			w.run(ctx)
 			if keys.tried != c.want {

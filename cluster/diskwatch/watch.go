@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -40,7 +40,8 @@ type Config struct {
 type Watch struct {
 	cfg   Config
 	write func(path string) error
-	bad   atomic.Bool // changes only under mu
+	freed chan struct{} // has a token when a write is no longer stuck
+	bad   atomic.Bool   // changes only under mu
 
 	mu        sync.Mutex      // guards the fields below
 	stuck     map[string]bool // the writers whose write hangs or fails
@@ -50,7 +51,9 @@ type Watch struct {
 }
 
 // New returns the watch of a good disk.
-func New(cfg Config) *Watch { return &Watch{cfg: cfg, write: writeProbe, stuck: map[string]bool{}} }
+func New(cfg Config) *Watch {
+	return &Watch{cfg: cfg, write: writeProbe, freed: make(chan struct{}, 1), stuck: map[string]bool{}}
+}
 
 // Bad reports whether the disk hangs or fails, or hasn't recovered from that yet.
 func (w *Watch) Bad() bool { return w.bad.Load() }
@@ -65,6 +68,7 @@ func (w *Watch) Report(writer string, stuck bool) {
 	w.troubled = time.Now()
 	if !stuck {
 		delete(w.stuck, writer)
+		wake.Up(w.freed)
 		return
 	}
 	w.stuck[writer] = true
@@ -80,7 +84,13 @@ func (w *Watch) Report(writer string, stuck bool) {
 
 // Run probes the disk until ctx ends.
 func (w *Watch) Run(ctx context.Context) error {
-	for pause := probeEvery; retry.Pause(ctx, pause); {
+	for pause := probeEvery; ; {
+		select {
+		case <-time.After(pause):
+		case <-w.freed:
+		case <-ctx.Done():
+			return nil
+		}
 		if w.Bad() || !w.cfg.Alone() {
 			w.probe()
 		}
@@ -89,7 +99,6 @@ func (w *Watch) Run(ctx context.Context) error {
 			pause = probeAgain
 		}
 	}
-	return nil
 }
 
 func (w *Watch) probe() {

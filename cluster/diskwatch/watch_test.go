@@ -69,6 +69,9 @@ func TestDiskIsBadUntilNoWriterIsStuck(t *testing.T) {
 			bad    bool
 		}{
 			{"keys", true, 0, true},
+			{"keys", false, time.Millisecond, false},
+			{"keys", false, relapseWithin, false},
+			{"keys", true, 0, true},
 			{"databases", true, time.Minute, true},
 			{"keys", false, time.Minute, true},
 			{"databases", false, time.Second, false},

@@ -144,10 +144,10 @@ func (w *Watch) Findings(alive []string) Findings {
 }
 
 // FaultyLinks counts the links between live nodes that are broken or lose large packets, by node id.
-// A link counts once for each end, whichever end has found the fault.
-func (f Findings) FaultyLinks(alive []string) map[string]int {
+// A link counts once for each end, if one of the trusted nodes has found the fault.
+func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 	counts, seen := map[string]int{}, map[[2]string]bool{}
-	for _, a := range alive {
+	for _, a := range trusted {
 		for _, b := range slices.Concat(f.Broken[a], f.Unreached[a]) {
 			if link := [2]string{min(a, b), max(a, b)}; !seen[link] && slices.Contains(alive, b) {
 				seen[link] = true

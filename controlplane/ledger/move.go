@@ -29,7 +29,10 @@ func (t *Term) Move(id, from string, choose Choose) (*Call, error) {
 	if now.GetNodeId() != from || !fact.Live(now.GetStatus()) {
 		return nil, nil
 	}
-	active := func(i *pb.Instance) bool { return (runs(i) || starting(i)) && !g.taken(i) }
+	active := func(i *pb.Instance) bool {
+		_, rests := t.held[heldOf(i)]
+		return (runs(i) && !rests || starting(i)) && !g.taken(i)
+	}
 	if fact.StopsOnPartition(now.GetSpec()) && (e.reserved() != nil || slices.ContainsFunc(e.others(), active)) {
 		return nil, ErrUnsure
 	}

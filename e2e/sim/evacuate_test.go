@@ -47,9 +47,13 @@ func TestSchedulesLeaveABadDiskAndReturnButCommandsStay(t *testing.T) {
 		s.startThree("daemon", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_KEEP)
 		s.must(s.startGroup(s.t.Context(), s.random, 3, &pb.InstanceSpec{
 			Name: "daily", ModuleHash: s.sim.module, Schedule: "@every 24h",
-			RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS},
 		}))
 		bad, others := s.follower()
+		bad.badDisk.Store(true)
+		time.Sleep(time.Minute)
+		s.runsOn("daily", "n1 n2 n3") // gossip alone moves nothing
+
+		bad.life.ready.Shutdown()
 		for _, n := range s.sim.nodes {
 			n.badDisk.Store(n.id != s.sim.quorum.leader().id)
 		}
@@ -64,6 +68,7 @@ func TestSchedulesLeaveABadDiskAndReturnButCommandsStay(t *testing.T) {
 		s.runsOn("daemon", "n1 n2 n3")
 
 		bad.badDisk.Store(false)
+		bad.life.ready.Resume()
 		time.Sleep(time.Minute)
 		s.runsOn("daily", "n1 n2 n3")
 	})

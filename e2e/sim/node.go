@@ -65,6 +65,7 @@ type life struct {
 	cluster *clusterView
 	agent   *agent.Agent
 	control *controlplane.Server
+	ready   *health.Server // nil without a script
 	self    pb.ControlPlaneServiceClient
 
 	unary   map[string]unaryMethod
@@ -115,9 +116,9 @@ func (n *node) start() error {
 	l.agent.Register(l)
 	l.control.Register(l)
 	if n.sim.script != nil { // the checks of a random round don't wait for instances to return after a drain
-		ready := health.NewServer()
-		ready.SetServingStatus(pb.ControlPlaneService_ServiceDesc.ServiceName, healthpb.HealthCheckResponse_SERVING)
-		healthpb.RegisterHealthServer(l, ready)
+		l.ready = health.NewServer()
+		l.ready.SetServingStatus(pb.ControlPlaneService_ServiceDesc.ServiceName, healthpb.HealthCheckResponse_SERVING)
+		healthpb.RegisterHealthServer(l, l.ready)
 	}
 	self := peers.Conn(n.id, n.addr)
 	l.self = pb.NewControlPlaneServiceClient(self)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -79,7 +80,7 @@ type leg struct {
 
 // fanOut begins to write a content, whose size is 0 if it is unknown. The result must be closed.
 func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
-	holders, voters := e.holders(), 0
+	holders, voters, working := e.holders(), 0, 0
 	for _, h := range holders {
 		if h.votes && h.Outdated { // its snapshots would lack the blobs
 			return nil, upgradeFirst(h.Node)
@@ -87,12 +88,19 @@ func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
 		if h.votes {
 			voters++
 		}
+		if h.votes && h.Alive && !h.BadDisk {
+			working++
+		}
 	}
 	f := &fanout{ctx: ctx, engine: e, needed: voters/2 + 1, ended: make(chan *leg, len(holders))}
 	for _, h := range holders {
 		ctx, cancel := context.WithCancel(ctx)
 		l := &leg{holder: h, queue: make(chan *chunk, queuedChunks), cancel: cancel}
 		f.legs = append(f.legs, l)
+		if h.BadDisk && working >= f.needed { // each hanging write would keep a thread of that node
+			l.fail(errors.New("its disk hangs or fails"))
+			continue
+		}
 		go func() { // nobody waits for it: a disk that hangs must not hold the upload back
 			l.result = f.feed(ctx, e, l, size)
 			f.ended <- l

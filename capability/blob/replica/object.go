@@ -148,7 +148,7 @@ func (o *object) digest(data []byte, last bool) error {
 	if o.sum.Write(data); last && !bytes.Equal(o.sum.Sum(nil), o.entry.hash[:]) {
 		return capability.Errorf(capability.NotFound, "its object in S3 is damaged: %w", content.ErrHash)
 	}
-	if o.caches = o.caches && o.engine.cache.mayGrow(); !o.caches {
+	if o.caches = o.caches && !o.engine.cfg.Node(o.engine.cfg.NodeID).BadDisk && o.engine.cache.mayGrow(); !o.caches {
 		return nil
 	}
 	var err error

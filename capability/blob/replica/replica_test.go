@@ -83,6 +83,21 @@ func TestHangingDiskOfOneVoterDoesNotStopUploads(t *testing.T) {
 	c.awaitFiles(1, nodes...)
 }
 
+func TestUploadsSkipABadDiskUnlessTheyNeedIt(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 3, 0)
+	for n, want := range []int{2, 3} {
+		nodes[n].badDisk.Store(true)
+		f, err := nodes[2].fanOut(t.Context(), 0)
+		c.must(err)
+		if got := f.voters(func(l *leg) bool { return l.failure == nil }); got != want {
+			t.Errorf("with %d bad disks, an upload goes to %d voters", n+1, got)
+		}
+		f.close()
+		blobtest.Put(t, nodes[2].blobs(), "b", "a", blobtest.Content(1, 1<<20))
+	}
+}
+
 func TestOutdatedVoterRefusesUploads(t *testing.T) {
 	t.Parallel()
 	_, nodes := newCluster(t, still, 3, 0)

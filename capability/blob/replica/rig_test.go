@@ -40,9 +40,9 @@ type cluster struct {
 type node struct {
 	*Engine
 
-	id, dir, addr        string
-	dead, full, outdated atomic.Bool
-	disk, spare          atomic.Int64 // bytes for all contents, and for those of the history
+	id, dir, addr                 string
+	dead, full, outdated, badDisk atomic.Bool
+	disk, spare                   atomic.Int64 // bytes for all contents, and for those of the history
 	// hold has a channel on which uploads wait at their beginning, or nil.
 	hold   atomic.Pointer[chan struct{}]
 	events sync.Map // by type
@@ -81,7 +81,7 @@ func (c *cluster) describe(id string) Node {
 	n := c.nodes[id]
 	return Node{
 		ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), SmallBlobs: !n.outdated.Load(),
-		S3: !n.outdated.Load(),
+		S3: !n.outdated.Load(), BadDisk: n.badDisk.Load(),
 	}
 }
 
