@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -96,6 +97,9 @@ func mayCallAgain(err error, r *http.Request) bool {
 func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Request) (*http.Response, error) {
 	ctx, node := r.Context(), s.peerOf(to)
 	if err := node.confirm(ctx, c.Envelope == "" && isHarmless(r)); err != nil {
+		return nil, err
+	}
+	if err := retry.Pass(ctx); err != nil {
 		return nil, err
 	}
 	var link net.Conn

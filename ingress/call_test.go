@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -57,5 +58,27 @@ func TestCallsGoToAnotherInstanceIfThatIsSafe(t *testing.T) {
 		if string(got) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
+	}
+}
+
+func TestCallPassesTheGateAfterItsPing(t *testing.T) {
+	s, sent := alone(t, nil, "far", false), ""
+	farNode(func(r *http.Request) error {
+		sent += r.Method
+		return nil
+	}).answerFor(s)
+	ctx := retry.WithGate(t.Context(), func(context.Context) error {
+		if sent != "" {
+			return context.Canceled
+		}
+		return nil
+	})
+	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://any.test/", nil)
+	resp, _, err := s.CallNode("far", "far.test:1", "i", fact.Call{}, r)
+	if err == nil {
+		_ = resp.Body.Close()
+	}
+	if err == nil || sent != http.MethodOptions {
+		t.Errorf("got %v after %s", err, sent)
 	}
 }

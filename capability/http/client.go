@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
@@ -185,6 +186,9 @@ func (c *Client) follow(
 	for redirects := 0; ; redirects++ {
 		if redirects > c.cfg.MaxRedirects {
 			return h, nil, capability.Errorf(capability.Exhausted, "stopped after %d redirects, the last to %s", redirects, h.host)
+		}
+		if err := retry.Pass(ctx); err != nil {
+			return h, nil, err
 		}
 		reach, err := h.allowed(r.Allow)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 func TestEachHopIsCheckedAgainstTheGrant(t *testing.T) {
@@ -265,4 +266,18 @@ func TestRevokingTheGrantStopsRedirects(t *testing.T) {
 	close(stop)
 	guests.Wait()
 	t.Logf("%d ended well, %d were denied", well.Load(), denied.Load())
+}
+
+func TestEachHopPassesTheGate(t *testing.T) {
+	s := serve(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })
+	ctx := retry.WithGate(t.Context(), func(context.Context) error {
+		if s.requests.Load() > 0 {
+			return context.Canceled
+		}
+		return nil
+	})
+	_, err := client(t, Config{}).Do(ctx, &capability.HTTPRequest{Follow: true, Method: "GET", URL: s.URL, Allow: loopback})
+	if err == nil || s.requests.Load() != 1 {
+		t.Errorf("got %v after %d requests", err, s.requests.Load())
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -162,6 +163,12 @@ func TestStatementsWhoseAnswersAreLost(t *testing.T) {
 	g.run("COMMIT", capability.OK)
 	lose()
 	g.wantRows(2)
+
+	// A suspended process repeats nothing.
+	lose()
+	suspended := retry.WithGate(t.Context(), func(context.Context) error { return capability.ErrWithheld })
+	_, err := g.Run(suspended, capability.Connection{CapabilityID: "sql"}, capability.Statement{Text: "UPDATE t SET v = 2"})
+	wantStatus(t, err, capability.Timeout)
 
 	// The rest of a lost transaction is not committed piece by piece.
 	g.run("BEGIN", capability.OK)

@@ -67,7 +67,7 @@ type Attempt func(ctx context.Context, nodeID string) (again bool, leader string
 // Ask makes attempts until one is final, and reports false if ctx ends first. In each round it asks
 // all candidates once, the likeliest first. An attempt ends early if its node is replaced.
 func (l *Locator) Ask(ctx context.Context, candidates func() []string, attempt Attempt) bool {
-	for lasts := true; lasts; lasts = retry.Pause(ctx, RetryDelay) {
+	for lasts := true; lasts && retry.Pass(ctx) == nil; lasts = retry.Pause(ctx, RetryDelay) {
 		if id, self := l.known(); self {
 			if again, _ := attempt(ctx, id); !again {
 				return true
@@ -80,7 +80,7 @@ func (l *Locator) Ask(ctx context.Context, candidates func() []string, attempt A
 }
 
 func (l *Locator) round(ctx context.Context, candidates func() []string, attempt Attempt) (final bool) {
-	for left, next := candidates(), l.Likely(); len(left) > 0 && ctx.Err() == nil; {
+	for left, next := candidates(), l.Likely(); len(left) > 0 && ctx.Err() == nil && retry.Pass(ctx) == nil; {
 		at := max(0, slices.Index(left, next))
 		id := left[at]
 		watched, cancel := context.WithCancel(ctx)

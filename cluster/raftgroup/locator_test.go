@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 func abc() []string { return []string{"a", "b", "c"} }
@@ -53,4 +55,25 @@ func TestNodesThatNameEachOtherAreAskedOnceInARound(t *testing.T) {
 			t.Errorf("asked %s", asked)
 		}
 	})
+}
+
+func TestEachAttemptPassesTheGate(t *testing.T) {
+	for _, self := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l, attempts := Locator{Leader: func() (string, bool) { return "a", self }}, 0
+			ctx := retry.WithGate(t.Context(), func(context.Context) error {
+				if attempts > 0 {
+					return context.Canceled
+				}
+				return nil
+			})
+			final := l.Ask(ctx, abc, func(context.Context, string) (bool, string) {
+				attempts++
+				return attempts == 1, ""
+			})
+			if final || attempts != 1 {
+				t.Errorf("%d attempts; on the leader: %t", attempts, self)
+			}
+		})
+	}
 }

@@ -16,6 +16,22 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+type gateKey struct{}
+
+// WithGate returns a context whose calls wait for pass before each attempt. A suspended process
+// must not go on retrying, because another copy may have replaced it.
+func WithGate(ctx context.Context, pass func(context.Context) error) context.Context {
+	return context.WithValue(ctx, gateKey{}, pass)
+}
+
+// Pass waits at the gate of ctx, if it has one. It returns an error if no attempt may follow.
+func Pass(ctx context.Context) error {
+	if pass, ok := ctx.Value(gateKey{}).(func(context.Context) error); ok {
+		return pass(ctx)
+	}
+	return nil
+}
+
 // Backoff holds a delay that doubles with each failure.
 type Backoff struct {
 	First, Most time.Duration

@@ -33,6 +33,9 @@ func (h *Host) Send(ctx context.Context, c *Call) (m Message, err error) {
 	}
 	again := retry.Backoff{First: 2 * time.Millisecond, Most: 100 * time.Millisecond}
 	for began, nodeID := time.Now(), ""; ; {
+		if err := retry.Pass(ctx); err != nil {
+			return m, err
+		}
 		nodeID = h.finder.choose(nodeID)
 		if m, err = h.sendTo(ctx, nodeID, c); err == nil {
 			h.finder.found(nodeID)

@@ -1,10 +1,14 @@
 package objects
 
 import (
+	"context"
+	"errors"
+	"net/http"
 	"testing"
 	"testing/synctest"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 func TestSlowReceiverAndBusyCallerTakeOnlyTheirOwnPlaces(t *testing.T) {
@@ -42,4 +46,36 @@ func TestRefusedCallTriesTheVotersAlone(t *testing.T) {
 	if got := f.choose("") + f.choose("b") + f.choose("c") + f.choose(""); got != "bcab" {
 		t.Errorf("asked %s, want bcab", got)
 	}
+}
+
+// refusing is a cluster whose nodes take no call.
+type refusing struct {
+	threeVoters
+
+	called func(*http.Request)
+}
+
+func (c refusing) CallNode(_, _ string, _ fact.Call, r *http.Request) (*http.Response, bool, error) {
+	c.called(r)
+	return nil, true, errors.New("as ordered")
+}
+
+func TestEachAttemptPassesTheGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		attempts, ingressHasGate := 0, false
+		h := NewHost("n", refusing{called: func(r *http.Request) {
+			attempts++
+			ingressHasGate = retry.Pass(r.Context()) != nil
+		}}, nil)
+		defer h.finder.end()
+		ctx := retry.WithGate(t.Context(), func(context.Context) error {
+			if attempts > 0 {
+				return context.Canceled
+			}
+			return nil
+		})
+		if _, err := h.Send(ctx, &Call{Database: "room"}); err == nil || attempts != 1 || !ingressHasGate {
+			t.Errorf("got %v after %d attempts; the ingress has the gate: %t", err, attempts, ingressHasGate)
+		}
+	})
 }

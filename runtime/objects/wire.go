@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 )
 
@@ -63,6 +64,7 @@ func (h *Host) exchange(ctx, line context.Context, c *Call, send sender) (Messag
 	if err != nil {
 		return Message{}, err
 	}
+	line = retry.WithGate(line, func(context.Context) error { return retry.Pass(ctx) }) // the ingress retries, too
 	line, cancel := context.WithCancel(line)
 	defer context.AfterFunc(ctx, cancel)()
 	var connected atomic.Bool

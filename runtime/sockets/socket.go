@@ -100,7 +100,7 @@ func (s *Socket) send(conn stream) {
 			return
 		}
 		if len(out) > 0 && err == nil {
-			_, err = conn.Write(out)
+			err = s.write(conn, out)
 			s.change(func() { s.out, s.outErr = s.out[len(out):], classify(err) })
 		}
 		if closed {
@@ -110,6 +110,20 @@ func (s *Socket) send(conn stream) {
 			_ = conn.CloseWrite() // if the connection is broken, reading reports that
 		}
 	}
+}
+
+// write sends bytes. A closed socket gets a new deadline, because it may have waited at the gate.
+func (s *Socket) write(conn stream, b []byte) error {
+	s.mu.Lock()
+	closed := s.closed
+	s.mu.Unlock()
+	if closed {
+		if err := conn.SetWriteDeadline(time.Now().Add(linger)); err != nil {
+			return err
+		}
+	}
+	_, err := conn.Write(b)
+	return err
 }
 
 func (s *Socket) change(do func()) {

@@ -29,6 +29,8 @@ const (
 	maxOpen = 256
 	// readBytes is the most that one read returns.
 	readBytes = 32 << 10
+	// writeBytes is the most that passes the gate of a process at once.
+	writeBytes = 64 << 10
 	// connBytes is what a connection counts against the guest's memory, with the buffers of TLS.
 	connBytes = 3 * readBytes
 )
@@ -137,9 +139,31 @@ func open(_ *native.Call, c *conn) native.Later {
 		if err != nil {
 			return nil, err
 		}
-		c.set(stream, nil)
+		c.set(gatedStream{stream, c.link}, nil)
 		return []string{stream.LocalAddr().String(), stream.RemoteAddr().String()}, nil
 	}
+}
+
+// gatedStream interrupts long and queued writes while their process is suspended.
+type gatedStream struct {
+	*net.TCPConn
+
+	link *capability.Link
+}
+
+// Write implements [io.Writer].
+func (s gatedStream) Write(b []byte) (written int, _ error) {
+	for piece := range slices.Chunk(b, writeBytes) {
+		if err := s.link.Pass(); err != nil {
+			return written, err
+		}
+		n, err := s.TCPConn.Write(piece)
+		written += n
+		if err != nil {
+			return written, err //nolint:wrapcheck // io.Writer
+		}
+	}
+	return written, nil
 }
 
 // read returns bytes, or null at the end. They are empty if [startTLS] has interrupted the read.
