@@ -86,12 +86,17 @@ func (p *peer) newTransport(limit nodeLimit, silence time.Duration, makeRoom fun
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
 			open := limit(p.ID)
 			for range 2 {
-				conn, err := p.dial(p.way(), silence)
+				via := p.way()
+				conn, err := p.dial(via, silence)
 				if err != nil {
 					p.noteFailure()
 					return nil, fmt.Errorf("%w: %w", errUnsent, err)
 				}
-				if conn = open.Hold(conn); conn != nil {
+				addr := conn.RemoteAddr().String()
+				if via != (Node{}) {
+					addr = p.Addr // the apps on the third node keep their places
+				}
+				if conn = open.HoldFor(addr, conn); conn != nil {
 					return conn, nil
 				}
 				makeRoom()
@@ -130,10 +135,11 @@ func (p *peer) check() <-chan singleflight.Result {
 		p.mu.Lock()
 		failed, heard := p.failed, p.heard
 		p.mu.Unlock()
-		if !failed && (time.Since(heard) < heardFor || p.ping()) {
+		if !failed && time.Since(heard) < heardFor || p.ping() {
 			return p, nil
 		}
 		p.noteFailure()
+		p.closeIdle() // a new connection proves nothing about them
 		found := <-p.checks.DoChan("search", p.search)
 		return p, found.Err
 	})

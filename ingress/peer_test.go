@@ -85,6 +85,37 @@ func TestPOSTIsNotWrittenIntoADeadConnection(t *testing.T) {
 	}
 }
 
+func TestPingMakesUpForAFailedDial(t *testing.T) {
+	_, second := pair(t, nil)
+	place(t, second.ingress(), Node{"first", "127.0.0.1:0"}, false) // nothing can listen there
+	farNode(func(*http.Request) error { return nil }).answerFor(second.ingress())
+	second.peer().noteFailure()
+	if err := second.peer().confirm(t.Context(), true); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFailedPingClosesIdleConnections(t *testing.T) {
+	_, second := pair(t, nil)
+	p, dials := second.peer(), atomic.Int32{}
+	dial := p.short.DialContext
+	p.short.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return dial(ctx, network, addr)
+	}
+	outcome := http.ErrSkipAltProtocol // uses a real connection
+	farNode(func(*http.Request) error { return outcome }).answerFor(second.ingress())
+	for _, outcome = range []error{outcome, errLost, outcome} {
+		p.noteFailure()
+		if err := p.confirm(t.Context(), false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dials.Load() < 2 {
+		t.Error("the connection from before the failure is still in use")
+	}
+}
+
 func TestRequestsGoThroughAThirdNodeWhileALinkIsBroken(t *testing.T) {
 	first, second := pair(t, sendBack)
 	_, third := pair(t, nil)
@@ -92,13 +123,20 @@ func TestRequestsGoThroughAThirdNodeWhileALinkIsBroken(t *testing.T) {
 		return []Node{{"first", first.port.Addr().String()}, {"third", third.port.Addr().String()}}
 	}
 	second.ingress().cfg.Nodes, third.ingress().cfg.Nodes = nodes, nodes
-	place(t, second.ingress(), Node{"first", "127.0.0.1:0"}, false) // nothing can listen there
+	limit := &rpc.Limit{PerAddr: 8, Total: 16}
+	for range limit.PerAddr { // tunnels need none of the places for the third node's apps
+		limit.Take(nodes()[1].Addr)
+	}
+	usual := second.ingress().peers.requests
+	second.ingress().peers.requests = func(string) *rpc.Limit { return limit }
+	place(t, second.ingress(), Node{"first", "127.0.0.2:0"}, false) // nothing can listen there
 	for _, request := range []string{"GET / HTTP/1.1\r\nHost: a\r\n\r\n", post} {
 		if resp, body := second.send(t, request); resp.StatusCode != http.StatusOK || !strings.HasSuffix(request, "\n"+body) {
 			t.Fatalf("got %s: %s", resp.Status, body)
 		}
 	}
 
+	second.ingress().peers.requests = usual
 	place(t, second.ingress(), nodes()[0], false)
 	mended := second.peer()
 	mended.via, mended.searched = nodes()[1], time.Time{}
@@ -216,6 +254,7 @@ func TestRequestsLeaveALiveNodeWhoseProcessHasMoved(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Second) // for the flusher
 			s := alone(t, sendBack, "far", true)
+			s.cfg.BadDisk = func(nodeID string) bool { return nodeID == "far" }
 			farNode(func(r *http.Request) error {
 				if r.Method == http.MethodOptions {
 					return nil
@@ -232,6 +271,21 @@ func TestRequestsLeaveALiveNodeWhoseProcessHasMoved(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTransferOutlastsAMoveFromAHealthyNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := alone(t, nil, "far", true)
+		s.cfg.BadDisk = func(string) bool { return false }
+		farNode(func(r *http.Request) error {
+			if r.Method == http.MethodPut {
+				place(t, s, Node{ID: "here"}, true)
+				time.Sleep(2 * afterMove)
+			}
+			return r.Context().Err()
+		}).answerFor(s)
+		visit(t, s, 1, http.MethodPut, http.StatusOK)
+	})
 }
 
 // Each held request tried its process ten times a second, and 300 of them took half a core.

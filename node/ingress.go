@@ -33,6 +33,10 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 			m, _ := n.cluster.Member(nodeID)
 			return m.Version != n.cfg.Version
 		},
+		BadDisk: func(nodeID string) bool {
+			m, _ := n.cluster.Member(nodeID)
+			return m.BadDisk
+		},
 		Nodes: func() (alive []ingress.Node) {
 			for _, m := range n.cluster.Members() {
 				if m.State == "alive" {

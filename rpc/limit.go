@@ -68,8 +68,11 @@ func network(addr string) netip.Prefix {
 
 // Hold counts a connection until it is closed. It closes it right away and returns nil if there are
 // too many.
-func (l *Limit) Hold(conn net.Conn) net.Conn {
-	release, ok := l.Take(conn.RemoteAddr().String())
+func (l *Limit) Hold(conn net.Conn) net.Conn { return l.HoldFor(conn.RemoteAddr().String(), conn) }
+
+// HoldFor is like Hold, but counts the connection for the given address.
+func (l *Limit) HoldFor(addr string, conn net.Conn) net.Conn {
+	release, ok := l.Take(addr)
 	if !ok {
 		_ = conn.Close()
 		return nil
