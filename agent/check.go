@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
 // A new instance gets HTTP requests once its check has passed. Until then it is starting, so an
@@ -104,7 +105,7 @@ func (hs *handlers) try(i *instance, r *requests, path string) (status int, err 
 }
 
 func (hs *handlers) ask(ctx context.Context, i *instance, r *requests, method, path string) (status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tryWithin)
+	ctx, cancel := context.WithTimeout(live.AsCheck(ctx), tryWithin)
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
 	route := routeFor(i.rec.Load().GetSpec(), withoutQuery)

@@ -45,8 +45,7 @@ type process struct {
 	asked     context.Context //nolint:containedctx // of the run
 	ask, kill context.CancelCauseFunc
 
-	// checkData returns an error unless the process is still the writer of its data.
-	checkData   func(context.Context) error
+	disk        *disk
 	suspensions atomic.Uint64
 	restarting  sync.Once
 }
@@ -89,7 +88,7 @@ func (g *guests) runProgram(
 		}
 	}()
 	d.putBehind(gate)
-	p.checkData = func(ctx context.Context) error { return d.check(ctx, resuming) }
+	p.disk = d
 	calls := &recentCalls{}
 	calls.watch(d.guest, i.out)
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
@@ -128,7 +127,7 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 	began := time.Now()
 	g.begin(p.instance, p.running)
 	parts.Go(func() {
-		e = g.run(life, p.instance, p.running)
+		e = g.run(retry.WithGate(life, p.guest.Gate.Pass), p.instance, p.running)
 		withheld := p.guest.Gate.Pass(life) // the exit code leaves the process, too
 		interrupted = cmp.Or(context.Cause(p.asked), withheld)
 		p.ask(errClosed)

@@ -26,7 +26,7 @@ import (
 )
 
 // evaluates is a server that answers with the value of its query.
-const evaluates = `globalThis.fs = process.getBuiltinModule('fs'); process.chdir('/data');
+const evaluates = `globalThis.fs = process.getBuiltinModule('fs'); if (fs.existsSync('/data')) process.chdir('/data');
 process.on('SIGTERM', () => { console.log('SIGTERM'); process.exit() });
 process.getBuiltinModule('http').createServer(async (q, r) =>
 	r.end(String(await (0, eval)(decodeURIComponent(q.url.slice(2)))))).listen(1)`
@@ -38,14 +38,32 @@ type stores struct {
 
 	blobs memory.Blobs
 	hangs atomic.Pointer[chan struct{}] // statements wait for it, whatever their context says
+
+	external atomic.Bool                     // the databases pass for PostgreSQL
+	request  atomic.Pointer[context.Context] // of the guest's last HTTP request
 }
+
+func (s *stores) Do(ctx context.Context, _ *capability.HTTPRequest) (*capability.HTTPResponse, error) {
+	s.request.Store(&ctx)
+	return nil, capability.ErrUnsent
+}
+
+type postgres struct{ capability.SQL }
+
+func (postgres) Dialect() capability.Dialect { return capability.Postgres }
 
 func (s *stores) Find(c capability.Call) (any, error) {
 	if c.Grant.GetProviderType() == capability.TypeBlob {
 		return &s.blobs, nil
 	}
+	if c.Grant.GetProviderType() == capability.TypeHTTP {
+		return s, nil
+	}
 	if hangs := s.hangs.Load(); hangs != nil {
 		<-*hangs
+	}
+	if s.external.Load() {
+		return postgres{s.SQL}, nil
 	}
 	return s.SQL, nil
 }
@@ -155,12 +173,18 @@ func (p leased) lapse() {
 		defer p.contact.mu.Unlock()
 		return p.contact.runs[i].suspend != nil
 	})
+	p.expire()
+}
+
+// expire is like lapse, also for a process that is never suspended.
+func (p leased) expire() {
+	i := p.find(p.id)
 	p.contact.mu.Lock()
 	p.contact.until = time.Now()
 	p.contact.runs[i].gate.OpenUntil(p.contact.until)
 	p.contact.mu.Unlock()
 	p.contact.expire()
-	p.until("the suspension", func() bool { return p.contact.waited(p.id, time.Now()) })
+	p.until("the request for clearance", func() bool { return p.contact.waited(p.id, time.Now()) })
 }
 
 func (p leased) takeVolume() {
@@ -184,6 +208,35 @@ func TestProcessBehindItsGate(t *testing.T) {
 	}
 	t.Run("its timers and health checks rest", func(t *testing.T) {
 		node.start(t, func(s *pb.InstanceSpec) { s.HttpCheck, s.RunTimeout = "/", durationpb.New(3*time.Second) }).rests()
+	})
+	t.Run("parts of files are stored in time", func(t *testing.T) { node.start(t, func(*pb.InstanceSpec) {}).storesParts() })
+	t.Run("health checks wait for no file", func(t *testing.T) {
+		p := node.start(t, func(*pb.InstanceSpec) {})
+		defer p.stores.hang()()
+		i := p.find(p.id)
+		_, err := p.handlers.try(i, i.requests.Load(), "/?fs.writeFileSync('checked','')")
+		p.must(err)
+	})
+	t.Run("retries find the gate", func(t *testing.T) {
+		p := node.start(t, func(s *pb.InstanceSpec) {
+			s.Grants = []*pb.Grant{{CapabilityId: "http", ProviderType: capability.TypeHTTP, Permissions: []string{capability.HTTPAsk}}}
+		})
+		p.answers("fetch('http://any.test').catch(() => 'failed')", "failed")
+		p.lapse()
+		ctx, cancel := context.WithCancel(*p.stores.request.Load())
+		cancel() // so a closed gate refuses at once
+		if retry.Pass(ctx) == nil {
+			t.Error("a provider may retry during the suspension")
+		}
+	})
+	t.Run("a writer of PostgreSQL starts anew", func(t *testing.T) {
+		node.stores.external.Store(true)
+		p := node.start(t, func(s *pb.InstanceSpec) {
+			s.Volume, s.VolumeBytes = "", 0
+			s.Grants = []*pb.Grant{{CapabilityId: "sql", ProviderType: capability.TypeSQL, Permissions: []string{capability.SQLWrite}}}
+		})
+		p.expire()
+		p.answers("globalThis.kept", "undefined")
 	})
 }
 
@@ -258,6 +311,26 @@ func (p leased) awaitsFiles() {
 	defer p.stores.hang()()
 	p.answers("fs.appendFileSync('log', ' second'), fs.readFileSync('log')", "first second")
 	p.answers("fs.writeSync(fs.openSync('open', 'w'), 'part')", "4")
+}
+
+func (p leased) storesParts() {
+	conn := p.stores.Connect(capability.VolumeOf("actor"), true)
+	defer conn.Close()
+	want := func(size int64, after string) {
+		r, err := conn.Run(p.t.Context(), capability.Statement{Text: "SELECT size FROM names JOIN files USING (file) WHERE name = 'parts'"})
+		p.must(err)
+		if stored, _, _ := r.Rows.Next(); stored.Int != size {
+			p.t.Errorf("after %s, the database has %d bytes, want %d", after, stored.Int, size)
+		}
+	}
+	for n, method := range []string{http.MethodPost, http.MethodPatch, http.MethodPut} {
+		_, err := p.ask(method, "fs.appendFileSync('parts', 'x')")
+		p.must(err)
+		want(int64(n+1), method)
+	}
+	p.answers("fs.writeSync(fs.openSync('parts', 'a'), 'x')", "1")
+	p.lapse()
+	want(4, "the request for clearance")
 }
 
 func (p leased) losesFile() {

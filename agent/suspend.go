@@ -20,7 +20,10 @@ const suspendedFor = 20 * time.Second
 // awaitStop waits until a process that has started must stop. If the process is suspended then, it
 // is killed, because another copy may be running.
 func (p *process) awaitStop(c *contact, parts *sync.WaitGroup) {
-	if fact.TakesOver(p.rec.Load().GetSpec()) {
+	spec := p.rec.Load().GetSpec()
+	// PostgreSQL and MySQL don't tell whether another writer has run, and would keep the locks.
+	external := fact.WritesAlone(spec) && p.disk.writer == 0
+	if fact.TakesOver(spec) && !external {
 		lapsed, stop := c.suspendOnLapse(p.instance)
 		defer stop()
 		parts.Go(func() { p.outlastLapses(c, lapsed) })
@@ -57,8 +60,18 @@ func (p *process) outlastLapses(c *contact, lapsed <-chan struct{}) {
 // A clearance says that no other copy runs now. A command or a new version may have run and ended
 // meanwhile, so the process must also still be the writer of its data.
 func (p *process) resume(c *contact) error {
+	// Once the process asks for clearance, the leader may give its volume to another writer.
+	if v := p.disk.volume; v != nil {
+		err := v.Sync(p.asked)
+		if p.asked.Err() != nil {
+			return context.Cause(p.asked)
+		}
+		if err != nil { // only a process that continues can still store its changes
+			p.out.remarkOnce("the last changes of the volume wait in memory: %s", err)
+		}
+	}
 	for c.awaitWithin(p.asked, p.instance) {
-		err := p.checkData(p.asked)
+		err := p.disk.check(p.asked, resuming)
 		if yieldsVolume(err) {
 			return err
 		}

@@ -37,7 +37,8 @@ type Gate struct {
 // increase.
 type Changes interface {
 	// Unstored returns the number of the last such change, or 0 if it is stored. It must not wait.
-	Unstored() uint64
+	// Short appends to files count only if withLogs is set.
+	Unstored(withLogs bool) uint64
 	// AwaitStored waits until all changes up to a number are stored.
 	AwaitStored(ctx context.Context, upTo uint64) error
 }
@@ -83,11 +84,11 @@ func (g *Gate) Pass(ctx context.Context) error {
 
 // Mark returns the number of the last change that output of this moment may tell of, or 0 if all
 // are stored.
-func (g *Gate) Mark() uint64 {
+func (g *Gate) Mark(withLogs bool) uint64 {
 	if g == nil || g.Changes == nil {
 		return 0
 	}
-	return g.Changes.Unstored()
+	return g.Changes.Unstored(withLogs)
 }
 
 // PassAfter is like Pass, but first waits until the changes up to a [Gate.Mark] are stored.

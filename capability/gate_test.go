@@ -36,7 +36,7 @@ func BenchmarkOpenGate(b *testing.B) {
 	g, ctx := NewGate(b.Context()), b.Context()
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := g.PassAfter(ctx, g.Mark()); err != nil {
+		if err := g.PassAfter(ctx, g.Mark(false)); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -114,7 +114,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 }
 
 // Append is like Write, for a file that was opened for appending. at is the end of the file. A few
-// bytes after earlier content count as the entry of a log, for which no response waits.
+// bytes after earlier content count as the entry of a log, for which most responses don't wait.
 func (h *File) Append(b []byte, at int64) (int, error) {
 	changed := h.changed
 	n, err := h.Write(b, at)

@@ -21,6 +21,7 @@ type Conn struct {
 	received int64  // by the guest, in all
 	written  int64  // by the guest, for the current request
 	mark     uint64 // of the gate, at the guest's last write
+	withLogs bool   // mark includes the entries of logs
 	waits    bool   // the guest wants the event Ready
 	closed   bool   // by the node
 	shut     bool   // the guest writes no more
@@ -138,7 +139,7 @@ func (c *Conn) Send(b []byte) (int, error) {
 		return 0, ErrPending
 	}
 	b = b[:min(len(b), window-len(c.out))]
-	c.out, c.mark = append(c.out, b...), c.guest.Gate.Mark()
+	c.out, c.mark = append(c.out, b...), c.guest.Gate.Mark(c.withLogs)
 	c.written += int64(len(b))
 	c.changed.Broadcast()
 	return len(b), nil
@@ -153,7 +154,7 @@ func (c *Conn) Shut(both bool) {
 
 func (c *Conn) shutLocked(both bool) {
 	if !c.shut { // that may end a response
-		c.mark = c.guest.Gate.Mark()
+		c.mark = c.guest.Gate.Mark(c.withLogs)
 	}
 	if c.shut = true; both {
 		c.deaf, c.waits, c.in = true, false, nil

@@ -3,23 +3,30 @@ package live
 import (
 	"context"
 	"io"
+	"math"
 	"net/http"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // output takes one response through the gate. Each part needs the lease. The node can't tell which
-// request has written a file, so a response waits for all files that were closed before it. Two
+// request has written a file, so a response waits for all files that were closed before it. Some
 // exceptions keep readers fast beside uploads; see outputFor and Read.
 type output struct {
 	conn   *Conn
 	ctx    context.Context //nolint:containedctx // of the request
-	reads  bool            // the request is a GET or a HEAD
+	reads  bool            // the request is a GET, a HEAD or an OPTIONS
 	passed uint64          // the mark up to which the response needn't wait
 
 	response *http.Response
 	events   bool
 }
+
+type checkKey struct{}
+
+// AsCheck returns the context for a health check, whose response waits only for the lease. If a
+// volume that can't store made checks fail, the restart would lose the changes in memory.
+func AsCheck(ctx context.Context) context.Context { return context.WithValue(ctx, checkKey{}, true) }
 
 // outputFor begins the output for a request that the guest has not seen yet. A request that only
 // reads doesn't wait for the files of earlier responses. Any other one may be the retry of a failed
@@ -28,9 +35,14 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
 	c.written = 0
-	o := &output{conn: c, ctx: ctx, reads: r.Method == http.MethodGet || r.Method == http.MethodHead}
-	if o.reads {
-		o.passed = c.guest.awaited
+	// The last part of a resumable upload looks like the entry of a log.
+	c.withLogs = r.Method == http.MethodPut || r.Method == http.MethodPatch
+	o := &output{conn: c, ctx: ctx}
+	switch {
+	case ctx.Value(checkKey{}) != nil:
+		o.passed = math.MaxUint64
+	case r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions:
+		o.reads, o.passed = true, c.guest.awaited
 	}
 	return o
 }
@@ -40,7 +52,9 @@ func (o *output) pass() error {
 	g := o.conn.guest
 	g.mu.Lock()
 	mark := o.conn.mark
-	g.awaited = max(g.awaited, mark)
+	if mark > o.passed {
+		g.awaited = max(g.awaited, mark)
+	}
 	g.mu.Unlock()
 	if mark <= o.passed {
 		return g.Gate.Pass(o.ctx)

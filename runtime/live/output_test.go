@@ -22,7 +22,7 @@ type slowVolume struct {
 	failure error
 }
 
-func (v *slowVolume) Unstored() uint64 { return v.closed.Load() }
+func (v *slowVolume) Unstored(bool) uint64 { return v.closed.Load() }
 
 func (v *slowVolume) AwaitStored(ctx context.Context, _ uint64) error {
 	select {
@@ -138,11 +138,12 @@ func TestFailedUploadAndItsRetryGetNoSuccessWhileReadersGoOn(t *testing.T) {
 		g, v := gated(t.Context())
 		v.failure = errors.New("as ordered")
 		v.closed.Add(1)
-		for _, method := range []string{"PUT", "PUT", "GET"} {
+		for _, method := range []string{"PUT", "PUT", "GET", "OPTIONS"} {
 			w, c := watch(t, g, method)
 			answer(t, c, empty)
+			c.Shut(true)
 			time.Sleep(time.Minute)
-			if answered := w.told.Load() > 0; answered != (method == "GET") {
+			if answered := w.told.Load() > 0; answered != (method != "PUT") {
 				t.Errorf("%s is answered: %t", method, answered)
 			}
 		}

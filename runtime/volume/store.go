@@ -266,6 +266,9 @@ func (v *Volume) end(b *batch, number int64, err error) {
 		if v.due.Load() <= v.stored {
 			v.due.Store(0)
 		}
+		if v.logsDue.Load() <= v.stored {
+			v.logsDue.Store(0)
+		}
 		v.room.rows, v.room.blobs = v.room.rows-b.bytes, v.room.blobs-b.bytes
 		for f := range b.files {
 			f.valid, f.batch = f.cut, number
@@ -297,7 +300,12 @@ func (v *Volume) Sync(ctx context.Context) error { return v.syncUpTo(ctx, &v.cha
 func (v *Volume) SyncClosed(ctx context.Context) error { return v.syncUpTo(ctx, &v.closed) }
 
 // Unstored implements [capability.Changes].
-func (v *Volume) Unstored() uint64 { return v.due.Load() }
+func (v *Volume) Unstored(withLogs bool) uint64 {
+	if withLogs {
+		return max(v.due.Load(), v.logsDue.Load())
+	}
+	return v.due.Load()
+}
 
 // AwaitStored implements [capability.Changes].
 func (v *Volume) AwaitStored(ctx context.Context, upTo uint64) error { return v.syncUpTo(ctx, &upTo) }

@@ -49,7 +49,8 @@ type Volume struct {
 	wake, hurry chan struct{}
 	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
 	// due is the last change that responses wait for, or 0 if that is stored. It changes under mu.
-	due atomic.Uint64
+	// logsDue is the same for all closed files, including logs.
+	due, logsDue atomic.Uint64
 
 	together sync.Mutex // taken before mu
 	writing  sync.Mutex // held during the transaction of a batch
@@ -267,6 +268,9 @@ func (v *Volume) Closed(number uint64, changed bool) {
 	defer v.mu.Unlock()
 	if f := v.files[number]; f != nil {
 		v.closed = max(v.closed, f.changed)
+	}
+	if v.stored < v.closed {
+		v.logsDue.Store(v.closed)
 	}
 	if changed && v.stored < v.changed {
 		v.due.Store(v.changed)
