@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -78,7 +77,12 @@ func newRow(t *testing.T, product rig.Product, role Role) *row {
 			t.Skip(err)
 		}
 	}
-	site, err := NewSite(t, product.WithJavaScript(t), role, apps...)
+	// The hosts aren't rented ones, whose packets are seconds late on a busy machine.
+	network, err := rig.NewNetwork(t, 3)
+	if err != nil {
+		t.Skip(err)
+	}
+	site, err := NewSite(t, product.WithJavaScript(t), network, role, apps...)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -242,13 +246,9 @@ func (r *row) explain(healthy *rig.Node) {
 		result := healthy.CLI(command...)
 		keep(strings.Join(command, "-")+".json", result.Stdout+result.Stderr)
 	}
-	for _, n := range r.Running() {
-		n.Continue()
-		n.Signal(syscall.SIGABRT) // Go prints all goroutines
-	}
 	for _, n := range r.Nodes() {
-		if err := rig.Poll(patience, func() error { return rig.Want("running", n.Runs(), false) }); err != nil {
-			r.t.Logf("%s has not printed all goroutines: %v", n.Name, err)
+		if err := n.CLI("operator", "debug", "--duration", "0s", "--file", filepath.Join(dir, n.Name+".tgz")).Err(); err != nil {
+			r.t.Logf("get the goroutines of %s: %v", n.Name, err)
 		}
 		keep(n.Name+".log", n.Log())
 	}

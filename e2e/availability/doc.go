@@ -1,7 +1,7 @@
 // Package availability checks that apps answer while a fault lasts. The storms in package chaos
 // check the data after a repair instead.
 //
-// A [Site] is a cluster of three rented hosts with simulated disks. A [Role] says what the host
+// A [Site] is a cluster of three hosts with simulated disks. A [Role] says what the host
 // that gets the [Fault] does, and [Visitors] read and write through each host. The test combines
 // each fault with each role, and package bench measures some of these rows.
 //

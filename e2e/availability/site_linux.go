@@ -46,17 +46,11 @@ const (
 	setUpWithin = 2 * time.Minute
 )
 
-// NewSite forms a cluster, and deploys these apps of testdata with one instance each. It returns an
-// error if this machine can't simulate the hosts. Scripts need [rig.Product.WithJavaScript].
-func NewSite(t rig.T, product rig.Product, role Role, apps ...string) (*Site, error) {
+// NewSite forms a cluster on a network of three hosts, and deploys these apps of testdata with one
+// instance each. Scripts need [rig.Product.WithJavaScript]. It returns an error if this machine
+// can't simulate the disks.
+func NewSite(t rig.T, product rig.Product, network *rig.Network, role Role, apps ...string) (_ *Site, err error) {
 	t.Helper()
-	network, err := rig.NewNetwork(t, 3)
-	if err != nil {
-		return nil, err
-	}
-	if err := network.Rent(); err != nil {
-		return nil, err
-	}
 	hosts := slices.Clone(network.Hosts())
 	for i := range hosts {
 		if hosts[i].Disk, err = rig.NewDisk(t, filepath.Join(t.TempDir(), "disk"), diskSize); err != nil {
