@@ -14,8 +14,9 @@ type Budget interface {
 	// Await waits for memory that Has has refused. If it returns false, it has canceled the run.
 	Await(size uint64) bool
 	// Rest says that the guest won't compute until it calls Has again. Until then, any goroutine may
-	// call resident, which returns how many bytes of the node's memory the guest really takes.
-	Rest(resident func() uint64)
+	// call resident, which returns how many bytes of the node's memory the guest really takes, and
+	// how many of those are on Go's heap.
+	Rest(resident func() (bytes, heap uint64))
 	// Settle follows Rest if the guest will probably wait for long. It may call resident.
 	Settle()
 	// End cancels the run for lack of memory. Any goroutine may call it.
@@ -26,7 +27,7 @@ type Budget interface {
 type spending struct {
 	budget   Budget
 	memory   *allocator
-	resident func() uint64
+	resident func() (bytes, heap uint64)
 	stack    int // bytes of the call stack when the guest began to rest
 }
 
@@ -39,7 +40,10 @@ func (w *work) spend(ctx context.Context, i *Instance) bool {
 	}
 	s := &w.spending
 	s.budget, s.memory = b, memory
-	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + requestCost }
+	s.resident = func() (bytes, heap uint64) {
+		heap = uint64(i.tableBytes()+s.stack) + requestCost // the node has its own allowance for garbage
+		return memory.resident() + fixedCost + heap, heap
+	}
 	memory.ask = func(size uint64) {
 		if !w.ask(ctx, size) {
 			interrupt()

@@ -30,8 +30,9 @@ func (b *fixedBudget) Await(uint64) bool {
 	return false
 }
 
-func (b *fixedBudget) Rest(resident func() uint64) {
-	b.resting, b.resident = true, resident()
+func (b *fixedBudget) Rest(resident func() (bytes, heap uint64)) {
+	b.resting = true
+	b.resident, _ = resident()
 	if b.rests++; b.rests == 6 {
 		b.cancel()
 	}

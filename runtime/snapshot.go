@@ -200,14 +200,16 @@ const fixedCost, entryCost = 64 << 10, 32
 
 // objects returns how much memory wazero and the kernel need for a guest, in bytes. It grows with
 // the tables, in which a Go program has all of its functions.
-func (s *sandbox) objects() uint64 {
+func (s *sandbox) objects() uint64 { return fixedCost + onHeap(s.tableBytes()) }
+
+func (s *sandbox) tableBytes() int {
 	if s.tables == 0 {
 		s.tables = 1
 		for _, m := range s.modules() {
 			s.tables += tableEntries(m)
 		}
 	}
-	return fixedCost + onHeap(entryCost*s.tables)
+	return entryCost * s.tables
 }
 
 // onHeap returns the memory that objects take until the garbage collector runs.

@@ -48,6 +48,7 @@ type wish struct {
 	claim *Claim
 	size  uint64 // the linear memory of its guest, or 0 if there is no guest yet
 	since time.Time
+	ahead int // the wishes that waited then
 
 	granted chan struct{} // closed under Budget.mu
 }
@@ -102,11 +103,7 @@ func (b *Budget) tryOrWait(c *Claim, size uint64) bool {
 	if w == nil {
 		return false
 	}
-	select {
-	case <-w.granted:
-	case <-time.After(longestWait):
-	case <-c.over:
-	}
+	b.await(w)
 	b.mu.Lock()
 	waits := slices.Contains(b.waiting, w)
 	if waits {
@@ -118,6 +115,27 @@ func (b *Budget) tryOrWait(c *Claim, size uint64) bool {
 		b.tell(c, size, free)
 	}
 	return !waits
+}
+
+// await returns when a wish is granted, or has waited too long. One message can wake thousands of
+// WebSockets, so each keeps its place while those before it are served.
+func (b *Budget) await(w *wish) {
+	for ahead := w.ahead; ; {
+		select {
+		case <-w.granted:
+			return
+		case <-w.claim.over:
+			return
+		case <-time.After(longestWait):
+		}
+		b.mu.Lock()
+		place, admitted := slices.Index(b.waiting, w), w.claim.admitted
+		b.mu.Unlock()
+		if !admitted || place >= ahead {
+			return
+		}
+		ahead = place
+	}
 }
 
 // tell calls taken after a grant.
@@ -149,7 +167,7 @@ func (b *Budget) enqueue(c *Claim, size uint64) *wish {
 	if size > b.most || size == 0 && b.queueIsFullLocked(c.account) {
 		return nil
 	}
-	w := &wish{claim: c, size: size, since: time.Now(), granted: make(chan struct{})}
+	w := &wish{claim: c, size: size, since: time.Now(), ahead: len(b.waiting), granted: make(chan struct{})}
 	b.waiting = append(b.waiting, w)
 	if size == 0 {
 		c.account.queued++

@@ -41,7 +41,7 @@ func (v *visitor) End(cause error) { v.cancel(cause) }
 
 func (v *visitor) use(size uint64) bool { return v.Has(size) || v.Await(size) }
 
-func (v *visitor) rest(resident uint64) { v.Rest(func() uint64 { return resident }) }
+func (v *visitor) rest(resident uint64) { v.Rest(func() (uint64, uint64) { return resident, 0 }) }
 
 func admit(ctx context.Context, b *Budget, account *Account, limit uint64) (v *visitor, err error) {
 	v = new(visitor)

@@ -35,13 +35,14 @@ type Claim struct {
 	// mu guards the fields below. It is held while the guest is measured, so the guest can't continue
 	// or release its memory meanwhile. It is locked before Budget.mu.
 	mu       sync.Mutex
-	resident func() uint64 // nil unless the guest waits
-	seen     int           // how often relieve has found it in this wait
+	resident func() (bytes, heap uint64) // nil unless the guest waits
+	seen     int                         // how often relieve has found it in this wait
 }
 
 // Rest says that the guest won't touch its memory until it calls [Claim.Has]. Meanwhile, another
-// goroutine may call resident, which returns how many bytes the guest really uses.
-func (c *Claim) Rest(resident func() uint64) {
+// goroutine may call resident, which returns how many bytes the guest really uses, and how many
+// of those are on Go's heap.
+func (c *Claim) Rest(resident func() (bytes, heap uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.resident, c.seen = resident, 0

@@ -50,3 +50,18 @@ func TestProcessGetsWhatWaitingRequestsHaveNotTouched(t *testing.T) {
 		}
 	})
 }
+
+// The node charges the part of its heap that no account has. It charged WebSockets twice that way.
+func TestNodeKnowsTheHeapOfWaitingGuests(t *testing.T) {
+	withNode(t, func(t *testing.T, node *ram.Budget, b *Budget) {
+		t.Helper()
+		v := mustAdmit(t, b, new(Account), 64*mib, 8*mib)
+		v.Rest(func() (bytes, heap uint64) { return 3 * mib, mib })
+		v.Settle()
+		_, waiting := node.HeapRange()
+		v.Release()
+		if ended, _ := node.HeapRange(); waiting != mib || ended != 0 {
+			t.Errorf("%d bytes of the heap are charged while the guest waits, and %d after its end", waiting, ended)
+		}
+	})
+}

@@ -116,11 +116,16 @@ func (b *Budget) surplusLocked() []*Claim {
 	if held <= b.streamsShare() {
 		return nil
 	}
-	slices.SortFunc(streams, func(a, b *Claim) int { return cmp.Or(cmp.Compare(b.bloat(), a.bloat()), b.since.Compare(a.since)) })
 	need := oldest.size
 	if need == 0 {
 		need = b.first(&oldest.claim.holding)
 	}
+	// WebSockets were admitted within the share. They exceed it when they grow a little, or when the
+	// total shrinks. That costs none of them its connection while the wish can fit beside them.
+	if held+need <= b.admitsUpTo() {
+		streams = slices.DeleteFunc(streams, func(c *Claim) bool { return c.admitted && c.bloat() == 0 })
+	}
+	slices.SortFunc(streams, func(a, b *Claim) int { return cmp.Or(cmp.Compare(b.bloat(), a.bloat()), b.since.Compare(a.since)) })
 	var surplus []*Claim
 	for freed := uint64(0); len(streams) > 1 && freed < need && held-freed > b.streamsShare(); {
 		c := slices.MaxFunc(streams, func(a, b *Claim) int { return cmp.Compare(heldBy[a.account], heldBy[b.account]) })
@@ -142,12 +147,14 @@ func (c *Claim) measure() {
 
 // parkLocked lowers the claim of a guest that waits. The caller holds the claim's lock.
 func (c *Claim) parkLocked() {
-	resident, b := c.resident(), c.budget
+	b := c.budget
+	resident, heap := c.resident()
 	since, responding := c.guest.Responding()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.since = since
 	b.park(&c.holding, c.size.Load(), resident, responding)
+	c.charge.SetHeap(int64(heap))
 	c.granted.Store(c.has)
 	b.serveLocked()
 }

@@ -50,6 +50,7 @@ type holding struct {
 	rests uint64
 
 	parked   bool // it has not asked for more since it was measured
+	admitted bool // as a WebSocket
 	outgrown bool // it has a turn
 	streams  bool // it was found waiting during its response
 }
@@ -76,7 +77,7 @@ func (s *state) fits(h *holding, size uint64) bool {
 		if a.active > 0 && s.used+need+s.wanted > s.total {
 			return false
 		}
-		return s.used+need <= s.total && (a.used == 0 || a.used-a.streams+need <= s.total/4*3 && s.used+need <= s.total/8*7)
+		return s.used+need <= s.total && (a.used == 0 || a.used-a.streams+need <= s.total/4*3 && s.used+need <= s.admitsUpTo())
 	}
 	switch {
 	case size <= h.has:
@@ -159,6 +160,7 @@ func (s *state) stay(h *holding) bool {
 		return false
 	}
 	s.setResting(h, need)
+	h.admitted = true
 	return true
 }
 
@@ -199,6 +201,9 @@ func (s *state) set(h *holding, has uint64) {
 	h.has = has
 	h.charge.Set(int64(has))
 }
+
+// admitsUpTo returns up to how much memory in use an instance gets further guests.
+func (s *state) admitsUpTo() uint64 { return s.total / 8 * 7 }
 
 // streamsShare returns how much memory streams may keep while others wait.
 func (s *state) streamsShare() uint64 { return s.total / 4 * 3 }

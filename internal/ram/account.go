@@ -47,7 +47,8 @@ type Account struct {
 
 	// Guarded by Budget.mu.
 	held      int64
-	ended     bool // End was called, and the account has not been empty since
+	heap      int64 // the part of held that is on Go's heap
+	ended     bool  // End was called, and the account has not been empty since
 	closed    bool
 	preferred bool
 }
@@ -122,6 +123,17 @@ func (a *Account) Set(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.setLocked(a, bytes)
+}
+
+// SetHeap says how many of the charged bytes are on Go's heap, for an account without [Use].Heap.
+// The node measures its heap, and would charge these bytes again.
+func (a *Account) SetHeap(bytes int64) {
+	if a == nil {
+		return
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	a.budget.setHeapLocked(a, bytes)
 }
 
 // Close gives everything back. Later charges are ignored.

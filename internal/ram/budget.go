@@ -201,14 +201,21 @@ func (b *Budget) countLocked(a *Account, of *app, bytes int64) {
 	if of.turn == a && (a.held <= small || bytes < 0 && of.used[Work] <= b.freeLocked(Work)) {
 		of.turn = nil
 	}
-	if a.use.Heap {
-		b.heap += bytes
-		b.heapLow, b.heapHigh = min(b.heapLow, b.heap-b.used[Node]), max(b.heapHigh, b.heap-b.used[Node])
-	} else if now := b.used.Total() - b.heap; max(now-b.reported, b.reported-now) > b.limit/movedShare {
+	if a.use.Heap || a.heap > a.held {
+		b.setHeapLocked(a, a.held)
+	}
+	if now := b.used.Total() - b.heap; max(now-b.reported, b.reported-now) > b.limit/movedShare {
 		b.reported = now
 		wake.Up(b.moved)
 	}
 	if bytes > 0 {
 		b.relieveLocked()
 	}
+}
+
+func (b *Budget) setHeapLocked(a *Account, bytes int64) {
+	bytes = min(bytes, a.held)
+	b.heap += bytes - a.heap
+	a.heap = bytes
+	b.heapLow, b.heapHigh = min(b.heapLow, b.heap-b.used[Node]), max(b.heapHigh, b.heap-b.used[Node])
 }
