@@ -54,6 +54,8 @@ type requests struct {
 	active map[*exchange]struct{}
 	timed  bool // a timer for interruptLate runs
 	ended  sync.WaitGroup
+
+	unanswered unanswered // only of a process
 }
 
 // begin returns the exchange for a request, or nil if the instance takes no more requests. The
@@ -89,6 +91,9 @@ func (r *requests) timeLocked() {
 func (r *requests) end(x *exchange) {
 	r.mu.Lock()
 	delete(r.active, x)
+	if r.process != nil {
+		r.unanswered.noteEnd(x)
+	}
 	if x.last != nil {
 		x.last.Stop()
 	}

@@ -52,7 +52,7 @@ func (a *Agent) vitals() *pb.NodeLoad {
 		m.Requests = a.cfg.Requests()
 	}
 	m.ShortOfMemory = a.handlers.memory.Short() || a.engine.Memory().Short()
-	m.VolumeBytes = a.volumeBytes()
+	m.VolumeBytes, m.StuckInstanceIds = a.volumeBytes(), a.stuckProcesses()
 	guests := a.engine.Totals()
 	m.GuestCpuTime, m.GuestMemoryBytes = durationpb.New(guests.CPU), guests.Memory
 	return m

@@ -45,6 +45,12 @@ func (b *board) volume(i *pb.Instance) (uint64, bool) {
 	return b.kept.Volume(i.GetNodeId(), i.GetInstanceId())
 }
 
+func (b *board) stuck(i *pb.Instance) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.kept.Stuck(i.GetNodeId(), i.GetInstanceId())
+}
+
 // provider returns how often guests called a provider in the last minute.
 func (b *board) provider(id string) *pb.CallRates {
 	b.mu.Lock()

@@ -124,7 +124,7 @@ func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier,
 		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
 		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now),
 		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
-		s.problemsOfData(ctx, records, apps),
+		problem.OfProcesses(records, s.board.stuck), s.problemsOfData(ctx, records, apps),
 	)
 	all.MutePaused(records, reported, now)
 	return all, cmp.Or(providersErr, routesErr, appsErr)

@@ -54,6 +54,18 @@ func OfInstances(status api.Status, records []*pb.Instance, apps []api.App) (all
 	return all
 }
 
+// OfProcesses returns the processes that run, but answer no requests.
+func OfProcesses(records []*pb.Instance, stuck func(*pb.Instance) bool) (all List) {
+	for _, i := range records {
+		if spec := i.GetSpec(); spec.GetProcess() && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING && stuck(i) {
+			all.Add(Critical, App, spec.GetName()+" stuck", linkTo(i),
+				"%s on %s answers none of its requests: see `wasmatrix logs %[1]s`, and restart it. "+
+					"A node does that by itself if the process fails its http-check", spec.GetName(), i.GetNodeName()).App = spec.GetApp()
+		}
+	}
+	return all
+}
+
 // MutePaused turns the problems of a process into notes while a command has its volume, and until
 // the process can have started again. Reported problems stay, since a note would resolve them.
 func (l List) MutePaused(records []*pb.Instance, reported List, now time.Time) {

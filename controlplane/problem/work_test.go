@@ -139,3 +139,16 @@ func TestLackOfRoomIsAProblemUntilANodeReportsRoom(t *testing.T) {
 		"it was never short": {history(nil, 72*time.Hour), ""},
 	}.check(t)
 }
+
+func TestStuckProcessIsCritical(t *testing.T) {
+	records := []*pb.Instance{{
+		Spec: &pb.InstanceSpec{Name: "shop.web", App: "shop", Process: true}, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
+	}}
+	if all := OfProcesses(records, func(*pb.Instance) bool { return false }); len(all) > 0 {
+		t.Errorf("a process that answers has the problems %v", all)
+	}
+	all := OfProcesses(records, func(*pb.Instance) bool { return true })
+	if len(all) != 1 || all[0].GetLevel() != Critical || all[0].GetApp() != "shop" {
+		t.Errorf("a stuck process has the problems %v", all)
+	}
+}

@@ -144,6 +144,12 @@ func (b *Board) Volume(nodeID, instanceID string) (bytes uint64, known bool) {
 	return bytes, known
 }
 
+// Stuck reports whether a process answers no requests.
+func (b *Board) Stuck(nodeID, instanceID string) bool {
+	n := b.nodes[nodeID]
+	return n != nil && slices.Contains(n.last.GetStuckInstanceIds(), instanceID)
+}
+
 // Provider returns the rates of calls to a provider in the last minute.
 func (b *Board) Provider(id string, now time.Time) *pb.CallRates {
 	sum, span := b.recent(now, func(older *bin) *calling { return older.byProvider[id] })

@@ -2492,9 +2492,11 @@ type NodeLoad struct {
 	// Not set by versions up to 0.4.
 	MemoryBudget *MemoryBudget `protobuf:"bytes,25,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	// What counts against the quotas of volumes, by instance id. Not set by versions up to 0.4.
-	VolumeBytes   map[string]uint64 `protobuf:"bytes,26,rep,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	VolumeBytes map[string]uint64 `protobuf:"bytes,26,rep,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The processes whose requests wait while none is answered. Not set by versions up to 0.5.
+	StuckInstanceIds []string `protobuf:"bytes,35,rep,name=stuck_instance_ids,json=stuckInstanceIds,proto3" json:"stuck_instance_ids,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NodeLoad) Reset() {
@@ -2663,6 +2665,13 @@ func (x *NodeLoad) GetMemoryBudget() *MemoryBudget {
 func (x *NodeLoad) GetVolumeBytes() map[string]uint64 {
 	if x != nil {
 		return x.VolumeBytes
+	}
+	return nil
+}
+
+func (x *NodeLoad) GetStuckInstanceIds() []string {
+	if x != nil {
+		return x.StuckInstanceIds
 	}
 	return nil
 }
@@ -3817,7 +3826,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x12max_cpu_millicores\x18\x03 \x01(\rR\x10maxCpuMillicores\"F\n" +
 	"\fJournalState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xe7\a\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\"\x95\b\n" +
 	"\bNodeLoad\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x124\n" +
 	"\x16committed_memory_bytes\x18\x02 \x01(\x04R\x14committedMemoryBytes\x120\n" +
@@ -3839,7 +3848,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\x12,\n" +
 	"\x04disk\x18\x12 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\x12?\n" +
 	"\rmemory_budget\x18\x19 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\fmemoryBudget\x12J\n" +
-	"\fvolume_bytes\x18\x1a \x03(\v2'.wasmatrix.v1.NodeLoad.VolumeBytesEntryR\vvolumeBytes\x1a>\n" +
+	"\fvolume_bytes\x18\x1a \x03(\v2'.wasmatrix.v1.NodeLoad.VolumeBytesEntryR\vvolumeBytes\x12,\n" +
+	"\x12stuck_instance_ids\x18# \x03(\tR\x10stuckInstanceIds\x1a>\n" +
 	"\x10VolumeBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe7\x01\n" +
