@@ -52,6 +52,9 @@ type Kind[S State] struct {
 	// Serve serves the connection of another replica's [Group.OpenLine], until it or ctx ends. nil for
 	// none.
 	Serve func(ctx context.Context, s *Seat[S], line net.Conn)
+	// BeforeHandOver is called on a leader that has found an heir. It must return within seconds. nil
+	// for nothing.
+	BeforeHandOver func(context.Context, *Seat[S])
 }
 
 // Opening holds the arguments of [Kind.Open].

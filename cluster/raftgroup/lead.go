@@ -210,6 +210,7 @@ func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error 
 		return s.Wait(ctx, s.Raft.RemoveServer(raft.ServerID(step.Remove), 0, EnqueueTimeout))
 	case step.HandOver != "":
 		g.cfg.Log.InfoContext(ctx, "transferring leadership of the group", "peer_id", step.HandOver)
+		g.beforeHandOver(ctx, s)
 		return s.Wait(ctx, s.Raft.LeadershipTransferToServer(raft.ServerID(step.HandOver), addr(step.HandOver)))
 	}
 	return nil

@@ -45,7 +45,7 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	if !leaving && !unfit && !g.cfg.Cramped(g.cfg.NodeID) {
 		return nil
 	}
-	return s.handOver(ctx, func(id string) bool {
+	return g.handOver(ctx, s, func(id string) bool {
 		return leaving || !g.cfg.Unfit(id) && (unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
 	})
 }
@@ -69,17 +69,29 @@ func (g *Group[S]) HandOver(ctx context.Context, nodeID string) error {
 	case g.cfg.Cramped(nodeID):
 		return fmt.Errorf("%w: its disk is nearly full", raftcopy.ErrUnfit)
 	}
-	return s.handOver(ctx, func(id string) bool { return id == nodeID })
+	return g.handOver(ctx, s, func(id string) bool { return id == nodeID })
 }
 
-func (s *Seat[S]) handOver(ctx context.Context, fit func(nodeID string) bool) error {
+func (g *Group[S]) handOver(ctx context.Context, s *Seat[S], fit func(nodeID string) bool) error {
 	select {
 	case s.handing <- struct{}{}:
 		defer func() { <-s.handing }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return s.copy.HandOver(ctx, fit)
+	return s.copy.HandOver(ctx, func(id string) bool {
+		if !fit(id) {
+			return false
+		}
+		g.beforeHandOver(ctx, s) // the transfer follows at once
+		return true
+	})
+}
+
+func (g *Group[S]) beforeHandOver(ctx context.Context, s *Seat[S]) {
+	if g.kind.BeforeHandOver != nil {
+		g.kind.BeforeHandOver(ctx, s)
+	}
 }
 
 // StepDownIf gives up the leadership if the links to a majority of the voters are faulty.

@@ -112,6 +112,9 @@ func (g *Group) answer(ctx context.Context, s *seat, raw []byte) []byte {
 		response = f.offer(request.GetIndex())
 	case pb.CopyRequest_KIND_HASHES:
 		response = &pb.CopyResponse{Hashes: hashesOf(f.withFile(k), uint32(request.GetAfter()))}
+	case pb.CopyRequest_KIND_FINISH:
+		g.transactions.finish(ctx, request.GetAfter())
+		response = &pb.CopyResponse{}
 	case pb.CopyRequest_KIND_SHOWN:
 		if response = notCurrent(); await(ctx, s, request.GetIndex()) && g.lender.awaitAllShown(ctx) == nil && s.Leads() {
 			response = &pb.CopyResponse{}

@@ -41,6 +41,9 @@ const (
 	CopyRequest_KIND_HASHES CopyRequest_Kind = 6
 	// Nothing. The leader answers when the holders of loans show the entries up to index.
 	CopyRequest_KIND_SHOWN CopyRequest_Kind = 7
+	// Nothing. The replica holds back new transactions of the term in after, and answers when the
+	// open ones have ended. Not known to versions up to 0.5.
+	CopyRequest_KIND_FINISH CopyRequest_Kind = 8
 )
 
 // Enum value maps for CopyRequest_Kind.
@@ -54,6 +57,7 @@ var (
 		5: "KIND_FILES",
 		6: "KIND_HASHES",
 		7: "KIND_SHOWN",
+		8: "KIND_FINISH",
 	}
 	CopyRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -64,6 +68,7 @@ var (
 		"KIND_FILES":       5,
 		"KIND_HASHES":      6,
 		"KIND_SHOWN":       7,
+		"KIND_FINISH":      8,
 	}
 )
 
@@ -2297,7 +2302,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1c\n" +
 	"\tchecksums\x18\x03 \x01(\fR\tchecksums\x12\x12\n" +
-	"\x04sent\x18\x04 \x01(\fR\x04sent\"\xb2\x03\n" +
+	"\x04sent\x18\x04 \x01(\fR\x04sent\"\xc3\x03\n" +
 	"\vCopyRequest\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.CopyRequest.KindR\x04kind\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1f\n" +
@@ -2308,7 +2313,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05after\x18\x06 \x01(\x04R\x05after\x1a9\n" +
 	"\vBlocksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"\x93\x01\n" +
+	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"\xa4\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_SUMS\x10\x01\x12\x12\n" +
@@ -2319,7 +2324,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"KIND_FILES\x10\x05\x12\x0f\n" +
 	"\vKIND_HASHES\x10\x06\x12\x0e\n" +
 	"\n" +
-	"KIND_SHOWN\x10\a\"\x81\x03\n" +
+	"KIND_SHOWN\x10\a\x12\x0f\n" +
+	"\vKIND_FINISH\x10\b\"\x81\x03\n" +
 	"\fCopyResponse\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12-\n" +
