@@ -23,6 +23,8 @@ const (
 	fetchSecretsWithin = 5 * time.Second
 	// fetchSecretsAgain is the pause before the next one.
 	fetchSecretsAgain = 250 * time.Millisecond
+	// fetchSecretsLate is what that delay grows to, since a thousand instances may wait for one leader.
+	fetchSecretsLate = 2 * time.Second
 )
 
 // secrets holds the secrets of an instance. It is nil for an instance without any.
@@ -68,7 +70,7 @@ func (s *supervisor) awaitSecrets() error {
 	if s.secrets == nil {
 		return nil
 	}
-	for {
+	for again := (retry.Backoff{First: fetchSecretsAgain, Most: fetchSecretsLate, Jitter: 0.5}); ; {
 		env, err := s.agent.fetchSecrets(s.ctx, s.instance)
 		if err == nil {
 			s.secrets.now.Store(env)
@@ -77,7 +79,7 @@ func (s *supervisor) awaitSecrets() error {
 		}
 		code := rpc.CodeOf(err)
 		temporary := rpc.Retryable(err) || code == rpc.Timeout || code == rpc.InstanceNotFound
-		if !temporary || !retry.Pause(s.ctx, fetchSecretsAgain) {
+		if !temporary || !again.Wait(s.ctx) {
 			return fmt.Errorf("fetch secrets: %w", err)
 		}
 	}

@@ -281,7 +281,7 @@ func (k *providerKeeper) keepProviders() {
 		}
 	}
 	sent := map[string]*pb.SetProvidersRequest{} // by node id, the last table that it accepted
-	for {
+	for resent := time.Now(); ; {
 		began, changed, members := time.Now(), k.fsm.Changed(), k.cluster.Changed()
 		round := time.NewTimer(providerRound)
 		seeded := k.seedProviders()
@@ -293,7 +293,10 @@ func (k *providerKeeper) keepProviders() {
 		case <-members:
 		case <-k.moreProviders:
 		case <-round.C:
-			clear(sent) // ask all nodes for errors again
+			if time.Since(resent) >= providerRound { // a retry is only for the nodes that have failed
+				clear(sent) // ask all nodes for errors again
+				resent = time.Now()
+			}
 		case <-k.term.ctx.Done():
 			round.Stop()
 			return

@@ -124,6 +124,7 @@ func (k *providerKeeper) sendTable(ctx context.Context, sent map[string]*pb.SetP
 			defer mu.Unlock()
 			if err != nil {
 				k.log.DebugContext(ctx, "could not send the provider table to a node; retrying", "peer", m.Name, "err", err)
+				delete(sent, m.NodeID) // it may have either table
 				failed++
 			} else if sent != nil {
 				sent[m.NodeID] = part

@@ -99,7 +99,7 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
-	for {
+	for resent := time.Now(); ; {
 		began, members := time.Now(), rt.cluster.Changed()
 		round := time.NewTimer(routeRound)
 		if failed := rt.sendRoutes(rt.term.ctx); failed > 0 {
@@ -111,7 +111,10 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 		case <-members:
 		case <-rt.more:
 		case <-round.C:
-			rt.forget("")
+			if time.Since(resent) >= routeRound { // a retry is only for the nodes that have failed
+				rt.forget("")
+				resent = time.Now()
+			}
 		case <-rt.term.ctx.Done():
 			round.Stop()
 			return
@@ -186,11 +189,12 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 		Fence: rt.term.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
 		PreviewHosts: table.GetPreviewHosts(),
 	})
-	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
-		return err
-	}
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
+	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
+		delete(rt.sent, m.NodeID) // it may have either table
+		return err
+	}
 	if rt.sent[m.NodeID].GetVersion() < table.GetVersion() {
 		rt.sent[m.NodeID] = table
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -394,6 +395,8 @@ func (s *Server) User(text string) (*pb.User, error) {
 const (
 	// trustEvery is how often a node that doesn't vote asks a voter for revoked nodes and new keys.
 	trustEvery = 10 * time.Second
+	// earlyAsks is how many changes of the cluster in a row make it ask sooner.
+	earlyAsks = 5
 	// trustTimeout limits such a call.
 	trustTimeout = 3 * time.Second
 )
@@ -406,23 +409,44 @@ func (s *Server) Run(ctx context.Context) error {
 	defer work.Wait()
 	defer cancel()
 	work.Go(func() { s.endSessions(ctx) })
-	for due := false; ; {
+	for rounds := newRounds(); ; {
 		changed, led := s.fsm.Changed(), s.cluster.Changed()
-		err := s.follow(ctx)
+		err := s.follow(ctx, rounds)
 		if err != nil && ctx.Err() == nil {
 			s.log.WarnContext(ctx, "could not update who may use the cluster; retrying", "err", err)
 		}
-		if err := s.checkRevoked(ctx, due && (err != nil || s.cluster.Leadership().NodeID == "")); err != nil {
+		if err := s.checkRevoked(ctx, rounds.due && (err != nil || s.cluster.Leadership().NodeID == "")); err != nil {
 			return err
 		}
-		due = false
-		select {
-		case <-changed:
-		case <-led:
-		case <-time.After(trustEvery/2 + rand.N(trustEvery)): //nolint:gosec // not a secret
-			due = true
-		case <-ctx.Done():
+		if !rounds.wait(ctx, changed, led) {
 			return nil
 		}
 	}
+}
+
+// rounds decides when a node asks a voter. In an overloaded cluster, members seem to die and return
+// all the time. If all nodes asked after each such change, they would keep the voters overloaded.
+type rounds struct {
+	due   bool // this is a regular round
+	next  <-chan time.Time
+	early *rate.Limiter // for the rounds after changes
+}
+
+func newRounds() *rounds { return &rounds{early: rate.NewLimiter(rate.Every(3*trustEvery), earlyAsks)} }
+
+func (r *rounds) mayAsk() bool { return r.due || r.early.Allow() }
+
+// wait waits for a change or for the next regular round. It reports whether ctx still lasts.
+func (r *rounds) wait(ctx context.Context, metadata, members <-chan struct{}) bool {
+	if r.due || r.next == nil {
+		r.due, r.next = false, time.After(trustEvery/2+rand.N(trustEvery)) //nolint:gosec // not a secret
+	}
+	select {
+	case <-metadata:
+	case <-members:
+	case <-r.next:
+		r.due = true
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }

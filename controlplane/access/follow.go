@@ -17,11 +17,14 @@ import (
 )
 
 // follow brings the node's identity and files up to date.
-func (s *Server) follow(ctx context.Context) error {
+func (s *Server) follow(ctx context.Context, rounds *rounds) error {
 	if !s.cluster.Votes() {
 		var kept error
 		if security := s.fsm.Security(); security != nil && slices.Contains(s.cluster.Standbys(), s.identity.Current().Node.ID) {
 			kept = s.keep(security) // for a new quorum
+		}
+		if !rounds.mayAsk() {
+			return kept
 		}
 		return errors.Join(kept, s.askTrust(ctx), s.renew(ctx, nil))
 	}

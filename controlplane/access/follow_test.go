@@ -4,6 +4,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,4 +41,26 @@ func TestIdentityIsStoredOnceTheDiskHasSpace(t *testing.T) {
 	if err != nil || stored == nil || string(stored.GossipKeys[0]) != string(keys[0]) {
 		t.Errorf("the disk has %v, %v", stored, err)
 	}
+}
+
+// A node asked after each change of the members, up to four times a second. The changes also put
+// off its regular rounds, in which it learns that it was revoked.
+func TestChangesOfMembersCauseFewQuestions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked, regular := 0, 0
+		for r, began := newRounds(), time.Now(); time.Since(began) < time.Minute; {
+			if r.mayAsk() {
+				asked++
+			}
+			if r.due {
+				regular++
+			}
+			members := make(chan struct{})
+			time.AfterFunc(250*time.Millisecond, func() { close(members) })
+			r.wait(t.Context(), nil, members)
+		}
+		if asked > 20 || regular < 3 {
+			t.Errorf("in a minute, a node has asked %d times, and had %d regular rounds", asked, regular)
+		}
+	})
 }
