@@ -23,7 +23,7 @@ const (
 	fetchSecretsWithin = 5 * time.Second
 	// fetchSecretsAgain is the pause before the next one.
 	fetchSecretsAgain = 250 * time.Millisecond
-	// fetchSecretsLate is what that delay grows to, since a thousand instances may wait for one leader.
+	// fetchSecretsLate is what that delay grows to. A thousand instances may wait for one leader.
 	fetchSecretsLate = 2 * time.Second
 )
 

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,7 +182,7 @@ func (p *peer) search() (any, error) {
 	p.mu.Unlock()
 	if changed {
 		p.closeIdle()
-		p.cfg.Log.Info("HTTP requests take another way to a node", "addr", p.Addr, "direct", via == Node{}, "through", via.Addr)
+		p.cfg.Log.Info("HTTP requests reach a node through another address", "peer_id", p.ID, "addr", cmp.Or(via.Addr, p.Addr))
 	}
 	p.noteAnswer()
 	return p, nil

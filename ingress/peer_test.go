@@ -32,7 +32,8 @@ func (n *node) peer() *peer { return n.ingress().peerOf(n.ingress().table.Load()
 func place(t *testing.T, s *Server, on Node, process bool) {
 	t.Helper()
 	req := &pb.SetRoutesRequest{Routes: []*pb.Route{{
-		Route: &pb.HTTPRoute{Path: "/"}, Process: process, Targets: []*pb.RouteTarget{{InstanceId: "i", NodeId: on.ID, RpcAddr: on.Addr}},
+		Route: &pb.HTTPRoute{Path: "/"}, Process: process,
+		Targets: []*pb.RouteTarget{{InstanceId: "i", NodeId: on.ID, RpcAddr: on.Addr}},
 	}}}
 	if old := s.table.Load(); old != nil {
 		req.Version = old.version + 1

@@ -17,7 +17,7 @@ import (
 
 // If the link between two nodes is broken, a third node carries their connections: it answers
 // "CONNECT NODE-ID" like a proxy. The two ends use TLS inside of that tunnel, so the third node can
-// neither read requests nor lend them its own rights. Nodes up to version 0.5 answer with status 400.
+// neither read requests nor lend them its own rights. Nodes up to version 0.5 refuse.
 
 // tunnelApp stands for all tunnels when connections are divided among apps. It is no valid name.
 const tunnelApp = "other nodes"

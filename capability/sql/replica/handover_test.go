@@ -30,7 +30,9 @@ func TestHandOverLetsOpenTransactionsFinish(t *testing.T) { // not parallel: the
 			t.Log(err) // it tries again
 		}
 	})
-	waitFor(t, "the handover", func() bool { return leader.holdsTransactions() && holder.holdsTransactions() || leader.LeadsIn() == 0 })
+	waitFor(t, "the handover", func() bool {
+		return leader.holdsTransactions() && holder.holdsTransactions() || leader.LeadsIn() == 0
+	})
 	here.do("INSERT INTO t VALUES (1); COMMIT")
 	handing.Go(func() {
 		if _, err := here.try(t.Context(), "BEGIN IMMEDIATE"); !isAgain(err) {
