@@ -317,7 +317,9 @@ func (p leased) storesParts() {
 	conn := p.stores.Connect(capability.VolumeOf("actor"), true)
 	defer conn.Close()
 	want := func(size int64, after string) {
-		r, err := conn.Run(p.t.Context(), capability.Statement{Text: "SELECT size FROM names JOIN files USING (file) WHERE name = 'parts'"})
+		r, err := conn.Run(p.t.Context(), capability.Statement{
+			Text: "SELECT size FROM names JOIN files USING (file) WHERE name = 'parts'",
+		})
 		p.must(err)
 		if stored, _, _ := r.Rows.Next(); stored.Int != size {
 			p.t.Errorf("after %s, the database has %d bytes, want %d", after, stored.Int, size)
