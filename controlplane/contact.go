@@ -27,8 +27,8 @@ const (
 	// contactMargin is added for the time that an agent takes to stop instances after its lease
 	// expired, and for clocks that run at different rates.
 	contactMargin = time.Second
-	// holdPatience is how long a node with a bad disk may take to interrupt an instance. Then its lease
-	// is withheld, which affects its other instances, too.
+	// holdPatience is how long a node with a bad disk may take to interrupt an instance. Then its
+	// lease is withheld, which affects its other instances, too.
 	holdPatience = 2 * time.Second
 )
 
@@ -178,7 +178,8 @@ func (ls *leases) endOn(nodeID string) time.Time {
 }
 
 // dateEarlier asks the voters when they last confirmed an earlier term. Each lease of an earlier
-// leader began before a majority did so. Without their answers, these leases count from the election.
+// leader began before a majority did so. Without their answers, these leases count from the
+// election.
 //
 // Two majorities share a voter only if the voters have hardly changed. So leases also count from
 // the last change.

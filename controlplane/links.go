@@ -11,11 +11,10 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// linksAndClocks names the links that are broken or lose large packets, and the clocks that are off.
-func linksAndClocks(members []*pb.Member, find func(alive []string) linkwatch.Findings) (all problem.List) {
+// linksAndClocks names the links that are broken or lose large packets, and the clocks that are
+// off.
+func linksAndClocks(members []*pb.Member, found linkwatch.Findings) (all problem.List) {
 	alive := aliveByID(members)
-	ids := slices.Sorted(maps.Keys(alive))
-	found := find(ids)
 	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Broken[m.GetNodeId()] }) {
 		_, port, _ := net.SplitHostPort(l.node.GetRpcAddr())
 		all.Add(problem.Critical, problem.Link, l.node.GetName()+" broken", "/nodes",
@@ -27,7 +26,7 @@ func linksAndClocks(members []*pb.Member, find func(alive []string) linkwatch.Fi
 			"large packets are lost between %s and %s, so calls and replication hang: "+
 				"lower the MTU of the hosts to the MTU of the network path, or allow ICMP in the firewalls", l.node.GetName(), l.others)
 	}
-	for _, id := range ids {
+	for _, id := range slices.Sorted(maps.Keys(alive)) {
 		if offset, off := found.Clocks[id]; off {
 			name, way := alive[id].GetName(), "ahead of"
 			if offset < 0 {

@@ -13,12 +13,21 @@ func TestBadLinksAndClocksAreNamed(t *testing.T) {
 	members := []*pb.Member{
 		{NodeId: "1", Name: "a"}, {NodeId: "2", Name: "b"}, {NodeId: "3", Name: "c"}, {NodeId: "4", State: "dead"},
 	}
-	got := linksAndClocks(members, func([]string) linkwatch.Findings {
-		return linkwatch.Findings{
-			Unreached: map[string][]string{"1": {"3", "4"}, "2": {"3"}}, Clocks: map[string]time.Duration{"2": -time.Minute},
-		}
+	got := linksAndClocks(members, linkwatch.Findings{
+		Unreached: map[string][]string{"1": {"3", "4"}, "2": {"3"}}, Clocks: map[string]time.Duration{"2": -time.Minute},
 	}).Texts()
 	if len(got) != 2 || !strings.Contains(got[0], "lost between c and a, b,") || !strings.Contains(got[1], "of b is 1m0s behind") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestBrokenLinkIsNotTakenForBlockedUDP(t *testing.T) {
+	members := []*pb.Member{
+		{NodeId: "1", Name: "a"}, {NodeId: "2", Name: "b", Vitals: &pb.NodeVitals{UdpSilentIds: []string{"1"}}}, {NodeId: "3"},
+	}
+	found := linkwatch.Findings{Broken: map[string][]string{"1": {"2"}}}
+	got := append(linksAndClocks(members, found), warnings(members, found.Broken)...).Texts()
+	if len(got) != 1 || !strings.Contains(got[0], "between a and b is broken") {
 		t.Errorf("%q", got)
 	}
 }

@@ -87,8 +87,8 @@ func (t *term) earlierConfirmedAt(ctx context.Context) (last time.Time, ok bool)
 	return last, len(confirmed) >= majority
 }
 
-// askVoters returns the answers of the voters that are in this term, as soon as they are a majority.
-// older counts the voters whose version lacks the call.
+// askVoters returns the answers of the voters that are in this term, as soon as they are a
+// majority. older counts the voters whose version lacks the call.
 func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse, older, majority int) {
 	asking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

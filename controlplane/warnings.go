@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -26,8 +27,10 @@ const cutOff = "this node lost contact with most others at the same time, so it 
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
 	all := append(s.cfg.Warnings(), s.badDisks()...)
+	var found linkwatch.Findings
 	if s.cfg.Links != nil {
-		all = append(all, linksAndClocks(members, s.cfg.Links)...)
+		found = s.cfg.Links(slices.Sorted(maps.Keys(aliveByID(members))))
+		all = append(all, linksAndClocks(members, found)...)
 	}
 	if err := s.cfg.Restoring(); err != nil {
 		all.Add(problem.Warning, problem.Cluster, "restoring", "", "%s", err)
@@ -50,7 +53,7 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	all = append(all, copies...)
 	all.AddTexts(problem.Warning, problem.Disk, fullDisks(members)...)
 	all.AddTexts(problem.Warning, problem.Node, shortOfMemory(members)...)
-	all = append(all, warnings(members)...)
+	all = append(all, warnings(members, found.Broken)...)
 	all.AddTexts(problem.Warning, problem.Version, proofs...)
 	all.AddTexts(problem.Warning, problem.Certificate, s.autoTLSWarnings()...)
 	return all
@@ -82,8 +85,8 @@ func (s *Server) badDisks() (all problem.List) {
 	for _, m := range s.cluster.Members() {
 		if m.BadDisk && reachable(m) {
 			all.Add(problem.Critical, problem.Disk, m.Name+" bad", "/nodes/"+url.PathEscape(m.Name),
-				"the disk of node %s hangs or fails, so the node can't store anything: "+
-					"see its log and `dmesg` on its host, and repair the disk or replace the host", m.Name)
+				"writes to the disk of node %s hang or fail, so the node can't store anything: "+
+					"its log has the cause. Free or repair the disk, or replace the host", m.Name)
 		}
 	}
 	return all
@@ -116,13 +119,13 @@ func shortOfMemory(members []*pb.Member) (all []string) {
 }
 
 // warnings returns what an operator should change although everything seems to work.
-func warnings(members []*pb.Member) (all problem.List) {
+func warnings(members []*pb.Member, brokenLinks map[string][]string) (all problem.List) {
 	alive := aliveByID(members)
 	if len(alive) == 2 {
 		all.AddTexts(problem.Note, problem.Cluster,
 			"only two nodes are alive, so nothing moves if one of them is lost: start a third one")
 	}
-	all.AddTexts(problem.Warning, problem.Cluster, blockedUDP(alive)...)
+	all.AddTexts(problem.Warning, problem.Cluster, blockedUDP(alive, brokenLinks)...)
 	return all
 }
 
@@ -136,9 +139,14 @@ func aliveByID(members []*pb.Member) map[string]*pb.Member {
 	return alive
 }
 
-// blockedUDP names the nodes that can't exchange UDP packets with others.
-func blockedUDP(alive map[string]*pb.Member) (all []string) {
-	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return m.GetVitals().GetUdpSilentIds() }) {
+// blockedUDP names the nodes that can't exchange UDP packets with others, although TCP works.
+func blockedUDP(alive map[string]*pb.Member, brokenLinks map[string][]string) (all []string) {
+	silent := func(m *pb.Member) []string {
+		return slices.DeleteFunc(slices.Clone(m.GetVitals().GetUdpSilentIds()), func(other string) bool {
+			return slices.Contains(brokenLinks[m.GetNodeId()], other) || slices.Contains(brokenLinks[other], m.GetNodeId())
+		})
+	}
+	for _, l := range groupLinks(alive, silent) {
 		_, port, _ := net.SplitHostPort(l.node.GetGossipAddr())
 		all = append(all, fmt.Sprintf("UDP port %s is blocked between %s and %s, "+
 			"so failures are noticed late: allow it in the firewalls", port, l.node.GetName(), l.others))

@@ -33,10 +33,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 			m, _ := n.cluster.Member(nodeID)
 			return m.Version != n.cfg.Version
 		},
-		BadDisk: func(nodeID string) bool {
-			m, _ := n.cluster.Member(nodeID)
-			return m.BadDisk
-		},
+		BadDisk: n.disks().bad,
 		Nodes: func() (alive []ingress.Node) {
 			for _, m := range n.cluster.Members() {
 				if m.State == "alive" {

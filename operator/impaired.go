@@ -18,13 +18,13 @@ import (
 const (
 	// impairedLook is how often a leader checks its disk and its links.
 	impairedLook = time.Second
-	// linkLooks is how many looks in a row must find a voter with better links. That voter may be about
-	// to report the same fault.
+	// linkLooks is how many looks in a row must find a voter with better links. That voter may be
+	// about to report the same fault.
 	linkLooks = 3
 )
 
-// impairedAgain is the delay between the transfers of a group, each of which holds up writes. A node
-// that closes its port to whoever leads must not keep the leadership moving.
+// impairedAgain is the delay between the transfers of a group, each of which holds up writes. A
+// node that closes its port to whoever leads must not keep the leadership moving.
 var impairedAgain = retry.Backoff{First: 3 * time.Second, Most: time.Hour}
 
 // impairedWatch hands over the groups that this node leads, if its disk is bad, or another voter

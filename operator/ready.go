@@ -23,7 +23,7 @@ func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse
 		return err
 	}
 	if s.cluster.Disk().Bad() && cluster.MostVotersWork(s.cluster.Members(), s.cluster.Voters()) {
-		return rpc.Errorf(rpc.NoLeader, "this node's disk hangs or fails, or has just done so; check the disk")
+		return rpc.Errorf(rpc.NoLeader, "writes to this node's disk hang or fail, or have just done so; see its log")
 	}
 	if self, _ := s.cluster.Member(s.cfg.NodeID); self.AgentOnly {
 		return nil

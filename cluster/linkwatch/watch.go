@@ -143,8 +143,8 @@ func (w *Watch) Findings(alive []string) Findings {
 	return Findings{Unreached: unreached, Clocks: clocksOff(offsets, len(alive))}
 }
 
-// FaultyLinks counts the links between live nodes that are broken or lose large packets, by node id.
-// A link counts once for each end, if one of the trusted nodes has found the fault.
+// FaultyLinks counts the links between live nodes that are broken or lose large packets, by node
+// id. A link counts once for each end, if one of the trusted nodes has found the fault.
 func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 	counts, seen := map[string]int{}, map[[2]string]bool{}
 	for _, a := range trusted {

@@ -10,7 +10,8 @@ import (
 
 // While a write to the log hangs or fails, Raft's loop stays inside of that write. It still names
 // the old leader, which may be this node, and completes no future. If the other voters can continue
-// without this node, the seat is stalled: it answers in Raft's place, as if the leadership were lost.
+// without this node, the seat is stalled: it answers in Raft's place, as if the leadership were
+// lost.
 
 // leastToContinue is how many voters a group needs to continue without one of them.
 const leastToContinue = 3
