@@ -46,9 +46,8 @@ const (
 	setUpWithin = 2 * time.Minute
 )
 
-// NewSite forms a cluster on a network of three hosts, and deploys these apps of testdata with one
-// instance each. Scripts need [rig.Product.WithJavaScript]. It returns an error if this machine
-// can't simulate the disks.
+// NewSite forms a cluster on a network of three hosts, and deploys these apps of testdata. Scripts
+// need [rig.Product.WithJavaScript]. It returns an error if this machine can't simulate the disks.
 func NewSite(t rig.T, product rig.Product, network *rig.Network, role Role, apps ...string) (_ *Site, err error) {
 	t.Helper()
 	hosts := slices.Clone(network.Hosts())
@@ -85,16 +84,25 @@ func (s *Site) Others(n *rig.Node) []*rig.Node {
 	return slices.DeleteFunc(slices.Clone(s.Nodes()), func(other *rig.Node) bool { return other == n })
 }
 
-// deploy starts the apps on one node, without a constraint that would keep them there.
+// deploy starts the apps on one node, without a constraint that would keep them there. An app with
+// objects has an instance on each voter.
 func (s *Site) deploy(home *rig.Node, dir string, apps []string) {
 	for _, n := range s.Others(home) {
 		home.JSON(new(any), "node", "drain", n.Name)
 	}
-	for _, app := range apps {
+	deploy := func(app string) {
 		home.JSON(new(any), "deploy", "--yes", "--timeout", setUpWithin.String(), filepath.Join(dir, app))
+	}
+	for _, app := range apps {
+		if app != "object" {
+			deploy(app)
+		}
 	}
 	for _, n := range s.Others(home) {
 		home.JSON(new(any), "node", "resume", n.Name)
+	}
+	if slices.Contains(apps, "object") {
+		deploy("object")
 	}
 	rig.Wait(s.t, "three copies of all data", setUpWithin, func() error {
 		status, err := home.TryStatus()
