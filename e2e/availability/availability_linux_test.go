@@ -233,7 +233,7 @@ func (r *row) explain(healthy *rig.Node) {
 	for _, v := range r.visitors {
 		r.t.Logf("%s:%s", v, r.timeline(v.Stop()))
 	}
-	dir, err := os.MkdirTemp("", "wasmatrix-availability-") //nolint:usetesting // it outlasts the test
+	dir, err := os.MkdirTemp("", "wasmatrix-availability-") // it outlasts the test
 	if err != nil {
 		r.t.Fatal(err)
 	}

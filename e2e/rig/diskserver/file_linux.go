@@ -26,6 +26,8 @@ type file struct {
 	unsynced    []names // the later changes, each of which is atomic
 }
 
+var _ fs.NodeCreater = (*file)(nil)
+
 // names holds entries of a directory. In a change, nil removes the name.
 type names map[string]*file
 

@@ -2,6 +2,12 @@
 
 package main
 
-import "log"
+import (
+	"fmt"
+	"os"
+)
 
-func main() { log.Fatal("simulated disks need Linux") }
+func main() {
+	fmt.Fprintln(os.Stderr, "simulated disks need Linux")
+	os.Exit(1)
+}
