@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
@@ -16,7 +18,7 @@ func (c *Cluster) LinkFaults(alive []string) linkwatch.Findings {
 	return found
 }
 
-// BrokenLinks returns the nodes to which each live voter can't connect, by node id.
+// BrokenLinks returns the live nodes to which each live voter can't connect, by node id.
 func (c *Cluster) BrokenLinks() map[string][]string {
 	broken := map[string][]string{}
 	for _, id := range c.Voters() {
@@ -25,12 +27,21 @@ func (c *Cluster) BrokenLinks() map[string][]string {
 			continue
 		}
 		for _, raw := range m.meta.GetBrokenLinks() {
-			if other, err := uuid.FromBytes(raw); err == nil {
+			if other, err := uuid.FromBytes(raw); err == nil && c.staysAlive(other.String()) {
 				broken[id] = append(broken[id], other.String())
 			}
 		}
 	}
 	return broken
+}
+
+// aliveFor is how long a node must have been alive until its broken links count. Before that, the
+// voters may not agree on them yet.
+const aliveFor = 10 * time.Second
+
+func (c *Cluster) staysAlive(nodeID string) bool {
+	m := c.roster.get(nodeID)
+	return m != nil && m.State == stateAlive && time.Since(m.since) >= aliveFor
 }
 
 // brokenLinks returns the nodes that this one announces as unreachable. Only voters announce any:

@@ -104,7 +104,7 @@ func TestEarlierLeasesCountFromTheLastMomentAtWhichOneMayHaveBegun(t *testing.T)
 	// The times are seconds since the start of the process. The election is at second 60.
 	for name, c := range map[string]struct {
 		voters                      []string
-		confirmed, configured, want time.Duration
+		confirmed, configured, want int
 	}{
 		"the last confirmation":  {[]string{"me"}, 58, 0, 58},
 		"a change of the voters": {[]string{"me"}, 58, 59, 59},
@@ -115,15 +115,15 @@ func TestEarlierLeasesCountFromTheLastMomentAtWhichOneMayHaveBegun(t *testing.T)
 			started, term := time.Now(), new(atomic.Uint64)
 			surroundingsOf(s).Cluster = votingCluster{members, c.voters, term, false}
 			term.Store(1)
-			time.Sleep(c.confirmed * time.Second)
+			time.Sleep(time.Duration(c.confirmed) * time.Second)
 			if _, err := s.CheckTerm(t.Context(), nil); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute - time.Since(started))
 			term.Store(2)
 			l := s.newLead(t.Context(), 2, time.Now())
-			l.leases.dateEarlier(func() time.Time { return started.Add(c.configured * time.Second) })
-			if got := l.leases.endOn("n1").Sub(started) - contactFor - contactMargin; got != c.want*time.Second {
+			l.leases.dateEarlier(func() time.Time { return started.Add(time.Duration(c.configured) * time.Second) })
+			if got := l.leases.endOn("n1").Sub(started) - contactFor - contactMargin; got != time.Duration(c.want)*time.Second {
 				t.Errorf("%s: leases count from %s", name, got)
 			}
 		})

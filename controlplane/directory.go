@@ -17,6 +17,14 @@ type directory struct {
 	cluster Cluster
 	fsm     *raftfsm.FSM
 	peers   *rpc.Peers
+
+	probeFailed, reporting func(nodeID string) bool // probeFailed may be nil
+}
+
+// inReach reports whether a node is alive, and more than gossip may get through to it. A node whose
+// reports arrive is in reach, and so is one that is only slow.
+func (d *directory) inReach(m cluster.Member) bool {
+	return reachable(m) && (d.probeFailed == nil || !d.probeFailed(m.NodeID) || d.reporting(m.NodeID))
 }
 
 // hasLeft reports whether a node left gracefully, which it does only after its instances have

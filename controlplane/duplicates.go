@@ -85,7 +85,7 @@ func (mv *mover) sureDuplicates(ripe []ledger.Duplicate) (sure []*pb.Instance) {
 
 func (mv *mover) stopDuplicatesOn(nodeID string, duplicates []*pb.Instance) {
 	m, ok := mv.nodes.member(nodeID)
-	if !ok || !reachable(m) {
+	if !ok || !mv.nodes.inReach(m) {
 		return // it is told when it comes back
 	}
 	if _, err := mv.orders.orderStop(mv.term.ctx, m, duplicates, stopOrder{moved: true}); err != nil {

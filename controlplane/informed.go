@@ -74,7 +74,7 @@ func (r *recovery) askVoters() bool {
 			continue
 		}
 		m, ok := r.nodes.member(id)
-		if !ok || !reachable(m) {
+		if !ok || !r.nodes.inReach(m) {
 			missing.Store(true)
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ const (
 	callTimeout = time.Second
 	// lateBy is how late this process must notice a timeout to blame itself for it.
 	lateBy = 250 * time.Millisecond
+	// largePacket is more bytes than fit into a packet of Ethernet.
+	largePacket = 2000
 	// judgeAtOnce limits how many nodes are checked in parallel.
 	judgeAtOnce = 32
 	// vanishWindow is the period within which several deaths count as one event: see
@@ -54,8 +57,8 @@ type lossWatch struct {
 }
 
 // watchLosses declares nodes lost, while this node leads. A node is lost if gossip considers it
-// dead, a majority of the voters including this one has no report stream from it and can't reach
-// it, and that is still so after the grace period.
+// dead or it is out of reach, a majority of the voters including this one has no report stream from
+// it and can't reach it, and that is still so after the grace period.
 func (w *lossWatch) watchLosses() {
 	if w.recovery.waitRecovered(w.term.ctx) != nil {
 		return
@@ -111,7 +114,7 @@ func (w *lossWatch) watchLosses() {
 	}
 }
 
-// suspect is a node that gossip considers dead and that is not declared lost yet.
+// suspect is a node that is dead or out of reach, and is not declared lost yet.
 type suspect struct {
 	member    cluster.Member
 	since     time.Time // when this leader first saw it dead
@@ -119,8 +122,8 @@ type suspect struct {
 	expected  bool      // other nodes were asked to load its modules
 }
 
-// follow updates suspects to the nodes that gossip considers dead now. They include those that died
-// before this process started, if it has records of what ran there.
+// follow updates suspects to the nodes that are dead or out of reach now. They include those that
+// died before this process started, if it has records of what ran there.
 func (w *lossWatch) follow(suspects map[string]*suspect, now time.Time) {
 	seen, dead := map[string]cluster.Member{}, map[string]struct{}{}
 	for _, m := range w.cluster.Members() {
@@ -132,7 +135,8 @@ func (w *lossWatch) follow(suspects map[string]*suspect, now time.Time) {
 		if !ok && w.ledger.Position(id).BootID != "" {
 			m = unseen(n)
 		}
-		if m.State != "dead" || id == w.nodes.selfID || gone(n) {
+		outOfReach := m.State == "dead" || reachable(m) && !w.nodes.inReach(m)
+		if !outOfReach || id == w.nodes.selfID || gone(n) {
 			continue
 		}
 		dead[id] = struct{}{}
@@ -260,7 +264,7 @@ func (w *lossWatch) missed(nodeID string) (bool, error) {
 			continue
 		}
 		m, ok := w.nodes.member(id)
-		if !ok || !reachable(m) {
+		if !ok || !w.nodes.inReach(m) {
 			continue
 		}
 		g.Go(func() error {
@@ -308,7 +312,9 @@ func (s *Server) CheckNode(ctx context.Context, req *pb.CheckNodeRequest) (*pb.C
 func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResponse {
 	m, _ := k.nodes.lastKnown(nodeID)
 	at := k.ledger.Position(nodeID)
-	seen := &pb.CheckNodeResponse{Alive: reachable(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq}
+	seen := &pb.CheckNodeResponse{
+		Alive: k.nodes.inReach(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq,
+	}
 	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
 	if silent, ever := k.reporters.silence(nodeID); ever {
 		seen.SilentFor = durationpb.New(silent)
@@ -332,8 +338,11 @@ func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
 	deadline := time.Now().Add(callTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	agent := k.nodes.agent(m)
-	_, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{}, rpc.OnLane(pb.Lane_LANE_LEASE))
+	req := &pb.NodeAgentServiceQueryInstanceRequest{}
+	if reachable(m) { // gossip shows that small packets arrive
+		req.InstanceId = strings.Repeat("0", largePacket)
+	}
+	_, err := k.nodes.agent(m).QueryInstance(ctx, req, rpc.OnLane(pb.Lane_LANE_LEASE))
 	code := rpc.CodeOf(err)
 	return err == nil || code == rpc.InstanceNotFound || code == rpc.InvalidRequest || time.Since(deadline) > lateBy
 }

@@ -45,6 +45,25 @@ func TestNodeThatLacksCPUDoesNotMissOthers(t *testing.T) {
 	}
 }
 
+// With a wrong MTU, gossip kept a node alive, and its instances never moved.
+func TestLiveNodeIsMissedOnlyWithoutReportsAndWithAFailedProbe(t *testing.T) {
+	for _, c := range []struct{ probeFails, reports, missed bool }{{true, false, true}, {true, true, false}, {}} {
+		synctest.Test(t, func(t *testing.T) {
+			s, l, _ := leads(t)
+			surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return silentConn{}, nil }
+			s.probeFailed = func(nodeID string) bool { return nodeID == "n1" && c.probeFails }
+			if c.reports {
+				s.reporters.begin("n1")
+			}
+			suspects := map[string]*suspect{}
+			l.losses.follow(suspects, time.Now())
+			if missed := missing(s.copies.checkNode(t.Context(), "n1")); missed != c.missed || len(suspects) > 0 != c.missed {
+				t.Errorf("%+v: missed is %t, and the suspects are %v", c, missed, suspects)
+			}
+		})
+	}
+}
+
 func TestManyLostNodesAreJudgedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lostNodes = 30

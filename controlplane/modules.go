@@ -270,12 +270,16 @@ func (k *moduleKeeper) moduleSources(spec *pb.InstanceSpec, named []string) []*p
 	for _, hash := range fact.Stored(spec) {
 		holders = append(holders, k.keepsModule(hash)...)
 	}
+	var impaired []*pb.ModuleSource
 	for _, id := range uniqueStrings(holders) {
-		if m, ok := k.nodes.member(id); ok && reachable(m) {
+		switch m, _ := k.nodes.member(id); {
+		case k.nodes.inReach(m) && !m.BadDisk:
 			sources = append(sources, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})
+		case reachable(m):
+			impaired = append(impaired, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})
 		}
 	}
-	return sources
+	return append(sources, impaired...)
 }
 
 func uniqueStrings(all []string) []string {

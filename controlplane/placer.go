@@ -108,6 +108,8 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 			c.Refusal = "it is draining"
 		case !known || m.State != "alive":
 			c.Refusal = "it is not alive"
+		case !p.nodes.inReach(m):
+			c.Refusal = "the leader can't reach it"
 		case !p.recovery.hasAnswered(n.GetNodeId()): // its load is unknown, so it may have no capacity left
 			c.Refusal = "it has not reported its instances to the new leader yet"
 		case !instanceProofs.keptBy(n) && p.notary.asks(instanceProofs) && needsProof(spec):

@@ -78,6 +78,8 @@ type Config struct {
 	AdaptClone func(ctx context.Context, data pb.DataServiceClient, r *pb.Restore, providerID, database string) error
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
+	// ProbeFailed reports whether the last probe of the link to a node has failed. nil for never.
+	ProbeFailed func(nodeID string) bool
 	// ConfiguredAt returns a time at which this node already had its newest list of voters. Default:
 	// the present.
 	ConfiguredAt func() time.Time
@@ -201,11 +203,11 @@ type Server struct {
 // New returns a control plane. It does nothing before Run.
 func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalAgent) *Server {
 	s := &Server{
-		directory: &directory{cfg.NodeID, cfg.NodeName, c, fsm, peers}, cfg: cfg.withDefaults(), local: local, started: time.Now(),
+		cfg: cfg.withDefaults(), local: local, started: time.Now(),
 		ledger: ledger.New(cfg.NodeID), events: NewEventLog(), reporters: &reporters{}, board: newBoard(), usages: newUsages(),
-		checks:  newTermChecks(),
-		metrics: newMetrics(), updating: make(chan struct{}, 1),
+		checks: newTermChecks(), metrics: newMetrics(), updating: make(chan struct{}, 1),
 	}
+	s.directory = &directory{cfg.NodeID, cfg.NodeName, c, fsm, peers, cfg.ProbeFailed, s.reporters.reporting}
 	s.usage = &usageReader{nodes: s.directory, reporters: s.reporters, usages: s.usages, log: s.cfg.Log}
 	s.apps = &appIndex{fsm: s.fsm, ledger: s.ledger, usage: s.usage}
 	s.registry = &providerRegistry{nodes: s.directory, cluster: s.cluster, fsm: s.fsm, standbys: s.cfg.Standbys}

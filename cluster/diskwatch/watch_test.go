@@ -32,22 +32,22 @@ func watched(t *testing.T, write func() error) (*Watch, *atomic.Int32) {
 
 func TestStateChangesOnceWhileADiskStaysTheSame(t *testing.T) {
 	for name, c := range map[string]struct {
-		seconds []time.Duration // of the probes, in turns
+		seconds []int // of the probes, in turns
 		err     error
 		changes int32
 	}{
-		"good":             {[]time.Duration{0}, nil, 0},
-		"slow":             {[]time.Duration{4}, nil, 0},
-		"full":             {[]time.Duration{0}, syscall.ENOSPC, 0},
-		"hanging":          {[]time.Duration{1e4}, nil, 1},
-		"read-only":        {[]time.Duration{0}, syscall.EROFS, 1},
-		"around the limit": {[]time.Duration{6, 3, 4}, nil, 1},
-		"stalling often":   {[]time.Duration{6, 0, 0, 0}, nil, 3}, // it gets a second chance
+		"good":             {[]int{0}, nil, 0},
+		"slow":             {[]int{4}, nil, 0},
+		"full":             {[]int{0}, syscall.ENOSPC, 0},
+		"hanging":          {[]int{1e4}, nil, 1},
+		"read-only":        {[]int{0}, syscall.EROFS, 1},
+		"around the limit": {[]int{6, 3, 4}, nil, 1},
+		"stalling often":   {[]int{6, 0, 0, 0}, nil, 3}, // it gets a second chance
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			probes := 0
 			w, changes := watched(t, func() error {
-				time.Sleep(c.seconds[probes%len(c.seconds)] * time.Second)
+				time.Sleep(time.Duration(c.seconds[probes%len(c.seconds)]) * time.Second)
 				probes++
 				return c.err
 			})

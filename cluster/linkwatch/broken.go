@@ -13,29 +13,42 @@ import (
 // find that a node is dead.
 const brokenAfter = 3 * time.Second
 
+// keepFailed is how long failed dials to a dead node count. A node that sends, but hears nothing,
+// keeps dying and returning.
+const keepFailed = 10 * time.Second
+
 // failedDials describes the dials to a node since the last one that succeeded.
 type failedDials struct {
-	since  time.Time
-	broken bool
+	since, last time.Time
+	broken      bool
 }
 
 // dialed records the result of a dial, and reports whether it shows that the link has just broken.
 func (w *Watch) dialed(nodeID string, began time.Time, connected bool) (broke bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch before, failed := w.failed[nodeID]; {
+	before, failed := w.failed[nodeID]
+	switch {
 	case connected:
 		delete(w.failed, nodeID)
 	case !failed: // one dial may have timed out during a pause of this process
-		w.failed[nodeID] = failedDials{since: began}
-	case !before.broken && time.Since(before.since) >= brokenAfter:
-		w.failed[nodeID] = failedDials{broken: true}
-		return true
+		w.failed[nodeID] = failedDials{since: began, last: time.Now()}
+	default:
+		w.failed[nodeID] = failedDials{since: before.since, last: time.Now(), broken: time.Since(before.since) >= brokenAfter}
 	}
-	return false
+	return w.failed[nodeID].broken && !before.broken
 }
 
-// Broken returns the ids of some live nodes to which this node can't connect.
+// ProbeFailed reports whether the last probe of a node has failed. Unlike a finding, that is only a
+// reason to look closer.
+func (w *Watch) ProbeFailed(nodeID string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, failed := w.failed[nodeID]
+	return failed || w.losses[nodeID] > 0
+}
+
+// Broken returns the ids of some nodes to which this node can't connect.
 func (w *Watch) Broken() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -79,14 +79,14 @@ func (w *Watch) Suspect(nodeID string) {
 	w.suspects[nodeID] = true
 }
 
-// anyFaultLocked reports whether a link of this node is faulty, in either direction.
+// anyFaultLocked reports whether a link of this node seems faulty, in either direction.
 func (w *Watch) anyFaultLocked() bool {
 	for _, p := range w.peers {
 		if slices.Contains(p.unreached, w.selfID) {
 			return true
 		}
 	}
-	return len(w.unreachedLocked()) > 0
+	return len(w.losses) > 0
 }
 
 func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, routine bool) {
@@ -94,7 +94,7 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 	w.mu.Lock()
 	maps.DeleteFunc(w.peers, func(id string, _ *peer) bool { return others[id] == Node{} })
 	maps.DeleteFunc(w.losses, func(id string, _ int) bool { return others[id] == Node{} })
-	maps.DeleteFunc(w.failed, func(id string, _ failedDials) bool { return others[id] == Node{} })
+	maps.DeleteFunc(w.failed, func(id string, f failedDials) bool { return others[id] == Node{} && time.Since(f.last) > keepFailed })
 	w.mu.Unlock()
 	if routine && len(others) > 0 {
 		sizes[slices.Collect(maps.Keys(others))[rand.IntN(len(others))]] = routineSize //nolint:gosec // not a secret
@@ -113,7 +113,7 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 			if ctx.Err() == nil && w.dialed(id, began, found != noConnection) {
 				n.Log.InfoContext(ctx, "a node seems alive, but this node can't connect to it", "peer", others[id].Name)
 			}
-			if (found == arrived || found == lost) && w.count(id, found == lost) == inARow {
+			if (found == arrived || found == lost) && w.count(id, found == lost) == lostInARow {
 				n.Log.WarnContext(ctx, "large packets don't reach a node, although small ones do; check the MTU", "peer", others[id].Name)
 			}
 		})

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// inARow is how many observations make a finding.
-	inARow = 3
+	// inARow is how many measurements settle a clock's offset, and lostInARow how many probes make a
+	// finding. Each lost probe includes several retransmissions.
+	inARow, lostInARow = 3, 2
 	// mostTold limits the nodes that one answer names.
 	mostTold = 4
 	// clockNoise is the most that two measurements of the same clock differ.
@@ -68,7 +69,7 @@ func (w *Watch) Answer() []byte {
 }
 
 func (w *Watch) unreachedLocked() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.losses)), func(id string) bool { return w.losses[id] < inARow })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.losses)), func(id string) bool { return w.losses[id] < lostInARow })
 }
 
 // Heard takes the payload of an answer that has just arrived. Nodes of earlier versions send none.
@@ -110,7 +111,7 @@ func (p *peer) measured(offset time.Duration) {
 func (w *Watch) Fault(nodeID string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p := w.peers[nodeID]; w.losses[nodeID] >= inARow || p != nil && slices.Contains(p.unreached, w.selfID) {
+	if p := w.peers[nodeID]; w.losses[nodeID] >= lostInARow || p != nil && slices.Contains(p.unreached, w.selfID) {
 		return "large packets are lost on that link, so check the MTU of both hosts"
 	}
 	return ""
