@@ -18,13 +18,19 @@ type directory struct {
 	fsm     *raftfsm.FSM
 	peers   *rpc.Peers
 
-	probeFailed, reporting func(nodeID string) bool // probeFailed may be nil
+	probeFailed func(nodeID string) (failed, losesLarge bool) // may be nil
+	reporting   func(nodeID string) bool
 }
 
-// inReach reports whether a node is alive, and more than gossip may get through to it. A node whose
-// reports arrive is in reach, and so is one that is only slow.
+// inReach reports whether a node is alive, and more than gossip may get through to it. A node that
+// is only slow is in reach. So is one whose reports arrive, unless they do so only because they are
+// small.
 func (d *directory) inReach(m cluster.Member) bool {
-	return reachable(m) && (d.probeFailed == nil || !d.probeFailed(m.NodeID) || d.reporting(m.NodeID))
+	if !reachable(m) || d.probeFailed == nil {
+		return reachable(m)
+	}
+	failed, losesLarge := d.probeFailed(m.NodeID)
+	return !failed || !losesLarge && d.reporting(m.NodeID)
 }
 
 // hasLeft reports whether a node left gracefully, which it does only after its instances have

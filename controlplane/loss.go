@@ -25,6 +25,8 @@ import (
 const (
 	// lossLook is how often nodes that gossip considers dead are checked.
 	lossLook = 250 * time.Millisecond
+	// reachLook is how often live nodes are checked. Gossip doesn't announce that one is out of reach.
+	reachLook = 500 * time.Millisecond
 	// callTimeout limits how long such a node may take to answer a call, and a voter to report on
 	// it.
 	callTimeout = time.Second
@@ -99,15 +101,15 @@ func (w *lossWatch) watchLosses() {
 				}
 			}
 		}
-		var again <-chan time.Time
+		again := reachLook
 		if len(suspects) > 0 {
-			again = time.After(lossLook)
+			again = lossLook
 		} else {
 			clear(warned)
 		}
 		select {
 		case <-changed:
-		case <-again:
+		case <-time.After(again):
 		case <-w.term.ctx.Done():
 			return
 		}
@@ -314,6 +316,9 @@ func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNode
 	at := k.ledger.Position(nodeID)
 	seen := &pb.CheckNodeResponse{
 		Alive: k.nodes.inReach(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq,
+	}
+	if reachable(m) && !seen.GetAlive() { // its reports prove nothing: see inReach
+		seen.Reporting = false
 	}
 	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
 	if silent, ever := k.reporters.silence(nodeID); ever {

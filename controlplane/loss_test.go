@@ -46,12 +46,14 @@ func TestNodeThatLacksCPUDoesNotMissOthers(t *testing.T) {
 }
 
 // With a wrong MTU, gossip kept a node alive, and its instances never moved.
-func TestLiveNodeIsMissedOnlyWithoutReportsAndWithAFailedProbe(t *testing.T) {
-	for _, c := range []struct{ probeFails, reports, missed bool }{{true, false, true}, {true, true, false}, {}} {
+func TestLiveNodeIsMissedOnlyIfItIsOutOfReach(t *testing.T) {
+	for _, c := range []struct{ probeFails, losesLarge, reports, missed bool }{
+		{true, false, false, true}, {true, false, true, false}, {true, true, true, true}, {},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, l, _ := leads(t)
 			surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return silentConn{}, nil }
-			s.probeFailed = func(nodeID string) bool { return nodeID == "n1" && c.probeFails }
+			s.probeFailed = func(nodeID string) (bool, bool) { return nodeID == "n1" && c.probeFails, c.losesLarge }
 			if c.reports {
 				s.reporters.begin("n1")
 			}

@@ -78,8 +78,8 @@ type Config struct {
 	AdaptClone func(ctx context.Context, data pb.DataServiceClient, r *pb.Restore, providerID, database string) error
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
-	// ProbeFailed reports whether the last probe of the link to a node has failed. nil for never.
-	ProbeFailed func(nodeID string) bool
+	// ProbeFailed is [linkwatch.Watch.ProbeFailed]. nil for never.
+	ProbeFailed func(nodeID string) (failed, losesLarge bool)
 	// ConfiguredAt returns a time at which this node already had its newest list of voters. Default:
 	// the present.
 	ConfiguredAt func() time.Time

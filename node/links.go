@@ -12,10 +12,10 @@ func (n *node) probeLinks(ctx context.Context) error {
 	return n.cluster.Links().Run(ctx, linkwatch.Network{
 		Unanswered: n.unanswered, Dial: new(net.Dialer).DialContext, Log: n.cfg.Log,
 		Others: func() map[string]linkwatch.Node {
-			others := map[string]linkwatch.Node{}
+			others, votes := map[string]linkwatch.Node{}, n.cluster.Votes()
 			for _, m := range n.cluster.Members() {
 				if !m.Self && m.State != "dead" && m.State != "left" {
-					others[m.NodeID] = linkwatch.Node{Name: m.Name, RPCAddr: m.RPCAddr}
+					others[m.NodeID] = linkwatch.Node{Name: m.Name, RPCAddr: m.RPCAddr, Watched: votes && m.Voter}
 				}
 			}
 			return others

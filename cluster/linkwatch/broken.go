@@ -40,12 +40,12 @@ func (w *Watch) dialed(nodeID string, began time.Time, connected bool) (broke bo
 }
 
 // ProbeFailed reports whether the last probe of a node has failed. Unlike a finding, that is only a
-// reason to look closer.
-func (w *Watch) ProbeFailed(nodeID string) bool {
+// reason to look closer. losesLarge reports the finding that large packets don't reach the node.
+func (w *Watch) ProbeFailed(nodeID string) (failed, losesLarge bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, failed := w.failed[nodeID]
-	return failed || w.losses[nodeID] > 0
+	_, failed = w.failed[nodeID]
+	return failed || w.losses[nodeID] > 0, w.losses[nodeID] >= lostInARow
 }
 
 // Broken returns the ids of some nodes to which this node can't connect.

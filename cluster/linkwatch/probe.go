@@ -24,6 +24,8 @@ const (
 	roundEvery = time.Second
 	// routineRounds is how many rounds pass until a random node is probed, too.
 	routineRounds = 60
+	// watchedRounds is the same for the nodes that are watched. It divides routineRounds.
+	watchedRounds = 3
 	// probesAtOnce limits a round.
 	probesAtOnce = 8
 	// These sizes fill no packet, one of Ethernet, and a jumbo frame.
@@ -37,7 +39,11 @@ const (
 )
 
 // Node is another node.
-type Node struct{ Name, RPCAddr string }
+type Node struct {
+	Name, RPCAddr string
+	// Watched nodes are probed every few seconds. A wrong MTU may spare the calls to them for long.
+	Watched bool
+}
 
 // Network is what probes need.
 type Network struct {
@@ -65,8 +71,8 @@ func (w *Watch) Run(ctx context.Context, n Network) error {
 		if affected { // a leader must find out whether its other links are faulty, too
 			suspects = slices.AppendSeq(suspects, maps.Keys(n.Others()))
 		}
-		if routine := round%routineRounds == 0; routine || len(suspects) > 0 {
-			w.probeSome(ctx, n, suspects, routine)
+		if round%watchedRounds == 0 || len(suspects) > 0 {
+			w.probeSome(ctx, n, suspects, round)
 		}
 	}
 	return nil
@@ -89,19 +95,24 @@ func (w *Watch) anyFaultLocked() bool {
 	return len(w.losses) > 0
 }
 
-func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, routine bool) {
+func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, round int) {
 	others, sizes := n.Others(), map[string]int{}
 	w.mu.Lock()
 	maps.DeleteFunc(w.peers, func(id string, _ *peer) bool { return others[id] == Node{} })
 	maps.DeleteFunc(w.losses, func(id string, _ int) bool { return others[id] == Node{} })
 	maps.DeleteFunc(w.failed, func(id string, f failedDials) bool { return others[id] == Node{} && time.Since(f.last) > keepFailed })
 	w.mu.Unlock()
-	if routine && len(others) > 0 {
+	if round%routineRounds == 0 && len(others) > 0 {
 		sizes[slices.Collect(maps.Keys(others))[rand.IntN(len(others))]] = routineSize //nolint:gosec // not a secret
 	}
 	for _, id := range suspects {
 		if _, alive := others[id]; alive && len(sizes) < probesAtOnce {
 			sizes[id] = jumboSize
+		}
+	}
+	for id, other := range others {
+		if other.Watched && round%watchedRounds == 0 {
+			sizes[id] = max(sizes[id], routineSize)
 		}
 	}
 	var probes sync.WaitGroup
