@@ -38,6 +38,8 @@ const neighbors = "neighbours" //nolint:misspell // the name for -only
 
 var figures = []figure{
 	{"rented", rentedHosts},
+	{"outages/lasting", outages},
+	{"outages/short", interruptions},
 	{"work/go", workInGo},
 	{"work/plain", workInPlainGo},
 	{"work/javascript", workInJavaScript},

@@ -7,3 +7,7 @@ func sqlFollowers(b *bench) { b.Fatalf("delaying the network needs Linux") }
 func distance(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func rentedHosts(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
+func outages(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
+func interruptions(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
