@@ -9,5 +9,5 @@ import (
 
 func main() {
 	fmt.Fprintln(os.Stderr, "simulated disks need Linux")
-	os.Exit(1)
+	os.Exit(1) //nolint:forbidigo // this is main
 }
