@@ -11,6 +11,12 @@ import (
 // Links returns the watch that hears the answers to pings.
 func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
 
+// ProbeFailed is [linkwatch.Watch.ProbeFailed]. It waits longer than gossip does for a dead node,
+// so that a node which restarts isn't lost any sooner.
+func (c *Cluster) ProbeFailed(nodeID string) (failed, losesLarge bool) {
+	return c.udp.links.ProbeFailed(nodeID, 2*c.udp.cfg.timing().settle)
+}
+
 // LinkFaults returns the faults of the nodes that are alive, which include this one.
 func (c *Cluster) LinkFaults(alive []string) linkwatch.Findings {
 	found := c.udp.links.Findings(alive)

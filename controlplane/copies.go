@@ -128,7 +128,7 @@ func positionOf(m interface {
 // It returns an error unless this node then has that copy: it may still follow an earlier leader.
 func (k *copyKeeper) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 	id := req.GetNodeId()
-	if k.reporters.reporting(id) || !k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
+	if k.nodes.reportsFully(id) || !k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
 		return nil
 	}
 	leader, ok := k.nodes.lastKnown(k.cluster.Leadership().NodeID)
@@ -189,7 +189,7 @@ func (k *copyKeeper) sendCopies(stream pb.ControlPlaneService_ListCopiesServer, 
 func (k *copyKeeper) followEpochs(ctx context.Context) {
 	for {
 		began, changed := time.Now(), k.fsm.Changed()
-		k.ledger.EpochsRaised(k.fsm.Nodes(), k.reporters.reporting, time.Now())
+		k.ledger.EpochsRaised(k.fsm.Nodes(), k.nodes.reportsFully, time.Now())
 		select {
 		case <-changed:
 		case <-ctx.Done():

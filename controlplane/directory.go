@@ -30,7 +30,25 @@ func (d *directory) inReach(m cluster.Member) bool {
 		return reachable(m)
 	}
 	failed, losesLarge := d.probeFailed(m.NodeID)
-	return !failed || !losesLarge && d.reporting(m.NodeID)
+	return !failed || !losesLarge && d.reporting(m.NodeID) || d.mostProbesFail()
+}
+
+// mostProbesFail reports whether the probes of most voters fail. Then this node's link is at fault,
+// or all links are, and no other node is to blame.
+func (d *directory) mostProbesFail() bool {
+	voters, failing := d.cluster.Voters(), 0
+	for _, id := range voters {
+		if failed, _ := d.probeFailed(id); failed {
+			failing++
+		}
+	}
+	return 2*failing > len(voters)
+}
+
+// reportsFully reports whether a node's reports arrive, and large ones would, too.
+func (d *directory) reportsFully(nodeID string) bool {
+	m, _ := d.member(nodeID)
+	return d.reporting(nodeID) && (!reachable(m) || d.inReach(m))
 }
 
 // hasLeft reports whether a node left gracefully, which it does only after its instances have

@@ -83,7 +83,7 @@ func (b *balancer) impairmentOf(m cluster.Member, members []cluster.Member) *imp
 		return nil
 	case m.BadDisk && cluster.MostVotersWork(members, b.cluster.Voters()):
 		return badDisk
-	case !b.leases.connected(m.NodeID) && b.recovery.mostCopied() && time.Now().After(b.leases.endOn(m.NodeID)):
+	case !b.leases.connected(m.NodeID) && b.recovery.hasMostCopies() && time.Now().After(b.leases.endOn(m.NodeID)):
 		return noContact
 	}
 	return nil

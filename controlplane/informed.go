@@ -92,18 +92,6 @@ func (r *recovery) askVoters() bool {
 	return !missing.Load()
 }
 
-// mostCopied reports whether this leader has the copies of a majority of the voters, and so all
-// acknowledged records of the nodes that don't answer.
-func (r *recovery) mostCopied() bool {
-	voters, copied := r.cluster.Voters(), 0
-	for _, id := range voters {
-		if id == r.nodes.selfID || r.hasCopiesOf(id) {
-			copied++
-		}
-	}
-	return 2*copied > len(voters)
-}
-
 func (r *recovery) hasCopiesOf(voterID string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -140,10 +140,7 @@ func (k *copyKeeper) keepLastCopies(ctx context.Context) {
 // silentCopies returns this voter's copies of the nodes that don't report to it, or are out of
 // reach.
 func (k *copyKeeper) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger.Position) {
-	return k.copiesOf(func(id string) bool {
-		m, _ := k.nodes.member(id)
-		return !k.reporters.reporting(id) || reachable(m) && !k.nodes.inReach(m)
-	})
+	return k.copiesOf(func(id string) bool { return !k.nodes.reportsFully(id) })
 }
 
 // copiesOf returns this voter's copies of some other nodes, and the instances that no node has. The

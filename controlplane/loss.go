@@ -222,13 +222,15 @@ func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool 
 	for _, m := range w.cluster.Members() {
 		nodes[m.NodeID] = m.State != "left" && m.NodeID != w.nodes.selfID
 	}
+	// Probes reach only a few nodes at a time, and gossip may need longer to find the others dead.
+	unnoticed := func(id string) bool { return reachable(sus.member) && all[id] == nil && !w.reporters.reporting(id) }
 	others, vanished := 0, 0
 	for id, counts := range nodes {
 		if n, ok := w.fsm.Node(id); !counts || ok && (gone(n) || givenUp(n, security)) {
 			continue
 		}
 		others++
-		if o := all[id]; o != nil && o.since.Sub(sus.since).Abs() <= vanishWindow {
+		if o := all[id]; o != nil && o.since.Sub(sus.since).Abs() <= vanishWindow || unnoticed(id) {
 			vanished++
 		}
 	}
@@ -315,10 +317,7 @@ func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNode
 	m, _ := k.nodes.lastKnown(nodeID)
 	at := k.ledger.Position(nodeID)
 	seen := &pb.CheckNodeResponse{
-		Alive: k.nodes.inReach(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq,
-	}
-	if reachable(m) && !seen.GetAlive() { // its reports prove nothing: see inReach
-		seen.Reporting = false
+		Alive: k.nodes.inReach(m), Reporting: k.nodes.reportsFully(nodeID), BootId: at.BootID, Seq: at.Seq,
 	}
 	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
 	if silent, ever := k.reporters.silence(nodeID); ever {
@@ -373,6 +372,13 @@ func (w *lossWatch) declareLost(m cluster.Member) bool {
 		return false
 	}
 	w.ledger.EpochsRaised(w.fsm.Nodes(), w.reporters.reporting, time.Now()) // followEpochs may have done it already
+	// A live node may soon report that it has dropped its instances. The followers must have made them
+	// orphans by then, and learn of the commit only with the next entry.
+	if reachable(m) {
+		if err := w.cluster.Barrier(w.term.ctx); err != nil {
+			w.log.Warn("could not tell the other voters at once that a node is lost", "peer", m.Name, "err", err)
+		}
+	}
 	w.log.Warn("a node was lost; its instances are started elsewhere", "peer", m.Name, "peer_id", m.NodeID,
 		"instances", len(ran))
 	w.metrics.losses.Inc()

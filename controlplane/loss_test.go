@@ -66,6 +66,19 @@ func TestLiveNodeIsMissedOnlyIfItIsOutOfReach(t *testing.T) {
 	}
 }
 
+func TestFailedProbesBlameNoNodeIfThisOneMayBeCutOff(t *testing.T) {
+	s, l, c := leads(t)
+	surroundingsOf(s).Cluster = votingCluster{simulatedCluster: c, voters: []string{"me", "n1", "n2"}}
+	s.probeFailed = func(nodeID string) (bool, bool) { return nodeID != "me", true }
+	if !s.inReach(c.members[1]) {
+		t.Error("with a wrong MTU on all links, a node is out of reach")
+	}
+	first := &suspect{member: c.members[3], since: time.Now()}
+	if !l.losses.tooManyVanished(first, map[string]*suspect{"n3": first}) {
+		t.Error("no node reports, but the first one that was probed is lost")
+	}
+}
+
 func TestManyLostNodesAreJudgedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lostNodes = 30

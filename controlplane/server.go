@@ -78,7 +78,7 @@ type Config struct {
 	AdaptClone func(ctx context.Context, data pb.DataServiceClient, r *pb.Restore, providerID, database string) error
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
-	// ProbeFailed is [linkwatch.Watch.ProbeFailed]. nil for never.
+	// ProbeFailed is [cluster.Cluster.ProbeFailed]. nil for never.
 	ProbeFailed func(nodeID string) (failed, losesLarge bool)
 	// ConfiguredAt returns a time at which this node already had its newest list of voters. Default:
 	// the present.

@@ -310,7 +310,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		AdaptClone:  restore.AdaptClone,
 		BlobStorage: n.contents.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
-		Links: n.cluster.LinkFaults, ProbeFailed: n.cluster.Links().ProbeFailed, ConfiguredAt: n.cluster.ConfiguredAt,
+		Links: n.cluster.LinkFaults, ProbeFailed: n.cluster.ProbeFailed, ConfiguredAt: n.cluster.ConfiguredAt,
 		FlushDNS: n.dns.Flush,
 		Reported: func() problem.List { return n.alerts.Reported() },
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },

@@ -72,7 +72,9 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 		if now.Sub(notBefore) > impairedAgain.Most {
 			transfers = 0
 		}
-		notBefore, transfers = time.Now().Add(impairedAgain.Delay(transfers)), transfers+1
+		if !badDisk {
+			notBefore, transfers = time.Now().Add(impairedAgain.Delay(transfers)), transfers+1
+		}
 		if err != nil && ctx.Err() == nil && c.LeadsIn() != 0 {
 			w.log.WarnContext(ctx, "this node has a bad disk or link, but could not hand over its leadership; retrying",
 				"group", "the "+group, "err", err)

@@ -39,13 +39,13 @@ func (w *Watch) dialed(nodeID string, began time.Time, connected bool) (broke bo
 	return w.failed[nodeID].broken && !before.broken
 }
 
-// ProbeFailed reports whether the last probe of a node has failed. Unlike a finding, that is only a
-// reason to look closer. losesLarge reports the finding that large packets don't reach the node.
-func (w *Watch) ProbeFailed(nodeID string) (failed, losesLarge bool) {
+// ProbeFailed reports whether dials to a node have failed for some time, or the last large packet
+// was lost. losesLarge reports the finding that large packets don't reach the node.
+func (w *Watch) ProbeFailed(nodeID string, patience time.Duration) (failed, losesLarge bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, failed = w.failed[nodeID]
-	return failed || w.losses[nodeID] > 0, w.losses[nodeID] >= lostInARow
+	dials := w.failed[nodeID]
+	return dials.broken && dials.last.Sub(dials.since) >= patience || w.losses[nodeID] > 0, w.losses[nodeID] >= lostInARow
 }
 
 // Broken returns the ids of some nodes to which this node can't connect.

@@ -48,6 +48,9 @@ func TestLinkIsBrokenWhileDialsToALiveNodeFail(t *testing.T) {
 			if got := w.Broken(); len(got) > 0 != c.broken {
 				t.Errorf("%s: the broken links are %v", name, got)
 			}
+			if failed, _ := w.ProbeFailed("b", brokenAfter+time.Second); failed {
+				t.Errorf("%s: the node gets no time to restart", name)
+			}
 			time.Sleep(time.Minute)
 			if got := w.Broken(); len(got) > 0 {
 				t.Errorf("%s: in the end, the broken links are %v", name, got)

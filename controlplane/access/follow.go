@@ -23,7 +23,7 @@ func (s *Server) follow(ctx context.Context, rounds *rounds) error {
 		if security := s.fsm.Security(); security != nil && slices.Contains(s.cluster.Standbys(), s.identity.Current().Node.ID) {
 			kept = s.keep(security) // for a new quorum
 		}
-		if !rounds.mayAsk() {
+		if _, known := s.anyVoter(); known && !rounds.mayAsk() {
 			return kept
 		}
 		return errors.Join(kept, s.askTrust(ctx), s.renew(ctx, nil))

@@ -32,7 +32,7 @@ type openTransactions struct {
 func (o *openTransactions) tryBegin(term uint64, waited time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if term == o.term && time.Since(o.since) < holdFor &&
+	if term == o.term && waited < holdFor && time.Since(o.since) < holdFor &&
 		(o.count[term] == 0 || waited < holdBesideOpen || time.Since(o.since) >= finishWithin) {
 		return false
 	}
@@ -99,12 +99,15 @@ func (g *Group) finishTransactions(ctx context.Context, s *seat) {
 
 // beginTransaction counts the transaction that a statement has begun, if any. Before a change of
 // the leader, it waits for that change. The guest knows of no transaction yet, so its node can
-// repeat the statement.
-func (c *Conn) beginTransaction(ctx context.Context) {
-	if c.counted || c.sql.Conn == nil || !c.sql.InTransaction() {
+// repeat the call, unless an earlier statement of the call has committed.
+func (c *Conn) beginTransaction(ctx context.Context, repeatable bool) {
+	if c.counted || c.sql.Conn == nil || c.sql.Broken() || !c.sql.InTransaction() {
 		return
 	}
 	began := time.Now()
+	if !repeatable {
+		began = began.Add(-holdFor)
+	}
 	until(ctx, holdFor, func() bool {
 		c.counted = c.group.transactions.tryBegin(c.db.term, time.Since(began))
 		return c.counted || !c.db.valid()

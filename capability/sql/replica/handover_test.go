@@ -60,6 +60,9 @@ func TestHandOverHoldsTransactionsOnlyBriefly(t *testing.T) {
 		if took := time.Since(began); took.Truncate(time.Second) != finishWithin {
 			t.Errorf("an idle transaction has delayed the handover by %s", took)
 		}
+		if open.tryBegin(1, holdBesideOpen) || !open.tryBegin(1, holdFor) {
+			t.Error("just before the transfer, only the second half of a script may begin a transaction")
+		}
 		time.Sleep(holdFor - finishWithin)
 		open.finish(t.Context(), 1)
 		if !open.tryBegin(1, 0) {
