@@ -117,7 +117,8 @@ func cachedWith(compiler, sdk, path string, build func(tmp, sdk, out string) err
 	if err := build(tmp, sdk, out); err != nil {
 		return "", fmt.Errorf("guest %s: %w", path, err)
 	}
-	if err := os.Rename(out, kept); err != nil {
+	// The result may be a directory, which can't replace the same one from a build that was faster.
+	if err := os.Rename(out, kept); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", fmt.Errorf("guest %s: %w", path, err)
 	}
 	return kept, nil
