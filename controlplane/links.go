@@ -38,3 +38,12 @@ func linksAndClocks(members []*pb.Member, found linkwatch.Findings) (all problem
 	}
 	return all
 }
+
+// deathNoticedWithin is how long gossip may take to find a node dead, if most nodes die at once.
+const deathNoticedWithin = 20 * time.Second
+
+// mayHaveDied reports whether a node's reports have ended so recently that its links may be fine.
+func (s *Server) mayHaveDied(nodeID string) bool {
+	silent, ever := s.reporters.silence(nodeID)
+	return ever && silent < deathNoticedWithin && !s.reporters.reporting(nodeID)
+}

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
@@ -30,4 +31,22 @@ func TestBrokenLinkIsNotTakenForBlockedUDP(t *testing.T) {
 	if len(got) != 1 || !strings.Contains(got[0], "between a and b is broken") {
 		t.Errorf("%q", got)
 	}
+}
+
+// After two of three nodes were killed, the third one advised checking the firewalls.
+func TestNodeThatHasJustFallenSilentHasNoBrokenLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, _ := leads(t)
+		s.cfg.Links = func([]string) linkwatch.Findings {
+			return linkwatch.Findings{Broken: map[string][]string{"me": {"n1"}}}
+		}
+		s.reporters.begin("n1")
+		s.reporters.end("n1")
+		for _, want := range []bool{false, true} {
+			if got := strings.Join(s.warnings(s.members()).Texts(), "; "); strings.Contains(got, "is broken") != want {
+				t.Errorf("a broken link must be named: %t; the warnings are %q", want, got)
+			}
+			time.Sleep(deathNoticedWithin)
+		}
+	})
 }

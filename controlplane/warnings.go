@@ -30,6 +30,9 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	var found linkwatch.Findings
 	if s.cfg.Links != nil {
 		found = s.cfg.Links(slices.Sorted(maps.Keys(aliveByID(members))))
+		for id, others := range found.Broken {
+			found.Broken[id] = slices.DeleteFunc(others, s.mayHaveDied)
+		}
 		all = append(all, linksAndClocks(members, found)...)
 	}
 	if err := s.cfg.Restoring(); err != nil {
