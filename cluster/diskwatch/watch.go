@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
@@ -155,7 +156,7 @@ func writeProbe(path string) error {
 		return err
 	}
 	_, err = f.WriteString(time.Now().UTC().Format(time.RFC3339) + "\n")
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, atomicfile.Sync(f), f.Close())
 }
 
 // isShortage reports whether an error says that the node lacks space, memory or descriptors. Its

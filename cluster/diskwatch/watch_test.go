@@ -25,7 +25,9 @@ func watched(t *testing.T, write func() error) (*Watch, *atomic.Int32) {
 	go func() { ended <- w.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
-		<-ended
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
 	})
 	return w, changes
 }
