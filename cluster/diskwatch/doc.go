@@ -1,4 +1,4 @@
-// Package diskwatch holds the one state that says whether a node's disk is bad.
+// Package diskwatch detects when a node's disk hangs or fails.
 //
 // A disk is bad from the moment that a write hangs or fails. The Raft groups report their own
 // writes. A small probe covers idle groups, and nodes without a vote.

@@ -23,7 +23,7 @@ type Site struct {
 	t rig.T
 }
 
-// Role says which node leads each group, and which one runs the apps. Its name describes n1.
+// Role assigns the leaders and the apps to nodes. Each role is named after what n1 does.
 type Role struct {
 	Name                            string
 	Metadata, Keys, Databases, Apps string
