@@ -277,3 +277,23 @@ func TestReceivedSnapshotReplacesTheWholeLog(t *testing.T) {
 		t.Errorf("its log begins with entry %d, and ended with %d: %v", first, had, err)
 	}
 }
+
+// Each check of readiness once dialed the leader, and failed if the first packet was lost.
+func TestReadinessKeepsItsConnectionToTheCurrentLeader(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	leader := leaderOf(t, nodes)
+	others := without(nodes, leader)
+	follower, heir := others[0], others[1]
+	follower.stream.dialsFail.Store(true)
+	waitReady(t, follower)
+
+	follower.stream.dialsFail.Store(false)
+	waitFor(t, "another leader", func() string {
+		if now := leaderOf(t, nodes); now != heir {
+			return fmt.Sprint("the handover returned ", now.Metadata().HandOver(t.Context(), heir.cfg.NodeID))
+		}
+		return ""
+	})
+	waitReady(t, follower)
+}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -49,17 +51,30 @@ type testNode struct {
 
 // streams holds the stream of the current Raft, so that a test can cut it.
 type streams struct {
-	open func() *rpc.RaftStream
-	now  atomic.Pointer[rpc.RaftStream]
+	open      func() *rpc.RaftStream
+	now       atomic.Pointer[rpc.RaftStream]
+	dialsFail atomic.Bool // open connections keep working
 }
 
 func (s *streams) next() StreamLayer {
 	s.now.Store(s.open())
-	return s.now.Load()
+	return faultyStream{s.now.Load(), &s.dialsFail}
 }
 
 func (s *streams) Cut()     { s.now.Load().Cut() }
 func (s *streams) Restore() { s.now.Load().Restore() }
+
+type faultyStream struct {
+	*rpc.RaftStream
+	dialsFail *atomic.Bool
+}
+
+func (s faultyStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	if s.dialsFail.Load() {
+		return nil, os.ErrDeadlineExceeded
+	}
+	return s.RaftStream.Dial(address, timeout)
+}
 
 func config(t testing.TB, name string, join ...string) Config {
 	t.Helper()

@@ -59,7 +59,7 @@ func (s *Seat) hasLog(ctx context.Context) error {
 	case leader == "":
 		return errors.New("it knows no leader")
 	}
-	theirs, err := s.Ask(leader)
+	theirs, err := s.askLeader(leader)
 	if err != nil {
 		return fmt.Errorf("ask the leader: %w", err)
 	}
@@ -78,6 +78,16 @@ func (s *Seat) hasLog(ctx context.Context) error {
 			return fmt.Errorf("it has %d of %d entries", min(index, theirs.LastIndex-1), theirs.LastIndex)
 		}
 	}
+}
+
+// askLeader is like [Seat.Ask], but keeps the connection. Load balancers ask every few seconds, and
+// one lost packet delays a new connection for longer than a question may take.
+func (s *Seat) askLeader(nodeID string) (raftlink.Standing, error) {
+	theirs, err := s.toLeader.Ask(s.Gate, string(raftlink.Address(nodeID, s.Addr(nodeID))), s.guard.cfg.AskTimeout)
+	if errors.Is(err, raftlink.ErrBusy) {
+		return s.Ask(nodeID)
+	}
+	return theirs, err
 }
 
 // catchUp ends an abstention when the node has the leader's log. That log has every entry that was

@@ -69,6 +69,7 @@ type Seat struct {
 
 	guard      *Guard
 	transport  *raftlink.Transport
+	toLeader   raftlink.Asker // its connection ends with the gate
 	running    atomic.Bool
 	isCut      atomic.Bool // a write to the log hangs or fails
 	working    atomic.Pointer[period]

@@ -76,19 +76,20 @@ func (g *Gate) serve(conn net.Conn) {
 	}
 }
 
-// Asker asks one peer for its standing and keeps the connection for the next question. The zero
-// value is ready to use.
+// Asker asks a peer for its standing and keeps the connection for the next question to that peer.
+// The zero value is ready to use.
 type Asker struct {
 	mu    sync.Mutex // held during a question: each answer belongs to the question before it
 	conn  net.Conn
+	peer  string    // the address that conn leads to
 	tried time.Time // of the last failed attempt to connect
 }
 
 // redialRest is the minimum time between attempts to connect to an unreachable peer.
 const redialRest = 20 * time.Millisecond
 
-// ErrBusy is returned by Ask while another question to the same peer is in flight.
-var ErrBusy = errors.New("another question to this peer is in flight")
+// ErrBusy is returned by Ask while another question is in flight.
+var ErrBusy = errors.New("another question is in flight")
 
 // Ask returns a peer's current standing. It never waits for another caller.
 func (a *Asker) Ask(g *Gate, address string, timeout time.Duration) (Standing, error) {
@@ -96,6 +97,10 @@ func (a *Asker) Ask(g *Gate, address string, timeout time.Duration) (Standing, e
 		return Standing{}, ErrBusy
 	}
 	defer a.mu.Unlock()
+	if address != a.peer {
+		a.closeLocked()
+		a.peer = address
+	}
 	kept := a.conn != nil
 	s, err := a.askLocked(g, address, timeout)
 	if err != nil && kept && !isTimeout(err) { // the peer may have restarted since the last question
@@ -127,8 +132,7 @@ func (a *Asker) askLocked(g *Gate, address string, timeout time.Duration) (s Sta
 	// question's.
 	defer func() {
 		if err != nil {
-			_ = a.conn.Close()
-			a.conn = nil
+			a.closeLocked()
 		}
 	}()
 	if err := a.conn.SetDeadline(deadline); err != nil {
@@ -150,6 +154,10 @@ func (a *Asker) askLocked(g *Gate, address string, timeout time.Duration) (s Sta
 func (a *Asker) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.closeLocked()
+}
+
+func (a *Asker) closeLocked() {
 	if a.conn != nil {
 		_ = a.conn.Close()
 		a.conn = nil
