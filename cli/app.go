@@ -20,7 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
-	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -263,7 +263,7 @@ func restartApp(ctx context.Context, c *client.Client) error {
 	if app == "" || dotted && component == "" {
 		return usage.Errorf(c.Context, "%q: must be APP or APP.COMPONENT", args[0])
 	}
-	if err := c.Require(ctx, fact.Exec, "restarts"); err != nil {
+	if err := c.Require(ctx, feature.Exec); err != nil {
 		return err
 	}
 	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app, Restart: &component})

@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -82,7 +83,7 @@ func createToken(ctx context.Context, c *client.Client) error {
 		req.Apps = append(req.Apps, app+scope.OnlyPreviews)
 	}
 	if c.IsSet("previews") {
-		if err := c.Require(ctx, fact.Previews, "previews"); err != nil {
+		if err := c.Require(ctx, feature.Previews); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -42,7 +43,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		app, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
 		return app == next.GetApp() && slices.Contains(own, component)
 	})
-	upgraded := a.server.Supports(fact.MeasuredMemory) == nil
+	upgraded := a.server.Supports(feature.MeasuredMemory) == nil
 	var all []*pb.Component
 	var specs []*pb.InstanceSpec
 	for _, c := range next.GetComponents() {
@@ -66,7 +67,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		return err
 	}
 	if slices.ContainsFunc(specs, fact.PausesProcess) {
-		if err := allSupport(a.server.fsm.Nodes(), fact.Exec, "release steps with a volume"); err != nil {
+		if err := a.server.Supports(feature.Exec); err != nil {
 			return err
 		}
 	}

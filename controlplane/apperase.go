@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -21,7 +22,7 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(fact.ValidateAppName(req.GetApp()), allSupport(a.server.fsm.Nodes(), fact.AppData, "erasing")); err != nil {
+	if err := cmp.Or(fact.ValidateAppName(req.GetApp()), a.server.Supports(feature.AppData)); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	slices.Sort(req.GetDatabases())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
@@ -78,7 +79,7 @@ func (x *appIndex) owner(name string) string {
 // releaseOf returns the number of the release to which a new instance belongs. It returns 0 during
 // an upgrade, because an earlier leader would take the number for a changed setting.
 func (x *appIndex) releaseOf(spec *pb.InstanceSpec) uint32 {
-	if spec.GetApp() == "" || allSupport(x.fsm.Nodes(), fact.Logbook, "") != nil {
+	if spec.GetApp() == "" || feature.Logbook.Require(x.fsm.Nodes()...) != nil {
 		return 0
 	}
 	all := x.history(spec.GetApp())

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -128,7 +129,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 
 // restart stores the next release as a restart of a component, or of all for "".
 func (a *appService) restart(l *lead, h release.History, next *pb.Release, component string) (*pb.StartReleaseResponse, error) {
-	if err := allSupport(a.server.fsm.Nodes(), fact.Exec, "restarts"); err != nil {
+	if err := a.server.Supports(feature.Exec); err != nil {
 		return nil, err
 	}
 	if err := h.PlanRestart(next, component, a.server.apps.records, l.notary.proven); err != nil {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -69,7 +69,7 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 		return &pb.SearchLogsResponse{}, nil
 	case !reachable(m):
 		return nil, errors.New("it is down")
-	case registered && !slices.Contains(n.GetCapabilities(), fact.Logbook):
+	case registered && !feature.Logbook.In(n.GetCapabilities()):
 		return nil, errors.New("its version keeps no logs")
 	}
 	if err := checkLogReader(ctx, m.NodeID); err != nil {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -46,18 +47,18 @@ type notary struct {
 
 // proofKind is a part of a proof. Each came with another version, so each has its own adoption.
 type proofKind struct {
-	feature string // of the nodes that make and keep it
-	setting string // exists while the leader asks for it
+	feature feature.Feature // of the nodes that make and keep it
+	setting string          // exists while the leader asks for it
 	adopt   func(*fact.Signer, []*pb.Instance) []byte
 }
 
 var (
-	instanceProofs = proofKind{fact.Proofs, raftfsm.SettingAdopted, (*fact.Signer).Adopt}
-	grantProofs    = proofKind{fact.GrantProofs, raftfsm.SettingAdoptedGrants, (*fact.Signer).AdoptGrants}
+	instanceProofs = proofKind{feature.Proofs, raftfsm.SettingAdopted, (*fact.Signer).Adopt}
+	grantProofs    = proofKind{feature.GrantProofs, raftfsm.SettingAdoptedGrants, (*fact.Signer).AdoptGrants}
 	proofKinds     = []proofKind{instanceProofs, grantProofs}
 )
 
-func (k proofKind) keptBy(n *pb.Node) bool { return slices.Contains(n.GetCapabilities(), k.feature) }
+func (k proofKind) keptBy(n *pb.Node) bool { return k.feature.In(n.GetCapabilities()) }
 
 // proofRules is what follows from the settings of all kinds.
 type proofRules struct {

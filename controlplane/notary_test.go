@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
@@ -60,8 +61,8 @@ func leadsWithOlder(t *testing.T, older ...string) notarized {
 func (n notarized) install(nodeID string, current bool) {
 	node, _ := n.fsm.Node(nodeID)
 	node = proto.CloneOf(node)
-	if node.Capabilities = []string{fact.Secrets}; current {
-		node.Capabilities = append(node.Capabilities, fact.Proofs, fact.GrantProofs)
+	if node.Capabilities = []string{feature.Secrets.Name}; current {
+		node.Capabilities = append(node.Capabilities, feature.Proofs.Name, feature.GrantProofs.Name)
 	}
 	write(n.t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}})
 }
@@ -270,7 +271,7 @@ func TestGrantsFromOlderLeadersAreAdoptedWhileSecretsStillNeedProofs(t *testing.
 	n := leadsWithOlder(t)
 	older, _ := n.fsm.Node("n2")
 	older = proto.CloneOf(older)
-	older.Capabilities = []string{fact.Proofs}
+	older.Capabilities = []string{feature.Proofs.Name}
 	write(t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: older}}})
 	if err := n.notary.admitVoter(t.Context(), "n2"); err != nil {
 		t.Fatal(err)

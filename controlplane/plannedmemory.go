@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -36,7 +37,7 @@ func (u *usages) gauge(get func(id string) *pb.Instance) fact.Gauge {
 // planned returns the memory of a node's instances, as the node's version counts it.
 func (u *usages) planned(now ledger.Now, n *pb.Node) uint64 {
 	of := now.Memory(n.GetNodeId())
-	if of == nil || !slices.Contains(n.GetCapabilities(), fact.MeasuredMemory) {
+	if of == nil || !feature.MeasuredMemory.In(n.GetCapabilities()) {
 		return now.Usage(n.GetNodeId()).Memory
 	}
 	cache := &u.sums

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -312,8 +313,8 @@ func (k *providerKeeper) keepProviders() {
 func (k *providerKeeper) seedProviders() bool {
 	older := k.fsm.Setting(settingSeeded) != ""
 	for _, kind := range capability.Types() {
-		lacks := func(n *pb.Node) bool { return !gone(n) && !slices.Contains(n.GetCapabilities(), kind) }
-		if _, ok := k.fsm.Provider(kind); ok || older && slices.ContainsFunc(k.fsm.Nodes(), lacks) {
+		mixed := feature.Feature{Name: kind}.Require(k.fsm.Nodes()...) != nil
+		if _, ok := k.fsm.Provider(kind); ok || older && mixed {
 			continue
 		}
 		p := &pb.Provider{

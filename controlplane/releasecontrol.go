@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -120,7 +120,7 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 	value, event := "", "app.maintenance_ended"
 	if req.GetOn() {
 		value, event = "on", "app.maintenance_began"
-		err = allSupport(s.fsm.Nodes(), fact.RouteRules, "maintenance")
+		err = s.Supports(feature.Maintenance)
 	}
 	switch {
 	case len(s.apps.history(app)) == 0:

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/renewal"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -63,7 +64,7 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	case all[name].GetValue() == req.GetValue() && statuses[name].GetError() == "": // after a failure, it means "try again"
 		return &pb.SetSecretResponse{}, nil
 	case len(all) == 0:
-		if err := allSupport(s.fsm.Nodes(), fact.Secrets, "secrets"); err != nil { // an older leader would start guests without them
+		if err := s.Supports(feature.Secrets); err != nil { // an older leader would start guests without them
 			return nil, err
 		}
 	}
@@ -112,18 +113,6 @@ func (c *secretService) beginChange(ctx context.Context) (done func(), err error
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-}
-
-// allSupport returns an error if a node is too old for a feature.
-func allSupport(nodes []*pb.Node, feature, plural string) error {
-	for _, n := range nodes {
-		gone := n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST || n.GetGivenUp()
-		if !gone && !slices.Contains(n.GetCapabilities(), feature) {
-			return rpc.Errorf(rpc.InvalidRequest, "the version of node %s does not support %s: upgrade all nodes first", n.GetName(),
-				plural)
-		}
-	}
-	return nil
 }
 
 // ListSecrets implements the RPC of that name.

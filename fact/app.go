@@ -19,30 +19,11 @@ const (
 	MaxAppBytes     = 128 << 10 // the settings of all components together
 )
 
-// ReleaseSteps is what nodes that know the steps of releases list among their capabilities.
-const ReleaseSteps = "release-steps"
-
-// PrivateSubjects is the same for the private subjects of apps.
-const PrivateSubjects = "private-subjects"
-
 // AppNamePattern matches the names of apps and of components. They have no dots, because a dot
 // joins them.
 const AppNamePattern = `^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,29}[a-zA-Z0-9])?$`
 
 var appNamePattern = regexp.MustCompile(AppNamePattern)
-
-// AppData is what nodes list among their capabilities if they can restore and erase the data of
-// apps.
-const AppData = "app-data"
-
-// Previews is what nodes list if they can confine previews.
-const Previews = "previews"
-
-// Logbook and Alerts are what nodes list if they can search their logs, and report problems.
-const (
-	Logbook = "logbook"
-	Alerts  = "alerts"
-)
 
 // NamedAfter reports whether a database or a bucket has the name APP or APP.NAME.
 func NamedAfter(app, name string) bool {

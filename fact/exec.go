@@ -10,9 +10,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Exec is the feature of nodes that know `exec`, `app restart`, and release steps with a volume.
-const Exec = "exec"
-
 const (
 	// ExecTimeout is the default time limit of `exec`, and of a release step with a volume.
 	ExecTimeout = 5 * time.Minute

@@ -52,8 +52,6 @@ type Traits struct {
 	Guests bool
 	// Files instances have packed files in place of a module.
 	Files bool
-	// Feature is what a node must support, or "" if all versions do. Plural names it for users.
-	Feature, Plural string
 }
 
 // Traits returns the properties of a kind.
@@ -66,13 +64,13 @@ func (k Kind) Traits() Traits {
 	case Process:
 		return Traits{Guests: true, Routed: true, Resident: true}
 	case Scheduled:
-		return Traits{Guests: true, Feature: Schedules, Plural: "schedules"}
+		return Traits{Guests: true}
 	case Static:
-		return Traits{Routed: true, Files: true, Feature: StaticFiles, Plural: "static files"}
+		return Traits{Routed: true, Files: true}
 	case Redirect:
-		return Traits{Routed: true, Feature: RouteRules, Plural: "redirects"}
+		return Traits{Routed: true}
 	case Worker:
-		return Traits{Guests: true, Feature: Workers, Plural: "queues and --on-message"}
+		return Traits{Guests: true}
 	}
 	return Traits{}
 }

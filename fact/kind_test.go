@@ -14,7 +14,7 @@ func TestEachSpecHasOneKind(t *testing.T) {
 		if got := KindOf(spec); got != want {
 			t.Errorf("%v is of kind %d, want %d", spec, got, want)
 		}
-		if traits := want.Traits(); traits == (Traits{}) || (traits.Feature == "") != (traits.Plural == "") {
+		if traits := want.Traits(); traits == (Traits{}) {
 			t.Errorf("kind %d has the traits %+v", want, traits)
 		}
 	}

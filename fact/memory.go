@@ -6,10 +6,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// MeasuredMemory is the feature of nodes that admit instances by [PlannedMemory]. Earlier versions
-// add up [HeldMemory].
-const MeasuredMemory = "measured-memory"
-
 // TranslatedMemory is the default memory limit of Spin apps and Workers, in bytes.
 const TranslatedMemory = 256 << 20
 

@@ -12,9 +12,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Objects is the feature of nodes that run Durable Objects, and pass on calls between apps.
-const Objects = "objects"
-
 // Unbound begins the key of a class that is no property of env.
 const Unbound = "exports."
 

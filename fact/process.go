@@ -11,9 +11,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Processes is the feature of nodes that run processes and volumes.
-const Processes = "processes"
-
 // The defaults and limits of processes, in bytes.
 const (
 	ProcessMemory  = 512 << 20

@@ -12,12 +12,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Proofs is what nodes that keep the proofs of their instances list among their capabilities.
-const Proofs = "proofs"
-
-// GrantProofs is the same for the proofs of changed grants.
-const GrantProofs = "grant-proofs"
-
 const (
 	signatureBytes = 16
 	// adoptedBytes is how much of a signature the list of adopted instances has. A node can only

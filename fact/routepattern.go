@@ -9,9 +9,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// ExactRoutes is what nodes that know exact routes list among their capabilities.
-const ExactRoutes = "exact-routes"
-
 // The path of an exact route, such as =/users/*/posts, doesn't include the paths below it.
 const (
 	// Exact is in front of the path. Versions without exact routes reject such a path.

@@ -16,10 +16,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// RouteRules is what nodes list among their capabilities if they know the headers, redirects,
-// passwords and rate limits of routes, and the maintenance of apps.
-const RouteRules = "route-rules"
-
 // RequestID is the header of requests and responses that finds a request's lines in the log.
 const RequestID = "X-Request-Id"
 

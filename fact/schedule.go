@@ -19,9 +19,6 @@ import (
 // maxSchedule is the maximum length of a cron expression in bytes.
 const maxSchedule = 256
 
-// Schedules is what nodes that know schedules list among their capabilities.
-const Schedules = "schedule"
-
 // HasSchedule reports whether the instances of a spec run a guest at the times of a schedule. Then
 // no guest runs in between.
 func HasSchedule(s *pb.InstanceSpec) bool { return s.GetSchedule() != "" }

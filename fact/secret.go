@@ -11,9 +11,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Secrets is what nodes that can give guests secrets list among their capabilities.
-const Secrets = "secrets"
-
 const (
 	// MaxSecretBytes limits the value of a secret.
 	MaxSecretBytes = 64 << 10

@@ -8,9 +8,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Spin is what nodes list among their capabilities if they can run the components of Spin apps.
-const Spin = "spin"
-
 // These environment variables describe a component of a Spin app. Its guests don't see them. Those
 // that end with _ are followed by the name of a variable in upper case, and may come from secrets.
 const (

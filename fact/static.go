@@ -9,9 +9,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// StaticFiles is what nodes that can serve static files list among their capabilities.
-const StaticFiles = "static"
-
 // MaxEarlierFiles is for how many replaced versions of static files the hashed files are served.
 const MaxEarlierFiles = 4
 

@@ -11,9 +11,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Workers is what nodes that run guests for jobs and messages list among their capabilities.
-const Workers = "workers"
-
 // Defaults and limits of workers.
 const (
 	DefaultConcurrency = 10

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/alert"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -23,7 +23,7 @@ func (n *node) openAlerts(context.Context) error {
 		Voters: func() (others []pb.AlertServiceClient) {
 			for _, id := range slices.Concat(n.cluster.Voters(), n.cluster.Standbys()) {
 				known, _ := n.fsm.Node(id)
-				if m, _ := n.cluster.Member(id); id != n.id && m.State == "alive" && slices.Contains(known.GetCapabilities(), fact.Alerts) {
+				if m, _ := n.cluster.Member(id); id != n.id && m.State == "alive" && feature.Alerts.In(known.GetCapabilities()) {
 					others = append(others, pb.NewAlertServiceClient(n.peers.Conn(id, m.RPCAddr)))
 				}
 			}

@@ -10,8 +10,6 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -30,7 +28,6 @@ func (n *node) openBackups(context.Context) error {
 			Now: n.replicas.Now, Log: n.cfg.Log, DataDir: n.cfg.DataDir,
 		},
 	})
-	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData, restorer.Feature)
 	return n.metrics.Register(n.backups)
 }
 

@@ -35,7 +35,6 @@ func (n *node) openBlobs() (err error) {
 		}
 		return fmt.Errorf("%w, or move the contents to S3 with `wasmatrix blob move`", err)
 	}
-	n.registration.Capabilities = append(n.registration.Capabilities, blobreplica.Feature, blobreplica.FeatureS3)
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs),
@@ -90,9 +89,8 @@ type blobHolders struct {
 func (b blobHolders) describe(id string) blobreplica.Node {
 	n := blobreplica.Node{ID: id, Name: id}
 	if registered, ok := b.fsm.Node(id); ok {
-		n.Name, n.Outdated = registered.GetName(), !slices.Contains(registered.GetCapabilities(), capability.TypeBlob)
-		n.SmallBlobs = slices.Contains(registered.GetCapabilities(), blobreplica.Feature)
-		n.S3 = slices.Contains(registered.GetCapabilities(), blobreplica.FeatureS3)
+		n.Name, n.Features = registered.GetName(), registered.GetCapabilities()
+		n.Outdated = !slices.Contains(n.Features, capability.TypeBlob)
 	}
 	if m, ok := b.cluster.Member(id); ok {
 		n.Name, n.Addr, n.Alive, n.BadDisk = m.Name, m.RPCAddr, m.State == "alive", m.BadDisk

@@ -23,13 +23,12 @@ import (
 	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/spool"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
-	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
@@ -123,10 +122,8 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 	n.registration = &pb.Node{
 		NodeId: n.id, Name: n.cfg.NodeName, Version: n.cfg.Version, Protocol: cluster.Protocol,
 		GossipAddr: n.addr(n.cfg.GossipPort), RpcAddr: n.addr(n.cfg.RPCPort), HttpAddr: n.addr(n.cfg.HTTPPort),
-		State: pb.NodeState_NODE_STATE_ACTIVE,
-		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
-			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
-			fact.Objects, fact.GrantProofs, fact.MeasuredMemory, fact.Exec, fact.Previews, placement.Projects),
+		State:        pb.NodeState_NODE_STATE_ACTIVE,
+		Capabilities: append(capability.Types(), feature.Names()...),
 	}
 	if quickjs.Used != quickjs.Older {
 		n.registration.Capabilities = append(n.registration.Capabilities, quickjs.Feature)

@@ -5,9 +5,8 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // separateVolumes edits saved metadata whose volumes use the backend s3://. If it is that of
@@ -23,11 +22,8 @@ func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
 	if len(earlier) == 0 && !foreign {
 		return nil
 	}
-	for _, n := range now.GetNodes() { // version 0.4 rejects the setting
-		if foreign && n.GetState() != pb.NodeState_NODE_STATE_LEFT && !slices.Contains(n.GetCapabilities(), blobreplica.FeatureS3) {
-			return rpc.Errorf(rpc.InvalidRequest, "node %s runs an earlier version, which would delete files of the original "+
-				"cluster's volumes in S3; upgrade or remove the node first", n.GetName())
-		}
+	if err := feature.VolumeFolders.Require(now.GetNodes()...); err != nil && foreign {
+		return err
 	}
 	folders := []string{now.GetClusterId()}
 	for _, folder := range earlier {

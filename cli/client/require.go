@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -16,50 +16,32 @@ import (
 // such a node would ignore them: it would serve a site without its password, or skip a release
 // step.
 func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) error {
-	var feature, plural string
-	switch {
-	case slices.ContainsFunc(specs, placement.HasProject):
-		feature, plural = placement.Projects, "the setting project"
-	case slices.ContainsFunc(specs, fact.PausesProcess):
-		feature, plural = fact.Exec, "release steps with a volume"
-	case slices.ContainsFunc(specs, fact.NeedsObjects):
-		feature, plural = fact.Objects, "objects and calls between apps"
-	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetProcess):
-		feature, plural = fact.Processes, "processes"
-	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetPrivateSubjects):
-		feature, plural = fact.PrivateSubjects, "private subjects"
-	case slices.ContainsFunc(specs, fact.IsWorker):
-		feature, plural = fact.Workers, fact.Worker.Traits().Plural
-	case slices.ContainsFunc(specs, fact.IsSpin):
-		feature, plural = fact.Spin, "Spin apps"
-	case slices.ContainsFunc(specs, fact.HasExactRoutes):
-		feature, plural = fact.ExactRoutes, "routes with ="
-	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetReleaseStep):
-		feature, plural = fact.ReleaseSteps, "release steps"
-	case slices.ContainsFunc(specs, fact.HasRouteRules):
-		feature, plural = fact.RouteRules, "headers, redirects, passwords and rate limits of routes"
-	default:
+	features := placement.NeededByAll(specs...)
+	if len(features) == 0 {
 		return nil
 	}
-	return c.Require(ctx, feature, plural)
+	return c.Require(ctx, features...)
 }
 
-// Require returns an error if a node lacks a feature. plural names it for the user.
-func (c *Client) Require(ctx context.Context, feature, plural string) error {
+// Require returns an error if a node lacks one of the features.
+func (c *Client) Require(ctx context.Context, features ...feature.Feature) error {
 	resp, err := Ask(ctx, c, c.registeredMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err
 	}
-	members := resp.GetMembers()
-	supports := func(m *pb.Member) bool { return slices.Contains(m.GetCapabilities(), feature) }
-	if !slices.ContainsFunc(members, supports) {
-		return rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support %s: upgrade all nodes first", plural)
+	absent := map[string]pb.NodeState{"left": pb.NodeState_NODE_STATE_LEFT, "dead": pb.NodeState_NODE_STATE_LOST}
+	var nodes []*pb.Node
+	for _, m := range resp.GetMembers() {
+		if registered := m.GetCapabilities(); len(registered) > 0 {
+			nodes = append(nodes, &pb.Node{Name: m.GetName(), State: absent[m.GetState()], Capabilities: registered})
+		}
 	}
-	for _, m := range members {
-		if registered := len(m.GetCapabilities()) > 0; registered && !supports(m) && m.GetState() != "left" &&
-			m.GetState() != "dead" {
-			return rpc.Errorf(rpc.InvalidRequest, "the version of node %s does not support %s: upgrade all nodes first", m.GetName(),
-				plural)
+	for _, f := range features {
+		if len(nodes) == 0 { // the first versions don't list features
+			return rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support %s: upgrade all nodes first", f.Text)
+		}
+		if err := f.Require(nodes...); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -32,7 +32,7 @@ func TestNodeThatHasNotRegisteredIsNotTakenForAnOldOne(t *testing.T) {
 		c := &Client{Timeout: time.Minute, Control: &nodeStates{states: states}, confirmed: func() error { return nil }}
 		return c.RequireFor(t.Context(), &pb.InstanceSpec{ReleaseStep: true})
 	}
-	if err := require(fact.ReleaseSteps); err != nil {
+	if err := require(feature.ReleaseSteps.Name); err != nil {
 		t.Errorf("a new node: %v", err)
 	}
 	if err := require(); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -34,7 +35,7 @@ func (h smallHosts) gauge() fact.Gauge {
 
 func (h smallHosts) nodes(names ...string) (all []Candidate) {
 	for _, name := range names {
-		c := Candidate{NodeID: name, Name: name, MaxMemory: 780 * mib, Capabilities: []string{fact.Processes, fact.MeasuredMemory}}
+		c := Candidate{NodeID: name, Name: name, MaxMemory: 780 * mib, Capabilities: []string{feature.Processes.Name, feature.MeasuredMemory.Name}}
 		if sum := h.Memory(name); sum != nil {
 			c.Memory = sum.Planned(h.gauge())
 		}
@@ -56,7 +57,7 @@ func TestOnlyStatedMemoryIsReserved(t *testing.T) {
 		i := h.run("lost", process("web", c.stated), c.peak)
 		nodes := Weigh(h.nodes("a"), i, h.gauge())
 		if c.oldNode {
-			nodes[0].Capabilities = []string{fact.Processes}
+			nodes[0].Capabilities = []string{feature.Processes.Name}
 		}
 		_, err := Place(nodes, i.GetSpec(), c.fit)
 		if _, more := Place(nodes, i.GetSpec(), c.fit+1); err != nil || more == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -67,7 +68,7 @@ func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
 
 // needed returns how much memory the node must have free for an instance.
 func (c *Candidate) needed(spec *pb.InstanceSpec) uint64 {
-	if !slices.Contains(c.Capabilities, fact.MeasuredMemory) {
+	if !feature.MeasuredMemory.In(c.Capabilities) {
 		return spec.GetMemoryLimitBytes()
 	}
 	need := fact.NeededMemory(spec, c.peak)
@@ -76,7 +77,7 @@ func (c *Candidate) needed(spec *pb.InstanceSpec) uint64 {
 
 // planned returns with how much memory an instance counts on the node.
 func (c *Candidate) planned(spec *pb.InstanceSpec, peak uint64) uint64 {
-	if !slices.Contains(c.Capabilities, fact.MeasuredMemory) {
+	if !feature.MeasuredMemory.In(c.Capabilities) {
 		return fact.HeldMemory(spec)
 	}
 	return fact.PlannedMemory(spec, peak)
@@ -223,8 +224,8 @@ func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 			return fmt.Sprintf("its label %s is %q, not %q", key, have, want), false
 		}
 	}
-	if feature := lacks(c, spec); feature != "" {
-		return "its version does not support " + feature, false
+	if lacking := lacks(c, spec); lacking != "" {
+		return "its version does not support " + lacking, false
 	}
 	for _, g := range spec.GetGrants() {
 		if !slices.Contains(c.Capabilities, g.GetProviderType()) {
@@ -242,33 +243,6 @@ func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 		return fmt.Sprintf("%d of its %d CPU millicores are reserved, and the instance needs %d", c.CPU, c.MaxCPU, need), true
 	}
 	return "", false
-}
-
-// lacks returns a feature that a spec needs and that a node is too old for, or "".
-func lacks(c Candidate, spec *pb.InstanceSpec) string {
-	switch kind := fact.TraitsOf(spec); {
-	case kind.Feature != "" && !slices.Contains(c.Capabilities, kind.Feature):
-		return kind.Plural
-	case len(spec.GetSecrets()) > 0 && !slices.Contains(c.Capabilities, fact.Secrets):
-		return "secrets"
-	case fact.HasRouteRules(spec) && !slices.Contains(c.Capabilities, fact.RouteRules):
-		return "headers, passwords and rate limits of routes"
-	case fact.IsSpin(spec) && !slices.Contains(c.Capabilities, fact.Spin):
-		return "Spin apps"
-	case spec.GetPrivateSubjects() && !slices.Contains(c.Capabilities, fact.PrivateSubjects):
-		return "private subjects"
-	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
-		return "processes"
-	case spec.GetPreviewOf() != "" && !slices.Contains(c.Capabilities, fact.Previews):
-		return "previews"
-	case HasProject(spec) && !slices.Contains(c.Capabilities, Projects):
-		return "the setting project"
-	case spec.GetActsFor() != "" && !slices.Contains(c.Capabilities, fact.Exec):
-		return "exec and release steps with a volume"
-	case fact.NeedsObjects(spec) && !slices.Contains(c.Capabilities, fact.Objects):
-		return "objects and calls between apps"
-	}
-	return ""
 }
 
 func unplaceable(nodes []Candidate, spec *pb.InstanceSpec) *Unplaceable {

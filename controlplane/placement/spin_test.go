@@ -3,6 +3,7 @@ package placement
 import (
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -13,7 +14,7 @@ func TestOlderNodesGetNoSpinComponents(t *testing.T) {
 	if reason, _ := Refuses(Candidate{}, spec); reason != "its version does not support Spin apps" {
 		t.Errorf("an older node: %q", reason)
 	}
-	if reason, _ := Refuses(Candidate{Capabilities: []string{fact.Spin}}, spec); reason != "" {
+	if reason, _ := Refuses(Candidate{Capabilities: []string{feature.Spin.Name}}, spec); reason != "" {
 		t.Errorf("a newer node: %q", reason)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Unreserved reports whether the memory of a requested component is only a limit. spec has its
-// defaults, and upgraded says that all nodes have [fact.MeasuredMemory].
+// defaults, and upgraded says that all nodes have [feature.MeasuredMemory].
 //
 // Deploying the same files must not restart an app or repeat its tasks, whatever the versions of
 // the command line and the leader. Those up to 0.4 reserve the default, too. Their command lines

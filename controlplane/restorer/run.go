@@ -20,9 +20,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Feature is what nodes list among their capabilities if they can finish and fence restores.
-const Feature = "restores"
-
 const (
 	// A phase gives up after errors that may pass have lasted for patience, and for leastTries.
 	patience   = 3 * time.Minute

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -256,9 +256,11 @@ func (l *life) registerOnce(ctx context.Context) error {
 	defer cancel()
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
-		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
-		Capabilities: []string{fact.Schedules, fact.Secrets, fact.ReleaseSteps, fact.Proofs, fact.GrantProofs},
-		Labels:       map[string]string{"on": l.node.name},
+		Limits: &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
+		Capabilities: []string{
+			feature.Schedules.Name, feature.Secrets.Name, feature.ReleaseSteps.Name, feature.Proofs.Name, feature.GrantProofs.Name,
+		},
+		Labels: map[string]string{"on": l.node.name},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {
 		self := proto.CloneOf(self)

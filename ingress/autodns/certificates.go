@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -19,7 +20,8 @@ const awaitWithin = 70 * time.Second
 // Wildcards returns the wildcards for which [Keeper.Prove] works.
 func (k *Keeper) Wildcards() []string {
 	zones := k.cfg.Metadata.DNS().GetZones()
-	if len(zones) == 0 || k.cfg.Supports(Feature) != nil { // an older node rejects their certificates
+	// An older node would reject the certificates.
+	if len(zones) == 0 || feature.DNSRecords.Require(k.cfg.Metadata.Nodes()...) != nil {
 		return nil
 	}
 	names, _ := k.cfg.Names()

@@ -22,13 +22,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-// Capabilities of nodes.
-const (
-	// Feature marks the versions that have this package.
-	Feature = "dns-records"
-	// AllAddresses marks a node whose ingress listens on all addresses of its host.
-	AllAddresses = "ingress-on-all-addresses"
-)
+// AllAddresses is what a node registers if its ingress listens on all addresses of its host.
+const AllAddresses = "ingress-on-all-addresses"
 
 const (
 	// lookEvery is how often the cluster is compared with the view of the last round.
@@ -63,11 +58,9 @@ type Config struct {
 	Cluster  Cluster
 	Metadata *raftfsm.FSM
 	// Names returns the names that should lead to the nodes. ok is false until the routes are known.
-	Names func() (names []string, ok bool)
-	// Supports returns an error unless all nodes have a feature.
-	Supports func(feature string) error
-	Leader   pb.DNSServiceClient
-	Log      *slog.Logger
+	Names  func() (names []string, ok bool)
+	Leader pb.DNSServiceClient
+	Log    *slog.Logger
 }
 
 // Keeper keeps the records while its node leads, and serves DNSService.

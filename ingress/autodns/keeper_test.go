@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -95,6 +96,7 @@ func newWorld(t *testing.T, service *memory, ids ...string) *world {
 	for _, id := range ids {
 		w.must(w.Apply(t.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
 			NodeId: id, Name: id, IngressUrl: "https://" + subnet + id + ":443", State: pb.NodeState_NODE_STATE_ACTIVE,
+			Capabilities: feature.Names(),
 		}}}}))
 	}
 	w.elect()
@@ -111,7 +113,7 @@ func simulate(t *testing.T, test func(*world)) {
 func (w *world) elect() {
 	w.stop()
 	k := New(Config{
-		Cluster: w, Metadata: w.fsm, Leader: w, Supports: func(string) error { return nil }, Log: slog.New(slog.DiscardHandler),
+		Cluster: w, Metadata: w.fsm, Leader: w, Log: slog.New(slog.DiscardHandler),
 		Names: func() (names []string, _ bool) {
 			w.locked(func() { names = slices.Clone(w.names) })
 			return names, names != nil

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -109,7 +109,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 	defer w.blobs.work.Wait()
 	defer cancel()
 	for pause, spare := interval, idOf(uuid.NewString()); ; {
-		p.tried, w.mixed = time.Now(), s.nodeWithout(blobreplica.FeatureS3) != nil // it came with rollups
+		p.tried, w.mixed = time.Now(), feature.BackupRollups.Require(s.cfg.Metadata.Nodes()...) != nil
 		previous, next := p.failure, w.next
 		if p.failure = w.catchUp(ctx); errors.Is(p.failure, errTaken) {
 			if p.failure = s.move(ctx, j, spare); p.failure == nil {

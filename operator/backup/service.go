@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
@@ -24,9 +24,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// Feature is what nodes that can write backups list among their capabilities.
-const Feature = "backups"
 
 // probeTime is how long a storage may take to accept the first object. It is less than the default
 // timeout of commands, so that users learn the cause.
@@ -165,25 +162,15 @@ func (s *Service) checkStart(req *pb.StartBackupRequest) (store.Store, error) {
 			return nil, err
 		}
 	}
-	if n := s.nodeWithout(Feature); n != nil { // an older leader would write nothing, and say nothing
-		return nil, errors.New("the version of node " + n.GetName() + " does not support backups: upgrade all nodes first")
+	// An older leader would write nothing, and say nothing.
+	if err := feature.Backups.Require(s.cfg.Metadata.Nodes()...); err != nil {
+		return nil, errors.New(rpc.FromError(err).Message)
 	}
 	top, err := store.Open(req.GetStorage())
 	if err == nil && store.Within(top, s.cfg.DataDir) {
 		err = errors.New(top.URL() + " is in the data directory of node " + s.cfg.NodeName + ", and would be lost with it")
 	}
 	return top, err
-}
-
-// nodeWithout returns a present node that lacks a feature, or nil.
-func (s *Service) nodeWithout(feature string) *pb.Node {
-	for _, n := range s.cfg.Metadata.Nodes() {
-		gone := n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST || n.GetGivenUp()
-		if !gone && !slices.Contains(n.GetCapabilities(), feature) {
-			return n
-		}
-	}
-	return nil
 }
 
 // ParseRecipient reads the public half of a key.

@@ -56,10 +56,9 @@ type Config struct {
 type Node struct {
 	ID, Name, Addr string
 	Alive          bool
-	BadDisk        bool // its writes hang or fail
-	Outdated       bool // its version has no blobs
-	SmallBlobs     bool // it has registered [Feature]
-	S3             bool // it has registered [FeatureS3]
+	BadDisk        bool     // its writes hang or fail
+	Outdated       bool     // its version has no blobs
+	Features       []string // the names that it has registered
 }
 
 // Engine is one node's part in the replicated blobs.

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -79,10 +80,11 @@ func (c *cluster) describe(id string) Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[id]
-	return Node{
-		ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), SmallBlobs: !n.outdated.Load(),
-		S3: !n.outdated.Load(), BadDisk: n.badDisk.Load(),
+	described := Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), BadDisk: n.badDisk.Load()}
+	if !described.Outdated {
+		described.Features = feature.Names()
 	}
+	return described
 }
 
 func (c *cluster) alive() (ids []string) {

@@ -17,12 +17,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/s3"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// FeatureS3 is what a node registers if it can keep contents in S3.
-const FeatureS3 = "blob-contents-in-s3"
 
 // s3Patience is how long S3 may be silent while no guest waits for it.
 const s3Patience = 15 * time.Second
@@ -106,15 +105,16 @@ func (e *Engine) CheckMove(ctx context.Context, location string) error {
 	return nil
 }
 
-// checkVersions returns an error unless the holders and some other nodes have [FeatureS3].
+// checkVersions returns an error unless the holders and some other nodes can keep contents in S3.
+// A holder counts in any state, because it has contents.
 func (e *Engine) checkVersions(ids ...string) error {
 	for _, h := range e.holders() {
 		ids = append(ids, h.ID)
 	}
 	for _, id := range ids {
-		if n := e.cfg.Node(id); !n.S3 {
-			return capability.Errorf(capability.InvalidRequest,
-				"node %s runs an earlier version, which can't keep contents in S3; upgrade all nodes first", n.Name)
+		n := e.cfg.Node(id)
+		if err := feature.ContentsInS3.Require(&pb.Node{Name: n.Name, Capabilities: n.Features}); err != nil {
+			return capability.Errorf(capability.InvalidRequest, "%s", rpc.FromError(err).Message)
 		}
 	}
 	return nil

@@ -16,12 +16,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
-
-// Feature is what a node registers if it can store small blobs without a claim.
-const Feature = "small-blobs"
 
 // maxSmall is the size of the largest content that travels through the leader.
 const maxSmall = 128 << 10
@@ -34,11 +32,11 @@ const settledWithin = 20 * time.Second
 // have to settle one.
 func (e *Engine) smallLeader() (_ Node, ok bool) {
 	id := e.leader.Likely()
-	if id == "" || slices.ContainsFunc(e.holders(), func(h holder) bool { return !h.SmallBlobs }) {
+	if id == "" || slices.ContainsFunc(e.holders(), func(h holder) bool { return !feature.SmallBlobs.In(h.Features) }) {
 		return Node{}, false
 	}
 	leader := e.voter(id)
-	return leader, leader.SmallBlobs && leader.Alive
+	return leader, feature.SmallBlobs.In(leader.Features) && leader.Alive
 }
 
 // seemsAllowed reports whether this node's own copy gives no reason to ask the leader in advance.
