@@ -139,6 +139,7 @@ func request(ctx context.Context, via *rig.Node, method, url string, timeout tim
 	if err != nil {
 		return unanswered(err)
 	}
+	req.Header.Set("Cookie", "session="+strings.Repeat(rand.Text(), 100)) // it needs a full packet, as real requests do
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return via.Dial(ctx, address) }
 	resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: dial}).RoundTrip(req)
 	if err != nil {
