@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
@@ -19,7 +20,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/sqlshell"
-	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"

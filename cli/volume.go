@@ -13,7 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/cli/volumes"
+	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

@@ -15,8 +15,8 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/cli/volumes"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 

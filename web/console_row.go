@@ -13,7 +13,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
+	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

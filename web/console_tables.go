@@ -15,7 +15,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
+	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"

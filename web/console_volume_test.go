@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/cli/volumes"
+	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 

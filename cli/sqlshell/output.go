@@ -14,9 +14,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

@@ -1,6 +1,4 @@
-// Package volumes lists the files of a process, and copies them to and from the cluster.
-// `wasmatrix volume` and the console use it.
+// Package volumes keeps a released import path working.
 //
-// It opens the volume with the same code as a node, through the calls for databases and blobs. So
-// it sees what the guest sees, with its SQLite files, but without /tmp and --files.
+// Deprecated: Use [github.com/wasmatrix/wasmatrix/operator/volumes].
 package volumes

@@ -39,3 +39,12 @@ func TestPartsImportOnlyLowerLayers(t *testing.T) {
 		}
 	}
 }
+
+func TestMapOfTheCodeNamesRealPaths(t *testing.T) {
+	section := matches(t, "docs/architecture.md", `(?s)## Map of the code(.*?)\n## `)[0][1]
+	for _, m := range codeSpan.FindAllStringSubmatch(section, -1) {
+		if strings.Contains(m[1], "/") && len(glob(t, strings.Replace(m[1], "NAME", "*", 1))) == 0 {
+			t.Errorf("the map names %s, which doesn't exist", m[1])
+		}
+	}
+}
