@@ -44,10 +44,12 @@ func (s *Seat) Ready(ctx context.Context) error {
 	if !slices.Contains(raftlink.Voters(s.Raft), s.guard.cfg.NodeID) {
 		return ErrNoVote
 	}
-	if applied := s.Raft.AppliedIndex(); applied < committed {
-		return fmt.Errorf("it has applied %d of %d entries", applied, committed)
-	}
-	return nil
+	return soon(ctx, func() error {
+		if applied := s.Raft.AppliedIndex(); applied < committed {
+			return fmt.Errorf("it has applied %d of %d entries", applied, committed)
+		}
+		return nil
+	})
 }
 
 // hasLog returns an error unless this node has the entries that the leader had at the call.
@@ -66,16 +68,23 @@ func (s *Seat) hasLog(ctx context.Context) error {
 	if !theirs.Leads {
 		return errors.New("the leader is changing")
 	}
-	ctx, cancel := context.WithTimeout(ctx, inFlight)
-	defer cancel()
-	for {
+	return soon(ctx, func() error {
 		// A log that ends with an entry of the leader's term is the beginning of the leader's log.
 		index, term := s.lastEntry()
 		if term == theirs.Term && index >= theirs.LastIndex {
 			return nil
 		}
-		if !retry.Pause(ctx, lookAgain) {
-			return fmt.Errorf("it has %d of %d entries", min(index, theirs.LastIndex-1), theirs.LastIndex)
+		return fmt.Errorf("it has %d of %d entries", min(index, theirs.LastIndex-1), theirs.LastIndex)
+	})
+}
+
+// soon repeats a look at the log until it succeeds, or entries in flight must have arrived.
+func soon(ctx context.Context, look func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, inFlight)
+	defer cancel()
+	for {
+		if err := look(); err == nil || !retry.Pause(ctx, lookAgain) {
+			return err
 		}
 	}
 }

@@ -40,7 +40,12 @@ func (stateless) Restore(r io.ReadCloser) error        { return r.Close() }
 // leading returns the seat of a single voter. Nothing looks after its copy.
 func leading(t *testing.T) (*Seat, *rotting) {
 	t.Helper()
-	g, err := New(Config{MarkPath: filepath.Join(t.TempDir(), "mark"), Log: slog.New(slog.DiscardHandler)})
+	return leadingWith(t, stateless{})
+}
+
+func leadingWith(t *testing.T, state raft.FSM) (*Seat, *rotting) {
+	t.Helper()
+	g, err := New(Config{NodeID: "n1", MarkPath: filepath.Join(t.TempDir(), "mark"), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +57,7 @@ func leading(t *testing.T) (*Seat, *rotting) {
 	if err := raft.BootstrapCluster(cfg, store, store, snapshots, transport, alone); err != nil {
 		t.Fatal(err)
 	}
-	if s.Raft, err = raft.NewRaft(cfg, stateless{}, watched{store, s}, store, snapshots, transport); err != nil {
+	if s.Raft, err = raft.NewRaft(cfg, state, watched{store, s}, store, snapshots, transport); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
