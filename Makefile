@@ -55,12 +55,12 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos availability soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos availability soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-build engine check lint-go test setup setup-and-compile availability sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
+build engine check lint-go test setup setup-and-compile availability sim sim-data test-arm64 test-wazero fuzz mutate: $(PATCHED)
 
 $(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
@@ -138,6 +138,14 @@ check-packages:
 	$(if $(filter ./runtime/js%,$(CHANGED)),scripts/lint-js.sh)
 	$(if $(filter ./cli/scaffold ./examples% ./bench,$(CHANGED)),scripts/lint-templates.sh)
 	$(TESTS_PLAIN) $(if $(filter ./e2e%,$(CHANGED)),-count=1) $(CHANGED)
+
+# `make mutate MUTATE_FLAGS=-help` lists the flags.
+PACKAGES     ?=
+MUTATE_FLAGS ?=
+
+mutate: ## list the guards whose removal no test notices, in the lines changed since BASE, or in PACKAGES
+	@CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TAGS) -modfile=$(CURDIR)/$(PATCHED)' \
+		go run ./scripts/mutate -base '$(BASE)' $(MUTATE_FLAGS) $(PACKAGES)
 
 vuln: ## check the dependencies for known vulnerabilities
 	$(VULN) ./...

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+)
+
+// enterShop makes a repository with a copy of testdata/shop the current directory.
+func enterShop(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/shop")); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(dir)
+	t.Setenv("GOFLAGS", "-trimpath")
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	shell(t, "go mod init shop && git init && git add . && git -c user.name=test -c user.email=test@example.com commit -m shop")
+}
+
+func shell(t *testing.T, line string) {
+	t.Helper()
+	if _, err := output("sh", "-c", line); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSurvivorsAreListed(t *testing.T) {
+	enterShop(t)
+	const want = `shop: 3 of 8
+  not noticed  shop.go:22: fence: term < 2
+  never fires  shop.go:25: refusal: checkName(name)
+  never fires  shop.go:28: refusal: n < len(name)
+  not noticed  shop.go:31: sync: f.Sync()
+  never fires  shop.go:35: deletion: used
+the tests notice 3 of 8 guards
+`
+	var out strings.Builder
+	if err := run([]string{"."}, &out); !errors.Is(err, errSurvivors) || out.String() != want {
+		t.Errorf("got %v after:\n%s", err, &out)
+	}
+}
+
+func TestOnlyChangedLinesCountByDefault(t *testing.T) {
+	enterShop(t)
+	shell(t, `sed 's/term < 2/term < 3/' shop.go >new && mv new shop.go && echo 'package shop; var _ = checkName("")' >new.go`)
+	const want = "new.go:1: refusal: checkName(\"\")\nshop.go:22: fence: term < 3\n"
+	var out strings.Builder
+	if err := run([]string{"-base", "HEAD", "-list"}, &out); err != nil || out.String() != want {
+		t.Errorf("got %v after:\n%s", err, &out)
+	}
+}
+
+func TestBrokenTestNoticesNothing(t *testing.T) {
+	enterShop(t)
+	shell(t, `echo 'func TestBroken(t *testing.T) { t.Fail() }' >>shop_test.go`)
+	var out strings.Builder
+	if err := run([]string{"."}, &out); err == nil || !strings.Contains(err.Error(), "[TestBroken]") || out.Len() > 0 {
+		t.Errorf("got %v after:\n%s", err, &out)
+	}
+}

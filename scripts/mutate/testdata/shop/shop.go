@@ -1,0 +1,42 @@
+// Package shop has guards of each kind. Its tests notice only some.
+package shop
+
+import (
+	"errors"
+	"os"
+)
+
+var errDenied = errors.New("only an admin may do that")
+
+func checkName(name string) error {
+	if name == "" {
+		return errors.New("the name is empty")
+	}
+	return nil
+}
+
+func store(f *os.File, admin bool, term int, name string) error {
+	switch {
+	case !admin:
+		return errDenied
+	case term < 2:
+		return nil
+	}
+	if err := checkName(name); err != nil {
+		return err
+	}
+	if n, err := f.WriteString(name); err != nil || n < len(name) {
+		return errors.Join(err, errors.New("the name is incomplete"))
+	}
+	return f.Sync()
+}
+
+func sweep(file string, used, old bool) error {
+	if used {
+		return nil
+	}
+	if old {
+		return os.Remove(file)
+	}
+	return nil
+}
