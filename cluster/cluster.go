@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
-	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -75,7 +74,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	c.admission = &admission{cfg: cfg, peers: peers, id: id, roster: c.roster}
 	security := newSecurity(cfg, c.admission.foreign.note)
 	c.finder = &finder{cfg: cfg, peers: peers, security: security}
-	c.udp = &udpWatch{cfg: cfg, links: linkwatch.New(cfg.NodeID), roster: c.roster, nodes: map[string]unanswered{}}
+	c.udp = newUDPWatch(cfg, c.roster)
 	c.gossip = &gossip{
 		cfg: cfg, security: security, metrics: metrics,
 		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp,
@@ -117,6 +116,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	ticking := c.gossip.started
 	g.Go(func() error { return c.joiner.run(ctx) })
+	g.Go(func() error { return c.udp.tellSuspects(ctx, c.gossip.list) })
 	g.Go(func() error { return c.founder.run(ctx) })
 	g.Go(func() error { return c.raftWatch.follow(ctx, ticking) })
 	g.Go(func() error { return c.raftWatch.beat(ctx, ticking) })

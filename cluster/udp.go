@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -20,12 +21,16 @@ const (
 	udpPings = 6
 	// maxUDPSilent limits how many such nodes are reported.
 	maxUDPSilent = 16
+	// suspectExchanges is how often a suspect and this node exchange their lists. The first exchange
+	// tells the suspect, and the second may come before it has refuted.
+	suspectExchanges = 3
 )
 
 // unanswered counts the pings over UDP that a node has not answered since it last did.
 type unanswered struct {
-	pings int
-	last  time.Time
+	pings   int
+	last    time.Time
+	overTCP bool // whether the node has answered over TCP meanwhile
 }
 
 // udpWatch finds the nodes that don't answer over UDP.
@@ -33,28 +38,79 @@ type udpWatch struct {
 	cfg    Config
 	roster *roster
 	links  *linkwatch.Watch
+	// suspects has the ids of the nodes that must hear over TCP that they are suspected. If it is
+	// full, gossip declares further ones dead until its next regular exchange.
+	suspects chan string
 
 	mu    sync.Mutex            // guards nodes
 	nodes map[string]unanswered // by node id
 }
 
+func newUDPWatch(cfg Config, roster *roster) *udpWatch {
+	return &udpWatch{
+		cfg: cfg, roster: roster, links: linkwatch.New(cfg.NodeID),
+		suspects: make(chan string, maxUDPSilent), nodes: map[string]unanswered{},
+	}
+}
+
 // heard evaluates a line of memberlist's log.
 func (u *udpWatch) heard(line string) {
-	_, rest, found := strings.Cut(line, "Failed UDP ping: ")
-	if !found { // this comes alone if this host doesn't let the ping out
-		_, rest, found = strings.Cut(line, "Was able to connect to ")
+	if id, ok := idAfter(line, "Failed UDP ping: "); ok {
+		u.count(id, false)
 	}
-	id, _, _ := strings.Cut(rest, " ")
-	if !found || !isID(id) {
-		return
+	if id, ok := idAfter(line, "Was able to connect to "); ok { // it comes alone if no ping gets out
+		u.count(id, true)
 	}
+	if id, ok := idAfter(line, "Suspect "); ok && u.answersOverTCP(id) {
+		select {
+		case u.suspects <- id:
+		default:
+		}
+	}
+}
+
+func idAfter(line, words string) (id string, ok bool) {
+	_, rest, _ := strings.Cut(line, words)
+	id, _, _ = strings.Cut(rest, " ")
+	return id, isID(id)
+}
+
+func (u *udpWatch) count(nodeID string, overTCP bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	n := u.nodes[nodeID]
+	n.overTCP = n.overTCP || overTCP
 	// One probe may log both lines, and an announcement sends many pings at once.
-	if was := u.nodes[id]; time.Since(was.last) >= 2*u.cfg.timing().probeInterval {
-		u.nodes[id] = unanswered{pings: was.pings + 1, last: time.Now()}
-		if was.pings < udpPings {
-			u.links.Suspect(id)
+	if time.Since(n.last) >= 2*u.cfg.timing().probeInterval {
+		n.pings, n.last = n.pings+1, time.Now()
+		if n.pings <= udpPings {
+			u.links.Suspect(nodeID)
+		}
+	}
+	u.nodes[nodeID] = n
+}
+
+func (u *udpWatch) answersOverTCP(nodeID string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.nodes[nodeID].overTCP
+}
+
+// tellSuspects lets nodes without UDP refute a suspicion, until ctx ends. memberlist sends
+// suspicions and refutations over UDP, so one late answer would get such a node declared dead.
+func (u *udpWatch) tellSuspects(ctx context.Context, list *memberlist.Memberlist) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case id := <-u.suspects:
+			m := u.roster.get(id)
+			for n := 0; n < suspectExchanges && m != nil && m.State == stateAlive && ctx.Err() == nil; n++ {
+				if _, err := list.Join([]string{m.GossipAddr}); err != nil {
+					u.cfg.Log.DebugContext(ctx, "could not tell a node that it is suspected", "peer", m.Name, "err", err)
+					break
+				}
+			}
 		}
 	}
 }
