@@ -16,7 +16,8 @@ import (
 
 const (
 	// inFlight is how long entries that the leader has may take to arrive at a follower that keeps up.
-	inFlight = 500 * time.Millisecond
+	// TCP needs about that long for a packet that it loses twice.
+	inFlight = 1500 * time.Millisecond
 	// lookAgain is the delay between two looks at the log. Raft doesn't announce new entries.
 	lookAgain = 10 * time.Millisecond
 	// askAgain is the delay before a node that abstains asks the leader again.
