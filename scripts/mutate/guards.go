@@ -37,9 +37,9 @@ const (
 )
 
 var (
-	accessWords   = anyOf("permission denied|unauthenticated|unauthorized|authorize|denied|deny|forbidden|may|allow|permit|proven")
-	fenceWords    = anyOf("term|epoch|generation|revision|attempt|lease|fence|stale|quorum|majority|barrier|verify leader")
-	checkWords    = anyOf("check|validate|verify|require|confirm|support|admit|authorize|may|allow|fence|barrier")
+	accessWords   = anyOf("unauthenticated|authorize|denied|deny|forbidden|may|allow|permit|proven|only node")
+	fenceWords    = anyOf("term|epoch|generation|revision|attempt|lease|fence|stale|quorum|majority|barrier|verify leader|leads still")
+	checkWords    = anyOf("check|validate|verify|require|confirm|support|admit|authorize|may|allow|fence|barrier|leads still|only node")
 	syncWords     = anyOf("sync|fsync|fdatasync|datasync")
 	deletionWords = anyOf("delete|remove|erase|discard|purge|prune|drop|wipe|unlink")
 
@@ -81,17 +81,16 @@ func (f *finder) branch(decl ast.Decl, conditions []ast.Expr, body []ast.Stmt) {
 		return
 	}
 	last := body[len(body)-1]
-	exit, returns := last.(*ast.ReturnStmt)
-	_, jumps := last.(*ast.BranchStmt)
-	refuses := returns && len(exit.Results) > 0 && f.makesError(exit.Results[len(exit.Results)-1])
+	values, leaves := endOf(last)
+	refuses := len(values) > 0 && f.makesError(values[len(values)-1])
 	words := wordsIn(conditions...)
 	if refuses {
-		words += " " + wordsIn(codeOf(exit.Results[len(exit.Results)-1])...)
+		words += " " + wordsIn(codeOf(values[len(values)-1])...)
 	}
 	switch {
 	case f.deletes(decl, body[0].Pos(), last.End()):
 		f.add(deletion, alwaysTrue, conditions...)
-	case !returns && !jumps:
+	case !leaves && !refuses:
 	case accessWords.MatchString(words):
 		f.add(access, alwaysFalse, conditions...)
 	case fenceWords.MatchString(words):
@@ -101,6 +100,22 @@ func (f *finder) branch(decl ast.Decl, conditions []ast.Expr, body []ast.Stmt) {
 	case refuses:
 		f.add(refusal, alwaysFalse, conditions...)
 	}
+}
+
+// endOf returns what the last statement of a branch returns, or the new error that it assigns. It
+// also reports whether the statement skips the code after the branch.
+func endOf(last ast.Stmt) (values []ast.Expr, leaves bool) {
+	switch s := last.(type) {
+	case *ast.ReturnStmt:
+		return s.Results, true
+	case *ast.BranchStmt:
+		return nil, true
+	case *ast.AssignStmt:
+		if call, ok := s.Rhs[len(s.Rhs)-1].(*ast.CallExpr); ok && slices.Contains([]string{"errorf", "new"}, calleeOf(call)) {
+			return s.Rhs, false
+		}
+	}
+	return nil, false
 }
 
 // call adds a call of a sync or a check that returns only an error.

@@ -29,13 +29,15 @@ func shell(t *testing.T, line string) {
 
 func TestSurvivorsAreListed(t *testing.T) {
 	enterShop(t)
-	const want = `shop: 3 of 8
-  not noticed  shop.go:22: fence: term < 2
-  never fires  shop.go:25: refusal: checkName(name)
-  never fires  shop.go:28: refusal: n < len(name)
-  not noticed  shop.go:31: sync: f.Sync()
-  never fires  shop.go:35: deletion: used
-the tests notice 3 of 8 guards
+	const want = `shop: 3 of 10
+  not noticed  shop.go:23: fence: term < 2
+  never fires  shop.go:26: refusal: checkName(name)
+  never fires  shop.go:29: refusal: n < len(name)
+  not noticed  shop.go:32: sync: f.Sync()
+  never fires  shop.go:36: deletion: used
+  never fires  shop.go:46: refusal: count < 1
+  never fires  shop.go:53: deletion: name != "own"
+the tests notice 3 of 10 guards
 `
 	var out strings.Builder
 	if err := run([]string{"."}, &out); !errors.Is(err, errSurvivors) || out.String() != want {
@@ -46,7 +48,7 @@ the tests notice 3 of 8 guards
 func TestOnlyChangedLinesCountByDefault(t *testing.T) {
 	enterShop(t)
 	shell(t, `sed 's/term < 2/term < 3/' shop.go >new && mv new shop.go && echo 'package shop; var _ = checkName("")' >new.go`)
-	const want = "new.go:1: refusal: checkName(\"\")\nshop.go:22: fence: term < 3\n"
+	const want = "new.go:1: refusal: checkName(\"\")\nshop.go:23: fence: term < 3\n"
 	var out strings.Builder
 	if err := run([]string{"-base", "HEAD", "-list"}, &out); err != nil || out.String() != want {
 		t.Errorf("got %v after:\n%s", err, &out)

@@ -117,7 +117,7 @@ var diffHeader = regexp.MustCompile(`(?m)^\+\+\+ (\S+)|^@@ \S+ \+(\d+)(?:,(\d+))
 
 // changedLines returns the new and changed lines of Go, by file.
 func changedLines(base string) (map[string][]span, error) {
-	diff, err := output("git", "diff", "--unified=0", "--no-color", "--no-ext-diff", "--no-prefix", "--merge-base", base, "--", "*.go")
+	diff, err := output("git", "diff", "-U0", "--no-color", "--no-ext-diff", "--no-prefix", "--merge-base", base, "--", "*.go")
 	if err != nil {
 		return nil, err
 	}

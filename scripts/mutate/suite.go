@@ -102,7 +102,7 @@ func (s *suite) observe(tests string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the tests fail with all guards in place; mend them first: %w %v\n%s", err, failed, out[max(0, len(out)-2000):])
+		return fmt.Errorf("the tests fail even with all guards: %w %v\n%s", err, failed, out[max(0, len(out)-2000):])
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package shop
 import (
 	"errors"
 	"os"
+	"slices"
 )
 
 var errDenied = errors.New("only an admin may do that")
@@ -39,4 +40,15 @@ func sweep(file string, used, old bool) error {
 		return os.Remove(file)
 	}
 	return nil
+}
+
+func order(count int) (err error) {
+	if count < 1 {
+		err = errors.New("the order is empty")
+	}
+	return err
+}
+
+func deleteOwn(files []string) []string {
+	return slices.DeleteFunc(files, func(name string) bool { return name != "own" })
 }
