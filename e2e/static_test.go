@@ -18,8 +18,16 @@ import (
 )
 
 // answerHas returns an error unless the status and the body of a node's response contain a text.
-func answerHas(n *rig.Node, path, want string) error {
-	resp, err := http.Get("http://" + n.IP + ":8080" + path)
+func answerHas(n *rig.Node, path, want string) error { return hostAnswerHas(n, "", path, want) }
+
+// hostAnswerHas is like answerHas, for a route with a host name.
+func hostAnswerHas(n *rig.Node, host, path, want string) error {
+	req, err := http.NewRequest(http.MethodGet, "http://"+n.IP+":8080"+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	req.Host = host
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
 	}

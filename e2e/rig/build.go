@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -142,8 +143,8 @@ func BuildRevision(revision, dir string) (Product, error) {
 	return NewProduct(binary), os.Symlink(cached, binary)
 }
 
-// buildRelease builds with the tags and the patches of the Makefile in source. The binary appears
-// at once, because other test runs may look for it meanwhile.
+// buildRelease builds with the tags, the patches and the engine of the Makefile in source. The
+// binary appears at once, because other test runs may look for it meanwhile.
 func buildRelease(source, binary string) error {
 	makefile, err := os.ReadFile(filepath.Join(source, "Makefile"))
 	if err != nil {
@@ -159,6 +160,13 @@ func buildRelease(source, binary string) error {
 			return fmt.Errorf("patch wazero: %w\n%s", err, out)
 		}
 		flags = append(flags, "-modfile="+string(patched[1]))
+	}
+	if bytes.Contains(makefile, []byte("./scripts/engine")) {
+		cmd := exec.Command("go", slices.Concat([]string{"run"}, flags, []string{"./scripts/engine"})...)
+		cmd.Dir, cmd.Env = source, append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("build its engine for JavaScript: %w\n%s", err, out)
+		}
 	}
 	partial := binary + "." + rand.Text()
 	if err := build(source, partial, "CGO_ENABLED=0", flags...); err != nil {
