@@ -172,6 +172,7 @@ func TestSizesOutlastTheRestartOfTheVoterThatHasCountedThem(t *testing.T) {
 	}
 }
 
+//test:large
 func TestLargeVotersThatStopTogetherLeaveAQuorum(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("needs a quiet machine; run `make large`")

@@ -31,6 +31,8 @@ type board struct {
 
 // Three nodes are upgraded one by one, while a script stores blobs, keys and rows. All commands are
 // those of the released version.
+//
+//test:long
 func TestRollingUpgradeKeepsScriptsBlobsJobsHistoryAndBackups(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, releasedWithScripts)
@@ -148,6 +150,8 @@ func waitPosts(t *testing.T, n *rig.Node, part string) {
 }
 
 // Version 0.3 has published a private Worker, run its undo script, and recorded no ids of its data.
+//
+//test:long
 func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithScripts)

@@ -26,6 +26,8 @@ const released = "64ca27c"
 // The cluster has data of every kind from the released version, and a guest built with its SDK.
 // A new node joins. Then the old nodes are upgraded one by one, keeping their data, and two are
 // downgraded again. All commands are those of the released version.
+//
+//test:long
 func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, released)

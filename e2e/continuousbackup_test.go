@@ -142,6 +142,7 @@ func documentedRestore(t *testing.T, placeholders ...string) (first, others []st
 	return strings.Fields(fill(commands[0][1])), strings.Fields(fill(commands[1][1]))
 }
 
+//test:s3
 func TestBackupBringsAnAppUnderLoadToNewHosts(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
@@ -220,6 +221,7 @@ func TestBackupBringsAnAppUnderLoadToNewHosts(t *testing.T) {
 	stores(t, n, "get a", "get a = 1")
 }
 
+//test:s3
 func TestAppsDontWaitForAFailingStorage(t *testing.T) {
 	t.Parallel()
 	server, c := storetest.Start(t), product.Form(t, 1)

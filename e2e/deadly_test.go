@@ -52,6 +52,8 @@ func TestGuestThatEndsNodesStopsMoving(t *testing.T) {
 const suspected, untilBack = "its guest may be what ended the nodes ", "doesn't move until one of them is back"
 
 // After its second loss, an instance waited for a minute, although three healthy voters were left.
+//
+//test:long
 func TestSuspectedInstanceMovesWhenANodeIsSpareBackOrRemoved(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 5)

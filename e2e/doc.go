@@ -7,7 +7,7 @@
 // All tests have the build tag all. `make test` runs only those in package stories.
 //
 // Most tests run in parallel. Those that assert timing, such as that no election happens, run
-// alone. The Makefile lists these for `make test-slow`, with those that wait for minutes.
+// alone. `make test-slow` runs that group, and those that wait for minutes.
 //
 // Behavior that can be tested without processes is tested in its own package, which is faster.
 package e2e

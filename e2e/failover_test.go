@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
+//test:alone
 func TestLeaderKilledUnderLoadLosesAndDuplicatesNoStart(t *testing.T) {
 	c := product.Form(t, 3)
 	waitVoters(t, c, 3)
@@ -127,6 +128,7 @@ func TestLeaderKilledUnderLoadLosesAndDuplicatesNoStart(t *testing.T) {
 	}
 }
 
+//test:alone
 func TestPausedLeaderIsReplacedAndReturnsAsFollower(t *testing.T) {
 	c := product.Form(t, 3)
 	waitVoters(t, c, 3)

@@ -134,6 +134,7 @@ func TestDevRebuildsAGoProgram(t *testing.T) {
 	}
 }
 
+//test:large
 func TestLargeGoServerKeepsItsConnectionToPostgreSQL(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("needs pgx; run `make large`")

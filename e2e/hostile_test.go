@@ -19,6 +19,8 @@ import (
 const hostileFor = 12 * time.Second
 
 // Not parallel, because it asserts that there is no election.
+//
+//test:alone
 func TestHostileGuestsCauseNoElectionAndNoDeadNode(t *testing.T) {
 	var flags []string
 	if rig.Race {

@@ -11,6 +11,8 @@ import (
 
 // Thirty nodes share this machine, so they run without the race detector. `go run ./bench -only
 // hosts` starts a hundred.
+//
+//test:alone
 func TestThirtyNodesSurviveTheLossOfFour(t *testing.T) {
 	c := product.WithoutRace().Form(t, 30)
 	waitVoters(t, c, 3)

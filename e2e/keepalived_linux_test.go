@@ -17,6 +17,8 @@ import (
 )
 
 // The hosts get a second interface, on a bridge in a namespace that also has the client.
+//
+//test:large
 func TestLargeKeepalivedMovesTheAddressAsTheManualSays(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("make large runs it")

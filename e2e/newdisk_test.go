@@ -72,6 +72,7 @@ func TestFirstHostWithANewDiskIsNotReady(t *testing.T) {
 	}
 }
 
+//test:long
 func TestEmptyClusterIsReadyWhenTheCallsEnd(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 2)

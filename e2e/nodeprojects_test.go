@@ -36,6 +36,7 @@ type pageCall struct {
 	line, header, body string
 }
 
+//test:large
 func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
 	const (
 		asJSON = "Content-Type: application/json"
@@ -111,6 +112,8 @@ func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
 }
 
 // Sentry used to report an error under the name of the previous visitor.
+//
+//test:large
 func TestLargeSentryAndUndiciWorkAsInNode(t *testing.T) {
 	app, reports := nodeProject(t, "sentry", ""), &transcript{}
 	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

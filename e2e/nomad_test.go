@@ -15,6 +15,8 @@ import (
 )
 
 // Not parallel, because its node and `wasmatrix dev` use the same ports on 127.0.0.1.
+//
+//test:alone
 func TestNomadRunsTheJob(t *testing.T) {
 	nomad, err := exec.LookPath("nomad")
 	if err != nil {

@@ -33,6 +33,8 @@ const (
 )
 
 // The scenarios share a cluster. Each starts its own instances and leaves the cluster healthy.
+//
+//test:long
 func TestOnPartitionStop(t *testing.T) {
 	t.Parallel()
 	network, err := rig.NewNetwork(t, 5)

@@ -25,6 +25,8 @@ const (
 )
 
 // Once, the majority had no leader until the partition ended: see minorityThatLeads.
+//
+//test:long
 func TestClusterReunitesAfterALongPartition(t *testing.T) {
 	t.Parallel()
 	network, err := rig.NewNetwork(t, 5)

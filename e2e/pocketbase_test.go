@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
+//test:large
 func TestLargePocketBaseOutlastsItsHost(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("downloads PocketBase and compiles for minutes; run `make large`")

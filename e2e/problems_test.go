@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
+//test:long
 func TestLostQuorumReachesPeopleOnceAndSoDoesItsEnd(t *testing.T) {
 	t.Parallel()
 	for _, hosts := range []int{2, 3} {

@@ -135,6 +135,8 @@ func TestNodeGetsOnlyTheSecretsOfInstancesThatItWasSent(t *testing.T) {
 }
 
 // The released version signs nothing, and its nodes keep no proofs.
+//
+//test:long
 func TestRollingUpgradeAdoptsInstancesWithoutAProof(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithData)

@@ -21,6 +21,8 @@ import (
 // Two clients start and count instances while five nodes restart one after another. Lists once
 // missed instances that were being moved. In another run, a node followed an old leader for half a
 // minute: see raftLeader in package cluster.
+//
+//test:alone
 func TestRollingRestartRejectsNoStartAndKeepsInstancesRunning(t *testing.T) {
 	const running = 10
 	c := product.Form(t, 5)

@@ -13,6 +13,8 @@ import (
 )
 
 // The nodes run without the race detector, which would double the time to compile the module.
+//
+//test:long
 func TestStartWaitsForCompilationBeyondTheTimeout(t *testing.T) {
 	t.Parallel()
 	c := product.WithoutRace().Form(t, 2)

@@ -11,6 +11,8 @@ import (
 )
 
 // Each of the three nodes runs eight busy guests per core, and all nodes share the cores.
+//
+//test:alone
 func TestSpinningGuestsDontDelayOthers(t *testing.T) {
 	c := product.Form(t, 3)
 	waitVoters(t, c, 3)

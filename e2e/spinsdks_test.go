@@ -15,6 +15,8 @@ import (
 
 // Each app stores the path of a request as a key and as a row. All use the label default, and each
 // must see only its own data, through every node.
+//
+//test:large
 func TestLargeAppsOfSpinsSDKs(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("building takes minutes; run `make large`")

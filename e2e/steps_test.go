@@ -63,6 +63,7 @@ func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.R
 	return r
 }
 
+//test:long
 func TestStepOutlastsItsLeaderButNotItsHost(t *testing.T) {
 	t.Parallel()
 	c := formLabeled(t)

@@ -47,6 +47,7 @@ func TestJavaScriptTemplateNeedsOnlyOurBinary(t *testing.T) {
 	checkNotes(t, app.deploy())
 }
 
+//test:large
 func TestLargeRustTemplateWorks(t *testing.T) {
 	app := initLargeApp(t, "rust")
 	if shared := os.Getenv("CARGO_TARGET_DIR"); shared != "" {
@@ -58,6 +59,7 @@ func TestLargeRustTemplateWorks(t *testing.T) {
 	app.deployAfterEdit("src/lib.rs")
 }
 
+//test:large
 func TestLargePythonTemplateWorks(t *testing.T) {
 	app := initLargeApp(t, "python")
 	app.dev(func(url string) { checkNotes(t, url) })

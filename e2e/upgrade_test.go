@@ -45,6 +45,8 @@ type shop struct {
 
 // Three nodes are upgraded one by one, while clients write keys and rows. Commands are those of the
 // released version, unless it lacks them.
+//
+//test:long
 func TestRollingUpgradeKeepsAllData(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, releasedWithData)

@@ -36,6 +36,8 @@ type studio struct {
 
 // Four nodes are upgraded one by one, while clients write to volumes and an object. All commands
 // are those of the released version.
+//
+//test:long
 func TestRollingUpgradeKeepsVolumesObjectsAndLogs(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithVolumes)

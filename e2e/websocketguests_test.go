@@ -87,6 +87,7 @@ func TestWebSocketsOfRustAndComponents(t *testing.T) {
 	dialSocket(t, "ws://"+n.IP+":8080/rust", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"http://" + n.IP + ":8080"}}})
 }
 
+//test:long
 func TestRollingUpgradeExplainsWhyWebSocketsFail(t *testing.T) {
 	t.Parallel()
 	oldProduct, _ := buildReleased(t, released)

@@ -19,6 +19,8 @@ import (
 
 // Apps with the same engine share its code, whatever the size of their memory, but never
 // what they have in memory.
+//
+//test:large
 func TestLargeAppsWithSharedCodeKeepTheirData(t *testing.T) {
 	e := newEngine(t)
 	paths := []string{"/", "/?grow", "/?trap", "/?grow,trap", "/"}
@@ -60,6 +62,8 @@ func TestLargeAppsWithSharedCodeKeepTheirData(t *testing.T) {
 }
 
 // An app with more data starts with a larger memory, which once made the engine compile again.
+//
+//test:large
 func TestLargeJavaScriptAppsOfAnySizeShareCode(t *testing.T) {
 	onlyLarge(t)
 	e := newEngineIn(t, t.TempDir())
@@ -104,6 +108,8 @@ func rewrittenIn(t *testing.T, e *Engine) int {
 
 // Apps that were built with another version of the engine run beside each other, and those with the
 // same one need nothing new.
+//
+//test:large
 func TestLargePythonAppsShareCodeOfTheSameVersion(t *testing.T) {
 	onlyLarge(t)
 	e := newEngineIn(t, t.TempDir())

@@ -33,6 +33,7 @@ func TestCodeIsChargedUntilAShortageDropsIt(t *testing.T) {
 	}
 }
 
+//test:native
 func TestCompilerInTheBackgroundGivesUpItsMemory(t *testing.T) {
 	e, budget := engineWithBudget(t)
 	done := make(chan error, 1)

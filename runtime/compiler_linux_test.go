@@ -49,6 +49,8 @@ func compilerIn(dir string) int {
 
 // A node that was killed twice while it compiled a module doesn't compile it again. The compiler
 // ends with its node.
+//
+//test:native
 func TestNodeDoesNotDieOfTheSameModuleForever(t *testing.T) {
 	dir := t.TempDir()
 	for range maxCrashes {
@@ -72,6 +74,8 @@ func TestNodeDoesNotDieOfTheSameModuleForever(t *testing.T) {
 
 // A compiler used to finish its work if its node was killed, and wrote to a data directory that was
 // being deleted. The test keeps its input open, so that it can't notice anything itself.
+//
+//test:native
 func TestCompilerIsKilledWithItsNode(t *testing.T) {
 	dir := t.TempDir()
 	node := exec.Command(os.Args[0])
@@ -91,6 +95,8 @@ func TestCompilerIsKilledWithItsNode(t *testing.T) {
 
 // Raft and gossip continue while a large module is compiled, and a node that stops doesn't wait for
 // it.
+//
+//test:native
 func TestCompilerHasLowPriorityAndEndsWithTheEngine(t *testing.T) {
 	dir := t.TempDir()
 	e := openEngine(t, dir)
@@ -133,6 +139,8 @@ func TestCompilerHasLowPriorityAndEndsWithTheEngine(t *testing.T) {
 }
 
 // The compiler of a node with Nice=15 tried to raise its priority to 10, and failed.
+//
+//test:native
 func TestNodeMayHaveALowerPriorityThanItsCompiler(t *testing.T) {
 	module := tiny(section(3, 1, 0), exportStart, section(10, append([]byte{1}, function()...)...))
 	words := []string{
@@ -169,6 +177,8 @@ func greedyModule() []byte {
 
 // A module that needs too much memory fails without harm to this process. After the second time, it
 // isn't compiled again until the program changes.
+//
+//test:native
 func TestMemoryOfCompilerIsLimited(t *testing.T) {
 	dir := t.TempDir()
 	for _, want := range []string{"of memory: split", "of memory: split", "has failed 2 times on this node"} {
@@ -193,6 +203,8 @@ func TestMemoryOfCompilerIsLimited(t *testing.T) {
 }
 
 // A host that ran out of memory twice refused the module for good.
+//
+//test:native
 func TestKilledCompilerDoesNotBanItsModule(t *testing.T) {
 	dir := t.TempDir()
 	e := openEngine(t, dir)

@@ -11,6 +11,8 @@ import (
 )
 
 // A deploy with many modules made the starts of all other apps wait for its last compiler.
+//
+//test:native
 func TestAppsTakeTurnsAtTheCompilers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &Engine{life: t.Context(), children: share.NewPool(share.Limits{Size: maxChildren})}

@@ -1,5 +1,7 @@
 //go:build all
 
+//test:norace
+
 package runtime
 
 import (
@@ -16,6 +18,8 @@ import (
 )
 
 // The commands in docs/building.md build the examples as components in each language.
+//
+//test:large
 func TestLargeComponentsAnswerRequests(t *testing.T) {
 	onlyLarge(t)
 	page, err := os.ReadFile("../docs/building.md")
@@ -45,6 +49,8 @@ func TestLargeComponentsAnswerRequests(t *testing.T) {
 }
 
 // After an edit, only the data of a component in JavaScript or Python is new.
+//
+//test:large
 func TestLargeEditedComponentsShareTheirCode(t *testing.T) {
 	onlyLarge(t)
 	page, err := os.ReadFile("../docs/building.md")

@@ -1,5 +1,7 @@
 //go:build !portable
 
+//test:norace
+
 package runtime
 
 import (
@@ -57,6 +59,7 @@ func newGuest(t *testing.T, e *Engine, m *Module, s Spec) *Instance {
 	return i
 }
 
+//test:sandbox
 func TestSandboxTrapsAlikeWithGuardPagesAndBoundsChecks(t *testing.T) {
 	const last = 1<<32 - 1
 	copying := func(length uint32) []byte {
@@ -90,6 +93,7 @@ func TestSandboxTrapsAlikeWithGuardPagesAndBoundsChecks(t *testing.T) {
 	}
 }
 
+//test:sandbox
 func TestSandboxHidesThePagesOfAnEarlierRequest(t *testing.T) {
 	// With its first byte set, the guest reads the second page. Without, it adds that page and writes
 	// it.
@@ -118,6 +122,7 @@ func TestSandboxHidesThePagesOfAnEarlierRequest(t *testing.T) {
 	}
 }
 
+//test:sandbox
 func TestSandboxRefusesGuardedCodeWithAnotherMemory(t *testing.T) {
 	module := startingWith(1)
 	e, _ := withRoomFor(t, 0, module)
@@ -164,6 +169,8 @@ func TestSettingTurnsGuardPagesOff(t *testing.T) {
 }
 
 // Signals of the profiler and of the garbage collector arrive meanwhile.
+//
+//test:sandbox
 func TestSandboxLeavesFaultsOfTheHostToGo(t *testing.T) {
 	e, m := withRoomFor(t, 2, startingWith(1, unusedLoad(pageBytes, 0)))
 	if err := pprof.StartCPUProfile(io.Discard); err == nil { // the tests may be profiled already

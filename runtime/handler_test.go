@@ -1,5 +1,7 @@
 //go:build all
 
+//test:warmup
+
 package runtime
 
 import (

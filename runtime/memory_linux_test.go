@@ -1,5 +1,7 @@
 //go:build all && !portable
 
+//test:norace
+
 package runtime
 
 import (
@@ -10,6 +12,7 @@ import (
 	"unsafe"
 )
 
+//test:native
 func TestOnlyGrownMemoryUsesHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("this kernel has no huge pages")

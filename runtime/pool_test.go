@@ -89,6 +89,7 @@ func TestRequestsLeaveNoTraces(t *testing.T) {
 	wg.Wait()
 }
 
+//test:native
 func TestWaitingRequestsHoldNoGuests(t *testing.T) {
 	e := newEngine(t)
 	spec := Spec{MemoryLimit: 16 * mib, Scratch: mib}
@@ -163,6 +164,7 @@ func TestUnsafeModulesAreNotRestored(t *testing.T) {
 	}
 }
 
+//test:native
 func TestIdleGuestsGiveTheirMemoryBack(t *testing.T) {
 	e := newEngine(t)
 	spec := Spec{MemoryLimit: 16 * mib, Scratch: mib}

@@ -23,6 +23,7 @@ func loading(module []byte) (hash string, load func(context.Context) ([]byte, er
 	return hashOf(module), func(context.Context) ([]byte, error) { return module, nil }
 }
 
+//test:native
 func TestPreparedModuleNeedsNoCompiler(t *testing.T) {
 	e := openEngine(t, t.TempDir())
 	hash, load := loading(tiny(oneFunction, exportStart, emptyCode))
@@ -40,6 +41,7 @@ func TestPreparedModuleNeedsNoCompiler(t *testing.T) {
 	}
 }
 
+//test:native
 func TestPreparationMakesWayForStarts(t *testing.T) {
 	dir := t.TempDir()
 	e := openEngine(t, dir)
@@ -67,6 +69,7 @@ func TestPreparationMakesWayForStarts(t *testing.T) {
 	}
 }
 
+//test:native
 func TestCompilerPausesWhileTheNodeIsBusy(t *testing.T) {
 	compiler := exec.Command("sleep", "600")
 	if err := compiler.Start(); err != nil {
@@ -98,6 +101,8 @@ func TestCompilerPausesWhileTheNodeIsBusy(t *testing.T) {
 }
 
 // The slow module takes minutes, so the estimate grows and stays below 100.
+//
+//test:native
 func TestProgressOfACompilationIsEstimated(t *testing.T) {
 	dir := t.TempDir()
 	e := openEngine(t, dir)
@@ -116,6 +121,7 @@ func TestProgressOfACompilationIsEstimated(t *testing.T) {
 	}
 }
 
+//test:native
 func TestInvalidModuleCannotBePrepared(t *testing.T) {
 	e := openEngine(t, t.TempDir())
 	hash, load := loading([]byte("no module"))

@@ -1,5 +1,7 @@
 //go:build all
 
+//test:warmup
+
 package runtime
 
 import (
@@ -25,6 +27,8 @@ import (
 // Programs that use packages of others, as on any other platform.
 
 // Hono is a web framework for JavaScript.
+//
+//test:native
 func TestHonoCallsOtherServers(t *testing.T) {
 	e := newEngine(t)
 	m := compile(t, e, guest.JavaScript(t, "testdata/programs/web.js"))
@@ -42,6 +46,8 @@ func TestHonoCallsOtherServers(t *testing.T) {
 }
 
 // This handler uses the interfaces of WASI without a library.
+//
+//test:large
 func TestLargeQuickJSProgramCallsOtherServers(t *testing.T) {
 	onlyLarge(t)
 	e := newEngine(t)
@@ -61,6 +67,7 @@ func TestGoProgramsCallOtherServers(t *testing.T) {
 	})
 }
 
+//test:large
 func TestLargeRustProgramCallsGRPCServers(t *testing.T) {
 	onlyLarge(t)
 	target := t.TempDir()

@@ -1,5 +1,7 @@
 //go:build all
 
+//test:norace
+
 package runtime
 
 import (
@@ -33,6 +35,7 @@ func onlyLarge(t *testing.T) {
 	}
 }
 
+//test:large
 func TestLargeCPythonWorksWithFiles(t *testing.T) {
 	onlyLarge(t)
 	const script = `
@@ -56,6 +59,7 @@ sys.exit(5)
 	}
 }
 
+//test:large
 func TestLargeSQLiteWorksWithFiles(t *testing.T) {
 	onlyLarge(t)
 	const script = `
@@ -76,6 +80,8 @@ pragma integrity_check;
 }
 
 // usvg is a Rust program of 4 MB.
+//
+//test:large
 func TestLargeRustProgramWorksWithFiles(t *testing.T) {
 	onlyLarge(t)
 	const drawing = `<svg xmlns="http://www.w3.org/2000/svg" width="20" height="20"><rect width="10" height="10" fill="red"/></svg>`

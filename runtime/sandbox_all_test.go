@@ -1,5 +1,7 @@
 //go:build all
 
+//test:norace
+
 package runtime
 
 import (
@@ -9,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
+//test:sandbox
 func TestSandboxHoldsAddressesWithAnUpperHalf(t *testing.T) {
 	e, dir := newEngine(t), guest.Texts(t, filepath.Join("testdata", "components"))
 	for name, want := range map[string]Exit{

@@ -1,3 +1,5 @@
+//test:norace
+
 package runtime
 
 import (
@@ -37,6 +39,8 @@ func mustSucceed(t *testing.T, module []byte, s Spec) {
 }
 
 // After the call, the load went to 2 GiB before the memory.
+//
+//test:sandbox
 func TestSandboxHoldsConstantAddressesFrom2GiB(t *testing.T) {
 	store := []byte{0x22, 0, 0x41, 42, 0x36, 2, 0} // local.tee 0; i32.store 42
 	load := []byte{0x10, 1, 0x20, 0, 0x28, 2, 0}   // call 1; i32.load (local.get 0)
@@ -44,6 +48,8 @@ func TestSandboxHoldsConstantAddressesFrom2GiB(t *testing.T) {
 }
 
 // With that page, memory.size was 0, and each access trapped.
+//
+//test:sandbox
 func TestSandboxLacksTheLastPageOf4GiB(t *testing.T) {
 	grow, size, s := []byte{0x41, 1, 0x40, 0}, []byte{0x3f, 0}, Spec{MemoryLimit: 4 << 30}
 	mustSucceed(t, startingWith(65534, grow, trapUnless(65534), grow, trapUnless(1<<32-1), size, trapUnless(65535)), s)
@@ -78,6 +84,8 @@ func TestGuestWithTheLargestMemoryIsNotToldToRaiseIt(t *testing.T) {
 // wazero's validator reads the last byte of this select as a part of its type, and its compiler as
 // an instruction. Such modules ran without the rewriting, so they could execute code that nothing
 // had checked.
+//
+//test:sandbox
 func TestSandboxRefusesWhatTheRewritingCannotRead(t *testing.T) {
 	operands := []byte{0xd0, 0x70, 0xd0, 0x70, 0x41, 0}
 	_, err := compileBytes(newEngine(t), startingWith(1, operands, []byte{0x1c, 1, 0x63, 0, 0x1a}))
@@ -87,12 +95,16 @@ func TestSandboxRefusesWhatTheRewritingCannotRead(t *testing.T) {
 }
 
 // These made a module run without the rewriting, too. wazero reads them correctly.
+//
+//test:sandbox
 func TestSandboxMetersBlocksWithLongTypes(t *testing.T) {
 	overlong, nullable := []byte{0x03, 0xc0, 0x7f, 0x0b}, []byte{0x02, 0x63, 0x70, 0xd0, 0x70, 0x0b, 0x1a}
 	mustSucceed(t, startingWith(1, overlong, nullable), Spec{Fuel: 1000})
 }
 
 // Each ref.func took memory of the host until the guest ended.
+//
+//test:sandbox
 func TestSandboxNeedsNoMemoryForReferencesToFunctions(t *testing.T) {
 	const times = 10_000_000
 	module := startingWith(1, constant(times), []byte{0x21, 0, 0x03, 0x40},

@@ -1,5 +1,7 @@
 //go:build all && !portable
 
+//test:norace
+
 package runtime
 
 import (

@@ -1,5 +1,7 @@
 //go:build !portable
 
+//test:norace
+
 package runtime
 
 import (
@@ -8,6 +10,8 @@ import (
 )
 
 // The kernel has two ways to find written pages, and older ones have only the second.
+//
+//test:native
 func TestWrittenPagesAreFound(t *testing.T) {
 	const pages = 1000
 	memory, err := reserve(pages * uint64(osPage))

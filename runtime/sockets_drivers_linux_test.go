@@ -17,6 +17,8 @@ import (
 )
 
 // The usual drivers work with real servers.
+//
+//test:large
 func TestLargeDriversOfDatabases(t *testing.T) {
 	onlyLarge(t)
 	e, postgres, redis, echo := newEngine(t), startPostgreSQL(t), startRedis(t), serveTCP(t, true)

@@ -1,5 +1,7 @@
 //go:build all && !portable
 
+//test:norace
+
 package runtime
 
 import (
@@ -123,7 +125,9 @@ other(the provider checks the server's certificate; start it with --set ca=@FILE
 	})
 }
 
+//
 //nolint:dupword // this is output
+//test:large
 func TestLargeGuestsUseMySQL(t *testing.T) {
 	onlyLarge(t)
 	mysql := serverOf(t, sqlserver.MariaDB(t))
@@ -156,7 +160,9 @@ query-failed(Error 1146 (42S02): Table 'shop.nothing2' doesn't exist)`,
 	})
 }
 
+//
 //nolint:dupword // this is output
+//test:large
 func TestLargeLibrariesUseTheGoDriver(t *testing.T) {
 	onlyLarge(t)
 	const want = `goose 2 0 2
@@ -176,6 +182,8 @@ gorm map[id:1 read:1 shelf_id:1 title:A] record not found
 
 // goose runs each migration in a transaction, which the driver gave up after the first DDL
 // statement.
+//
+//test:large
 func TestLargeGooseMigratesMySQL(t *testing.T) {
 	onlyLarge(t)
 	const want = "up 2 2 <nil>\ndown 1 0 <nil>\nup 2 2 partial migration error (type:sql,version:3): " +
@@ -189,7 +197,9 @@ func TestLargeGooseMigratesMySQL(t *testing.T) {
 	}
 }
 
+//
 //nolint:dupword // this is output
+//test:large
 func TestLargeSDKsOfSpinUseDatabases(t *testing.T) {
 	onlyLarge(t)
 	e, services := newEngine(t), withSQL(sqltest.Open(t))
@@ -228,6 +238,8 @@ func TestLargeSDKsOfSpinUseDatabases(t *testing.T) {
 }
 
 // The commands in docs/sql-guests.md build the example.
+//
+//test:large
 func TestLargeGuestbooksAsComponents(t *testing.T) {
 	onlyLarge(t)
 	root, e, page := t.TempDir(), newEngine(t), readFile(t, "../docs/sql-guests.md")

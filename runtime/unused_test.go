@@ -37,6 +37,7 @@ func TestOnlyIdleCodeIsDropped(t *testing.T) {
 	}
 }
 
+//test:native
 func TestRestartedEngineKnowsTheFilesOfAPreparedModule(t *testing.T) {
 	dir, module := t.TempDir(), tiny(oneFunction, exportStart, emptyCode)
 	err := openEngine(t, dir).Prepare(t.Context(), hashOf(module), func(context.Context) ([]byte, error) { return module, nil })

@@ -1,5 +1,7 @@
 //go:build all
 
+//test:norace
+
 package runtime
 
 import (
@@ -93,6 +95,8 @@ func TestGuestSleepsUntilAnAbsoluteTime(t *testing.T) {
 }
 
 // CPython's time.sleep waits for an absolute time of the monotonic clock.
+//
+//test:large
 func TestCPythonSleeps(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("run it with make large")

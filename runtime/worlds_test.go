@@ -1,5 +1,7 @@
 //go:build all
 
+//test:norace
+
 package runtime
 
 import (

@@ -24,6 +24,7 @@ var harmlessVariables = map[string]string{
 	"they choose programs that wrangler calls": `C3_COMMAND|OPEN_NEXT_DEPLOY`,
 }
 
+//test:large
 func TestLargeEachKeyAndVariableOfWranglerIsAccountedFor(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it downloads wrangler; set WASMATRIX_TEST_LARGE=1")

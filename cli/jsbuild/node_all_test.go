@@ -39,6 +39,8 @@ var (
 )
 
 // Each test is a process without a grant for the network, so it reaches only its own servers.
+//
+//test:large
 func TestLargeTestsOfNode(t *testing.T) {
 	checkout := os.Getenv("NODE_CHECKOUT")
 	if checkout == "" {

@@ -35,7 +35,7 @@ func (h smallHosts) gauge() fact.Gauge {
 
 func (h smallHosts) nodes(names ...string) (all []Candidate) {
 	for _, name := range names {
-		c := Candidate{NodeID: name, Name: name, MaxMemory: 780 * mib, Capabilities: []string{feature.Processes.Name, feature.MeasuredMemory.Name}}
+		c := Candidate{NodeID: name, Name: name, MaxMemory: 780 * mib, Capabilities: feature.Names()}
 		if sum := h.Memory(name); sum != nil {
 			c.Memory = sum.Planned(h.gauge())
 		}

@@ -1,3 +1,5 @@
+//test:alone
+
 // Package availability checks that apps answer while a fault lasts. The storms in package chaos
 // check the data after a repair instead.
 //

@@ -25,6 +25,9 @@ import (
 
 // Two faults overlap while S3 is slow or away, and the disks have no room for a cache. Every third
 // round also begins a move back to the disks, and the next round calls it off.
+//
+//test:storm
+//test:large
 func TestStormOfContentsInS3(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -56,6 +59,9 @@ func TestStormOfContentsInS3(t *testing.T) {
 }
 
 // The album's disks have no room for a cache either.
+//
+//test:storm
+//test:large
 func TestStormOfMomentsInS3(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")

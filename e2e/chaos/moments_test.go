@@ -46,6 +46,8 @@ type albumPut struct {
 // In each round, the app stores, overwrites and deletes while a node is killed. Then it is cloned
 // and restored to random moments of that time, in all the ways that there are. One restore loses
 // its command and its leader.
+//
+//test:storm
 func TestStormOfMoments(t *testing.T) {
 	t.Parallel()
 	startAlbum(t).play()

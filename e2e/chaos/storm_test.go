@@ -43,6 +43,8 @@ func TestShortStorm(t *testing.T) {
 }
 
 // TestLongStorm is run by `make chaos`.
+//
+//test:storm
 func TestLongStorm(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -56,6 +58,8 @@ func TestLongStorm(t *testing.T) {
 }
 
 // Nodes are killed and cut off one at a time, so nearly no HTTP request may fail.
+//
+//test:storm
 func TestStormOfSingleFaults(t *testing.T) {
 	t.Parallel()
 	storm(t, Storm{
@@ -67,6 +71,8 @@ func TestStormOfSingleFaults(t *testing.T) {
 }
 
 // The command and the leader are killed at random moments of an update of 20 instances.
+//
+//test:storm
 func TestStormOfInterruptedUpdates(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -80,6 +86,8 @@ func TestStormOfInterruptedUpdates(t *testing.T) {
 
 // Voters are killed, frozen, cut off and power-cycled under a heavy load on a database.
 // One node is no voter.
+//
+//test:storm
 func TestStormOfTransfers(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -94,6 +102,8 @@ func TestStormOfTransfers(t *testing.T) {
 }
 
 // Processes borrow the writer's turn of the bank from each other and from the leader.
+//
+//test:storm
 func TestStormOfLoans(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -108,6 +118,8 @@ func TestStormOfLoans(t *testing.T) {
 }
 
 // Three rented hosts get narrow and broken links, while nodes are killed and disks hang.
+//
+//test:storm
 func TestStormOnRentedHosts(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -125,6 +137,8 @@ func TestStormOnRentedHosts(t *testing.T) {
 
 // On three hosts, two faults overlap in each round, and most rounds destroy data of a voter.
 // -chaos.faults selects among both kinds.
+//
+//test:storm
 func TestStormOfOverlappingFaults(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
@@ -162,6 +176,9 @@ func TestShortStormOfOverlappingFaults(t *testing.T) {
 }
 
 // Some faults end before the cluster replaces the voter, and others afterwards.
+//
+//test:storm
+//test:large
 func TestStormOnUnevenHosts(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")

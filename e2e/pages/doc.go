@@ -1,3 +1,5 @@
+//test:long
+
 // Package pages runs the commands in the documentation and compares their output.
 //
 // The console blocks of a page form a session. A prompt may name the host for the following

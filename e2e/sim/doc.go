@@ -1,3 +1,5 @@
+//test:norace
+
 // Package sim simulates whole clusters in one process, and injects faults.
 //
 // Each seed produces a schedule: a number of nodes, clients that start and stop instances and drain

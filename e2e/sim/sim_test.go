@@ -215,6 +215,8 @@ func TestStepsComeFirstAndOnce(t *testing.T) {
 }
 
 // `make sim` runs this test.
+//
+//test:schedules
 func TestManySchedules(t *testing.T) {
 	if *runs == 0 && *seed == 0 {
 		t.Skip("needs -sim.runs or -sim.seed")

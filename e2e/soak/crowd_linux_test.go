@@ -16,6 +16,8 @@ import (
 )
 
 // This test shows the smallest host of docs/install.md.
+//
+//test:large
 func TestLargeSixteenAppsFitOnRentedHosts(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" || os.Geteuid() != 0 {
 		t.Skip("downloads PocketBase and compiles for minutes; run `make large` as root")

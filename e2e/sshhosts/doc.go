@@ -1,3 +1,5 @@
+//test:large
+
 // Package sshhosts tests `cluster up`, `cluster upgrade` and `dns set` as a user meets them.
 //
 // Each server has namespaces of its own, an overlay of this machine's files in memory, and

@@ -43,6 +43,8 @@ var driverSuites = [][]driverSuite{{
 
 // The tests that use internals, or a part of the API that we lack, don't compile and are left out.
 // -v shows what they need. testdata/drivers/failures.txt has those that may fail.
+//
+//test:large
 func TestLargeTestsOfTheRealDriversPass(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it downloads four drivers for SQLite; run `make large`")

@@ -57,6 +57,7 @@ var (
 	}
 )
 
+//test:large
 func TestLargeFrameworksAnswerAsInWorkerdAndNode(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it installs 1,200 packages; run `make large`")

@@ -126,6 +126,7 @@ var realTools = map[string]realTool{
 	},
 }
 
+//test:large
 func TestLargeWeFinishWhatTheRealToolsHaveBegun(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it installs four tools; set WASMATRIX_TEST_LARGE=1")

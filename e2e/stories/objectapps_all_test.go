@@ -29,6 +29,7 @@ func checkout(t *testing.T, path string) string {
 	return filepath.Join(os.Getenv("OBJECT_CHECKOUTS"), path)
 }
 
+//test:large
 func TestLargeWorkerdGivesTheRecordedAnswers(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it installs workerd; run `make large`")
@@ -42,6 +43,7 @@ func TestLargeWorkerdGivesTheRecordedAnswers(t *testing.T) {
 	isAsInWorkerd(t, answer(http.Get("http://"+address)))
 }
 
+//test:large
 func TestLargeObjectTestsOfWorkerd(t *testing.T) {
 	dir := checkout(t, "workerd/src/workerd/api/tests")
 	p := newProject(t)
@@ -69,6 +71,7 @@ func TestLargeObjectTestsOfWorkerd(t *testing.T) {
 	}
 }
 
+//test:large
 func TestLargeObjectTestsOfDrizzle(t *testing.T) {
 	dir := checkout(t, "drizzle-orm/integration-tests/tests/sqlite/durable-objects")
 	p := newProject(t)
@@ -83,6 +86,7 @@ func TestLargeObjectTestsOfDrizzle(t *testing.T) {
 	}
 }
 
+//test:large
 func TestLargeObjectTestsOfYPartyserver(t *testing.T) {
 	dir := checkout(t, "partykit/packages/y-partyserver/src")
 	t.Parallel()
@@ -108,6 +112,7 @@ func objectHostOf(t *testing.T, deploy func(project)) (host *rig.Node, others []
 	return objectHost(t, c.Nodes())
 }
 
+//test:large
 func TestLargeChatDemoOutlastsItsHost(t *testing.T) {
 	dir := checkout(t, "workers-chat-demo")
 	host, others := objectHostOf(t, func(p project) { p.types("wasmatrix deploy "+dir, 0, "") })
@@ -131,6 +136,7 @@ func TestLargeChatDemoOutlastsItsHost(t *testing.T) {
 	join(others[0]).Shows("before the loss", "after the loss")
 }
 
+//test:large
 func TestLargeTldrawOutlastsItsHost(t *testing.T) {
 	dir := checkout(t, "tldraw-sync-cloudflare")
 	host, others := objectHostOf(t, func(p project) {

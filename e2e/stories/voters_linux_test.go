@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
+//test:large
 func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("waits for minutes; run `make large`")

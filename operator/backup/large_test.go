@@ -43,6 +43,8 @@ func (v millionNames) All(each func(kv.Key) error) (err error) {
 }
 
 // The storage has an empty object for each content from the start, and nothing reads these.
+//
+//test:large
 func TestLargeNumberOfBlobsTakesLittleMemory(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("run `make large`")

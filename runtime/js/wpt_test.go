@@ -33,6 +33,8 @@ const wptGoal = 0.95
 
 // TestLargeWebPlatformTests runs the tests of the WinterTC minimum common API in guests and in
 // workerd. It counts the subtests that pass in workerd, and compares our failures with a list.
+//
+//test:large
 func TestLargeWebPlatformTests(t *testing.T) {
 	checkout := os.Getenv("WPT_CHECKOUT")
 	if checkout == "" || os.Getenv("WASMATRIX_TEST_LARGE") == "" {

@@ -1,3 +1,5 @@
+//test:norace
+
 // Package meter rewrites modules so that they account for what they compute and can be stopped at
 // any time.
 //

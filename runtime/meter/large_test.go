@@ -26,6 +26,8 @@ func large(t *testing.T, path ...string) string {
 }
 
 // CPython behaves the same with metering. This takes 7 s, and a minute with the race detector.
+//
+//test:large
 func TestMeteredCPythonBehavesTheSame(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("run it with make large")

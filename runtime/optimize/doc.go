@@ -1,3 +1,5 @@
+//test:norace
+
 // Package optimize rewrites the code of a function so that wazero compiles it to faster machine
 // code.
 //

@@ -23,6 +23,8 @@ import (
 
 // Go's own tests pass as optimized modules. Those of its runtime resume goroutines, move stacks and
 // recover from panics in all ways that Go has.
+//
+//test:large
 func TestLargeTestsOfGoPass(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("run it with make large")

@@ -1,3 +1,5 @@
+//test:norace
+
 // Package patch holds our changes to wazero's compiler, and tells whether a binary has them.
 //
 // `make` applies the files in wazero/ to a copy of wazero's module, and builds with that copy.

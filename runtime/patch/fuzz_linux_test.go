@@ -30,6 +30,8 @@ var (
 // FuzzSandbox compares the compiler of this build with wazero's interpreter, with bounds checks and
 // with guard pages. The programs access memories and tables at their edges. If one leaves its
 // memory or its guard pages, the process ends with SIGSEGV.
+//
+//test:sandbox
 func FuzzSandbox(f *testing.F) {
 	for n := range *seeds {
 		f.Add([]byte(strconv.Itoa(*first + n)))

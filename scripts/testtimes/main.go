@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -110,6 +111,7 @@ func (r report) passed(events []event) {
 	if !strings.Contains(summary, "(cached)") {
 		r.record(events)
 	}
+	r.recordSkips(events)
 }
 
 // failed prints the output of a package, without the messages of tests that have passed. The
@@ -145,6 +147,23 @@ func (r report) failed(events []event) {
 		}
 	}
 	r.record(events)
+	r.recordSkips(events)
+}
+
+// messageStart matches the place in the source that precedes a test's message.
+var messageStart = regexp.MustCompile(`^ +\S+\.go:\d+: `)
+
+// recordSkips lists the skipped tests and subtests, with the first line of their last message.
+func (r report) recordSkips(events []event) {
+	reasons := map[string]string{}
+	for _, e := range events {
+		if place := messageStart.FindString(e.Output); place != "" {
+			reasons[e.Test] = strings.TrimSpace(e.Output[len(place):])
+		}
+		if e.Action == "skip" {
+			fmt.Fprintf(r.times, "skip %s %s: %s\n", e.Package, e.Test, cmp.Or(reasons[e.Test], "no reason"))
+		}
+	}
 }
 
 // record lists the top-level tests. Go's time for a test excludes its parallel subtests, so a test

@@ -42,7 +42,7 @@ FAIL bad
 	if out.String() != want {
 		t.Errorf("the output is:\n%s", &out)
 	}
-	if times.String() != "    2.0 s  good TestA\n    1.0 s  bad TestFine\n" {
+	if times.String() != "    2.0 s  good TestA\n    1.0 s  bad TestFine\nskip bad TestHangs: no reason\n" {
 		t.Errorf("the times are:\n%s", &times)
 	}
 }
@@ -60,5 +60,21 @@ func TestErrorsFollowTheVerdictAgain(t *testing.T) {
 	}
 	if !strings.HasSuffix(out.String(), "a long log\n--- FAIL: TestA\n    got 1,\n    want 2\n") {
 		t.Errorf("the output is:\n%s", &out)
+	}
+}
+
+func TestCachedSkipsAreListedWithTheirReasons(t *testing.T) {
+	const events = `{"Action":"output","Package":"p","Test":"TestA/b","Output":"    a_test.go:1: starting\n"}
+{"Action":"output","Package":"p","Test":"TestA/b","Output":"    a_test.go:2: needs root\n"}
+{"Action":"output","Package":"p","Test":"TestA/b","Output":"--- SKIP: TestA/b\n"}
+{"Action":"skip","Package":"p","Test":"TestA/b"}
+{"Action":"output","Package":"p","Output":"ok p (cached)\n"}
+{"Action":"pass","Package":"p"}
+{"Action":"skip","Package":"without/tests"}
+`
+	var out, times strings.Builder
+	err := report{out: &out, times: &times}.read(strings.NewReader(events))
+	if err != nil || times.String() != "skip p TestA/b: needs root\n" {
+		t.Errorf("got %q and %v", &times, err)
 	}
 }

@@ -296,6 +296,7 @@ func (w *world) elect() {
 	}
 }
 
+//test:schedules
 func TestReadsAreLinearizableInManySchedules(t *testing.T) {
 	t.Parallel()
 	first, ownReads := cmp.Or(*seed, rand.Uint64N(1<<32)), 0

@@ -1,3 +1,5 @@
+//test:norace
+
 // Package data runs the real Raft groups of the keys and the databases on three hosts in one
 // process, and injects two overlapping faults at a time.
 //

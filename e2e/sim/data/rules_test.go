@@ -45,6 +45,8 @@ func ofKind(kind pb.LoanMessage_Kind) func(*pb.LoanMessage) bool {
 }
 
 // Each of these orders of events needs one rule of the loans. Random schedules rarely find them.
+//
+//test:schedules
 func TestRulesOfLoans(t *testing.T) {
 	for name, play := range map[string]func(*script){
 		"a late commit doesn't join the next loan":     (*script).lateCommit,

@@ -85,10 +85,13 @@ func TestSchedules(t *testing.T) {
 	t.Run("moves", func(t *testing.T) { check(t, PlanMoves, 1) })
 }
 
+//test:schedules
 func TestManySchedules(t *testing.T) { checkMany(t, Plan) }
 
+//test:schedules
 func TestManySchedulesWithLoans(t *testing.T) { checkMany(t, PlanLoans) }
 
+//test:schedules
 func TestManySchedulesWithMoves(t *testing.T) { checkMany(t, PlanMoves) }
 
 func checkMany(t *testing.T, plan func(uint64) Schedule) {

@@ -16,6 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files from the answers of Miniflare; needs WASMATRIX_TEST_LARGE=1")
 
+//test:large
 func TestLargeMiniflareAndORMsGiveTheGoldenAnswers(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it installs Miniflare; set WASMATRIX_TEST_LARGE=1")

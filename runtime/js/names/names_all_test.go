@@ -11,6 +11,8 @@ import (
 )
 
 // The other tests read recorded files, so their results don't depend on the installed Node.js.
+//
+//test:large
 func TestLargeRecordedFilesAgreeWithNode(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it depends on the minor version of Node.js; run `make large`")

@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Usage: nightly.sh [STEP...]
+#
+# Runs the tests that are too long for CI, or some of its steps, and ends with a table. A step that has passed with the
+# same source doesn't run again, so a second call continues where the first has stopped.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+all=(vuln portable sim fuzz arm64 wazero storms availability soak large)
+
+# cannot_run is the exit code of a step whose service can't be reached.
+cannot_run=77
+
+run() {
+	case $1 in
+	vuln)
+		curl --fail --silent --show-error --max-time 30 --output /dev/null "${GOVULNDB:-https://vuln.go.dev}/index/db.json" || return "$cannot_run"
+		make vuln
+		;;
+	portable) make demo test PORTABLE=1 ;;
+	arm64 | wazero) make "test-$1" ;;
+	*) make "$1" ;;
+	esac
+}
+
+steps=("$@")
+((${#steps[@]} > 0)) || steps=("${all[@]}")
+for step in "${steps[@]}"; do
+	if [[ " ${all[*]} " != *" $step "* ]]; then
+		echo "$step is no step; want some of: ${all[*]}" >&2
+		exit 2
+	fi
+done
+
+source=$({ git rev-parse 'HEAD^{tree}' && git diff HEAD && git ls-files -o --exclude-standard | git hash-object --stdin-paths; } |
+	git hash-object --stdin)
+dir=bin/nightly/${source:0:12}
+mkdir -p "$dir"
+
+table() {
+	local step result seconds
+	printf '\n%-13s %-11s %7s  %s\n' STEP RESULT MINUTES LOG
+	for step in "${all[@]}"; do
+		if [[ -s $dir/$step.result ]]; then
+			read -r result seconds <"$dir/$step.result"
+			printf '%-13s %-11s %7d  %s\n' "$step" "$result" "$(((seconds + 59) / 60))" "$dir/$step.log"
+		else
+			printf '%-13s %s\n' "$step" 'not run'
+		fi
+	done
+}
+trap table EXIT
+
+failed=0
+for step in "${steps[@]}"; do
+	grep -qs '^passed ' "$dir/$step.result" && continue
+	rm -f "$dir/$step.result"
+	echo "$step: running, with its output in $dir/$step.log"
+	began=$SECONDS code=0
+	run "$step" </dev/null >"$dir/$step.log" 2>&1 || code=$?
+	case $code in
+	0) result=passed ;;
+	"$cannot_run") result=unreachable ;;
+	*) result=FAILED failed=1 ;;
+	esac
+	echo "$result $((SECONDS - began))" >"$dir/$step.result"
+done
+((failed == 0))
