@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"testing"
@@ -9,7 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -224,5 +228,19 @@ func TestSessionOfARefusedCallEnds(t *testing.T) {
 	}
 	if session.Err() == nil {
 		t.Error("the session is still open")
+	}
+}
+
+func TestRevokedNodeCannotCallOverAnOpenConnection(t *testing.T) {
+	voter, agent := startMembers(t, nil)
+	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{agent.Current().Certificate}}
+	ctx := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
+	g := &gate{allowed: allowedCallers(), cfg: Access{Revoked: voter.IsRevoked}}
+	for _, revoked := range []string{"another", "a"} {
+		voter.Revoke([]string{revoked})
+		_, err := g.admit(ctx, &tap.Info{FullMethodName: pb.ControlPlaneService_RenewContact_FullMethodName})
+		if (err != nil) != (revoked == "a") {
+			t.Errorf("after %s was revoked: %v", revoked, err)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
@@ -435,6 +436,20 @@ func lastError[M any](stream grpc.ServerStreamingClient[M]) error {
 	for {
 		if _, err := stream.Recv(); err != nil {
 			return err
+		}
+	}
+}
+
+// The leader would give the call the rights of the node that forwards it.
+func TestCallsOfOtherAgentsAreNotForwarded(t *testing.T) {
+	nodes, peers := startNodes(t), NewPeers(nil)
+	defer peers.Close()
+	elect(nodes[0], nodes[:]...)
+	for _, role := range []identity.Role{identity.Voter, identity.Agent} {
+		ctx := context.WithValue(t.Context(), callerKey{}, callerFrom(identity.Node{ID: "other", Role: role}))
+		to, err := newForwarder(nodes[1], peers).target(ctx, pb.ControlPlaneService_DrainNode_FullMethodName)
+		if (err == nil) != (role == identity.Voter) {
+			t.Errorf("a call with the role %s goes to %q: %v", role, to.addr, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"io"
 	"testing"
 
@@ -45,5 +46,24 @@ func TestStreamEndsWhenItsUserLosesWhatItNamed(t *testing.T) {
 	}
 	if s.SendMsg(&pb.UseDatabaseResponse{}) == nil {
 		t.Error("the handler may go on after a response")
+	}
+}
+
+func TestRequestOutsideOfTheScopeReachesNoHandler(t *testing.T) {
+	l := &losable{}
+	a, req := &Access{Scope: l}, &pb.UseDatabaseRequest{Database: "bank"}
+	ctx := context.WithValue(t.Context(), callerKey{}, Caller{User: &pb.User{Apps: []string{"shop"}}})
+	for _, l.lost = range []error{nil, Errorf(PermissionDenied, "it is another app")} {
+		handled := false
+		_, err := a.scopeUnary(ctx, req, &grpc.UnaryServerInfo{}, func(context.Context, any) (any, error) {
+			handled = true
+			return req, nil
+		})
+		if !errors.Is(err, l.lost) || handled != (l.lost == nil) {
+			t.Errorf("a call returns %v, want %v; handled is %t", err, l.lost, handled)
+		}
+		if err := (&scopedStream{ServerStream: l, access: a}).RecvMsg(req); !errors.Is(err, l.lost) {
+			t.Errorf("a stream returns %v, want %v", err, l.lost)
+		}
 	}
 }
