@@ -1,0 +1,225 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t *testing.T, err error, reason string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), reason) {
+		t.Errorf("got %v, want an error with %q", err, reason)
+	}
+}
+
+func newApplicant(t *testing.T) *Applicant {
+	t.Helper()
+	write := func(name, content string) error { return os.WriteFile(name, []byte(content), 0o600) }
+	return &Applicant{NodeID: uuid.NewString(), Files: Files{Dir: t.TempDir(), Write: write}, Log: slog.New(slog.DiscardHandler)}
+}
+
+// serve serves the AccessService until the test ends.
+func serve(t *testing.T, id *identity.Keeper, service pb.AccessServiceServer) *rpc.Port {
+	t.Helper()
+	port, err := rpc.Listen("127.0.0.1:0", id, nil)
+	must(t, err)
+	g := rpc.NewServer(rpc.ServerConfig{})
+	pb.RegisterAccessServiceServer(g, service)
+	var work sync.WaitGroup
+	work.Go(func() { _ = port.Run(t.Context()) }) // if one of both fails, so do the calls
+	work.Go(func() { _ = g.Serve(port.GRPC()) })
+	t.Cleanup(func() { g.Stop(); work.Wait() })
+	return port
+}
+
+// leadAlone returns the leader of a cluster with one voter and an old authority, and its address.
+func leadAlone(t *testing.T) (s *Server, addr string) {
+	t.Helper()
+	a := newApplicant(t)
+	security, err := newSecurity(nil, time.Now().AddDate(-1, 0, 0))
+	must(t, err)
+	a.Saved = security
+	admitted, err := Admit(t.Context(), *a)
+	must(t, err)
+	s = New(admitted.Identity, nil, raftfsm.New(), nil, a.Files, func(*pb.Event) {}, a.Log)
+	port := serve(t, s.identity, s)
+	ip, gossipPort := "127.0.0.1", int(netip.MustParseAddrPort(freeport.Addr(t)).Port())
+	s.cluster, err = cluster.New(cluster.Config{
+		NodeID: a.NodeID, NodeName: "n1", DataDir: a.Files.Dir, Bind: ip, Advertise: ip, GossipPort: gossipPort,
+		RPCPort: port.Addr().(*net.TCPAddr).Port, Identity: s.identity, Founder: true, Strangers: port.Take,
+	}, s.fsm, func() cluster.StreamLayer { return port.RaftStream(port.Addr().String()) })
+	must(t, err)
+	must(t, s.cluster.Start(t.Context()))
+	work, ctx := errgroup.WithContext(t.Context())
+	work.Go(func() error { return s.cluster.Run(ctx) })
+	t.Cleanup(func() { must(t, errors.Join(work.Wait(), s.cluster.Close())) })
+	for !s.cluster.Leadership().Self || !s.cluster.Votes() {
+		if !retry.Pause(ctx, time.Millisecond) {
+			t.FailNow()
+		}
+	}
+	must(t, s.restore(ctx))
+	return s, port.Addr().String()
+}
+
+// askAt asks for a certificate until an attempt ends in time.
+func askAt(t *testing.T, addr, nodeID string, known *identity.Identity, token *identity.JoinToken) error {
+	t.Helper()
+	key, err := identity.NewKey()
+	must(t, err)
+	for {
+		_, err := askOne(t.Context(), addr, &pb.AdmitNodeRequest{NodeId: nodeID}, key, known, token)
+		if rpc.CodeOf(err) != rpc.Timeout {
+			return err
+		}
+	}
+}
+
+func TestOnlyNewNodesWithTheTokenAndMembersWithTheirKeyAreAdmitted(t *testing.T) {
+	s, addr := leadAlone(t)
+	token, err := identity.ParseJoinToken(s.fsm.Security().GetJoinTokens()["agent"])
+	must(t, err)
+	authority, err := authorityOf(s.fsm.Security())
+	must(t, err)
+	id, wrong := uuid.NewString(), identity.NewJoinToken(identity.Agent)
+	expired, err := authority.Admit(identity.Node{ID: id, Role: identity.Agent}, time.Now().AddDate(0, -6, 0))
+	must(t, err)
+	if err := askAt(t, addr, id, nil, &wrong); rpc.CodeOf(err) != rpc.Unauthenticated {
+		t.Errorf("with a wrong token: %v", err)
+	}
+	wantError(t, askAt(t, addr, identity.VoterName, nil, &token), "is not a node id")
+	wantError(t, askAt(t, addr, id, expired, nil), "no longer knows its key")
+	must(t, askAt(t, addr, id, nil, &token))
+
+	node := &pb.Node{NodeId: id, Name: "n2", KeyHash: identity.KeyHash(expired.Certificate)}
+	must(t, s.cluster.Apply(t.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}}))
+	wantError(t, askAt(t, addr, id, nil, &token), "is already a member")
+	wantError(t, askAt(t, addr, uuid.NewString(), expired, nil), "belongs to another node")
+	must(t, askAt(t, addr, id, expired, nil))
+
+	_, err = s.RevokeNode(t.Context(), &pb.RevokeNodeRequest{Node: s.identity.Current().Node.ID})
+	wantError(t, err, "is the leader")
+	_, err = s.RevokeNode(t.Context(), &pb.RevokeNodeRequest{Node: "n3"})
+	wantError(t, err, "there is no node")
+	_, err = s.RevokeNode(t.Context(), &pb.RevokeNodeRequest{Node: "n2"})
+	must(t, err)
+	wantError(t, askAt(t, addr, id, expired, nil), "was revoked")
+
+	must(t, s.change(t.Context(), func(security *pb.Security) error {
+		security.RevokedNodeIds = []string{s.identity.Current().Node.ID}
+		return nil
+	}))
+	wantError(t, s.Run(t.Context()), "was revoked")
+}
+
+func TestTokenWorksWithinItsRightsUntilItExpiresOrIsRevoked(t *testing.T) {
+	s, _ := leadAlone(t)
+	ctx, tokens := t.Context(), map[string]string{}
+	for _, req := range []*pb.CreateTokenRequest{
+		{Name: "otto", Role: "operator"}, {Name: "vera", Role: "viewer"}, {Name: "ci", Role: "operator", Apps: []string{"shop"}},
+	} {
+		resp, err := s.CreateToken(ctx, req)
+		must(t, err)
+		tokens[req.GetName()] = resp.GetToken()
+		if _, err := s.MessageSession(ctx, resp.GetToken()); (err == nil) != (req.GetName() == "otto") {
+			t.Errorf("messages for %v: %v", req, err)
+		}
+	}
+	for reason, req := range map[string]*pb.CreateTokenRequest{
+		"already a token":   {Name: "otto", Role: "admin"},
+		"want viewer":       {Name: "new", Role: "root"},
+		"the whole cluster": {Name: "new", Role: "admin", Apps: []string{"shop"}},
+	} {
+		_, err := s.CreateToken(ctx, req)
+		wantError(t, err, reason)
+	}
+	_, err := s.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: "new"})
+	wantError(t, err, "there is no token")
+	_, err = s.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: "vera"})
+	must(t, err)
+	must(t, s.change(ctx, func(security *pb.Security) error {
+		security.Users[0].ExpiresAt = timestamppb.Now()
+		return nil
+	}))
+	for name, reason := range map[string]string{"otto": "expired", "vera": "was revoked"} {
+		_, err := s.User(tokens[name])
+		wantError(t, err, reason)
+	}
+}
+
+// impostor admits everybody, but knows no join token.
+type impostor struct {
+	pb.UnimplementedAccessServiceServer
+}
+
+func (impostor) AdmitNode(context.Context, *pb.AdmitNodeRequest) (*pb.AdmitNodeResponse, error) {
+	return &pb.AdmitNodeResponse{}, nil
+}
+
+func TestNodeAndAnotherClusterDoNotTrustEachOther(t *testing.T) {
+	a, token, theirToken := newApplicant(t), identity.NewJoinToken(identity.Voter), identity.NewJoinToken(identity.Voter)
+	a.Token = &theirToken
+	theirs, err := Admit(t.Context(), *a)
+	must(t, err)
+	own, err := newApplicant(t).found()
+	must(t, err)
+	addr := serve(t, theirs.Identity, impostor{}).Addr().String()
+	wantError(t, askAt(t, addr, own.Node.ID, own, nil), identity.ErrOtherCluster.Error())
+	wantError(t, askAt(t, addr, own.Node.ID, nil, &token), identity.ErrWrongToken.Error())
+	addr = serve(t, theirs.Identity, newFounding(a)).Addr().String()
+	if err := askAt(t, addr, own.Node.ID, nil, &token); rpc.CodeOf(err) != rpc.Unauthenticated {
+		t.Errorf("a founder answers a wrong token with %v", err)
+	}
+	must(t, askAt(t, addr, own.Node.ID, nil, &theirToken))
+}
+
+func TestNodeDoesNotRunWithACopiedIdentity(t *testing.T) {
+	a := newApplicant(t)
+	_, err := Admit(t.Context(), *a)
+	must(t, err)
+	a.NodeID = uuid.NewString()
+	_, err = Admit(t.Context(), *a)
+	wantError(t, err, "belongs to node")
+}
+
+func TestOnlyAVoterWithItsOwnAuthorityFoundsAQuorum(t *testing.T) {
+	ours, err := newSecurity(nil, time.Now())
+	must(t, err)
+	theirs, err := newSecurity(nil, time.Now())
+	must(t, err)
+	id, err := issueOwn(ours, "n1")
+	must(t, err)
+	s := &Server{identity: identity.NewKeeper(id), fsm: raftfsm.New(), files: Files{Dir: t.TempDir()}}
+	must(t, s.CheckFounder(ours))
+	wantError(t, s.CheckFounder(nil), "never voted")
+	wantError(t, s.CheckFounder(theirs), "another authority")
+	id.Node.Role = identity.Agent
+	wantError(t, s.CheckFounder(ours), "token for agents")
+}
