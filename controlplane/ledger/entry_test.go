@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -106,6 +107,12 @@ func TestReservationsEndWithTheLeadership(t *testing.T) {
 	}
 	if _, _, err := before.Start(start, now); err == nil {
 		t.Error("an earlier leader reserved capacity")
+	}
+	_, errMove := before.Move("moves", "n1", onNode("n2"))
+	_, errNext := before.TryNext(mine[0], 2, onNode("n2"))
+	_, errLost := before.Relocate(g.Get("moves"), func(string) bool { return true }, onNode("n2"))
+	if !errors.Is(errMove, ErrOver) || !errors.Is(errNext, ErrOver) || !errors.Is(errLost, ErrOver) {
+		t.Errorf("an earlier leader chooses another node: %v, %v, %v", errMove, errNext, errLost)
 	}
 	before.Unanswered(mine[0], &pb.StartFailure{}, now)
 	before.StopsBegan([]*pb.Instance{{InstanceId: "moves"}})

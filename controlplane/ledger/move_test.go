@@ -105,3 +105,13 @@ func TestInstanceThatMustNotRunTwiceIsNotMovedWhileADuplicateRuns(t *testing.T) 
 		t.Errorf("the move is %v, %v", call, err)
 	}
 }
+
+func TestRefusedMoveReservesNothing(t *testing.T) {
+	g, refused := New("me"), errors.New("it has no proof")
+	g.Heard(instance("i", "n1", 1, 2, running))
+	term := g.Lead()
+	term.CheckMove = func(*pb.Instance) error { return refused }
+	if _, err := term.Move("i", "n1", onNode("n2")); !errors.Is(err, refused) || g.Usage("n2").Instances > 0 {
+		t.Errorf("n2 has %v: %v", g.OnNode("n2"), err)
+	}
+}

@@ -104,9 +104,11 @@ func (c *cluster) Release(next *pb.Release, with uint32) error {
 	})
 }
 
-func (c *cluster) Change(app string) *Change      { return &Change{Data: c, App: app} }
-func (c *cluster) Now() time.Time                 { return time.Unix(former, 0) }
-func (c *cluster) FenceAll(context.Context) error { return c.step(func() error { return nil }) }
+func (c *cluster) Change(app string) *Change { return &Change{Data: c, App: app} }
+func (c *cluster) Now() time.Time            { return time.Unix(former, 0) }
+func (c *cluster) FenceAll(context.Context) error {
+	return c.step(func() error { return c.refuse("fence", 0) })
+}
 
 func (c *cluster) CopyStoreNames(context.Context, *pb.Restore) error {
 	return c.step(func() error { return nil })
@@ -256,4 +258,31 @@ func TestStartThatFailsDuringAChangeOfLeaderIsRepeated(t *testing.T) {
 	if c.lead(1e6); c.restore.GetFailure() != nil || c.releases.Current().GetCause() != release.Resume {
 		t.Errorf("the restore is %v, with the releases %v", c.restore, c.releases)
 	}
+}
+
+// The databases of this cluster are not at the default provider.
+func TestTokenForAnAppRestoresNoDatabaseOfAnotherProvider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, &pb.Restore{Limited: true})
+		c.lead(1e6)
+		if c.restore.GetFailure().GetErrorCode() != string(rpc.PermissionDenied) || len(c.writes) > 0 || c.releases.Paused() {
+			t.Errorf("after %d writes, the restore is %v", len(c.writes), c.restore)
+		}
+	})
+}
+
+func TestUploadIsNotUndoneWhileANodeMayStillStoreItsBlobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, &pb.Restore{Upload: true})
+		c.refuse = func(part string, _ int64) error {
+			if part == "fence" && !c.whole() {
+				return rpc.Errorf(rpc.CommunicationFailure, "a node doesn't answer")
+			}
+			return nil
+		}
+		c.lead(200)
+		if len(c.writes) > 0 || !c.releases.Paused() {
+			t.Errorf("after %d writes, the restore is %v", len(c.writes), c.restore)
+		}
+	})
 }
