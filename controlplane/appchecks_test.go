@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -49,4 +50,45 @@ func TestReleasesOwnRoutesWithoutInstances(t *testing.T) {
 			t.Errorf("%s: a start with its route returns %v", what, err)
 		}
 	}
+}
+
+func TestDeployGetsNothingOfAnotherApp(t *testing.T) {
+	r := servesShop(t)
+	r.runs(specOf("shop", servingHost("shop.test")))
+	rival := specOf("blog", servingHost("shop.test"))
+	r.refuses("shop.test", deployOf(rival))
+	r.refuses("shop.test", &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: rival})
+	r.asUser("operator", "blog").refuses("the secret shop.KEY", deployOf(specOf("blog", usingSecret("shop.KEY"))))
+	r.asUser("operator").accepts(deployOf(specOf("blog", usingSecret("shop.KEY"))))
+}
+
+func TestModuleOfAnAppIsNotRemoved(t *testing.T) {
+	r := servesShop(t)
+	r.refuses("shop", &pb.RemoveModuleRequest{Ref: specOf("shop").GetModuleHash()})
+	if hasKey(&r.others.called, "DropModule") {
+		t.Error("the nodes were told to delete it")
+	}
+}
+
+func TestChangesOfAnAppExcludeEachOther(t *testing.T) {
+	r, next := servesShop(t), releaseOf(specOf("shop"))
+	update := &pb.UpdateInstancesRequest{Update: &pb.Update{UpdateId: onceID, Name: "shop.web", Count: 2}}
+	next.Number, next.Cause = 2, release.Pause
+	r.put(raftfsm.PutRelease(next))
+	r.refuses(pausedAdvice(next), deployOf(specOf("shop")))
+	r.refuses(pausedAdvice(next), &pb.StartExecRequest{App: "shop", ExecId: onceID})
+	r.refuses(pausedAdvice(next), &pb.StartReleaseRequest{App: "shop", ReleaseId: onceID, Restart: new(string)})
+	r.refuses("may be mixed", &pb.StartReleaseRequest{App: "shop", ReleaseId: onceID, Resume: "an earlier pause"})
+
+	next.Cause, next.Removal, next.State = 0, true, pb.UpdateState_UPDATE_STATE_RUNNING
+	next.Changes = []*pb.Change{{Component: "web"}}
+	r.put(raftfsm.PutRelease(next))
+	r.refuses("can't be undone", &pb.CancelReleaseRequest{App: "shop", ReleaseId: next.GetReleaseId()})
+	r.refuses("is removing shop", update)
+	r.put(raftfsm.PutUpdate(&pb.Update{Name: "shop.web", State: pb.UpdateState_UPDATE_STATE_RUNNING}))
+	r.refuses("by somebody else", update)
+
+	delete(r.recovery.answered, "n1")
+	r.began = time.Now()
+	r.refuses("still asking the nodes", deployOf(specOf("blog")))
 }

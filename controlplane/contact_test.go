@@ -129,3 +129,31 @@ func TestEarlierLeasesCountFromTheLastMomentAtWhichOneMayHaveBegun(t *testing.T)
 		})
 	}
 }
+
+func TestLostOrUnheardNodeGetsNoLease(t *testing.T) {
+	r := servesShop(t)
+	delete(r.recovery.answered, "n2")
+	r.refuses("has not reported its instances", &pb.RenewContactRequest{NodeId: "n2"})
+	r.refuses("is not registered", &pb.RenewContactRequest{NodeId: "n4"})
+	lose(t, r.s, "n1")
+	resp, err := r.s.RenewContact(t.Context(), &pb.RenewContactRequest{NodeId: "n1"})
+	if resp.GetValidFor() != nil || resp.GetFence().GetNodeEpoch() != 1 {
+		t.Errorf("a lost node gets %v, %v", resp, err)
+	}
+}
+
+func TestOnlyALiveNodeWithoutContactIsEvacuatedAndOnlyAfterItsLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l, c := leads(t)
+		c.members[2].State = "dead"
+		l.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
+		for _, expired := range []bool{false, true} {
+			for _, m := range c.members[:3] {
+				if cause := l.balancer.impairmentOf(m, c.members); (cause != nil) != (expired && m.NodeID == "n1") {
+					t.Errorf("expired is %t, and %s is evacuated for %v", expired, m.NodeID, cause)
+				}
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
@@ -302,5 +303,14 @@ func TestNewLeaderAsksForNoProofsAfterAnOlderOne(t *testing.T) {
 		if err := n.notary.admitVoters(t.Context()); err != nil || n.notary.asks(instanceProofs) != (older == "n3") {
 			t.Errorf("with an older %s, asks is %t: %v", older, n.notary.asks(instanceProofs), err)
 		}
+	}
+}
+
+func TestMadeUpInstanceWithSecretsIsNotUpdated(t *testing.T) {
+	r, u := servesShop(t), &pb.Update{UpdateId: uuid.NewString(), Name: "shop.web", Count: 2}
+	r.reports("n1", false)
+	r.refuses("has no proof", &pb.UpdateInstancesRequest{Update: u})
+	if call, err := r.reserve(rollout.Next(u, r.s.ledger.All()).Starts[0]); err == nil {
+		t.Errorf("the leader starts %v", call.Reserved())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -122,5 +123,115 @@ func TestPreviewKeepsASaltOfItsOwn(t *testing.T) {
 	}
 	if saltAfter(n, "shop-1", "c") == salt || saltAfter(leadsWithOlder(t), "shop-1", "a") == salt {
 		t.Error("a later preview or another cluster has the same salt")
+	}
+}
+
+var previewOfShop = &pb.InstanceSpec{PreviewOf: "shop", PrivateSubjects: true}
+
+func TestDeployKeepsAPreviewWithinItsLimits(t *testing.T) {
+	r := servesShop(t).asUser("operator", "shop/previews")
+	r.refuses("can't have the secret", deployOf(specOf("shop-1", previewOfShop, usingSecret("shop.KEY"))))
+	r.asUser("admin").refuses("is a preview of shop", deployOf(specOf("shop-1")))
+	r.putPreview(pb.Preview_STATE_REMOVING)
+	r.refuses("being cloned or removed", deployOf(specOf("shop-1", previewOfShop)))
+	r.putPreview(pb.Preview_STATE_READY)
+	r.accepts(deployOf(specOf("shop-1", previewOfShop)))
+}
+
+func TestStartsUpdatesAndGrantsKeepAPreviewWithinItsLimits(t *testing.T) {
+	r := servesShop(t)
+	withProviders(t, r.s, nil, aProvider("http", "http", ""))
+	id := r.runs(specOf("shop-1", previewOfShop))
+	r.refuses("would be part of a preview", &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: specOf("shop-1")})
+	r.refuses("can't have the secret", &pb.UpdateInstancesRequest{Update: &pb.Update{
+		UpdateId: id, Name: "shop-1.web", Spec: usingSecret("shop.KEY"),
+		Fields: &fieldmaskpb.FieldMask{Paths: []string{"secrets"}},
+	}})
+	r.refuses("can't have the permission",
+		&pb.AssignCapabilityRequest{Ref: id, Grants: []*pb.Grant{aGrant("http", "http:app:shop")}})
+	r.accepts(&pb.AssignCapabilityRequest{Ref: id, Grants: []*pb.Grant{aGrant("http", "http:app:shop-1")}})
+}
+
+func TestPreviewTakesNoRequestsOfAnotherApp(t *testing.T) {
+	r := servesShop(t)
+	r.runs(specOf("blog", servingHost("*.localhost")))
+	r.refuses("would take requests", deployOf(specOf("shop-1", previewOfShop)))
+	r.refuses("would take requests", &pb.OpenPreviewRequest{App: "shop", Name: "2"})
+	r.refuses("would take requests", &pb.SetPreviewRulesRequest{App: "shop"})
+	r.accepts(&pb.SetPreviewRulesRequest{App: "shop", Rules: &pb.PreviewRules{Domain: "preview.test"}})
+}
+
+// The removal of a preview deletes everything with its name.
+func TestNewPreviewNeedsAnUnusedName(t *testing.T) {
+	r := servesShop(t)
+	r.put(raftfsm.PutRelease(releaseOf(specOf("shop-a"))))
+	r.put(raftfsm.PutSecret(&pb.Secret{Name: "shop-b.KEY", Value: "value"}))
+	r.runs(specOf("shop-c"), aGrant("sql", "sql:database:shop-d"))
+	r.others.databases.Store("shop-e", "shop-e")
+	for name, use := range map[string]string{"a": "an app", "b": "secrets", "c": "instances", "d": "a permission", "e": "data"} {
+		r.refuses("in use for "+use, &pb.OpenPreviewRequest{App: "shop", Name: name, DryRun: true})
+		r.refuses("in use for "+use, &pb.OpenPreviewRequest{App: "shop", Name: name})
+	}
+	if (&previewService{server: r.s}).advance(t.Context(), r.lead, &pb.Preview{App: "shop-a", Of: "shop"}) == nil {
+		t.Error("a preview has taken the name of an app that was deployed after the first check")
+	}
+	r.accepts(&pb.OpenPreviewRequest{App: "shop", Name: "f"})
+}
+
+func TestOnlyRealAppsHavePreviewsAndRules(t *testing.T) {
+	r := servesShop(t)
+	r.put(raftfsm.PutRelease(releaseOf(specOf("shop-1", previewOfShop))))
+	r.refuses("is a preview itself", &pb.OpenPreviewRequest{App: "shop-1", Name: "2"})
+	r.refuses("no app has the name", &pb.OpenPreviewRequest{App: "blog", Name: "2"})
+	r.refuses("never reach",
+		&pb.SetPreviewRulesRequest{App: "shop", Rules: &pb.PreviewRules{Permissions: []string{"http:app:*"}}})
+	for app, kept := range map[string]bool{"shop": true, "blog": false} {
+		r.put(raftfsm.PutPreviewRules(app, &pb.PreviewRules{Domain: "preview.test"}))
+		r.accepts(&pb.SetPreviewRulesRequest{App: app})
+		err := (&previewService{server: r.s}).dropRules(t.Context(), app)
+		if rules := r.fsm.PreviewRules()[app]; (rules != nil) != kept || (err != nil) != kept {
+			t.Errorf("after a reset, %s has the rules %v: %v", app, rules, err)
+		}
+	}
+}
+
+func TestRemovalOfAPreviewDeletesOnlyWhatIsItsOwn(t *testing.T) {
+	r, kept := servesShop(t), map[string]bool{"shop-1.own": false, "shop-12": true, "shared": true}
+	for name := range kept {
+		r.others.databases.Store(name, "shop-1")
+		r.put(raftfsm.PutSecret(&pb.Secret{Name: name, Value: "value"}))
+	}
+	r.put(raftfsm.PutSecret(&pb.Secret{Name: "shop-1.lent", Value: "value"}))
+	r.runs(specOf("blog", usingSecret("shop-1.lent")))
+	r.putPreview(pb.Preview_STATE_REMOVING)
+	if err := r.s.removeIfDue(r.lead, r.fsm.Preview("shop-1")); err != nil || r.fsm.Preview("shop-1") != nil {
+		t.Fatalf("the preview stays: %v", err)
+	}
+	for name, want := range kept {
+		if database, secret := hasKey(&r.others.databases, name), r.fsm.Secret(name) != nil; database != want || secret != want {
+			t.Errorf("%s: the database is kept: %t, the secret is kept: %t", name, database, secret)
+		}
+	}
+	r.refuses("is used by blog.web", &pb.RemoveSecretRequest{Name: "shop-1.lent"})
+}
+
+func TestDataOfAPreviewStaysWhileOthersMayUseIt(t *testing.T) {
+	r := servesShop(t)
+	r.others.databases.Store("shop-1", "shop-1")
+	r.putPreview(pb.Preview_STATE_REMOVING)
+	p, deploy := r.fsm.Preview("shop-1"), releaseOf(specOf("shop-1", previewOfShop))
+	writeRestore(t, r.s, &pb.Restore{App: "shop-1", Phase: pb.Restore_PHASE_CHANGING})
+	if err := r.s.removeIfDue(r.lead, p); err != nil || !hasKey(&r.others.databases, "shop-1") {
+		t.Fatalf("the removal doesn't wait for the clone: %v", err)
+	}
+	writeRestore(t, r.s, &pb.Restore{App: "shop-1", Phase: pb.Restore_PHASE_ENDED})
+	deploy.State = pb.UpdateState_UPDATE_STATE_RUNNING
+	r.put(raftfsm.PutRelease(deploy))
+	if err := r.s.removeIfDue(r.lead, p); err != nil || r.rollouts.controlOf(deploy).canceled() == nil {
+		t.Fatalf("the removal doesn't cancel the deploy: %v", err)
+	}
+	r.raft.deposed.Store(true)
+	if err := r.s.deletePreviewData(t.Context(), p); err == nil || !hasKey(&r.others.databases, "shop-1") {
+		t.Errorf("a deposed leader deletes the data: %v", err)
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -140,5 +142,25 @@ func TestNameIsTakenOnlyWhileItsNodeAnswersWithIt(t *testing.T) {
 		if free && (err != nil || renamed.GetName() != "web") || !free && rpc.CodeOf(err) != rpc.InvalidRequest {
 			t.Errorf("the old web answers as %s: the other node has the name %s, and got %v", answer, renamed.GetName(), err)
 		}
+	}
+}
+
+func TestForeignCopiedAndRemovedNodesCannotRegister(t *testing.T) {
+	r, node := servesShop(t), &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "here"}
+	r.raft.members = append(r.raft.members, cluster.Member{NodeID: onceID, Name: "n4", GossipAddr: "here", State: "alive"})
+	r.refuses("belongs to cluster other", &pb.RegisterNodeRequest{Node: node, ClusterId: "other"})
+	r.accepts(&pb.RegisterNodeRequest{Node: node})
+	r.refuses("here", &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "copy"}})
+	write(t, r.fsm, raftfsm.PutSetting(raftfsm.SettingRemoved(onceID), raftfsm.Removed))
+	r.refuses("was removed", &pb.RegisterNodeRequest{Node: node})
+}
+
+// The metadata may be from a snapshot. The node would refuse orders with its earlier epoch.
+func TestLeaderAdoptsTheLaterEpochOfANode(t *testing.T) {
+	r := servesShop(t)
+	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4"}})
+	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", Epoch: 3}})
+	if fence := r.fenceFor(onceID); fence.GetNodeEpoch() != 3 {
+		t.Errorf("orders have the fence %v", fence)
 	}
 }

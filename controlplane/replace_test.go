@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -74,6 +75,20 @@ func TestRefusalOfANodeIsAnError(t *testing.T) {
 	} {
 		if err := out.failure("i"); err.Code != code {
 			t.Errorf("%s: %v", code, err)
+		}
+	}
+}
+
+func TestInstanceIsStoppedOnlyIfItsReplacementStillRuns(t *testing.T) {
+	for _, next := range []*pb.Instance{
+		web("runs", "n2", running, "old"), web("dropped", "n2", running, "old"), web("silent", "dead", running, "old"),
+	} {
+		r, old := servesShop(t), web("old", "n1", running)
+		r.s.ledger.Heard(old, next)
+		r.others.dropped.Store("dropped", true)
+		err := r.replacer.finishUpdate([]ledger.Replacement{{Old: old, Next: next}}, []*pb.Instance{old}, 0)
+		if stopped := hasKey(&r.others.called, "StopInstance"); stopped != (next.GetInstanceId() == "runs") {
+			t.Errorf("%s: stopped is %t: %v", next.GetInstanceId(), stopped, err)
 		}
 	}
 }

@@ -1,14 +1,19 @@
 package controlplane
 
 import (
+	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func writeRestore(t *testing.T, s *Server, r *pb.Restore) {
@@ -51,5 +56,96 @@ func TestRestoreKeepsTheModulesOfItsRelease(t *testing.T) {
 		if got := s.apps.stored()["1"]; got != want {
 			t.Errorf("%v: the module is kept for %q, want %q", phase, got, want)
 		}
+	}
+}
+
+func TestOnlyThePresentAttemptOfARestorePassesTheFence(t *testing.T) {
+	r, restore := servesShop(t), &pb.Restore{App: "shop", RestoreId: "b", Attempt: 2, Phase: pb.Restore_PHASE_CHANGING}
+	writeRestore(t, r.s, restore)
+	present := restorer.FenceOf(restore)
+	for _, f := range []*pb.RestoreFence{
+		present, {}, {App: "shop", RestoreId: "b", Term: 1}, {App: "shop", RestoreId: "a", Term: 2},
+	} {
+		if err := r.s.CheckRestoreFence(t.Context(), f); (err == nil) != (f == present) {
+			t.Errorf("%v: %v", f, err)
+		}
+	}
+	r.raft.deposed.Store(true)
+	if err := r.s.CheckRestoreFence(t.Context(), present); rpc.CodeOf(err) != rpc.NoLeader {
+		t.Errorf("a deposed leader returns %v", err)
+	}
+}
+
+func TestOnlyAnAdminRestoresFromAnUpload(t *testing.T) {
+	r, req := servesShop(t), &pb.StartRestoreRequest{RestoreId: onceID, App: "shop", To: "5m", Upload: true}
+	r.asUser("operator").refuses("only an admin", req)
+	r.asUser("admin").accepts(req)
+}
+
+func TestRestoreTouchesNoOtherData(t *testing.T) {
+	r := servesShop(t)
+	r.others.databases.Store("shared", "blog")
+	token := r.asUser("operator", "blog")
+	token.refuses("the database shared", &pb.StartRestoreRequest{RestoreId: onceID, App: "blog", To: "5m"})
+	token.refuses(`the app "shop"`, &pb.StartRestoreRequest{RestoreId: onceID, App: "blog", To: "before release 1 of shop"})
+	r.refuses("exists, or has data", &pb.StartRestoreRequest{RestoreId: onceID, App: "blog", Source: "shop"})
+	r.refuses("exists, or has data", &pb.StartRestoreRequest{RestoreId: onceID, App: "shop", Source: "blog"})
+	r.refuses("in the year 1", &pb.StartRestoreRequest{RestoreId: onceID, App: "blog", At: timestamppb.New(time.Time{})})
+	r.accepts(&pb.StartRestoreRequest{RestoreId: onceID, App: "blog", To: "5m", AllowEmpty: true})
+}
+
+func TestNothingElseChangesAnAppDuringItsRestore(t *testing.T) {
+	r, deploy := servesShop(t), deployOf(specOf("blog"))
+	for reason, stuck := range map[string]string{"is restoring blog": "", "is stuck": "the disk is full"} {
+		writeRestore(t, r.s, &pb.Restore{App: "blog", Phase: pb.Restore_PHASE_CHANGING, Stuck: stuck})
+		r.refuses(reason, deploy)
+		r.refuses(reason, &pb.PlanReleaseRequest{App: "blog", Components: deploy.GetComponents()})
+		r.refuses(reason, &pb.EraseHistoryRequest{App: "blog"})
+		r.refuses(reason, &pb.StartExecRequest{App: "blog", ExecId: onceID})
+		r.refuses(reason,
+			&pb.RestoreAppRequest{App: "blog", ReleaseId: onceID, Releases: []*pb.Release{releaseOf(specOf("blog"))}})
+	}
+	writeRestore(t, r.s, &pb.Restore{
+		App: "blog", Phase: pb.Restore_PHASE_ENDED, Outcome: pb.Restore_OUTCOME_RESTORED, UndoAt: timestamppb.Now(),
+	})
+	r.refuses("before the migrations", deploy)
+	deploy.MigratedAfter = timestamppb.Now()
+	r.accepts(deploy)
+}
+
+func TestStepOfARestoreDoesNotOverwriteItsCancellation(t *testing.T) {
+	r, old := servesShop(t), &pb.Restore{App: "shop", RestoreId: onceID, Phase: pb.Restore_PHASE_CHANGING}
+	writeRestore(t, r.s, old)
+	r.accepts(&pb.CancelRestoreRequest{App: "shop", RestoreId: onceID})
+	if err := r.restores.Swap(old, old); !errors.Is(err, restorer.ErrChanged) || r.fsm.AppRestores()[0].GetFailure() == nil {
+		t.Errorf("the restore is %v: %v", r.fsm.AppRestores(), err)
+	}
+}
+
+func TestOnlyOldResultsAreDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		for app, age := range map[string]time.Duration{"old": keepUpdates + time.Second, "recent": keepUpdates} {
+			ended := timestamppb.New(time.Now().Add(-age))
+			writeRestore(t, r.s, &pb.Restore{App: app, Phase: pb.Restore_PHASE_ENDED, EndedAt: ended})
+			r.put(raftfsm.PutUpdate(&pb.Update{Name: app, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED, EndedAt: ended}))
+		}
+		go r.restores.run()
+		r.rollouts.InProgress()
+		synctest.Wait()
+		if restores, updates := r.fsm.AppRestores(), r.fsm.Updates(); len(restores) != 1 || len(updates) != 1 ||
+			restores[0].GetApp() != "recent" || updates[0].GetName() != "recent" {
+			t.Errorf("the metadata has %v and %v", restores, updates)
+		}
+	})
+}
+
+func TestErasureReplacesOnlyThatOfTheSameApp(t *testing.T) {
+	r := servesShop(t)
+	for _, app := range []string{"shop", "blog", "shop"} {
+		r.accepts(&pb.EraseHistoryRequest{App: app})
+	}
+	if all := r.fsm.Erasures().GetAll(); len(all) != 2 {
+		t.Errorf("the erasures are %v", all)
 	}
 }
