@@ -3,12 +3,15 @@ package diskwatch
 import (
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 // watched runs a watch whose probes call write. It returns the number of changes, too.
@@ -97,5 +100,15 @@ func TestProbeWritesARealFile(t *testing.T) {
 	}
 	if err := writeProbe(filepath.Join(path, "below a file")); err == nil || isShortage(err) {
 		t.Errorf("an impossible write returns %v", err)
+	}
+}
+
+func TestDiskIsBadIfOnlyItsSyncsFail(t *testing.T) {
+	dir := t.TempDir()
+	disktest.Intercept(t, dir, func(*os.File) error { return syscall.EIO })
+	w := New(Config{Path: filepath.Join(dir, "probe"), Limit: time.Hour, Changed: func() {}, Log: slog.New(slog.DiscardHandler)})
+	w.probe()
+	if !w.Bad() {
+		t.Error("the disk counts as good")
 	}
 }

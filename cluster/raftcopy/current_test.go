@@ -1,6 +1,9 @@
 package raftcopy
 
 import (
+	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +38,22 @@ func TestReadinessWaitsAMomentForCommittedEntries(t *testing.T) {
 		}
 		<-state.released
 	})
+}
+
+// A former voter deletes its data when the voters are ready.
+func TestFaultyCopyIsNotReady(t *testing.T) {
+	for want, fault := range map[string]func(*Seat){
+		"disk hangs": func(s *Seat) { s.isCut.Store(true) },
+		"a new copy": func(s *Seat) { s.guard.Damage.Found(wholeCopy, errors.New("it is damaged")) },
+		"no vote":    func(s *Seat) { s.guard.cfg.NodeID = "standby" },
+		"no leader":  func(s *Seat) { _ = s.Raft.Shutdown().Error() }, // which can't fail
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := leading(t)
+			fault(s)
+			if err := s.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
 }

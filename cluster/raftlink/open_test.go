@@ -198,3 +198,11 @@ func TestPowerFailureLeavesNoHalfOfANewFile(t *testing.T) {
 	})
 	openBolt(t, filepath.Join(disk.Dir, "raft.db"))
 }
+
+func TestNameOfANewFileSurvivesAPowerFailure(t *testing.T) {
+	disk, left := disktest.New(t, t.TempDir()), t.TempDir()
+	openBolt(t, filepath.Join(disk.Dir, "raft.db"))
+	disk.AfterPowerFailure(left, 0)
+	_, err := os.Stat(filepath.Join(left, "raft.db"))
+	must(t, err)
+}

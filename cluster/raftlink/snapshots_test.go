@@ -218,3 +218,16 @@ func TestSnapshotSurvivesAPowerFailure(t *testing.T) {
 	must(t, sink.Close())
 	wantSnapshots(t, left, openSnapshots(t, left), 7)
 }
+
+func TestSnapshotCountsOnlyUnderItsOwnName(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "snapshots", takeSnapshot(t, openSnapshots(t, dir), 7))
+	must(t, os.Rename(path, path+".copy"))
+	if all, err := openSnapshots(t, dir).List(); err != nil || len(all) > 0 {
+		t.Errorf("an operator's copy is listed as %v, %v", all, err)
+	}
+	must(t, os.Rename(path+".copy", filepath.Join(dir, "snapshots", "3-8-1")))
+	if _, err := OpenSnapshots(dir, 2, hclog.NewNullLogger()); !damage.Is(err) {
+		t.Errorf("a snapshot with the name of a later one gives %v", err)
+	}
+}

@@ -338,3 +338,17 @@ func FuzzRecords(f *testing.F) {
 		(&segment{salt: 7}).Resumes(raw)
 	})
 }
+
+func TestOpenSyncsTheNamesThatAKilledProcessHasLeft(t *testing.T) {
+	written, disk, left := t.TempDir(), disktest.New(t, t.TempDir()), t.TempDir()
+	l, err := Open(filepath.Join(written, "log"))
+	must(t, err)
+	must(t, errors.Join(l.StoreLogs(entries(1, 1, 5)), l.Close(), os.CopyFS(disk.Dir, os.DirFS(written))))
+	l, err = Open(filepath.Join(disk.Dir, "log"))
+	must(t, err)
+	defer l.Close()
+	disk.AfterPowerFailure(left, 0)
+	if files, err := os.ReadDir(filepath.Join(left, "log")); len(files) != 1 {
+		t.Errorf("a power failure leaves the segments %v, %v", files, err)
+	}
+}
