@@ -238,6 +238,7 @@ func TestInvalidRangesAreRejected(t *testing.T) {
 	b := &pb.Bucket{ProviderId: "kv", Name: "b"}
 	for want, r := range map[string]*pb.KeyRange{
 		"need names":   {},
+		"of blobs":     {Bucket: &pb.Bucket{ProviderId: capability.BlobNames + "blob", Name: "b"}},
 		"not sorted":   {Bucket: b, After: "b", Keys: []*pb.StoredKey{{Key: "a"}}},
 		"key is empty": {Bucket: b, Keys: []*pb.StoredKey{{}}},
 		"the limit is": {Bucket: b, Keys: []*pb.StoredKey{{Key: "a", Value: make([]byte, capability.MaxValue+1)}}},
