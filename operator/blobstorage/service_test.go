@@ -1,9 +1,12 @@
 package blobstorage
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
@@ -105,5 +108,43 @@ func TestCredentialsStayWhileTheirBucketMayHaveContents(t *testing.T) {
 	prune(setting, &pb.BlobContentsStatus{Location: "b", Folder: "own", FormerFolders: []string{"old in c"}})
 	if left := setting.GetLocations(); len(left) != 3 || left["d"] != nil {
 		t.Errorf("got %v; want a, b and c", left)
+	}
+}
+
+// fakeLeader counts the commands of a leader, which may be deposed without knowing it.
+type fakeLeader struct {
+	Cluster
+
+	deposed  error
+	commands int
+}
+
+func (l *fakeLeader) VerifyLeader(context.Context) error { return l.deposed }
+func (l *fakeLeader) Barrier(context.Context) error      { return l.deposed }
+
+func (l *fakeLeader) Apply(context.Context, *pb.Command) error {
+	l.commands++
+	return nil
+}
+
+func TestDeposedLeaderNeitherReportsNorChangesTheSetting(t *testing.T) {
+	for l, want := range map[*fakeLeader]int{{}: 1, {deposed: errors.New("deposed")}: 0} {
+		s := New(Config{Cluster: l, Metadata: raftfsm.New()})
+		_, read := s.GetBlobStorage(t.Context(), nil)
+		_, moved := s.MoveBlobs(t.Context(), &pb.MoveBlobsRequest{ToDisks: true})
+		if !errors.Is(read, l.deposed) || !errors.Is(moved, l.deposed) || l.commands != want {
+			t.Errorf("%+v: reading gives %v, and moving %v", l, read, moved)
+		}
+	}
+}
+
+func TestCredentialsAreNotDeletedRightAfterAChange(t *testing.T) {
+	for age, want := range map[time.Duration]int{0: 0, forgetAfter: 1} {
+		l := &fakeLeader{}
+		s := New(Config{Cluster: l, Metadata: raftfsm.New()})
+		s.changedAt = time.Now().Add(-age)
+		if err := s.forget(t.Context()); l.commands != want {
+			t.Errorf("after %s: %d commands, %v", age, l.commands, err)
+		}
 	}
 }
