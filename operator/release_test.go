@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func TestCopyIsReleasedOnlyIfAllVotersAgreeAndHaveEverything(t *testing.T) {
@@ -40,4 +41,42 @@ func TestCopyIsReleasedOnlyIfAllVotersAgreeAndHaveEverything(t *testing.T) {
 			t.Errorf("%s: %v, want %q", test.name, err, test.want)
 		}
 	}
+}
+
+func TestFormerVoterDeletesNothingUntilTheVotersConfirm(t *testing.T) {
+	t.Parallel()
+	voter := startNode(t, "voter", 1)
+	standby := startNode(t, "standby", 1, voter.gossip)
+	waitFor(t, "a standby", func() bool { return len(standby.cluster.Standbys()) == 1 })
+	former, id := startNode(t, "former", 1, voter.gossip), voter.cfg.NodeID
+	for _, setting := range groupSettings {
+		must(t, voter.cluster.Apply(t.Context(), raftfsm.PutSetting(setting, raftfsm.FoundingValue(1, id))))
+	}
+	for _, n := range []*testNode{voter, standby, former} {
+		n.data.copy.Store(&pb.DataCopy{
+			Generation: 1, FounderId: id, LeaderId: id, VoterIds: []string{id}, StandbyIds: []string{standby.cfg.NodeID},
+		})
+	}
+	waitFor(t, "the data to be deleted while the voters are sound", func() bool { return former.release(t.Context()) == nil })
+	if got := fmt.Sprint(former.data.deleted); got != "[blobs keys databases]" {
+		t.Errorf("the node has deleted %s", got)
+	}
+	former.data.deleted = nil
+	for fault, want := range map[string]string{
+		"stale at first": "voter lacks", "blobs vanish after they were read": "missing blobs",
+		"not ready": "not ready", "missing history": "missing history", "missing blobs": "missing blobs",
+		"damaged keys": "is damaged", "damaged databases": "is damaged", "damaged blobs": "is damaged",
+	} {
+		voter.data.fault.Store(fault)
+		waitFor(t, "the error "+want, func() bool { // on a busy machine, a call may time out first
+			voter.data.read.Store(false)
+			err := former.release(t.Context())
+			if err == nil || len(former.data.deleted) > 0 {
+				t.Fatalf("%s: %v, and the node has deleted %v", fault, err, former.data.deleted)
+			}
+			return strings.Contains(err.Error(), want)
+		})
+	}
+	former.data.fault.Store("older databases")
+	wantError(t, errorOf(former.leftover()), "older databases")
 }
