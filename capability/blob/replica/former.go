@@ -25,6 +25,7 @@ type former struct {
 	read     keys.Cursor
 	contents []formerContent // sorted
 	partial  bool            // the last update has failed
+	gaveUp   bool            // a content counts as tried, although another node may have it
 }
 
 type formerContent struct {
@@ -99,6 +100,24 @@ func (f *former) set(hash content.Hash, flag mark) (before formerContent, ok boo
 	return before, ok
 }
 
+// giveUp marks a content as tried until the next retry.
+func (f *former) giveUp(hash content.Hash) {
+	f.set(hash, tried)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.gaveUp = true
+}
+
+// retry has the next pass look for all missing contents again.
+func (f *former) retry() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for n := range f.contents {
+		f.contents[n].mark &^= tried
+	}
+	f.gaveUp = false
+}
+
 // spare marks the unused contents that stay on the disk for the history: the last ones that were
 // dropped, as far as there is room. Those in S3 need none.
 func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *report) error {
@@ -145,6 +164,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 			room, c.mark, r.formerLeft = room-size, c.mark|wanted, true
 		}
 	}
+	r.formerGivenUp = f.gaveUp
 	if !r.formerLeft {
 		k.fetchedTo = f.read
 	}
@@ -179,12 +199,13 @@ func (k *keeper) fetchFormer(ctx context.Context, view *keys.View, r *report) er
 		}
 		switch err := k.fetch(ctx, hash, size); {
 		case err == nil, errors.Is(err, errNoCopy):
+			k.former.set(hash, tried)
 		case r.returning && !blob.Is(err, capability.Exhausted):
 			return err
 		default:
 			k.cfg.Log.DebugContext(ctx, "can't fetch the content of a deleted blob; a restore tries again", "err", err)
+			k.former.giveUp(hash)
 		}
-		k.former.set(hash, tried)
 	}
 	return nil
 }

@@ -31,6 +31,9 @@ func (e *Engine) Complete(ctx context.Context) error {
 		return errors.New("contents of blobs are being copied from a former folder in S3")
 	case r.formerLeft:
 		return errors.New("it is fetching the contents of deleted blobs")
+	case r.formerGivenUp:
+		e.former.retry()
+		return errors.New("it has failed to fetch the contents of deleted blobs, and tries again")
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package replica
 import (
 	"crypto/sha256"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
@@ -35,4 +37,27 @@ func TestFormerVoterReleasesOnlyContentsThatOthersHave(t *testing.T) {
 		has, listErr := former.Leftover()
 		return !has && errors.Join(err, listErr) == nil
 	})
+}
+
+// After one failed fetch, a voter counted as complete, so the former voter deleted the last copy.
+func TestOnlyAHolderWithTheContentsOfTheHistoryIsComplete(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 1, 1)
+	voter, n := nodes[0], nodes[1]
+	lacks := func(what string) bool { return strings.Contains(fmt.Sprint(n.Complete(t.Context())), what) }
+	blobtest.Put(t, voter.blobs(), "b", "a", photo)
+	c.delete(voter, "a")
+	if !lacks("fetching the contents of blobs") {
+		t.Error("a node that holds no blobs vouches for them")
+	}
+	n.spare.Store(1 << 20)
+	n.full.Store(true)
+	c.follow(nodes[:1], nodes[1:])
+	c.await("a refusal", func() bool { return lacks("fetching the contents of deleted blobs") })
+	c.await("a refusal after the fetch", func() bool { return lacks("failed to fetch") })
+	n.full.Store(false)
+	c.await("a complete copy", func() bool { return n.Complete(t.Context()) == nil })
+	if !n.has(photo) {
+		t.Error("the node is complete without the content")
+	}
 }
