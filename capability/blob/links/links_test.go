@@ -317,3 +317,16 @@ func FuzzLinks(f *testing.F) {
 		}
 	})
 }
+
+func TestReferenceNeedsThePermissionToReadAndMustBeTheOnlyOne(t *testing.T) {
+	a := newApp(t)
+	a.put("a", "text/plain", "secret")
+	w := a.send(request(http.MethodGet, "/", nil), http.StatusOK, Header, a.reference("a"), Header, "of a proxied server")
+	if w.Code != http.StatusBadGateway {
+		t.Errorf("a response with two references has status %d", w.Code)
+	}
+	a.grant(capability.BlobWrite)
+	if reference, err := a.Reference(t.Context(), a.session, named("a")); err == nil {
+		t.Errorf("a guest that may only write has got %s", reference)
+	}
+}

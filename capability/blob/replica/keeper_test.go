@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func (c *cluster) delete(n *node, key string) {
 // sweepNow has nodes delete all that they may, as if much time had passed between their passes.
 func (c *cluster) sweepNow(nodes ...*node) {
 	c.t.Helper()
-	for _, n := range append(nodes, nodes...) {
+	for _, n := range slices.Concat(nodes, nodes) {
 		c.await("the first pass of "+n.id, func() bool { return n.keeper.report() != nil }) // none deletes before
 		n.keeper.turn <- struct{}{}
 		sweep := n.contents.BeginSweep()
@@ -246,4 +247,19 @@ func TestVoterWhoseFetchesFailIsUnreadyOnlyAtFirst(t *testing.T) {
 	n.full.Store(false)
 	passLeaves(0)
 	c.must(n.Ready())
+}
+
+func TestUnusedContentStaysIfItWasStoredAgainLately(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	blobtest.Put(t, n.blobs(), "b", "a", photo)
+	c.delete(n, "a")
+	for _, stored := range []time.Duration{n.scaled(unusedKept) / 2, -time.Hour} { // sweepNow is ahead of the clock
+		c.must(os.Chtimes(n.path(photo), time.Time{}, time.Now().Add(stored)))
+		c.sweepNow(n)
+		if stays := stored > 0; n.has(photo) != stays {
+			t.Fatalf("the content should stay: %t", stays)
+		}
+	}
+	wantError(t, n.link(t.Context(), photo), capability.InvalidRequest, "had no room to keep")
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 var photo = []byte("a photo")
@@ -195,6 +196,14 @@ func TestOnlyConfirmedContentsAreEvictedAndFailedCopiesLeaveNothing(t *testing.T
 				server.ServeHTTP(w, r)
 			}
 		},
+		func(w http.ResponseWriter, r *http.Request, server http.Handler) { // has only a part
+			got := httptest.NewRecorder()
+			server.ServeHTTP(got, r)
+			maps.Copy(w.Header(), got.Header())
+			if r.Method == http.MethodHead {
+				w.Header().Set("Content-Length", "1")
+			}
+		},
 		func(w http.ResponseWriter, r *http.Request, server http.Handler) { // stores, and confirms nothing
 			server.ServeHTTP(httptest.NewRecorder(), r)
 			storetest.Refuse(w, r, server)
@@ -351,4 +360,65 @@ func TestWritesWaitForASlowS3AndFailWhenItIsAway(t *testing.T) {
 	c.await("a failure", func() bool { return c.status(n).GetError() != "" })
 	n.mover.update(func() { n.mover.refusing = time.Now().Add(-awayAfter) })
 	wantError(t, write(21, 30), capability.Exhausted, "its disk is full")
+}
+
+// The history of a voter that doesn't answer may name the content. The standby isn't asked.
+func TestUnusedObjectStaysUntilEachVoterHasAnswered(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	c, nodes := evictedIn(t, b, 2, 1, photo)
+	voters := nodes[:2]
+	c.delete(voters[0], "a")
+	c.eraseHistory(voters...)
+	c.follow(voters, nodes[2:])
+	for _, n := range nodes { // whichever voter leads, it can't ask the other one
+		n.dead.Store(true)
+	}
+	c.rounds(enoughRounds, voters...)
+	b.want(1)
+	for _, n := range voters {
+		n.dead.Store(false)
+	}
+	c.rounds(enoughRounds, voters...)
+	b.want(0)
+}
+
+func TestObjectsStayWhileTheReturnToTheDisksIsInDoubt(t *testing.T) {
+	t.Parallel()
+	b, lost := newBucket(t), []byte("lost")
+	c, nodes := evictedIn(t, b, 1, 0, photo)
+	n := nodes[0]
+	refused := func(why string) {
+		t.Helper()
+		for range enoughRounds {
+			if err := c.round(n); err == nil || !strings.Contains(err.Error(), why) {
+				t.Fatalf("got %v, want %q", err, why)
+			}
+		}
+		b.want(1)
+	}
+	setState := func(state pb.BlobContentsState) {
+		now, err := readCatalog(n.leading(t.Context()))
+		c.must(err)
+		now.State = state
+		c.must(n.writeCatalog(t.Context(), now))
+	}
+	c.wish.Store("")
+	setState(99)
+	refused("needs a later version")
+	setState(stateS3)
+
+	n.outdated.Store(true)
+	refused("upgrade all nodes")
+	n.outdated.Store(false)
+
+	blobtest.Put(t, n.blobs(), "b", "lost", lost)
+	c.spoil(n, lost, 0)
+	if c.round(n) == nil { // the first one to read the file
+		t.Fatal("the return has ended with a damaged file")
+	}
+	refused("it finds no good copy")
+	c.delete(n, "lost")
+	c.rounds(enoughRounds, n)
+	b.want(0)
 }

@@ -102,3 +102,41 @@ func TestSmallBlobOutlivesTheLeaderAndIsReadOnAFollower(t *testing.T) {
 		return err == nil && resp.GetBlobs()[0].GetSizeBytes() == int64(len(content))
 	})
 }
+
+func TestSmallBlobFailsIfItsOnlyVoterHasGotOthersMeanwhile(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	req := smallRequest(n, opPut, "small")
+	release, err := n.names.takeTurn(t.Context(), req)
+	c.must(err)
+	result := make(chan error, 1)
+	go func() {
+		_, err := n.serve(t.Context(), req)
+		result <- err
+	}()
+	c.awaitCopies(req.GetContent(), n)
+	other := c.start("n1", t.TempDir())
+	other.kill() // so the leader stays the same
+	c.follow([]*node{n, other}, nil)
+	release()
+	wantError(t, <-result, capability.Unavailable, "the voters have changed")
+	_, err = n.blobs().Head(t.Context(), "b", "a")
+	wantError(t, err, capability.NotFound, "")
+}
+
+func TestContentThatHasChangedOnItsWayIsNotAcknowledged(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	req := smallRequest(n, opPut, "sent")
+	req.Content = []byte("bent")
+	_, err := n.serve(t.Context(), req)
+	wantError(t, err, capability.Internal, "changed on its way")
+
+	to, err := n.create(t.Context(), 0)
+	c.must(err)
+	c.must(to.write(req.GetContent()))
+	err = to.place(&pb.WriteBlobContentRequest{Sha256: req.GetVersion().GetSha256(), Checksum: to.checksum + 1})
+	wantError(t, err, capability.Internal, "changed on its way")
+	to.close()
+	c.awaitFiles(0, n)
+}
