@@ -230,7 +230,14 @@ func TestDeposedLeaderRejectsReads(t *testing.T) {
 	old.stream.Load().Cut()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
+	var export sync.WaitGroup // both must begin before Raft gives up the leadership
+	export.Go(func() {
+		if old.Export(ctx, func(string, string, string, []byte, time.Time) error { return nil }) == nil {
+			t.Error("an export without a majority has succeeded")
+		}
+	})
 	_, err := old.Store("kv", capability.DefaultQuota).Get(ctx, "b", "k")
+	export.Wait()
 	if e := capability.FromError(err); e == nil || e.Status != capability.Unavailable {
 		t.Errorf("a read without a majority returned %v", err)
 	}

@@ -77,6 +77,26 @@ func TestFollowerAnswersLikeTheLeaderOrNotAtAll(t *testing.T) {
 	c.holder("k19")
 }
 
+// The follower's copy may have got the write before the leader's readers see it.
+func TestFollowerDropsAReadDuringWhichItsKeyWasWritten(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	kv := anywhere{c, "kv", capability.DefaultQuota}
+	put(t, kv, "k", "before")
+	waitFor(t, "a read of a follower", func() string {
+		unmet := "its lease has ended"
+		err := c.holder("k").readOwn(slotOf("kv", "b", "k"), func(*working, int64) error {
+			unmet = ""
+			put(t, kv, "k", "after")
+			return nil
+		})
+		if !errors.Is(err, errAskLeader) {
+			t.Fatalf("the read returned %v", err)
+		}
+		return unmet
+	})
+}
+
 func TestFollowerLeavesKeysThatExpireSoonToTheLeader(t *testing.T) {
 	t.Parallel()
 	c, ctx := founded(t, 3), t.Context()

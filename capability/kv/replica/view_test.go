@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
 func viewOf(t rapid.TB, f *fsm) *View {
@@ -81,6 +83,25 @@ func TestViewOfAFollowerHasTheLastAcknowledgedWrite(t *testing.T) {
 		})
 		if got != want {
 			t.Fatalf("the view has revision %d, want %d", got, want)
+		}
+	}
+}
+
+func TestChangesFollowOnlyAnEarlierMarkOfTheSameFounding(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	put(t, n.Store("kv", capability.DefaultQuota), "k", "v")
+	v, err := n.View(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	foreign, later := v.Mark(), v.Mark()
+	foreign.Founding++
+	later.Index++
+	for after, want := range map[Mark]error{v.Mark(): nil, foreign: history.ErrHole, later: history.ErrHole} {
+		if err := v.Changes(t.Context(), after, func(Key) error { return nil }); !errors.Is(err, want) {
+			t.Errorf("after %+v: got %v, want %v", after, err, want)
 		}
 	}
 }
