@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -346,4 +347,44 @@ func TestLogWithoutRoomKeepsOnlyWhatABackupNeeds(t *testing.T) {
 	most = 4000 // one segment
 	r.Tidy(time.Now())
 	r.wantReach(9)
+}
+
+func TestSyncedChangesSurviveAPowerFailure(t *testing.T) {
+	t.Parallel()
+	r, power, left := newReplica(t), disktest.New(t, t.TempDir()), t.TempDir()
+	r.open(filepath.Join(power.Dir, "history"), 0)
+	r.commit(6)
+	r.Sync()
+	power.AfterPowerFailure(left, 0)
+	r.open(filepath.Join(left, "history"), r.applied())
+	r.wantReach(1)
+}
+
+func TestErasureEndsAtItsTimeAndIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	r, asked := newReplica(t), false
+	r.commit(9)
+	erasures := []Erasure{{Until: at(4), Of: func(Key) bool { asked = true; return true }}}
+	for _, isNew := range []bool{true, false} {
+		asked = false
+		if err := r.Erase(t.Context(), erasures, false); err != nil || asked != isNew {
+			t.Errorf("the erasure is new: %t, and was applied: %t, %v", isNew, asked, err)
+		}
+		r.wantReach(4)
+	}
+}
+
+// The next log of the replica may be using the directory already.
+func TestClosedLogDeletesNothing(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.commit(3)
+	disktest.Intercept(t, r.cfg.Dir, func(*os.File) error {
+		r.Close()
+		return os.ErrClosed
+	})
+	r.Sync()
+	if len(r.files()) != 1 {
+		t.Errorf("the files are %q", r.files())
+	}
 }

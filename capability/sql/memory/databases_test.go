@@ -34,6 +34,10 @@ func TestConnectionsShareADatabaseUntilTheLastOneEnds(t *testing.T) {
 	}
 	writers.Wait()
 	run(first, "INSERT INTO t VALUES (zeroblob(2000000))", "1.0 MiB together")
+	_, err := first.Run(t.Context(), capability.Statement{Text: "DELETE FROM t", ReadOnly: true, State: &capability.SQLState{}})
+	if err == nil || capability.FromError(err).Status != capability.PermissionDenied {
+		t.Errorf("a read-only deletion returned %v", err)
+	}
 	run(first, "SELECT group_concat(n) FROM t", "200 <nil>")
 	first.Close()
 	later := ds.Connect("a", false)

@@ -4,7 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 func isDamage(err error) bool {
@@ -109,5 +114,18 @@ func TestBlocksThatAreWrittenDuringAWatchAreNotDecided(t *testing.T) {
 	w.Decide(func(_, own uint32, _ bool) uint32 { return own + 1 })
 	if bad := f.Bad(); len(bad) != 2 || bad[0] == Unknown || bad[2] == Unknown || f.State().Epoch == 0 {
 		t.Errorf("the bad blocks are %v in epoch %d", bad, f.State().Epoch)
+	}
+}
+
+func TestFileThatIsWrittenAgainAfterItsDeletionIsSynced(t *testing.T) {
+	f, left := openFile(t), t.TempDir()
+	must(t, fill(f, 0, 1, 7, BlockSize))
+	power := disktest.New(t, filepath.Dir(f.disk.Name()))
+	must(t, os.Remove(f.disk.Name()))
+	must(t, f.CheckPath())
+	must(t, atomicfile.SyncPath(power.Dir)) // the caller's part
+	power.AfterPowerFailure(left, 0)
+	if got, err := os.ReadFile(filepath.Join(left, "db")); !bytes.Equal(got, bytes.Repeat([]byte{7}, BlockSize)) {
+		t.Errorf("%d bytes are left: %v", len(got), err)
 	}
 }

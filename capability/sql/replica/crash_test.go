@@ -274,6 +274,18 @@ func TestEntryOfAnotherTermIsVoid(t *testing.T) {
 	}
 }
 
+func TestCommitWithoutItsEarlierEntriesIsVoid(t *testing.T) {
+	t.Parallel()
+	commit := &pb.DatabaseCommit{Size: 2 * pages.BlockSize, Transactions: 1}
+	e := &pb.DatabaseEntry{Term: 1, ProviderId: "sql", Name: "db", Staged: record, Commit: commit}
+	raw, err := encodeEntry(e, pages.NewChanges(nil, ""), []uint32{1})
+	must(t, err)
+	d := openDisk(t, t.TempDir())
+	if err, _ := d.Apply(&raft.Log{Index: 1, Term: 1, Data: raw}).(error); !errors.Is(err, errVoid) || len(d.content()) > 0 {
+		t.Errorf("it was answered with %v", err)
+	}
+}
+
 func FuzzReceive(f *testing.F) {
 	raw, err := proto.Marshal(&pb.DatabaseManifest{Databases: []*pb.StoredDatabase{
 		{ProviderId: "sql", Name: "db", Content: &pb.StoredFile{Name: "../x", Size: 3}},

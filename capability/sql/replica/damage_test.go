@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 const (
@@ -385,5 +386,27 @@ func TestDamagedLeaderHandsOverToAVoterOfAnEarlierVersion(t *testing.T) {
 	}
 	if got := c.do("bank", countGood); got != accounts || c.leader() != old {
 		t.Errorf("%s accounts are right, and %s leads", got, c.leader().id)
+	}
+}
+
+func TestHealedFileSurvivesAPowerFailure(t *testing.T) {
+	t.Parallel()
+	c, _ := bank(t, 2)
+	n := c.followers()[0]
+	path := n.path("bank")
+	good := readFile(t, path)
+	for name, spoil := range map[string]func(){
+		"changed": func() { forge(t, path, "250") },
+		"deleted": func() { must(t, os.Remove(path)) },
+	} {
+		findings, left := n.Damage().Watch(), t.TempDir()
+		spoil()
+		power := disktest.New(t, filepath.Dir(path))
+		n.verified(t)
+		awaitFinding(t, findings, damage.Healed)
+		power.AfterPowerFailure(left, 0)
+		if !bytes.Equal(readFile(t, filepath.Join(left, filepath.Base(path))), good) {
+			t.Errorf("the file that was %s is damaged again", name)
+		}
 	}
 }

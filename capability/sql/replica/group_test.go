@@ -113,11 +113,30 @@ func TestDeposedLeaderAnswersNoReadAfterTheNewOneWrote(t *testing.T) {
 	old := c.leader()
 	g := old.connect(t, "db")
 	g.want("SELECT count(*) FROM t", "0")
+	object, err := old.OpenObject(t.Context(), "a.o", func() (Limits, error) { return g.limits, nil })
+	must(t, err)
+	loan := old.holderEnd(t).borrow("db")
 	old.stream.Load().Cut()
 	<-time.After(lease) // Raft would let it lead for longer
-	if _, err := g.try(t.Context(), "SELECT count(*) FROM t"); !errors.Is(err, ErrAgain) {
-		t.Errorf("a read after the lease returned %v", err)
+	var reads sync.WaitGroup
+	for name, read := range map[string]func() error{
+		"a query":               func() error { return second(g.try(t.Context(), "SELECT count(*) FROM t")) },
+		"a dump":                func() error { return second(old.dump(t, "db")) },
+		"a list":                func() error { return second(old.List(t.Context())) },
+		"the renewal of a loan": func() error { return loan.renew(t.Context(), &pb.LoanMessage{}) },
+		"a closed object": func() error {
+			gate := object.Gate(false)
+			object.Close(nil)
+			return gate(t.Context())
+		},
+	} {
+		reads.Go(func() {
+			if err := read(); !errors.Is(err, ErrAgain) {
+				t.Errorf("after the lease, %s returned %v", name, err)
+			}
+		})
 	}
+	reads.Wait()
 }
 
 func TestRepeatedCallIsAnsweredByTheNextLeader(t *testing.T) {

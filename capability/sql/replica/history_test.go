@@ -428,3 +428,17 @@ func TestExportCopiesWhatTheHistoryLacks(t *testing.T) {
 		t.Error("it is replayed to a time between a change that was not recorded and its next copy")
 	}
 }
+
+func TestExportFollowsOnlyAnEarlierMarkOfTheSameFounding(t *testing.T) {
+	t.Parallel()
+	c, discard := founded(t, 1), func([]byte) error { return nil }
+	c.do("db", "CREATE TABLE t(v)")
+	now, _, err := c.leader().Images(t.Context(), discard)
+	must(t, err)
+	foreign, later := Mark{now.Founding + 1, now.Index}, Mark{now.Founding, now.Index + 100}
+	for after, want := range map[Mark]error{now: nil, foreign: history.ErrHole, later: history.ErrHole} {
+		if _, _, err := c.leader().Changes(t.Context(), after, nil, discard); !errors.Is(err, want) {
+			t.Errorf("after %+v: got %v, want %v", after, err, want)
+		}
+	}
+}

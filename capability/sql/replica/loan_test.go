@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -67,6 +68,7 @@ func TestLoans(t *testing.T) {
 		{"full-holder-borrows-nothing", fullHolderBorrowsNothing},
 		{"replaced-writer-may-not-pause", replacedWriterMayNotPause},
 		{"damaged-holder-gives-up", damagedHolderGivesUp},
+		{"replacement-ends-all-caches", replacementEndsAllCaches},
 		{"bad-entries-are-refused", badEntriesAreRefused},
 		{"lists-and-exports-wait", listsAndExportsWait},
 		{"leaving-holder-returns", leavingHolderReturns}, // last, since it borrows no more
@@ -232,6 +234,23 @@ func damagedHolderGivesUp(t *testing.T, s loanScene) {
 		t.Errorf("got %v, want an attempt on the leader", err)
 	}
 	s.other.do("DELETE FROM t")
+}
+
+// A connection with a temporary table keeps SQLite's cache, which has pages of the old file.
+func replacementEndsAllCaches(t *testing.T, s loanScene) {
+	t.Helper()
+	writer := s.leader.connect(t, s.name)
+	next := map[*guest]string{s.process: "SELECT v FROM t", s.other: "SELECT v FROM t", writer: "DELETE FROM t"}
+	for g, text := range next {
+		g.do("CREATE TEMP TABLE mine(v)")
+		g.do(text)
+	}
+	file := sqliteFile(t, "CREATE TABLE t AS SELECT 'loaded' AS v")
+	must(t, s.leader.Load(t.Context(), s.provider, s.name, bytes.NewReader(file), 1<<20))
+	for g, text := range next {
+		g.fails(text, capability.Conflict, "replaced or deleted")
+	}
+	s.other.want("SELECT v FROM t", "loaded")
 }
 
 func badEntriesAreRefused(t *testing.T, s loanScene) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,6 +41,14 @@ func TestObjectsOfADisconnectedLeaderAnswerNothing(t *testing.T) {
 	for _, o := range []*Object{writer, reader} {
 		must(t, answerAfter(t.Context(), o, "CREATE TABLE t(v); INSERT INTO t VALUES (1)"))
 	}
+	var leads atomic.Bool
+	var alarms sync.WaitGroup
+	t.Cleanup(alarms.Wait)
+	alarms.Go(func() {
+		old.Lead(t.Context(), func() { leads.Store(true) }, func(string, int64) {})
+		leads.Store(false)
+	})
+	waitFor(t, "the alarms to begin", leads.Load)
 	old.stream.Load().Cut()
 	expired := time.After(lease)
 	if answerAfter(t.Context(), writer, "UPDATE t SET v = 2") == nil {
@@ -51,6 +61,7 @@ func TestObjectsOfADisconnectedLeaderAnswerNothing(t *testing.T) {
 	if got := c.do("writer.o", "SELECT v FROM t"); got != "1" {
 		t.Errorf("the next leader has %s", got)
 	}
+	waitFor(t, "the alarms of the old leader to end", func() bool { return !leads.Load() })
 }
 
 func TestObjectCannotOverwriteAnEdit(t *testing.T) {
@@ -133,4 +144,22 @@ func TestAlarmsThatTheManifestLacksComeFromTheFiles(t *testing.T) {
 		must(t, errors.Join(err, os.WriteFile(path, raw, 0o600)))
 	})
 	c.reportsAlarms(t, map[string]int64{"a.o": 7})
+}
+
+func TestOnlyAnObjectWithoutContentIsDeleted(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	for name, text := range map[string]string{
+		"table.o": "CREATE TABLE t(v)", "alarm.o": "PRAGMA user_version = 1", "empty.o": "CREATE TABLE t(v); DROP TABLE t",
+	} {
+		o := n.openObject(t, name)
+		must(t, answerAfter(t.Context(), o, text))
+		must(t, o.DeleteIfEmpty(t.Context()))
+		if stays := name != "empty.o"; n.Current().State.exists(o.conn.key) != stays {
+			t.Errorf("%s should stay: %t", name, stays)
+		}
+	}
+	if _, err := n.Delete(t.Context(), "sql", "empty.o", nil); err == nil || capability.FromError(err).Status != capability.NotFound {
+		t.Errorf("a second deletion returned %v", err)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -301,4 +302,18 @@ func TestDatabaseThatIsOnlyReadLeavesNothing(t *testing.T) {
 	if len(n.databases) > 0 || len(n.Current().State.stored) > 0 {
 		t.Errorf("left %v and %v", n.databases, n.Current().State.stored)
 	}
+}
+
+func TestReaderCannotWriteOverTheCommitForWhichItHasWaited(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	reader, writer := n.connect(t, "db"), n.connect(t, "db")
+	writer.do("CREATE TABLE t(v); BEGIN; INSERT INTO t VALUES (1)")
+	reader.do("BEGIN; SELECT * FROM t")
+	var waiting sync.WaitGroup
+	waiting.Go(func() { reader.fails("INSERT INTO t VALUES (2); COMMIT", capability.Conflict, "it has changed since") })
+	waitFor(t, "the reader to want the turn", func() bool { return writer.db.waiting.Load() > 0 })
+	writer.do("COMMIT")
+	waiting.Wait()
+	writer.want("SELECT v FROM t", "1")
 }
