@@ -318,3 +318,22 @@ var canceled = func() context.Context {
 	cancel()
 	return ctx
 }()
+
+// finder is a directory that is a function.
+type finder func(Call) (any, error)
+
+func (f finder) Find(c Call) (any, error) { return f(c) }
+
+func TestGrantThatIsRevokedWhileSubscribingDeliversNothing(t *testing.T) {
+	var s *Session
+	h := newEngines()
+	s = NewSession(Caller{Name: "n"}, messagingGrant("msg:subscribe:news"), finder(func(c Call) (any, error) {
+		s.SetGrants(messagingGrant("msg:subscribe:other"))
+		return h.Find(c)
+	}), &counter{})
+	defer s.Close()
+	id := subscribe(t, s, "news")
+	publish(t, h, "news", nil)
+	_, _, err := s.Receive(t.Context(), id, 0)
+	want(t, err, PermissionDenied)
+}

@@ -2,6 +2,8 @@ package capability
 
 import (
 	"bytes"
+	"context"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -109,4 +111,52 @@ func FuzzValues(f *testing.F) {
 			t.Errorf("%x was read as %x, %v", raw, again, err)
 		}
 	})
+}
+
+// journal is an engine for databases and queues. It records the statements that reach it.
+type journal struct {
+	Queues
+
+	texts []string
+}
+
+func (j *journal) Find(Call) (any, error)       { return j, nil }
+func (*journal) Dialect() Dialect               { return SQLite }
+func (j *journal) Connect(string, bool) SQLConn { return j }
+func (*journal) Close()                         {}
+
+func (j *journal) Run(_ context.Context, s Statement) (Result, error) {
+	j.texts = append(j.texts, s.Text)
+	return Result{InTransaction: s.Text != "SELECT 1"}, nil
+}
+
+func (*journal) SendWith(run func(Statement) (Result, error), _ QueueName, _ Job) (string, error) {
+	_, err := run(Statement{Text: "INSERT"})
+	return "", err
+}
+
+func TestStatementsAndJobsReachOnlyTheirOwnDatabaseAndTransaction(t *testing.T) {
+	ctx, j := t.Context(), &journal{}
+	s := NewSession(Caller{Name: "shop.web", App: "shop"}, []*Grant{
+		{CapabilityId: "sql", ProviderType: TypeSQL, Permissions: []string{SQLRead, SQLWrite, "sql:database:other"}},
+		{CapabilityId: "queue", ProviderType: TypeQueue, Permissions: []string{"queue:send"}},
+	}, j, &counter{})
+	defer s.Close()
+	run := func(number uint32, database, text string) error {
+		_, err := s.Run(ctx, Connection{Number: number, CapabilityID: "sql", Database: database}, Statement{Text: text})
+		return err
+	}
+	sent := func(_ string, err error) error { return err }
+	want(t, run(1, "shop", "SELECT 1"), OK)
+	want(t, run(2, "other", "BEGIN"), OK)
+	want(t, run(2, "shop", "DELETE FROM t"), InvalidRequest)
+	want(t, run(1, "shop", LoadFile), InvalidRequest)
+	want(t, sent(s.SendJobIn(ctx, 1, "queue", "mail", Job{})), InvalidRequest)
+	want(t, sent(s.SendJobIn(ctx, 2, "queue", "mail", Job{})), InvalidRequest)
+	want(t, sent(s.SendJobInTransaction(ctx, "queue", "mail", Job{})), InvalidRequest)
+	want(t, run(1, "shop", "BEGIN"), OK)
+	want(t, sent(s.SendJobIn(ctx, 1, "queue", "mail", Job{})), OK)
+	if !slices.Equal(j.texts, []string{"SELECT 1", "BEGIN", "BEGIN", "INSERT"}) {
+		t.Errorf("the databases have got %q", j.texts)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -424,4 +425,20 @@ func TestPrivateSubjectsStayWithinTheirApp(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestCallThatTheNodeDoesNotAllowHasNoEffect(t *testing.T) {
+	a, b := newSite(t, "a", nil), newSite(t, "b", func(c *Config) {
+		c.Allow = func(_ context.Context, caller *pb.CapabilityCaller) error {
+			if slices.Contains(caller.GetGrant().GetPermissions(), "kv:write") {
+				return capability.Errorf(capability.PermissionDenied, "the instance has no such grant")
+			}
+			return nil
+		}
+	})
+	setAll(1, []*pb.Provider{running("cache", "kv", "memory:")}, []*site{b}, a, b)
+	_, err := a.session("cache", "kv", "kv:write").Set(t.Context(), "cache", "", "k", []byte("v"), capability.SetOptions{})
+	wantStatus(t, err, capability.PermissionDenied)
+	_, err = a.session("cache", "kv", "kv:read").Get(t.Context(), "cache", "", "k")
+	wantStatus(t, err, capability.NotFound)
 }

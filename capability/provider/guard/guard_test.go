@@ -2,11 +2,17 @@ package guard
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 // A stolen agent certificate must not open the keys of guests on other nodes, or widen the
@@ -43,6 +49,8 @@ func TestForgedProviderCallsAreRecognized(t *testing.T) {
 	}
 }
 
+var webGrant = &pb.Grant{CapabilityId: "http", ProviderType: "http", Permissions: []string{"http:request", "http:app:users"}}
+
 // leader knows one instance.
 type leader struct {
 	pb.ControlPlaneServiceClient
@@ -51,9 +59,14 @@ type leader struct {
 
 func (l leader) QueryInstance(context.Context, *pb.QueryInstanceRequest, ...grpc.CallOption) (*pb.QueryInstanceResponse, error) {
 	return &pb.QueryInstanceResponse{Unproven: l.unproven, Instance: &pb.Instance{
-		NodeId: "a", Spec: &pb.InstanceSpec{Name: "shop.web"},
-		Grants: []*pb.Grant{{CapabilityId: "http", ProviderType: "http", Permissions: []string{"http:request", "http:app:users"}}},
+		NodeId: "a", Spec: &pb.InstanceSpec{Name: "shop.web"}, Grants: []*pb.Grant{webGrant},
 	}}, nil
+}
+
+func (leader) ListInstances(
+	context.Context, *pb.ListInstancesRequest, ...grpc.CallOption,
+) (grpc.ServerStreamingClient[pb.ListInstancesResponse], error) {
+	return nil, errors.ErrUnsupported
 }
 
 func TestForgedCallsOfAppsAreRecognized(t *testing.T) {
@@ -74,5 +87,71 @@ func TestForgedCallsOfAppsAreRecognized(t *testing.T) {
 		if err := g.AllowCall(t.Context(), call.node, "id", call.name, call.app); (err == nil) != call.allowed {
 			t.Errorf("%+v: got %v", call, err)
 		}
+	}
+}
+
+func TestRecordAllowsCallsOnlyForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(leader{})
+		call := func() error { return g.AllowCall(t.Context(), "a", "id", "shop.web", "users") }
+		if err := call(); err != nil {
+			t.Fatal(err)
+		}
+		g.leader = leader{unproven: true}
+		if err := errors.Join(call(), g.AllowComponent(t.Context(), "a", "shop")); err != nil {
+			t.Errorf("with a recent record: %v", err)
+		}
+		if g.AllowComponent(t.Context(), "b", "shop") == nil || g.AllowComponent(t.Context(), "a", "bank") == nil {
+			t.Error("the record counts for another node or app")
+		}
+		time.Sleep(recordKept)
+		if call() == nil || g.AllowComponent(t.Context(), "a", "shop") == nil {
+			t.Error("an old record allows a call")
+		}
+	})
+}
+
+// guarded is a node that answers the calls that its guard allows.
+type guarded struct {
+	pb.UnimplementedNodeAgentServiceServer
+}
+
+func (guarded) InvokeCapability(ctx context.Context, req *pb.InvokeCapabilityRequest) (*pb.InvokeCapabilityResponse, error) {
+	return &pb.InvokeCapabilityResponse{}, New(leader{}).Allow(ctx, req.GetCaller())
+}
+
+func TestOnlyItsOwnNodeAndVotersCallForAGuest(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	authority, err := identity.NewAuthority(time.Now())
+	must(err)
+	admit := func(n identity.Node) *identity.Keeper {
+		id, err := authority.Admit(n, time.Now())
+		must(err)
+		return identity.NewKeeper(id)
+	}
+	voter := identity.Node{ID: "v", Role: identity.Voter}
+	port, err := rpc.Listen("127.0.0.1:0", admit(voter), nil)
+	must(err)
+	server := rpc.NewServer(rpc.ServerConfig{Access: &rpc.Access{Self: voter}})
+	pb.RegisterNodeAgentServiceServer(server, guarded{})
+	var work sync.WaitGroup
+	work.Go(func() { _ = port.Run(t.Context()) }) // if one of them fails, the calls do
+	work.Go(func() { _ = server.Serve(port.GRPC()) })
+	t.Cleanup(work.Wait)
+	defer server.Stop()
+
+	req := &pb.InvokeCapabilityRequest{Caller: &pb.CapabilityCaller{InstanceId: "id", Name: "shop.web", Grant: webGrant}}
+	for _, from := range []identity.Node{voter, {ID: "a", Role: identity.Agent}, {ID: "b", Role: identity.Agent}} {
+		peers := rpc.NewPeers(admit(from))
+		_, err := pb.NewNodeAgentServiceClient(peers.Conn(voter.ID, port.Addr().String())).InvokeCapability(t.Context(), req)
+		if (err != nil) != (from.ID == "b") {
+			t.Errorf("node %s: got %v", from.ID, err)
+		}
+		must(peers.Close())
 	}
 }
