@@ -252,6 +252,7 @@ func TestVoterWhoseFetchesFailIsUnreadyOnlyAtFirst(t *testing.T) {
 func TestUnusedContentStaysIfItWasStoredAgainLately(t *testing.T) {
 	t.Parallel()
 	c, n := alone(t)
+	blobtest.Put(t, n.blobs(), "b", "named", []byte("named"))
 	blobtest.Put(t, n.blobs(), "b", "a", photo)
 	c.delete(n, "a")
 	for _, stored := range []time.Duration{n.scaled(unusedKept) / 2, -time.Hour} { // sweepNow is ahead of the clock
@@ -261,5 +262,6 @@ func TestUnusedContentStaysIfItWasStoredAgainLately(t *testing.T) {
 			t.Fatalf("the content should stay: %t", stays)
 		}
 	}
+	blobtest.Want(t, n.blobs(), "b", "named", []byte("named"))
 	wantError(t, n.link(t.Context(), photo), capability.InvalidRequest, "had no room to keep")
 }

@@ -58,8 +58,8 @@ func TestLeaderLendsOnlyToTheCurrentWriterOnAVoterOfItsTerm(t *testing.T) {
 	h := c.leader().holderEnd(t)
 	for name, edit := range map[string]func(*pb.LoanMessage){
 		"of another term":        func(m *pb.LoanMessage) { m.Term-- },
-		"without a vote":         func(m *pb.LoanMessage) { m.HolderId = "stranger" },
-		"to read without a vote": func(m *pb.LoanMessage) { m.Kind, m.Id, m.HolderId = pb.LoanMessage_KIND_CONFIRM, 0, "stranger" },
+		"without a vote":         func(m *pb.LoanMessage) { m.HolderId = "agent" },
+		"to read without a vote": func(m *pb.LoanMessage) { m.Kind, m.Id, m.HolderId = pb.LoanMessage_KIND_CONFIRM, 0, "agent" },
 		"to read in term 0":      func(m *pb.LoanMessage) { m.Kind, m.Id, m.Term = pb.LoanMessage_KIND_CONFIRM, 0, 0 },
 		"of a replaced writer":   func(m *pb.LoanMessage) { m.FenceDatabase, m.FenceWriter = "web.volume", 1 },
 		"for a missing database": func(m *pb.LoanMessage) { m.Name = "missing" },

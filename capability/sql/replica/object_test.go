@@ -159,7 +159,8 @@ func TestOnlyAnObjectWithoutContentIsDeleted(t *testing.T) {
 			t.Errorf("%s should stay: %t", name, stays)
 		}
 	}
-	if _, err := n.Delete(t.Context(), "sql", "empty.o", nil); err == nil || capability.FromError(err).Status != capability.NotFound {
+	_, err := n.Delete(t.Context(), "sql", "empty.o", nil)
+	if err == nil || capability.FromError(err).Status != capability.NotFound {
 		t.Errorf("a second deletion returned %v", err)
 	}
 }
