@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -53,7 +52,8 @@ func (k Key) Digest() uint64 {
 // View returns the keys with all writes that were acknowledged before the call, whether this node
 // leads or not. The caller must close it.
 func (g *Group) View(ctx context.Context) (*View, error) {
-	s, err := g.CaughtUp(ctx, func(f *fsm) uint64 { return f.digests.at(math.MaxUint64).index })
+	// CaughtUp doesn't wait for a state that returns 0. A log's first entry is never a command.
+	s, err := g.CaughtUp(ctx, func(f *fsm) uint64 { return max(1, f.past.applied.Load()) })
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
@@ -103,5 +105,40 @@ func TestChangesFollowOnlyAnEarlierMarkOfTheSameFounding(t *testing.T) {
 		if err := v.Changes(t.Context(), after, func(Key) error { return nil }); !errors.Is(err, want) {
 			t.Errorf("after %+v: got %v, want %v", after, err, want)
 		}
+	}
+}
+
+// A new or restarted replica opened views without the commands that Raft had only queued for it.
+// Its blobs then seemed to have no names.
+func TestViewWaitsForTheFirstCommandOfAState(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	s := n.Current()
+	opens := func(within time.Duration) bool {
+		ctx, cancel := context.WithTimeout(t.Context(), within)
+		defer cancel()
+		v, err := n.View(ctx)
+		if err == nil {
+			v.Close()
+		}
+		return err == nil
+	}
+	if !opens(patience) {
+		t.Fatal("an empty state has no view")
+	}
+	s.State.digests.clear() // as after a start
+	s.State.applying.Lock()
+	resume := sync.OnceFunc(s.State.applying.Unlock)
+	defer resume()
+	defer time.AfterFunc(patience, resume).Stop() // a view that doesn't wait for the command waits for the lock
+	s.Raft.Apply((&command{Op: opSweep}).encode(), 0)
+	waitFor(t, "a queued command", func() string {
+		if _, queued := s.LastCommand(s.Raft.AppliedIndex()); !queued {
+			return "none"
+		}
+		return ""
+	})
+	if opens(100 * time.Millisecond) {
+		t.Error("the view hasn't waited for the command")
 	}
 }
