@@ -89,3 +89,30 @@ func TestExplanationOfAMissingLeaderSaysHowManyVotersMustReturn(t *testing.T) {
 		}
 	}
 }
+
+// Each node asked all others every five seconds. With a hundred nodes, their handshakes alone kept
+// the cluster overloaded.
+func TestOnlyTheStandbyAsksAllAgentsToSendAlerts(t *testing.T) {
+	for _, id := range []string{"agent", "standby"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := leaderlessCluster{}
+			c.members = []cluster.Member{{NodeID: id, State: "alive"}, {NodeID: "other", State: "alive"}}
+			asked := false
+			peers := rpc.NewPeersOver(func(string, string) (rpc.Conn, error) {
+				asked = true
+				return &otherNodes{}, nil
+			})
+			cfg := Config{NodeID: id, Log: slog.New(slog.DiscardHandler), Standbys: func() []string { return []string{"standby"} }}
+			s := New(cfg, c, raftfsm.New(), peers, discardEvents{})
+			s.vacancy.leaderless()
+			time.Sleep(tellAfter)
+			if _, err := s.Problems(t.Context()); asked != (id == "standby") || asked != (err == nil) {
+				t.Errorf("the %s has asked the agents: %t, %v", id, asked, err)
+			}
+			status, err := s.GetClusterStatus(accepted(t.Context()), &pb.GetClusterStatusRequest{})
+			if len(status.GetProblems().GetAll()) == 0 {
+				t.Errorf("the %s shows its users no problem: %v", id, err)
+			}
+		})
+	}
+}

@@ -47,7 +47,13 @@ func (o *openProblems) recent() problem.List {
 }
 
 // Problems checks the cluster. It returns an error if another node leads, or may be about to.
+//
+// A node without a vote checks only if it speaks, because it must ask every agent. If all nodes did
+// that, their connections would keep an overloaded cluster from electing a leader.
 func (s *Server) Problems(ctx context.Context) (problem.List, error) {
+	if !s.votes() && !s.Speaks() {
+		return nil, s.notLeading()
+	}
 	resp, err := s.GetClusterStatus(rpc.WithCopyAccepted(ctx), &pb.GetClusterStatusRequest{Check: true})
 	return resp.GetProblems().GetAll(), err
 }

@@ -123,7 +123,8 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 	if s.cfg.BlobStorage != nil {
 		resp.BlobStorage = s.cfg.BlobStorage()
 	}
-	if resp.Copies, _ = s.cfg.DataCopies(); req.GetCheck() {
+	resp.Copies, _ = s.cfg.DataCopies()
+	if req.GetCheck() || from.copy != nil && !s.votes() { // such a node has no recent check
 		if err := s.checkProblems(ctx, from, resp, members); err != nil {
 			return nil, err
 		}
