@@ -27,9 +27,7 @@ const (
 	idleMost = 60.0
 	// tinyInstances is the number of instances on all nodes together.
 	tinyInstances = 1000
-	// starvedNodes is the number of nodes that get too little CPU time.
-	starvedNodes = 40
-	// spinners is the number of busy processes that compete with them.
+	// spinners is the number of busy processes that compete with the nodes.
 	spinners = 256
 )
 
@@ -88,7 +86,7 @@ func restartedHosts(b *bench) {
 // starvedHosts measures how a cluster recovers after it had too little CPU time for a minute.
 func starvedHosts(b *bench) {
 	h := newHosts(b)
-	if !h.grow(min(b.hosts, starvedNodes), joinPause) {
+	if !h.grow(b.hosts, joinPause) {
 		return
 	}
 	h.startTiny()

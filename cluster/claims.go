@@ -17,6 +17,9 @@ const (
 	maxAsking = 64
 	// askAgain is the delay before a claim that was not confirmed is checked again.
 	askAgain = time.Second
+	// mostAskers is how many nodes repeat a question within that time. In larger clusters, each node
+	// waits longer, because each question costs the voter a TLS handshake.
+	mostAskers = 5
 )
 
 // claim says that a node belongs to a quorum, and leads it in a term. The term is 0 if the node is
@@ -68,10 +71,10 @@ func (c *claimChecker) run(ctx context.Context) error {
 	}
 }
 
-// rest waits for askAgain, or until this node has switched from the given seat, which may have been
-// why a question failed.
+// rest waits before a question is repeated, or until this node has switched from the given seat,
+// which may have been why the question failed.
 func (c *claimChecker) rest(ctx context.Context, from *seat) {
-	enough := time.After(askAgain)
+	enough := time.After(askAgain * time.Duration(max(1, c.roster.alive()/mostAskers)))
 	for {
 		changed := c.changes.next()
 		if c.seats.current() != from {

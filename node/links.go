@@ -10,7 +10,7 @@ import (
 // probeLinks looks for links that are broken or lose large packets, until ctx ends.
 func (n *node) probeLinks(ctx context.Context) error {
 	return n.cluster.Links().Run(ctx, linkwatch.Network{
-		Unanswered: n.unanswered, Dial: new(net.Dialer).DialContext, Log: n.cfg.Log,
+		Unanswered: n.unanswered, Votes: n.cluster.Votes, Dial: new(net.Dialer).DialContext, Log: n.cfg.Log,
 		Others: func() map[string]linkwatch.Node {
 			others, votes := map[string]linkwatch.Node{}, n.cluster.Votes()
 			for _, m := range n.cluster.Members() {

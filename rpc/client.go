@@ -122,11 +122,7 @@ func dialOptions(agent string) []grpc.DialOption {
 		grpc.WithUserAgent(agent),
 		grpc.WithNoProxy(), // HTTP proxies are not meant for cluster traffic
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse), grpc.MaxCallSendMsgSize(maxRequest)),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: grpcbackoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
-				MaxDelay: reconnectMax},
-			MinConnectTimeout: connectTimeout,
-		}),
+		connectWithin(connectTimeout),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: clientKeepalive, Timeout: keepaliveTimeout}),
 		grpc.WithIdleTimeout(clientIdle),
 		grpc.WithStaticStreamWindowSize(streamWindow),
@@ -134,6 +130,14 @@ func dialOptions(agent string) []grpc.DialOption {
 		grpc.WithChainUnaryInterceptor(carryUnary),
 		grpc.WithChainStreamInterceptor(carryStream),
 	}
+}
+
+// connectWithin limits each attempt to connect, with its handshakes.
+func connectWithin(limit time.Duration) grpc.DialOption {
+	return grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           grpcbackoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectMax},
+		MinConnectTimeout: limit,
+	})
 }
 
 // Retry repeats op with backoff and jitter while its error is retryable and ctx has not ended. So
@@ -255,14 +259,15 @@ type peerConn struct {
 // NewPeers returns an empty cache of TCP connections. They use TLS unless id is nil.
 func NewPeers(id *identity.Keeper) *Peers {
 	p := &Peers{conns: make(map[peerKey]*peerConn), dial: func(to peerKey) (Conn, error) {
-		security := insecure.NewCredentials()
+		security, limit := insecure.NewCredentials(), connectTimeout
 		if id != nil {
-			security = credentials.NewTLS(id.Client(to.nodeID, http2))
+			security = &patientTLS{TransportCredentials: credentials.NewTLS(id.Client(to.nodeID, http2))}
+			limit += handshakePatience.Most + connectTimeout
 		}
 		if to.lane == pb.Lane_LANE_BULK {
-			return dialAs(nodeAgent, to.addr, security, grpc.WithIdleTimeout(bulkIdle))
+			return dialAs(nodeAgent, to.addr, security, connectWithin(limit), grpc.WithIdleTimeout(bulkIdle))
 		}
-		return dialAs(nodeAgent, to.addr, security)
+		return dialAs(nodeAgent, to.addr, security, connectWithin(limit))
 	}}
 	if id != nil {
 		id.OnRevoke(func() { p.dropRevoked(id) })

@@ -21,7 +21,7 @@ func sharingOptions() []grpc.DialOption {
 	var current atomic.Pointer[net.Conn]
 	return []grpc.DialOption{
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", addr)
 			if err == nil {
 				current.Store(&conn)
 			}

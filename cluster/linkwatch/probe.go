@@ -28,6 +28,9 @@ const (
 	watchedRounds = 3
 	// probesAtOnce limits a round.
 	probesAtOnce = 8
+	// mostProbers is how many of the nodes without a vote probe their suspects in a round, on average.
+	// All of them suspect a voter that is overloaded.
+	mostProbers = 5
 	// These sizes fill no packet, one of Ethernet, and a jumbo frame.
 	smallSize, routineSize, jumboSize = 16, 1500, 9216
 	// A probe waits in steps, so that a pause of this process costs it only one.
@@ -52,8 +55,10 @@ type Network struct {
 	// Unanswered returns the ids of the nodes that have not answered a call since it was last called,
 	// or whose reports are missing.
 	Unanswered func() []string
-	Dial       func(ctx context.Context, network, addr string) (net.Conn, error)
-	Log        *slog.Logger
+	// Votes reports whether this node is a voter.
+	Votes func() bool
+	Dial  func(ctx context.Context, network, addr string) (net.Conn, error)
+	Log   *slog.Logger
 }
 
 // Run probes links until ctx ends.
@@ -104,6 +109,9 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 	w.mu.Unlock()
 	if round%routineRounds == 0 && len(others) > 0 {
 		sizes[slices.Collect(maps.Keys(others))[rand.IntN(len(others))]] = routineSize //nolint:gosec // not a secret
+	}
+	if len(others) > mostProbers && !n.Votes() && rand.IntN(len(others)) >= mostProbers { //nolint:gosec // not a secret
+		suspects = nil
 	}
 	for _, id := range suspects {
 		if _, alive := others[id]; alive && len(sizes) < probesAtOnce {

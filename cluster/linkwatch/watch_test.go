@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -112,4 +113,28 @@ func FuzzAnswer(f *testing.F) {
 		w.Heard("b", 0, answer)
 		w.Findings([]string{"a", "b"})
 	})
+}
+
+func TestManyNodesWithoutAVoteShareTheProbesOfASuspect(t *testing.T) {
+	others := map[string]Node{}
+	for n := range 100 {
+		others[strconv.Itoa(n)] = Node{Name: "other"}
+	}
+	for _, votes := range []bool{true, false} {
+		const rounds = 200
+		w, dials := New("a"), 0
+		n := Network{
+			Others: func() map[string]Node { return others }, Votes: func() bool { return votes }, Log: slog.New(slog.DiscardHandler),
+			Dial: func(context.Context, string, string) (net.Conn, error) {
+				dials++
+				return nil, io.EOF
+			},
+		}
+		for range rounds {
+			w.probeSome(t.Context(), n, []string{"0"}, 1)
+		}
+		if votes && dials != rounds || !votes && dials > rounds/4 {
+			t.Errorf("a node that votes (%t) has dialed %d times in %d rounds", votes, dials, rounds)
+		}
+	}
 }
