@@ -37,9 +37,10 @@ const (
 )
 
 var (
-	accessWords   = anyOf("unauthenticated|authorize|denied|deny|forbidden|may|allow|permit|proven|only node")
-	fenceWords    = anyOf("term|epoch|generation|revision|attempt|lease|fence|stale|quorum|majority|barrier|verify leader|leads|leading")
-	checkWords    = anyOf("check|validate|verify|require|confirm|support|admit|authorize|may|allow|fence|barrier|leads|leading|only node")
+	accessWords = anyOf("unauthenticated|authorize|denied|deny|forbidden|may|allow|permit|proven|only node")
+	fenceWords  = anyOf("term|epoch|generation|revision|attempt|lease|fence|stale|quorum|majority|barrier|verify leader|leads")
+	checkWords  = anyOf("check|validate|verify|require|confirm|support|admit|authorize|may|allow|" +
+		"fence|barrier|leads|leading|only node")
 	syncWords     = anyOf("sync|fsync|fdatasync|datasync")
 	deletionWords = anyOf("delete|remove|erase|discard|purge|prune|drop|wipe|unlink")
 
