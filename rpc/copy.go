@@ -15,6 +15,13 @@ func AcceptCopy(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, copyHeader, "1")
 }
 
+// RefuseCopy undoes [AcceptCopy].
+func RefuseCopy(ctx context.Context) context.Context {
+	headers, _ := metadata.FromOutgoingContext(ctx)
+	headers.Delete(copyHeader)
+	return metadata.NewOutgoingContext(ctx, headers)
+}
+
 // WithCopyAccepted is like [AcceptCopy], for a handler that is called without a connection.
 func WithCopyAccepted(ctx context.Context) context.Context {
 	return metadata.NewIncomingContext(ctx, metadata.Pairs(copyHeader, "1"))

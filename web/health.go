@@ -31,7 +31,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusServiceUnavailable, rpc.Errorf(rpc.CommunicationFailure, "this node is leaving the cluster"))
 		return
 	}
-	status, err := s.askStatus(r.Context(), probeTimeout)
+	// Without a leader the answer is known. A copy could cost a call to every agent, at each probe.
+	status, err := s.askStatus(rpc.RefuseCopy(r.Context()), probeTimeout)
 	if err == nil && s.cfg.Stray != nil {
 		err = s.cfg.Stray(r.Context())
 	}

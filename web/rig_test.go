@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -54,6 +55,8 @@ type plainCluster struct {
 	deposed   int           // incremented to end event streams
 	followed  int           // streams of events so far
 	listed    int           // lists of instances so far
+
+	copyAccepted atomic.Bool // by the last caller of GetClusterStatus
 }
 
 func (c *plainCluster) state() (events []*pb.Event, deposed int, changed <-chan struct{}, down error) {
@@ -98,7 +101,10 @@ func (c *plainCluster) all() []*pb.Instance {
 	return slices.Clone(c.instances)
 }
 
-func (c *plainCluster) GetClusterStatus(context.Context, *pb.GetClusterStatusRequest) (*pb.GetClusterStatusResponse, error) {
+func (c *plainCluster) GetClusterStatus(
+	ctx context.Context, _ *pb.GetClusterStatusRequest,
+) (*pb.GetClusterStatusResponse, error) {
+	c.copyAccepted.Store(rpc.CopyAccepted(ctx))
 	_, _, _, down := c.state()
 	counts := map[string]uint32{}
 	for _, i := range c.all() {

@@ -379,3 +379,13 @@ func TestTenThousandInstancesAreReturnedAsOneArray(t *testing.T) {
 		t.Fatalf("%d instances, %v", len(got), resp.Header)
 	}
 }
+
+// For a copy, a node that hears no voter asks all agents. Load balancers probe every node.
+func TestReadinessAsksForNoCopy(t *testing.T) {
+	for path, want := range map[string]bool{"/readyz": false, "/v1/status": true} {
+		c := &plainCluster{}
+		if resp, _ := get(t, serve(t, c)+path); resp.StatusCode != http.StatusOK || c.copyAccepted.Load() != want {
+			t.Errorf("%s has status %d, and accepts a copy: %t", path, resp.StatusCode, c.copyAccepted.Load())
+		}
+	}
+}
