@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // Gossip carries hints, never authority: whoever reaches its port can announce anything. So before
@@ -20,6 +21,8 @@ const (
 	// mostAskers is how many nodes repeat a question within that time. In larger clusters, each node
 	// waits longer, because each question costs the voter a TLS handshake.
 	mostAskers = 5
+	// askAtLeast limits that delay.
+	askAtLeast = 10 * time.Second
 )
 
 // claim says that a node belongs to a quorum, and leads it in a term. The term is 0 if the node is
@@ -74,7 +77,8 @@ func (c *claimChecker) run(ctx context.Context) error {
 // rest waits before a question is repeated, or until this node has switched from the given seat,
 // which may have been why the question failed.
 func (c *claimChecker) rest(ctx context.Context, from *seat) {
-	enough := time.After(askAgain * time.Duration(max(1, c.roster.alive()/mostAskers)))
+	turns := time.Duration(max(1, c.roster.alive()/mostAskers))
+	enough := time.After(retry.Backoff{First: turns * askAgain, Most: askAtLeast, Jitter: 0.5}.Delay(0))
 	for {
 		changed := c.changes.next()
 		if c.seats.current() != from {

@@ -45,6 +45,7 @@ const (
 	reconnectMax = 500 * time.Millisecond
 	// connectTimeout limits one attempt to connect. It allows for one lost SYN, which is sent again
 	// after 1 s. Calls wait for it, so it also limits how long an unreachable host delays them.
+	// Between nodes, the handshakes have a limit of their own: see patientTLS.
 	connectTimeout = 2 * time.Second
 	// clientKeepalive is how long a connection may be idle before the client pings. gRPC's minimum
 	// is 10 s.

@@ -3,7 +3,7 @@ package rpc
 import (
 	"context"
 	"net"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -20,24 +20,60 @@ var handshakePatience = retry.Backoff{First: connectTimeout, Most: 16 * time.Sec
 type patientTLS struct {
 	credentials.TransportCredentials
 
-	tooSlow atomic.Int64 // handshakes in a row
+	mu      sync.Mutex // guards the fields below
+	tooSlow int        // handshakes in a row
+	ended   time.Time  // the last handshake
 }
 
 // ClientHandshake implements [credentials.TransportCredentials].
 func (p *patientTLS) ClientHandshake(ctx context.Context, name string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	began := time.Now()
-	limited, cancel := context.WithTimeout(ctx, handshakePatience.Delay(int(p.tooSlow.Load())))
+	began, patience := time.Now(), p.patience()
+	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	secured, info, err := p.TransportCredentials.ClientHandshake(limited, name, conn)
-	if err != nil && ctx.Err() == nil && time.Since(began) >= connectTimeout {
-		p.tooSlow.Add(1)
-	} else {
-		p.tooSlow.Store(0)
+	p.record(err != nil && ctx.Err() == nil && time.Since(began) >= connectTimeout)
+	if err != nil {
+		return nil, nil, err
 	}
-	return secured, info, err
+	return &greetedConn{Conn: secured}, info, secured.SetReadDeadline(time.Now().Add(patience))
+}
+
+func (p *patientTLS) patience() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.ended) > reconnectMax+connectTimeout { // the connection was idle, so calls wait again
+		p.tooSlow = 0
+	}
+	return handshakePatience.Delay(p.tooSlow)
+}
+
+func (p *patientTLS) record(tooSlow bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tooSlow, p.ended = p.tooSlow+1, time.Now()
+	if !tooSlow {
+		p.tooSlow = 0
+	}
 }
 
 // Clone implements [credentials.TransportCredentials].
 func (p *patientTLS) Clone() credentials.TransportCredentials {
 	return &patientTLS{TransportCredentials: p.TransportCredentials.Clone()}
+}
+
+// greetedConn is a connection whose deadline applies only to the server's first frame. A node may
+// freeze between its handshake and that frame.
+type greetedConn struct {
+	net.Conn
+
+	greeted bool // gRPC reads from one goroutine
+}
+
+// Read implements [net.Conn].
+func (c *greetedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err == nil && !c.greeted {
+		c.greeted, err = true, c.SetReadDeadline(time.Time{})
+	}
+	return n, err
 }

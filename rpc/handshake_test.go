@@ -45,3 +45,19 @@ func TestNodeThatIsSlowToAnswerIsReachedByALaterAttempt(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCallDoesNotWaitLongForANodeThatFreezesAfterItsHandshake(t *testing.T) {
+	voter, agent := startMembers(t, nil)
+	port, err := Listen("127.0.0.1:0", voter.Keeper, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	runPort(t, port) // no server takes its connections
+	peers := NewPeers(agent.Keeper)
+	defer peers.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), handshakePatience.Most)
+	defer cancel()
+	if err := healthy(ctx, peers.Conn("v", port.Addr().String())); CodeOf(err) != CommunicationFailure {
+		t.Errorf("got %v", err)
+	}
+}
