@@ -297,7 +297,7 @@ large: setup ## test large guests, components in JavaScript, Python and Rust, an
 # On machines with another processor, QEMU's user mode runs the tests.
 test-arm64: ## run the tests of compiled guests for arm64 in 15 minutes; needs qemu-user-static
 	GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static ./runtime/patch ./runtime/meter ./runtime/optimize
-	$(call pick,!native && !large,./runtime) WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static $$tests \
+	$(call pick,!native,./runtime) WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static $$tests \
 		-args -rapid.checks=10
 
 # `make test-wazero GOARCH=arm64 WAZERO_FLAGS='-exec qemu-aarch64-static'` tests the other processor.

@@ -57,7 +57,7 @@ for step in "${steps[@]}"; do
 	rm -f "$dir/$step.result"
 	echo "$step: running, with its output in $dir/$step.log"
 	began=$SECONDS code=0
-	run "$step" </dev/null >"$dir/$step.log" 2>&1 || code=$?
+	(run "$step") </dev/null >"$dir/$step.log" 2>&1 || code=$?
 	case $code in
 	0) result=passed ;;
 	"$cannot_run") result=unreachable ;;
