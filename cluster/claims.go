@@ -77,8 +77,8 @@ func (c *claimChecker) run(ctx context.Context) error {
 // rest waits before a question is repeated, or until this node has switched from the given seat,
 // which may have been why the question failed.
 func (c *claimChecker) rest(ctx context.Context, from *seat) {
-	turns := time.Duration(max(1, c.roster.alive()/mostAskers))
-	enough := time.After(retry.Backoff{First: turns * askAgain, Most: askAtLeast, Jitter: 0.5}.Delay(0))
+	turns := max(1, c.roster.alive()/mostAskers)
+	enough := time.After(retry.Backoff{First: time.Duration(turns) * askAgain, Most: askAtLeast, Jitter: 0.5}.Delay(0))
 	for {
 		changed := c.changes.next()
 		if c.seats.current() != from {

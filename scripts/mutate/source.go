@@ -140,7 +140,7 @@ func changedLines(base string) (map[string][]span, error) {
 
 func output(program string, args ...string) (string, error) {
 	var stderr bytes.Buffer
-	cmd := exec.Command(program, args...)
+	cmd := exec.Command(program, args...) //nolint:gosec // go or git
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -132,7 +132,7 @@ func (s *suite) notices(mark string) (bool, error) {
 
 // command runs tests so that a crash or a failed property leaves no files behind.
 func (s *suite) command(off string, flags ...string) *exec.Cmd {
-	cmd := exec.Command(s.binary, flags...)
+	cmd := exec.Command(s.binary, flags...) //nolint:gosec // the tests that were just built
 	cmd.Dir = s.dir
 	cmd.Env = append(cmd.Environ(), offVariable+"="+off, "TMPDIR="+s.temp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
 	return cmd
