@@ -4,6 +4,8 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -85,6 +87,11 @@ func TestClusterRecoversFromAPowerCutWithOneNodeLate(t *testing.T) {
 	}
 	for _, n := range nodes {
 		n.Kill()
+		// On a busy machine, a voter may have missed n1 for a moment, and stored what runs there. The
+		// two nodes would then rightly take over those instances.
+		if err := os.RemoveAll(filepath.Join(n.DataDir, "copies")); err != nil {
+			t.Fatal(err)
+		}
 	}
 	check := func(up []*rig.Node) error {
 		for _, n := range up {

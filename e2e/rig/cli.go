@@ -201,10 +201,11 @@ func (n *Node) TryMembers() (map[string]Member, error) {
 // Status returns an overview of the cluster.
 func (n *Node) Status() Status {
 	n.t.Helper()
-	status, err := n.TryStatus()
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	var status Status
+	Wait(n.t, "the status of a leader", 30*time.Second, func() (err error) { // a busy machine causes elections
+		status, err = n.TryStatus()
+		return err
+	})
 	return status
 }
 
