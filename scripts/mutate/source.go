@@ -21,7 +21,7 @@ import (
 	"strings"
 )
 
-// goPackage holds what go list says of a package.
+// goPackage describes a package, as printed by go list -json.
 type goPackage struct {
 	ImportPath, Name, Dir, Export string
 	GoFiles                       []string

@@ -39,7 +39,7 @@ var (
 		`[^x]t\.Context|(Background|TODO)\(|jstest`)
 )
 
-// goPackage holds what go list says of a package.
+// goPackage describes a package, as printed by go list -json.
 type goPackage struct {
 	ImportPath, Dir                    string
 	GoFiles, TestGoFiles, XTestGoFiles []string
