@@ -51,15 +51,29 @@ func anyOf(words string) *regexp.Regexp { return regexp.MustCompile(`\b(` + word
 
 // finder collects the guards of a package.
 type finder struct {
-	pkg   *goPackage
-	files *token.FileSet
-	info  *types.Info
-	found []*guard
+	pkg    *goPackage
+	files  *token.FileSet
+	info   *types.Info
+	checks map[types.Object]bool // the package's documented checks
+
+	beforeRefusal map[ast.Stmt]bool // the last statements of the branches that skip a refusal
+	found         []*guard
+}
+
+var describesCheck = regexp.MustCompile(`^\w+ returns an error (if|unless|while)\b`)
+
+// noteCheck records a function that only its comment shows to be a check.
+func (f *finder) noteCheck(decl ast.Decl) {
+	if fn, ok := decl.(*ast.FuncDecl); ok && describesCheck.MatchString(fn.Doc.Text()) {
+		f.checks[f.info.Defs[fn.Name]] = true
+	}
 }
 
 func (f *finder) search(decl ast.Decl) {
 	for node := range ast.Preorder(decl) {
 		switch n := node.(type) {
+		case *ast.BlockStmt:
+			f.noteExemptions(n)
 		case *ast.IfStmt:
 			f.branch(decl, []ast.Expr{n.Cond}, n.Body.List)
 		case *ast.SwitchStmt:
@@ -75,6 +89,28 @@ func (f *finder) search(decl ast.Decl) {
 	}
 }
 
+// noteExemptions records where a block that ends with a refusal succeeds before that.
+func (f *finder) noteExemptions(block *ast.BlockStmt) {
+	if len(block.List) == 0 {
+		return
+	}
+	values, _ := endOf(block.List[len(block.List)-1])
+	if len(values) == 0 || !f.makesError(values[len(values)-1]) || !f.isOwnError(values[len(values)-1]) {
+		return
+	}
+	ast.Inspect(block, func(node ast.Node) bool {
+		switch s := node.(type) {
+		case *ast.FuncLit, *ast.ForStmt, *ast.RangeStmt:
+			return false
+		case *ast.BranchStmt:
+			f.beforeRefusal[s] = s.Tok == token.CONTINUE
+		case *ast.ReturnStmt:
+			f.beforeRefusal[s] = len(s.Results) > 0 && f.info.Types[s.Results[len(s.Results)-1]].IsNil()
+		}
+		return true
+	})
+}
+
 // branch adds the conditions of an if or a case, unless they only pass on an error.
 func (f *finder) branch(decl ast.Decl, conditions []ast.Expr, body []ast.Stmt) {
 	conditions = slices.DeleteFunc(alternatives(conditions...), f.testsError)
@@ -88,18 +124,22 @@ func (f *finder) branch(decl ast.Decl, conditions []ast.Expr, body []ast.Stmt) {
 	if refuses {
 		words += " " + wordsIn(codeOf(values[len(values)-1])...)
 	}
+	off := alwaysFalse
+	if f.beforeRefusal[last] {
+		off, refuses = alwaysTrue, true
+	}
 	switch {
 	case f.deletes(decl, body[0].Pos(), last.End()):
 		f.add(deletion, alwaysTrue, conditions...)
 	case !leaves && !refuses:
 	case accessWords.MatchString(words):
-		f.add(access, alwaysFalse, conditions...)
+		f.add(access, off, conditions...)
 	case fenceWords.MatchString(words):
-		f.add(fence, alwaysFalse, conditions...)
+		f.add(fence, off, conditions...)
 	case f.deletesAfter(decl, last):
 		f.add(deletion, alwaysFalse, conditions...)
 	case refuses:
-		f.add(refusal, alwaysFalse, conditions...)
+		f.add(refusal, off, conditions...)
 	}
 }
 
@@ -125,7 +165,7 @@ func (f *finder) call(call *ast.CallExpr) {
 	case !types.Identical(f.info.TypeOf(call), errorType):
 	case syncWords.MatchString(name):
 		f.add(syncing, notCalled, call)
-	case !checkWords.MatchString(name):
+	case !checkWords.MatchString(name) && !f.checks[f.info.Uses[nameOf(call)]], slices.ContainsFunc(call.Args, f.isError):
 	case accessWords.MatchString(name):
 		f.add(access, alwaysNil, call)
 	case fenceWords.MatchString(name):
@@ -192,6 +232,12 @@ func (f *finder) makesError(result ast.Expr) bool {
 	return true
 }
 
+// isOwnError reports whether an error is a variable or has a message, unlike that of further work.
+func (f *finder) isOwnError(result ast.Expr) bool {
+	call, ok := result.(*ast.CallExpr)
+	return !ok || slices.ContainsFunc(call.Args, f.isSentence) && !slices.ContainsFunc(call.Args, f.isError)
+}
+
 func (f *finder) isSentence(e ast.Expr) bool {
 	value := f.info.Types[e].Value
 	return value != nil && strings.Contains(value.String(), " ")
@@ -239,14 +285,17 @@ func codeOf(err ast.Expr) []ast.Expr {
 }
 
 // calleeOf returns the words in the name of the called function.
-func calleeOf(call *ast.CallExpr) string {
+func calleeOf(call *ast.CallExpr) string { return wordsIn(nameOf(call)) }
+
+// nameOf returns the name of the called function, which may be empty.
+func nameOf(call *ast.CallExpr) *ast.Ident {
 	switch callee := call.Fun.(type) {
 	case *ast.SelectorExpr:
-		return wordsIn(callee.Sel)
+		return callee.Sel
 	case *ast.Ident:
-		return wordsIn(callee)
+		return callee
 	}
-	return ""
+	return &ast.Ident{}
 }
 
 // wordsIn returns the words of all names in some expressions, in lower case.

@@ -29,7 +29,7 @@ func shell(t *testing.T, line string) {
 
 func TestSurvivorsAreListed(t *testing.T) {
 	enterShop(t)
-	const want = `shop: 3 of 10
+	const want = `shop: 3 of 12
   not noticed  shop.go:23: fence: term < 2
   never fires  shop.go:26: refusal: checkName(name)
   never fires  shop.go:29: refusal: n < len(name)
@@ -37,11 +37,37 @@ func TestSurvivorsAreListed(t *testing.T) {
   never fires  shop.go:36: deletion: used
   never fires  shop.go:46: refusal: count < 1
   never fires  shop.go:53: deletion: name != "own"
-the tests notice 3 of 10 guards
+  never fires  shop.go:58: refusal: count > 0
+  never fires  shop.go:65: refusal: inStock(count)
+the tests notice 3 of 12 guards
 `
 	var out strings.Builder
 	if err := run([]string{"."}, &out); !errors.Is(err, errSurvivors) || out.String() != want {
 		t.Errorf("got %v after:\n%s", err, &out)
+	}
+}
+
+func TestTestsOfAnotherPackageCanNotice(t *testing.T) {
+	enterShop(t)
+	var out strings.Builder
+	err := run([]string{"-only", "count > 0|inStock", "-also", "./till", "."}, &out)
+	if err != nil || !strings.HasSuffix(out.String(), "the tests notice 2 of 2 guards\n") {
+		t.Errorf("got %v after:\n%s", err, &out)
+	}
+}
+
+func TestSeedRepeatsASample(t *testing.T) {
+	enterShop(t)
+	draw := func(seed string) string {
+		var out strings.Builder
+		if err := run([]string{"-sample", "4", "-seed", seed, "-list", "."}, &out); err != nil {
+			t.Fatal(err)
+		}
+		_, guards, _ := strings.Cut(out.String(), "\n")
+		return guards
+	}
+	if first, again, other := draw("1"), draw("1"), draw("2"); strings.Count(first, "\n") != 4 || first != again || first == other {
+		t.Errorf("the seeds 1, 1 and 2 draw:\n%s\n%s\n%s", first, again, other)
 	}
 }
 

@@ -69,14 +69,24 @@ func (p *goPackage) guards(files *token.FileSet, imports types.Importer) ([]*gua
 		}
 		trees = append(trees, tree)
 	}
-	f := finder{pkg: p, files: files, info: &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}}
+	f := finder{
+		pkg: p, files: files, checks: map[types.Object]bool{}, beforeRefusal: map[ast.Stmt]bool{},
+		info: &types.Info{
+			Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
+		},
+	}
 	if _, err := (&types.Config{Importer: imports}).Check(p.ImportPath, files, trees, f.info); err != nil {
 		return nil, err
 	}
+	var decls []ast.Decl
 	for _, tree := range slices.DeleteFunc(trees, ast.IsGenerated) {
-		for _, decl := range tree.Decls {
-			f.search(decl)
-		}
+		decls = append(decls, tree.Decls...)
+	}
+	for _, decl := range decls {
+		f.noteCheck(decl)
+	}
+	for _, decl := range decls {
+		f.search(decl)
 	}
 	return f.found, nil
 }

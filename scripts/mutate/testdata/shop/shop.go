@@ -52,3 +52,16 @@ func order(count int) (err error) {
 func deleteOwn(files []string) []string {
 	return slices.DeleteFunc(files, func(name string) bool { return name != "own" })
 }
+
+// inStock returns an error unless the shop has an item.
+func inStock(count int) error {
+	if count > 0 {
+		return nil
+	}
+	return errors.New("it is sold out")
+}
+
+// Sell has its test in another package.
+func Sell(count int) error { return checkResult(inStock(count)) }
+
+func checkResult(err error) error { return err }
