@@ -23,8 +23,8 @@ type Blobs interface {
 	Warnings() []string
 	// Gather returns when all live voters have the contents that any node has.
 	Gather(context.Context) error
-	// Complete returns an error unless this node has all contents.
-	Complete(context.Context) error
+	// Complete returns an error unless this node has all contents, also those of some former voters.
+	Complete(ctx context.Context, formerIDs ...string) error
 	// Leftover reports whether this node has contents although it should have none.
 	Leftover() (bool, error)
 	// Release deletes them if confirm succeeds.

@@ -199,6 +199,9 @@ func (s *Service) confirmGroup(ctx context.Context, name string, read bool) erro
 	case read:
 		return unhealed(s.cfg.Blobs.Verify(ctx, damage.Background))
 	}
+	if caller, _ := rpc.CallerOf(ctx); caller.Node != nil {
+		return s.cfg.Blobs.Complete(ctx, caller.Node.ID)
+	}
 	return s.cfg.Blobs.Complete(ctx)
 }
 

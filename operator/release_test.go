@@ -1,12 +1,17 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 func TestCopyIsReleasedOnlyIfAllVotersAgreeAndHaveEverything(t *testing.T) {
@@ -79,4 +84,25 @@ func TestFormerVoterDeletesNothingUntilTheVotersConfirm(t *testing.T) {
 	}
 	former.data.fault.Store("older databases")
 	wantError(t, errorOf(former.leftover()), "older databases")
+}
+
+func TestVoterLooksForBlobsOnTheNodeThatAsks(t *testing.T) {
+	t.Parallel()
+	voter, path := startNode(t, "voter", 1), rpc.SocketPath(t.TempDir())
+	for _, setting := range groupSettings {
+		must(t, voter.cluster.Apply(t.Context(), raftfsm.PutSetting(setting, raftfsm.FoundingValue(1, voter.cfg.NodeID))))
+	}
+	voter.data.fault.Store("blobs only on [former]")
+	socket, err := rpc.ListenSocket(path) // whose callers count as Self
+	must(t, err)
+	server := rpc.NewServer(rpc.ServerConfig{Access: &rpc.Access{Self: identity.Node{ID: "former", Role: identity.Voter}}})
+	voter.Register(server)
+	var serving errgroup.Group
+	serving.Go(func() error { return server.Serve(socket) })
+	conn, err := rpc.Dial(rpc.SocketScheme+path, nil)
+	must(t, err)
+	_, err = pb.NewOperatorServiceClient(conn).ConfirmCopies(t.Context(), &pb.ConfirmCopiesRequest{})
+	server.Stop()
+	must(t, errors.Join(conn.Close(), serving.Wait()))
+	wantError(t, err, "blobs only on [former]")
 }

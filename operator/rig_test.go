@@ -187,11 +187,14 @@ type fakeBlobs struct {
 	data *fakeData
 }
 
-func (fakeBlobs) Used() bool                       { return true }
-func (fakeBlobs) Warnings() []string               { return nil }
-func (fakeBlobs) Leftover() (bool, error)          { return true, nil }
-func (b fakeBlobs) Complete(context.Context) error { return b.data.failIf("missing blobs") }
-func (b fakeBlobs) Gather(context.Context) error   { return b.data.failIf("missing blobs") }
+func (fakeBlobs) Used() bool                     { return true }
+func (fakeBlobs) Warnings() []string             { return nil }
+func (fakeBlobs) Leftover() (bool, error)        { return true, nil }
+func (b fakeBlobs) Gather(context.Context) error { return b.data.failIf("missing blobs") }
+
+func (b fakeBlobs) Complete(_ context.Context, formerIDs ...string) error {
+	return errors.Join(b.data.failIf("missing blobs"), b.data.failIf(fmt.Sprint("blobs only on ", formerIDs)))
+}
 
 func (b fakeBlobs) Verify(context.Context, damage.Pace) ([]damage.Finding, error) {
 	b.data.fault.CompareAndSwap("blobs vanish after they were read", "missing blobs")

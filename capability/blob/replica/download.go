@@ -35,6 +35,8 @@ type download struct {
 	size    int64
 	timeout time.Duration
 	caches  bool // what it reads from S3
+	// formerIDs are former holders whose answers count like those of the holders.
+	formerIDs []string
 
 	from blob.Source // nil after an error
 	node string      // the id of the node that it is on, or was on last
@@ -140,6 +142,11 @@ func (d *download) ways(yield func(way) bool) {
 				self && early && !step.s3 && !yield(way{Node: h.Node, s3: true, patience: d.timeout / 3}) {
 				return
 			}
+		}
+	}
+	for _, id := range d.formerIDs {
+		if !yield(way{Node: d.engine.cfg.Node(id), holds: true}) {
+			return
 		}
 	}
 	former := slices.DeleteFunc(d.engine.cfg.Candidates(), func(id string) bool {

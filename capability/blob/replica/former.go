@@ -25,11 +25,10 @@ type former struct {
 	read     keys.Cursor
 	contents []formerContent // sorted
 	partial  bool            // the last update has failed
-	gaveUp   bool            // a content counts as tried, although another node may have it
 }
 
 type formerContent struct {
-	mark // with wanted and tried
+	mark // with wanted, tried and unfound
 
 	size int64
 	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
@@ -100,24 +99,6 @@ func (f *former) set(hash content.Hash, flag mark) (before formerContent, ok boo
 	return before, ok
 }
 
-// giveUp marks a content as tried until the next retry.
-func (f *former) giveUp(hash content.Hash) {
-	f.set(hash, tried)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.gaveUp = true
-}
-
-// retry has the next pass look for all missing contents again.
-func (f *former) retry() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for n := range f.contents {
-		f.contents[n].mark &^= tried
-	}
-	f.gaveUp = false
-}
-
 // spare marks the unused contents that stay on the disk for the history: the last ones that were
 // dropped, as far as there is room. Those in S3 need none.
 func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *report) error {
@@ -136,7 +117,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		c.mark &^= wanted
 		switch has := stored.set(c.mark, 0); {
 		case has.is(inS3) && has != inS3|borrowed|onDisk:
-			c.mark &^= tried
+			c.mark &^= tried | unfound
 		case has.is(used):
 			c.mark |= tried
 		case has.is(onDisk):
@@ -156,7 +137,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 				r.crowdedOut = time.Unix(0, c.dropped)
 			}
 			if !r.returning { // until the return has ended, there may be room again
-				c.mark |= tried
+				c.mark = c.mark&^unfound | tried
 			}
 		case stored.set(c.mark, spared).is(onDisk):
 			room, r.spared = room-size, r.spared+size
@@ -164,7 +145,6 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 			room, c.mark, r.formerLeft = room-size, c.mark|wanted, true
 		}
 	}
-	r.formerGivenUp = f.gaveUp
 	if !r.formerLeft {
 		k.fetchedTo = f.read
 	}
@@ -198,16 +178,36 @@ func (k *keeper) fetchFormer(ctx context.Context, view *keys.View, r *report) er
 			continue
 		}
 		switch err := k.fetch(ctx, hash, size); {
-		case err == nil, errors.Is(err, errNoCopy):
+		case err == nil:
 			k.former.set(hash, tried)
-		case r.returning && !blob.Is(err, capability.Exhausted):
+		case r.returning && !errors.Is(err, errNoCopy) && !blob.Is(err, capability.Exhausted):
 			return err
 		default:
 			k.cfg.Log.DebugContext(ctx, "can't fetch the content of a deleted blob; a restore tries again", "err", err)
-			k.former.giveUp(hash)
+			k.former.set(hash, tried|unfound)
 		}
 	}
 	return nil
+}
+
+// fetchUnfound looks again for the contents of the history that passes have given up on. Such a
+// content is only lost if the given former holders say so, too.
+func (k *keeper) fetchUnfound(ctx context.Context, formerIDs ...string) error {
+	view, err := k.cfg.Keys.View(ctx)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	_, err = eachFormer(ctx, view, &keys.Cursor{}, func() {}, func(hash content.Hash, at formerContent) error {
+		if c, _ := k.former.set(hash, 0); !c.is(unfound) || k.contents.Has(hash) {
+			return nil
+		}
+		if err := k.fetch(ctx, hash, at.size, formerIDs...); !errors.Is(err, errNoCopy) {
+			return err
+		}
+		return nil
+	})
+	return err
 }
 
 // FullHistory reports whether deleted contents have filled their room, and then returns the time

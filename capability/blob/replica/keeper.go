@@ -88,8 +88,6 @@ type report struct {
 	// formerLeft is true if contents of the history remain to be fetched, and formerErr may say why.
 	formerLeft bool
 	formerErr  error
-	// formerGivenUp is true if an earlier pass has failed to fetch one of those contents.
-	formerGivenUp bool
 	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
 	crowdedOut time.Time
 	// unsettled is true if there are claims or unused contents, so that another pass has work.

@@ -85,8 +85,10 @@ func (k *keeper) mend(ctx context.Context, name named) error {
 }
 
 // fetch replaces this node's copy of a content. Its good pieces may be among those that are read.
-func (k *keeper) fetch(ctx context.Context, hash content.Hash, size int64) error {
-	from := &download{ctx: ctx, engine: k.Engine, hash: hash, size: size, timeout: k.scaled(capability.DefaultTimeout)}
+func (k *keeper) fetch(ctx context.Context, hash content.Hash, size int64, formerIDs ...string) error {
+	from := &download{
+		ctx: ctx, engine: k.Engine, hash: hash, size: size, timeout: k.scaled(capability.DefaultTimeout), formerIDs: formerIDs,
+	}
 	defer from.Close()
 	to, err := k.create(ctx, size)
 	if err != nil {

@@ -18,7 +18,8 @@ func (e *Engine) Bytes() (_ int64, counted bool) {
 }
 
 // Complete returns an error unless this node or S3 has each content, also those of the history.
-func (e *Engine) Complete(ctx context.Context) error {
+// A content of the history may be missing if the holders and the given former ones lack it, too.
+func (e *Engine) Complete(ctx context.Context, formerIDs ...string) error {
 	if !e.holds() || e.keeper.report() == nil {
 		return errors.New("it is fetching the contents of blobs")
 	}
@@ -31,9 +32,9 @@ func (e *Engine) Complete(ctx context.Context) error {
 		return errors.New("contents of blobs are being copied from a former folder in S3")
 	case r.formerLeft:
 		return errors.New("it is fetching the contents of deleted blobs")
-	case r.formerGivenUp:
-		e.former.retry()
-		return errors.New("it has failed to fetch the contents of deleted blobs, and tries again")
+	}
+	if err := e.keeper.fetchUnfound(ctx, formerIDs...); err != nil {
+		return fmt.Errorf("it has failed to fetch the contents of deleted blobs: %w", err)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -59,5 +60,34 @@ func TestOnlyAHolderWithTheContentsOfTheHistoryIsComplete(t *testing.T) {
 	c.await("a complete copy", func() bool { return n.Complete(t.Context()) == nil })
 	if !n.has(photo) {
 		t.Error("the node is complete without the content")
+	}
+}
+
+// The new voter took the content for lost, because the former voter was away when it looked.
+func TestContentOfTheHistoryIsOnlyLostIfTheFormerVoterLacksIt(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, brisk, 1, 1)
+	former, voter, lost := nodes[0], nodes[1], blobtest.Content(2, 1<<20)
+	former.spare.Store(1 << 30)
+	voter.spare.Store(1 << 30)
+	for key, content := range map[string][]byte{"kept": photo, "lost": lost} {
+		blobtest.Put(t, former.blobs(), "b", key, content)
+		c.delete(former, key)
+	}
+	c.must(os.Remove(former.path(lost)))
+	c.must(voter.keeper.turn.take(t.Context()))
+	c.follow(nodes, nil)
+	c.follow(nodes[1:], nil)
+	c.await("a sole voter", func() bool { return len(voter.cfg.Keys.Copy().GetVoterIds()) == 1 && voter.leads() })
+	former.kill()
+	voter.keeper.turn.give()
+	c.await("the voter to give up", func() bool { return voter.Complete(t.Context()) == nil })
+	if voter.Complete(t.Context(), former.id) == nil {
+		t.Error("the voter is complete without an answer of the former voter")
+	}
+	c.start(former.id, former.dir).dead.Store(true) // gossip is late
+	c.await("a complete copy", func() bool { return voter.Complete(t.Context(), former.id) == nil })
+	if !voter.has(photo) {
+		t.Error("the voter is complete without the content")
 	}
 }
