@@ -253,7 +253,7 @@ func (f *field) lookAt(ctx context.Context, n *rig.Node, instances []string, fro
 	ctx, cancel := context.WithTimeout(ctx, 4*answerWithin)
 	defer cancel()
 	s := Seen{Pulses: map[string][]string{}, Guests: guestsOf(n),
-		Gauges: Gauges{OpenFiles: openFiles(n), DataBytes: DataBytes(n)}}
+		Gauges: Gauges{OpenFiles: openFiles(n), DataBytes: bytesIn(n.DataDir, growsByDesign.MatchString)}}
 	var err error
 	if s.Lists, err = f.lists(ctx, n); err != nil {
 		return s, fmt.Errorf("ps: %w", err)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -65,10 +66,16 @@ func openFiles(n *rig.Node) int {
 }
 
 // DataBytes returns the size of a node's data directory.
-func DataBytes(n *rig.Node) int64 {
+func DataBytes(n *rig.Node) int64 { return bytesIn(n.DataDir, func(string) bool { return false }) }
+
+// growsByDesign matches the files that are no leak: the history has each change and each deleted
+// blob for days, and code stays on each node on which a guest has run.
+var growsByDesign = regexp.MustCompile(`^/(blobs/..|compiled|modules|.*/history)/`)
+
+func bytesIn(dir string, except func(path string) bool) int64 {
 	var size int64
-	err := filepath.WalkDir(n.DataDir, func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || except(strings.TrimPrefix(path, dir)) {
 			return nil //nolint:nilerr // files may disappear meanwhile
 		}
 		if info, err := entry.Info(); err == nil {

@@ -92,8 +92,14 @@ func newMountPoint(t T, path string) (string, error) {
 // keepFiles replaces a mounted file system with a copy of its content.
 func keepFiles(t T, path string, unmount func() error) {
 	kept := path + ".kept"
-	if err := os.Remove(filepath.Join(path, "node.sock")); err != nil && !errors.Is(err, fs.ErrNotExist) { // CopyFS rejects it
-		t.Errorf("remove the socket: %v", err)
+	err := filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type() == fs.ModeSocket { // CopyFS rejects it
+			return os.Remove(file)
+		}
+		return err
+	})
+	if err != nil {
+		t.Errorf("remove the sockets: %v", err)
 	}
 	if err := errors.Join(os.CopyFS(kept, os.DirFS(path)), unmount(), os.Remove(path), os.Rename(kept, path)); err != nil {
 		t.Errorf("replace %s with a copy: %v", path, err)
