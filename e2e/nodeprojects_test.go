@@ -28,6 +28,9 @@ const (
 	npmInstall = "npm install --ignore-scripts --no-audit --no-fund"
 	// npmPin fixes the versions of all packages, also of those that a generator names as a range.
 	npmPin = "npm_config_before=2026-12-31"
+
+	asJSON = "Content-Type: application/json"
+	asForm = "Content-Type: application/x-www-form-urlencoded"
 )
 
 // pageCall is a request to a Node.js project, with the status that Node.js gives.
@@ -36,28 +39,30 @@ type pageCall struct {
 	line, header, body string
 }
 
+func TestGeneratedExpressProjectAnswersAsInNode(t *testing.T) {
+	t.Parallel()
+	app := nodeProject(t, "express", "npx express-generator@4.16.1 --view pug app && cd app && "+npmInstall)
+	app.compareWithNode("npm start", []pageCall{
+		{200, "GET /users", "Cookie: a=%", ""},
+		{200, "OPTIONS /users", "", ""},
+		{200, "GET /stylesheets/style.css", "", ""},
+		{206, "GET /stylesheets/style.css", "Range: bytes=2-9", ""},
+		{301, "GET /stylesheets", "", ""},
+		{404, "POST /users", asForm, "a=1"},
+		{400, "POST /", asJSON + "\nContent-Encoding: gzip", "this is not gzip"},
+		{413, "POST /", asJSON, strings.Repeat(" ", 110_000)},
+		{415, "POST /", asJSON + "; charset=none", "{}"},
+	})
+}
+
 //test:large
 func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
-	const (
-		asJSON = "Content-Type: application/json"
-		asForm = "Content-Type: application/x-www-form-urlencoded"
-		inGame = "Cookie: sverdle=1-%20%20%20%20%20-\nOrigin: https://shop.test\n"
-	)
+	needNode22(t)
+	const inGame = "Cookie: sverdle=1-%20%20%20%20%20-\nOrigin: https://shop.test\n"
 	for name, p := range map[string]struct {
 		generate, start string
 		calls           []pageCall
 	}{
-		"express": {"npx express-generator@4.16.1 --view pug app && cd app && " + npmInstall, "npm start", []pageCall{
-			{200, "GET /users", "Cookie: a=%", ""},
-			{200, "OPTIONS /users", "", ""},
-			{200, "GET /stylesheets/style.css", "", ""},
-			{206, "GET /stylesheets/style.css", "Range: bytes=2-9", ""},
-			{301, "GET /stylesheets", "", ""},
-			{404, "POST /users", asForm, "a=1"},
-			{400, "POST /", asJSON, "{"},
-			{413, "POST /", asJSON, strings.Repeat(" ", 110_000)},
-			{415, "POST /", asJSON + "; charset=none", "{}"},
-		}},
 		"fastify": {"npx fastify-cli@8.0.2 generate app --esm && cd app && " + npmInstall, "npm start", []pageCall{
 			{200, "GET /example?a=1", "", ""},
 			{400, "GET /%c3", "", ""},
@@ -99,15 +104,27 @@ func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			app := nodeProject(t, name, p.generate)
-			ours, nodes := app.initAndDeploy(""), app.startInNode(p.start)
-			for _, v := range append(p.calls, pageCall{200, "GET /", "", ""}, pageCall{404, "GET /missing", "", ""}) {
-				got, want := v.answers(t, ours), v.answers(t, nodes)
-				if got != want || !strings.HasPrefix(want, fmt.Sprintln(v.status)) {
-					t.Errorf("%s, with status %d:\ngot %s\n\nNode.js gives %s", v.line, v.status, got, want)
-				}
-			}
+			nodeProject(t, name, p.generate).compareWithNode(p.start, p.calls)
 		})
+	}
+}
+
+func needNode22(t *testing.T) {
+	t.Helper()
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("downloads many packages, and needs Node.js 22; run `make large`")
+	}
+}
+
+// compareWithNode sends the same calls to the deployed app, and to the app in Node.js.
+func (a *newApp) compareWithNode(start string, calls []pageCall) {
+	a.t.Helper()
+	ours, nodes := a.initAndDeploy(""), a.startInNode(start)
+	for _, v := range append(calls, pageCall{200, "GET /", "", ""}, pageCall{404, "GET /missing", "", ""}) {
+		got, want := v.answers(a.t, ours), v.answers(a.t, nodes)
+		if got != want || !strings.HasPrefix(want, fmt.Sprintln(v.status)) {
+			a.t.Errorf("%s, with status %d:\ngot %s\n\nNode.js gives %s", v.line, v.status, got, want)
+		}
 	}
 }
 
@@ -115,6 +132,7 @@ func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
 //
 //test:large
 func TestLargeSentryAndUndiciWorkAsInNode(t *testing.T) {
+	needNode22(t)
 	app, reports := nodeProject(t, "sentry", ""), &transcript{}
 	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the test misses what is lost
@@ -158,9 +176,6 @@ func TestLargeSentryAndUndiciWorkAsInNode(t *testing.T) {
 // installs a project of testdata/projects. The results stay in bin/.projects.
 func nodeProject(t *testing.T, name, generate string) *newApp {
 	t.Helper()
-	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
-		t.Skip("downloads packages, and needs Node.js 22; run `make large`")
-	}
 	root, err := rig.Root()
 	if err != nil {
 		t.Fatal(err)

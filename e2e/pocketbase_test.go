@@ -9,7 +9,6 @@ import (
 	"io"
 	"mime/multipart"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,11 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-//test:large
-func TestLargePocketBaseOutlastsItsHost(t *testing.T) {
-	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
-		t.Skip("downloads PocketBase and compiles for minutes; run `make large`")
-	}
+func TestPocketBaseOutlastsItsHost(t *testing.T) {
 	t.Parallel()
 	app := filepath.Join("testdata", "pocketbase")
 	c := product.Precompiled(t, "deploy", app).Form(t, 3)

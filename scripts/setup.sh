@@ -20,6 +20,7 @@
 #   python3 with venv                     checks the template for Python
 #   a C compiler                          for the race detector
 #   iproute2, strace                      simulate network partitions and hanging disks (Linux, root only)
+#   sshd, sudo                            test `cluster up` (Debian and Ubuntu, root only)
 set -euo pipefail
 
 sysroots=(/usr /usr/share/wasi-sysroot /usr/share /opt/homebrew/share/wasi-sysroot /usr/local/share/wasi-sysroot /opt/wasi-sdk/share/wasi-sysroot)
@@ -62,6 +63,11 @@ have_registry() {
 	command -v docker-registry >/dev/null || command -v registry >/dev/null
 }
 
+# have_ssh_hosts also succeeds where e2e/sshhosts can't run.
+have_ssh_hosts() {
+	[[ $(id -u) -ne 0 ]] || ! command -v apt-get >/dev/null || { [[ -x /usr/sbin/sshd ]] && command -v sudo >/dev/null; }
+}
+
 # missing PROGRAM... lists what is not installed.
 missing() {
 	command -v clang >/dev/null || echo clang
@@ -91,6 +97,7 @@ missing() {
 		command -v ip >/dev/null || echo iproute2
 		command -v strace >/dev/null || echo strace
 	fi
+	have_ssh_hosts || echo 'sshd and sudo'
 	local program
 	for program in "$@"; do
 		command -v "$program" >/dev/null || echo "$program"
@@ -145,26 +152,29 @@ as_root() {
 	fi
 }
 
-# Debian would start the registry, for all networks, now and at each boot. The tests start their own.
-registry_from_apt() {
-	local systemd=false
+# server_from_apt PACKAGE UNIT... installs a server that Debian would start, for all networks, now and at each boot. The
+# tests start their own.
+server_from_apt() {
+	local package=$1 systemd=false
+	shift
 	[[ -d /run/systemd/system ]] && systemd=true
 	if $systemd; then
-		as_root systemctl mask --runtime docker-registry.service
+		as_root systemctl mask --runtime "$@"
 	fi
-	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends docker-registry
+	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends "$package"
 	if $systemd; then
-		as_root systemctl unmask --runtime docker-registry.service
-		as_root systemctl disable docker-registry.service
+		as_root systemctl unmask --runtime "$@"
+		as_root systemctl disable "$@"
 	fi
 }
 
 if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
-	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace python3-venv \
+	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace sudo python3-venv \
 		rustc cargo libstd-rust-dev-wasm32 redis-server etcd-server knot postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
-	have_registry || registry_from_apt
+	have_registry || server_from_apt docker-registry docker-registry.service
+	have_ssh_hosts || [[ -x /usr/sbin/sshd ]] || server_from_apt openssh-server ssh.service ssh.socket
 elif command -v dnf >/dev/null; then
 	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust cargo rust-std-static-wasm32-wasip1 redis etcd knot postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then

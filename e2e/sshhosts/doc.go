@@ -1,5 +1,3 @@
-//test:large
-
 // Package sshhosts tests `cluster up`, `cluster upgrade` and `dns set` as a user meets them.
 //
 // Each server has namespaces of its own, an overlay of this machine's files in memory, and
@@ -13,8 +11,8 @@
 // It skips the listed settings that filter system calls or hide parts of the kernel, and refuses
 // all other settings and commands.
 //
-// The tests need root, sshd, sudo and knotd, and run in `make large`. To try something by hand, run
-// a script in which `on laptop COMMAND` or `on a COMMAND` enters a machine:
+// The tests need root, sshd, sudo and knotd. All but one run only in `make large`. To try something
+// by hand, run a script in which `on laptop COMMAND` or `on a COMMAND` enters a machine:
 //
-//	WASMATRIX_TEST_LARGE=1 go test -tags all ./e2e/sshhosts -v -run ByHand -script FILE
+//	go test -tags all ./e2e/sshhosts -v -run ByHand -script FILE
 package sshhosts

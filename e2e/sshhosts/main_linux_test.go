@@ -27,7 +27,7 @@ var (
 // TestMain builds the programs, and then runs the tests in new namespaces.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if shared != "" || os.Getenv("WASMATRIX_TEST_LARGE") == "" && flag.Lookup("test.bench").Value.String() == "" {
+	if shared != "" || !canRun() {
 		os.Exit(m.Run())
 	}
 	var s rig.Scope
@@ -41,13 +41,30 @@ func TestMain(m *testing.M) {
 	}
 }
 
+// needs says what canRun looks for.
+const needs = "needs root, and the packages openssh-server, sudo and knot"
+
+func canRun() bool {
+	return os.Geteuid() == 0 && !slices.ContainsFunc([]string{"/usr/sbin/sshd", "sudo", "knotd"}, func(program string) bool {
+		_, err := exec.LookPath(program)
+		return err != nil
+	})
+}
+
+// largeWorld is like newWorld, for a test that takes minutes.
+func largeWorld(t *testing.T) *world {
+	t.Helper()
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("run it with `make large`")
+	}
+	if !canRun() {
+		t.Fatal(needs)
+	}
+	return newWorld(t)
+}
+
 // share returns a directory with the programs, the keys and the app.
 func share(t rig.T) string {
-	for _, program := range []string{"/usr/sbin/sshd", "sudo", "knotd"} {
-		if _, err := exec.LookPath(program); err != nil || os.Geteuid() != 0 {
-			t.Fatal("these tests need root, and the packages openssh-server, sudo and knot")
-		}
-	}
 	dir := t.TempDir()
 	if *binary == "" {
 		product, err := rig.BuildClient(t.TempDir())

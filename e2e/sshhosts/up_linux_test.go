@@ -12,8 +12,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-func TestFailedChecksChangeNothing(t *testing.T) {
+func TestEmptyHostsServeAnAppWithHTTPS(t *testing.T) {
 	w := newWorld(t)
+	w.openShop()
+	w.changesNothing(func() { w.types(w.up(), "no change") })
+}
+
+//test:large
+func TestFailedChecksChangeNothing(t *testing.T) {
+	w := largeWorld(t)
 	refuses := func(args string, wants ...string) {
 		t.Helper()
 		w.changesNothing(func() { w.fails(args, append(wants, "nothing was changed")...) })
@@ -40,8 +47,9 @@ func TestFailedChecksChangeNothing(t *testing.T) {
 	refuses(w.up(), "root@c: sshd uses port 443/tcp")
 }
 
+//test:large
 func TestUpContinuesAndGrowsButReplacesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := largeWorld(t)
 	w.watchSecrets()
 	for _, at := range []struct{ line, how string }{{"root@a: installing", ctrlC}, {"root@b: starting node", kill}} {
 		up := w.starts(w.up())
@@ -112,8 +120,9 @@ func (w *world) lose(victim *machine) time.Duration {
 	return took
 }
 
+//test:large
 func TestAppAndCommandsOutliveTheFirstHost(t *testing.T) {
-	w := newWorld(t)
+	w := largeWorld(t)
 	w.watchSecrets()
 	w.openShop()
 	w.laptop.run("! timeout 1 bash -c '</dev/tcp/" + w.a.public + "/443'")

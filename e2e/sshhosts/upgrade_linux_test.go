@@ -44,8 +44,9 @@ func (m *machine) runs(name string) {
 	m.run("cmp /proc/" + m.pid() + "/exe /rig/" + name)
 }
 
+//test:large
 func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
-	w := newWorld(t)
+	w := largeWorld(t)
 	w.openReleasedShop()
 	w.watchSecrets()
 	leader := w.leader()

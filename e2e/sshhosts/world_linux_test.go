@@ -40,7 +40,7 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	t.Helper()
 	if shared == "" || os.Getpid() != 1 {
-		t.Skip("run it with `make large`")
+		t.Skip(needs)
 	}
 	w := &world{t: t, laptop: boot(t, "laptop")}
 	shell(t, `ip link set lo up; echo 1 >/proc/sys/net/ipv4/ip_forward

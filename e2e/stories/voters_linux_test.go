@@ -14,6 +14,54 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
+func TestFormerVoterDeletesItsCopy(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 3)
+	first, former, spare := c.Nodes()[0], c.Nodes()[2], c.Node("spare")
+	waitVote(t, first, former)
+	upload, download := filepath.Join(t.TempDir(), "upload"), filepath.Join(t.TempDir(), "download")
+	content := strings.Repeat("film", 1<<18)
+	if err := errors.Join(
+		os.WriteFile(upload, []byte(content), 0o600), first.CLI("blob", "put", "shop", "film", upload).Err(),
+		first.CLI("sql", "shop", "CREATE TABLE t(v); INSERT INTO t VALUES ('kept')").Err(),
+	); err != nil {
+		t.Fatal(err)
+	}
+	rig.Wait(t, "the blob's copy", time.Minute, func() error {
+		return rig.Want("it is there", strings.Contains(dataFilesOf(former), "/blobs/"), true)
+	})
+	spare.Start("--join", first.Gossip())
+	c.WaitFormed(4)
+	rig.WaitReady(t, c.Nodes()...)
+	former.Kill()
+	waitVote(t, first, spare)
+	former.Restart()
+	rig.Wait(t, "the deletion", 3*time.Minute, func() error { return rig.Want("files", dataFilesOf(former), "") })
+
+	rows, blob := former.CLI("sql", "shop", "SELECT v FROM t"), former.CLI("blob", "get", "shop", "film", download)
+	got, err := os.ReadFile(download)
+	if err = errors.Join(rows.Err(), blob.Err(), err); err != nil || !strings.Contains(rows.Stdout, "kept") || string(got) != content {
+		t.Errorf("the table has %q, and the blob %d bytes: %v", rows.Stdout, len(got), err)
+	}
+}
+
+// waitVote waits until a node is one of three voters, and has the data.
+func waitVote(t *testing.T, via, n *rig.Node) {
+	t.Helper()
+	rig.Wait(t, n.Name+" to vote", 3*time.Minute, func() error {
+		status, err := via.TryStatus()
+		return errors.Join(err, rig.Want("it votes", len(status.Voters) == 3 && slices.Contains(status.Voters, n.Name), true))
+	})
+	rig.WaitReady(t, n)
+}
+
+// dataFilesOf lists a node's directories of keys and databases, and its contents of blobs.
+func dataFilesOf(n *rig.Node) string {
+	groups, _ := filepath.Glob(filepath.Join(n.DataDir, "*", "group-*"))
+	contents, _ := filepath.Glob(filepath.Join(n.DataDir, "blobs", "*", "*"))
+	return strings.Join(append(groups, contents...), " ")
+}
+
 //test:large
 func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
@@ -33,15 +81,7 @@ func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 			return rig.Want(r.Stdout+r.Stderr, strings.Contains(r.Stdout+r.Stderr, text), true)
 		})
 	}
-	votes := func(n *rig.Node) {
-		t.Helper()
-		rig.Wait(t, n.Name+" to vote", within, func() error {
-			status, err := first.TryStatus()
-			return errors.Join(err, rig.Want("it votes", len(status.Voters) == 3 && slices.Contains(status.Voters, n.Name), true))
-		})
-		rig.WaitReady(t, n)
-	}
-	votes(third)
+	waitVote(t, first, third)
 	upload := filepath.Join(t.TempDir(), "upload")
 	if err := errors.Join(
 		os.WriteFile(upload, make([]byte, 120<<20), 0o600), first.CLI("blob", "put", "shop", "film", upload).Err(),
@@ -64,21 +104,17 @@ func TestLargeVotesMoveForAReasonAndLeaveNoCopy(t *testing.T) {
 	disk.Free()
 	says("the cluster waits another", "status")
 	second.Leave(within)
-	votes(spare)
+	waitVote(t, first, spare)
 	says("kept", "sql", "shop", "SELECT v FROM t")
 
 	t.Log("The former voter deletes its copy.")
 	second.Restart()
 	third.Restart()
-	rig.Wait(t, "the deletion", within, func() error {
-		groups, _ := filepath.Glob(filepath.Join(third.DataDir, "*", "group-*"))
-		contents, _ := filepath.Glob(filepath.Join(third.DataDir, "blobs", "*", "*"))
-		return rig.Want("files", strings.Join(append(groups, contents...), " "), "")
-	})
+	rig.Wait(t, "the deletion", within, func() error { return rig.Want("files", dataFilesOf(third), "") })
 
 	t.Log("It takes the vote of a host that runs out of room.")
 	disk.Leave(80 << 20)
-	votes(third)
+	waitVote(t, first, third)
 	second.Kill()
 	says("kept", "sql", "shop", "SELECT v FROM t")
 }
