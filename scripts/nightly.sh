@@ -6,7 +6,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(vuln portable sim fuzz arm64 wazero storms availability soak large)
+all=(vuln portable engines sim fuzz arm64 wazero availability soak large s3)
+# Together, the storms take hours.
+for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\([A-Za-z0-9]*\).*/\1/p'); do
+	all+=("storms/$storm")
+done
 
 # cannot_run is the exit code of a step whose service can't be reached.
 cannot_run=77
@@ -18,16 +22,21 @@ run() {
 		make vuln
 		;;
 	portable) make demo test PORTABLE=1 ;;
-	arm64 | wazero) make "test-$1" ;;
+	engines | arm64 | wazero | large | s3) make "test-$1" ;;
+	storms/*) make storms CHAOS_FLAGS="-run '^Test${1#*/}\\b'" ;;
 	*) make "$1" ;;
 	esac
 }
 
-steps=("$@")
-((${#steps[@]} > 0)) || steps=("${all[@]}")
-for step in "${steps[@]}"; do
-	if [[ " ${all[*]} " != *" $step "* ]]; then
-		echo "$step is no step; want some of: ${all[*]}" >&2
+(($# > 0)) || set -- "${all[@]}"
+steps=()
+for wanted in "$@"; do
+	before=${#steps[@]}
+	for step in "${all[@]}"; do
+		if [[ $step/ == "$wanted"/* ]]; then steps+=("$step"); fi
+	done
+	if ((${#steps[@]} == before)); then
+		echo "$wanted is no step; want some of: ${all[*]}" >&2
 		exit 2
 	fi
 done
@@ -35,17 +44,17 @@ done
 source=$({ git rev-parse 'HEAD^{tree}' && git diff HEAD && git ls-files -o --exclude-standard | git hash-object --stdin-paths; } |
 	git hash-object --stdin)
 dir=bin/nightly/${source:0:12}
-mkdir -p "$dir"
+mkdir -p "$dir/storms"
 
 table() {
 	local step result seconds
-	printf '\n%-13s %-11s %7s  %s\n' STEP RESULT MINUTES LOG
+	printf '\n%-33s %-11s %7s  %s\n' STEP RESULT MINUTES LOG
 	for step in "${all[@]}"; do
 		if [[ -s $dir/$step.result ]]; then
 			read -r result seconds <"$dir/$step.result"
-			printf '%-13s %-11s %7d  %s\n' "$step" "$result" "$(((seconds + 59) / 60))" "$dir/$step.log"
+			printf '%-33s %-11s %7d  %s\n' "$step" "$result" "$(((seconds + 59) / 60))" "$dir/$step.log"
 		else
-			printf '%-13s %s\n' "$step" 'not run'
+			printf '%-33s %s\n' "$step" 'not run'
 		fi
 	done
 }

@@ -14,13 +14,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # one job may take six hours at most
-        steps: [vuln portable sim fuzz arm64 wazero, storms, availability soak, large]
+        steps: [vuln portable engines sim fuzz arm64 wazero, storms, availability soak, large s3]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: sudo apt-get update && sudo apt-get install -y qemu-user-static keepalived nftables openssh-server
+      - run: sudo apt-get update && sudo apt-get install -y qemu-user-static keepalived nftables
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-name: tools
