@@ -40,7 +40,8 @@ func TestFormerVoterDeletesItsCopy(t *testing.T) {
 
 	rows, blob := former.CLI("sql", "shop", "SELECT v FROM t"), former.CLI("blob", "get", "shop", "film", download)
 	got, err := os.ReadFile(download)
-	if err = errors.Join(rows.Err(), blob.Err(), err); err != nil || !strings.Contains(rows.Stdout, "kept") || string(got) != content {
+	err = errors.Join(rows.Err(), blob.Err(), err)
+	if err != nil || !strings.Contains(rows.Stdout, "kept") || string(got) != content {
 		t.Errorf("the table has %q, and the blob %d bytes: %v", rows.Stdout, len(got), err)
 	}
 }
