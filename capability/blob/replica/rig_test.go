@@ -32,6 +32,8 @@ type cluster struct {
 	timing  float64
 	wish    atomic.Value // a location
 	buckets sync.Map     // by location
+	// atReserve is set while the keys have no room.
+	atReserve atomic.Bool
 
 	mu    sync.Mutex // guards the fields below
 	nodes map[string]*node
@@ -106,6 +108,12 @@ func (c *cluster) start(id, dir string) *node {
 	group, err := keys.New(keys.Config{
 		NodeID: id, Dir: filepath.Join(dir, "keys"), TimingMultiplier: 1, Addr: func(id string) string { return c.describe(id).Addr },
 		OpenStream: func() keys.StreamLayer { return port.ReplicaStream(n.addr) },
+		Full: func() error {
+			if c.atReserve.Load() {
+				return errors.New("the disks are nearly full")
+			}
+			return nil
+		},
 	})
 	c.must(err)
 	n.Engine, err = New(c.withS3(n, Config{

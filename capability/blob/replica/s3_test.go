@@ -77,6 +77,21 @@ func TestContentsMoveToS3AndBackWithTheirHistory(t *testing.T) {
 	blobtest.Want(t, n.blobs(), "b", "a", photo)
 }
 
+// The manual advises this move for a full disk, but the keys refused to record it.
+func TestContentsMoveToS3FromFullDisks(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	c, nodes := newCluster(t, still, 1, 0)
+	c.sweepNow(nodes...)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", photo)
+	c.atReserve.Store(true)
+	nodes[0].full.Store(true)
+	c.moveTo(b)
+	c.must(c.round(nodes[0]))
+	c.await("empty disks", func() bool { return c.evict(nodes...) == 0 })
+	blobtest.Want(t, nodes[0].blobs(), "b", "a", photo)
+}
+
 func TestLateDeleteSparesAContentThatWasWrittenAgain(t *testing.T) {
 	t.Parallel()
 	b := newBucket(t)

@@ -264,9 +264,9 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 }
 
 // apply passes a command to Raft and returns the number in its answer. Only deletes are allowed
-// without space.
+// without space, and so is the catalog of contents in S3, whose entries let the disks drop files.
 func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error) {
-	if c.Op != opDelete && !c.settles {
+	if c.Op != opDelete && !c.settles && c.Provider != capability.BlobCatalog {
 		if err := s.group.Full(); err != nil {
 			return 0, err
 		}
