@@ -93,6 +93,18 @@ func (a *album) play() {
 		a.auditAt("album", a.restore(moment(), a.backup...).At)
 		a.restore(undo)
 		a.want("by the undo", present)
+		a.keepDisksAsFull()
+	}
+}
+
+// keepDisksAsFull shrinks the other file by what a node has stored. Before Raft compacts its logs,
+// they take more room than these small disks have left for blobs.
+func (a *album) keepDisksAsFull() {
+	for _, n := range a.Nodes() {
+		stored := bytesIn(n.DataDir, func(path string) bool { return path == "/other" })
+		if err := os.Truncate(filepath.Join(n.DataDir, "other"), max(0, albumDisk*70/100-stored)); err != nil {
+			a.t.Fatal(err)
+		}
 	}
 }
 
