@@ -8,7 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 )
 
-// mark stands for a content in memory: a fingerprint of its hash, and flags in the lowest bits.
+// mark stands for a content in memory: a fingerprint of its hash, and flags in the lowest byte.
 //
 // Two contents very rarely share a fingerprint, and then their flags. That can keep a file or leave
 // out one node's copy, but never deletes one. Each process has other fingerprints.
@@ -22,10 +22,9 @@ const (
 	spared        // it stays on the disk for the history
 	handled       // the current loop has dealt with it
 	wanted        // the history needs it, and this node should fetch it
-	tried         // passes don't fetch it: this node has deleted it, or has looked for it
-	unfound       // this node has looked for it in vain, and has room for it
+	tried         // this node has deleted it, or has looked for it
 
-	flags mark = 0x1ff
+	flags mark = 0xff
 )
 
 var markSeed = maphash.MakeSeed()

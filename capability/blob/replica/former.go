@@ -28,7 +28,7 @@ type former struct {
 }
 
 type formerContent struct {
-	mark // with wanted, tried and unfound
+	mark // with wanted and tried
 
 	size int64
 	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
@@ -117,7 +117,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		c.mark &^= wanted
 		switch has := stored.set(c.mark, 0); {
 		case has.is(inS3) && has != inS3|borrowed|onDisk:
-			c.mark &^= tried | unfound
+			c.mark &^= tried
 		case has.is(used):
 			c.mark |= tried
 		case has.is(onDisk):
@@ -129,7 +129,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 	}
 	slices.SortFunc(newest, func(a, b *formerContent) int { return cmp.Compare(b.index, a.index) })
 	room := k.cfg.Spare(taken)
-	whole := room
+	whole, unfound := room, int64(0)
 	for _, c := range newest {
 		switch size := c.size + overhead; {
 		case size > room:
@@ -137,12 +137,14 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 				r.crowdedOut = time.Unix(0, c.dropped)
 			}
 			if !r.returning { // until the return has ended, there may be room again
-				c.mark = c.mark&^unfound | tried
+				c.mark |= tried
 			}
 		case stored.set(c.mark, spared).is(onDisk):
 			room, r.spared = room-size, r.spared+size
 		case !c.is(tried):
 			room, c.mark, r.formerLeft = room-size, c.mark|wanted, true
+		case unfound+size <= room: // it may be lost, so it displaces no older content yet
+			unfound, r.unfound = unfound+size, append(r.unfound, c.mark)
 		}
 	}
 	if !r.formerLeft {
@@ -178,13 +180,13 @@ func (k *keeper) fetchFormer(ctx context.Context, view *keys.View, r *report) er
 			continue
 		}
 		switch err := k.fetch(ctx, hash, size); {
-		case err == nil:
+		case err == nil, errors.Is(err, errNoCopy):
 			k.former.set(hash, tried)
-		case r.returning && !errors.Is(err, errNoCopy) && !blob.Is(err, capability.Exhausted):
+		case r.returning && !blob.Is(err, capability.Exhausted):
 			return err
 		default:
 			k.cfg.Log.DebugContext(ctx, "can't fetch the content of a deleted blob; a restore tries again", "err", err)
-			k.former.set(hash, tried|unfound)
+			k.former.set(hash, tried)
 		}
 	}
 	return nil
@@ -192,22 +194,37 @@ func (k *keeper) fetchFormer(ctx context.Context, view *keys.View, r *report) er
 
 // fetchUnfound looks again for the contents of the history that passes have given up on. Such a
 // content is only lost if the given former holders say so, too.
-func (k *keeper) fetchUnfound(ctx context.Context, formerIDs ...string) error {
+func (k *keeper) fetchUnfound(ctx context.Context, r *report, formerIDs ...string) (failed error) {
+	for batch := range slices.Chunk(r.unfound, formerAtOnce) {
+		sizes, err := k.sizesOf(ctx, slices.Clone(batch))
+		if err != nil {
+			return err
+		}
+		for hash, size := range sizes {
+			if err := k.fetch(ctx, hash, size, formerIDs...); !errors.Is(err, errNoCopy) {
+				failed = cmp.Or(failed, err)
+			}
+		}
+	}
+	return failed
+}
+
+// sizesOf returns the whole hashes and the sizes of some contents of the history.
+func (k *keeper) sizesOf(ctx context.Context, some census) (map[content.Hash]int64, error) {
 	view, err := k.cfg.Keys.View(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer view.Close()
-	_, err = eachFormer(ctx, view, &keys.Cursor{}, func() {}, func(hash content.Hash, at formerContent) error {
-		if c, _ := k.former.set(hash, 0); !c.is(unfound) || k.contents.Has(hash) {
-			return nil
-		}
-		if err := k.fetch(ctx, hash, at.size, formerIDs...); !errors.Is(err, errNoCopy) {
-			return err
+	some.sort()
+	sizes := map[content.Hash]int64{}
+	_, err = eachFormer(ctx, view, &keys.Cursor{}, func() {}, func(hash content.Hash, c formerContent) error {
+		if some.of(hash) != 0 {
+			sizes[hash] = c.size
 		}
 		return nil
 	})
-	return err
+	return sizes, err
 }
 
 // FullHistory reports whether deleted contents have filled their room, and then returns the time

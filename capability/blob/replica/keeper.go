@@ -88,6 +88,8 @@ type report struct {
 	// formerLeft is true if contents of the history remain to be fetched, and formerErr may say why.
 	formerLeft bool
 	formerErr  error
+	// unfound has those for which there is room, but which passes don't fetch any more, newest first.
+	unfound []mark
 	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
 	crowdedOut time.Time
 	// unsettled is true if there are claims or unused contents, so that another pass has work.

@@ -23,7 +23,8 @@ func (e *Engine) Complete(ctx context.Context, formerIDs ...string) error {
 	if !e.holds() || e.keeper.report() == nil {
 		return errors.New("it is fetching the contents of blobs")
 	}
-	switch r, err := e.keeper.pass(ctx); {
+	r, err := e.keeper.pass(ctx)
+	switch {
 	case err != nil:
 		return err
 	case r.unfetched.count+r.lost.count > 0:
@@ -33,7 +34,7 @@ func (e *Engine) Complete(ctx context.Context, formerIDs ...string) error {
 	case r.formerLeft:
 		return errors.New("it is fetching the contents of deleted blobs")
 	}
-	if err := e.keeper.fetchUnfound(ctx, formerIDs...); err != nil {
+	if err := e.keeper.fetchUnfound(ctx, r, formerIDs...); err != nil {
 		return fmt.Errorf("it has failed to fetch the contents of deleted blobs: %w", err)
 	}
 	return nil

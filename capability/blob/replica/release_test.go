@@ -85,6 +85,9 @@ func TestContentOfTheHistoryIsOnlyLostIfTheFormerVoterLacksIt(t *testing.T) {
 	if voter.Complete(t.Context(), former.id) == nil {
 		t.Error("the voter is complete without an answer of the former voter")
 	}
+	voter.spare.Store(0) // as during a large upload
+	c.must(voter.Complete(t.Context()))
+	voter.spare.Store(1 << 30)
 	c.start(former.id, former.dir).dead.Store(true) // gossip is late
 	c.await("a complete copy", func() bool { return voter.Complete(t.Context(), former.id) == nil })
 	if !voter.has(photo) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -87,6 +88,11 @@ func TestContentsMoveToS3FromFullDisks(t *testing.T) {
 	c.atReserve.Store(true)
 	nodes[0].full.Store(true)
 	c.moveTo(b)
+	nodes[0].cfg.Keys.Room = func(int64) error { return errors.New("half of the reserve is gone") }
+	if c.round(nodes[0]) == nil {
+		t.Error("the catalog may take the whole reserve")
+	}
+	nodes[0].cfg.Keys.Room = func(int64) error { return nil }
 	c.must(c.round(nodes[0]))
 	c.await("empty disks", func() bool { return c.evict(nodes...) == 0 })
 	blobtest.Want(t, nodes[0].blobs(), "b", "a", photo)

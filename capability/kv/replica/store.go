@@ -264,17 +264,11 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 }
 
 // apply passes a command to Raft and returns the number in its answer. Only deletes are allowed
-// without space, and so is the catalog of contents in S3, whose entries let the disks drop files.
+// without space.
 func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error) {
-	if c.Op != opDelete && !c.settles && c.Provider != capability.BlobCatalog {
-		if err := s.group.Full(); err != nil {
+	if c.Op != opDelete && !c.settles {
+		if err := s.checkRoom(at); err != nil {
 			return 0, err
-		}
-		if size := at.State.usage().all(); size > snapshotBytes/2 && s.group.Room != nil {
-			if err := s.group.Room(size); err != nil { // without snapshots, the log would take the reserve
-				return 0, capability.Errorf(capability.Exhausted,
-					"guests can only delete keys, because there is no room for their next snapshot: %w", err)
-			}
 		}
 		if err := s.claim(ctx, at, c); err != nil {
 			return 0, err
@@ -297,6 +291,24 @@ func (s *Store) propose(at *seat, c *command) (uint64, error) {
 	}
 	a, _ := f.Response().(answer)
 	return a.Number, a.err()
+}
+
+// checkRoom returns an error if the disks have no room for a write. The catalog of contents in S3
+// may use a part of the reserve, because its entries let the disks drop files.
+func (s *Store) checkRoom(at *seat) error {
+	if s.provider == capability.BlobCatalog && (s.group.Room == nil || s.group.Room(0) == nil) {
+		return nil
+	}
+	if err := s.group.Full(); err != nil {
+		return err
+	}
+	if size := at.State.usage().all(); size > snapshotBytes/2 && s.group.Room != nil {
+		if err := s.group.Room(size); err != nil { // without snapshots, the log would take the reserve
+			return capability.Errorf(capability.Exhausted,
+				"guests can only delete keys, because there is no room for their next snapshot: %w", err)
+		}
+	}
+	return nil
 }
 
 // claim reserves the space for a write. If there is none, it first removes expired keys.
