@@ -94,6 +94,19 @@ func TestFileThatIsHarmedWhileOpenIsReported(t *testing.T) {
 	}
 }
 
+// All checksums of such a file are right. With the old term, the node could vote twice.
+func TestLostWriteOfATermIsReported(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "raft.db")
+	b := openBolt(t, path)
+	fill(t, b, 1, 1, 5)
+	stale := readFile(t, path)
+	must(t, b.SetUint64(termKey, 8))
+	must(t, os.WriteFile(path, stale, 0o600))
+	if term, err := b.GetUint64(termKey); !damage.Is(err) {
+		t.Errorf("got term %d, %v", term, err)
+	}
+}
+
 // The fault also leaves bbolt's locks held.
 func TestFileThatIsCutOffDuringACallIsReported(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,5 +86,54 @@ func echo(g *Gate) {
 			_, _ = io.Copy(conn, conn) // ends with the connection
 			_ = conn.Close()
 		}()
+	}
+}
+
+// certified is a stream layer whose connections know their peer, as with TLS.
+type certified struct {
+	StreamLayer
+
+	peer certifiedConn
+}
+
+func (s certified) Dial(to raft.ServerAddress, timeout time.Duration) (_ net.Conn, err error) {
+	conn := s.peer
+	conn.Conn, err = s.StreamLayer.Dial(to, timeout)
+	return conn, err
+}
+
+func (s certified) Accept() (_ net.Conn, err error) {
+	conn := s.peer
+	conn.Conn, err = s.StreamLayer.Accept()
+	return conn, err
+}
+
+type certifiedConn struct {
+	net.Conn
+
+	nodeID string
+	voter  bool
+}
+
+func (c certifiedConn) Reached() string { return c.nodeID }
+func (c certifiedConn) IsVoter() bool   { return c.voter }
+
+func TestCallsPassOnlyFromAVoterToTheNamedNode(t *testing.T) {
+	for peer, want := range map[certifiedConn]bool{
+		{nodeID: "b", voter: true}: true, {nodeID: "c", voter: true}: false, {nodeID: "b"}: false,
+	} {
+		port := listen(t)
+		addr := port.Addr().String()
+		g := NewGate(certified{port.RaftStream(addr), peer}, Founding{}, slog.New(slog.DiscardHandler))
+		var handled atomic.Bool
+		g.Handle(func(context.Context, []byte) []byte {
+			handled.Store(true)
+			return nil
+		})
+		_, err := g.Call(t.Context(), string(Address("b", addr)), time.Minute, nil)
+		must(t, g.Close())
+		if (err == nil) != want || handled.Load() != want {
+			t.Errorf("%+v: the call returns %v; handled: %t", peer, err, handled.Load())
+		}
 	}
 }

@@ -206,3 +206,36 @@ func TestNameOfANewFileSurvivesAPowerFailure(t *testing.T) {
 	_, err := os.Stat(filepath.Join(left, "raft.db"))
 	must(t, err)
 }
+
+// A node gives up a damaged copy, so a failure of the system must not look like damage.
+func TestFileThatCannotBeOpenedIsNotDamaged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "raft.db")
+	must(t, os.Symlink(path, path))
+	if _, err := Open(raftboltdb.Options{Path: path}); err == nil || damage.Is(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestFileThatHasLostOnlyFreePagesIsReported(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "raft.db")
+	b := openBolt(t, path)
+	fill(t, b, 1, 1, 1<<20)
+	must(t, errors.Join(b.DeleteRange(1, 1), b.SetUint64(termKey, 8), b.Close(), os.Truncate(path, 1<<19)))
+	if _, err := Open(raftboltdb.Options{Path: path}); !damage.Is(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// The entries of older versions have no checksums that would show this.
+func TestOldEntryUnderAnotherIndexIsReported(t *testing.T) {
+	const index = 0x123456
+	for _, wrong := range []uint64{0, index + 1} {
+		path := filepath.Join(t.TempDir(), "raft.db")
+		old := openOld(t, path)
+		must(t, errors.Join(old.StoreLog(entryAt(index, 5)), old.Close()))
+		must(t, os.WriteFile(path, bytes.ReplaceAll(readFile(t, path), keyOf(index), keyOf(wrong)), 0o600))
+		if _, err := Open(raftboltdb.Options{Path: path}); !damage.Is(err) {
+			t.Errorf("index %d gives %v", wrong, err)
+		}
+	}
+}

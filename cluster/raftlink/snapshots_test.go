@@ -153,6 +153,35 @@ func TestReplacedSnapshotIsNotTakenForDamage(t *testing.T) {
 	wantSnapshots(t, dir, s, 30, 29)
 }
 
+func TestSnapshotThatIsReplacedWhileItIsOpenedIsNotDamaged(t *testing.T) {
+	var s *Snapshots
+	replace := func(hclog.Level, string, ...any) bool { // Raft's store logs that the file is gone
+		takeSnapshot(t, s, 8)
+		return true
+	}
+	s, err := OpenSnapshots(t.TempDir(), 1, hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Exclude: replace}))
+	must(t, err)
+	id := takeSnapshot(t, s, 7)
+	must(t, os.Remove(filepath.Join(s.dir, id, stateFile)))
+	for _, when := range []string{"during", "after"} {
+		if _, _, err := s.Open(id); err == nil || damage.Is(err) {
+			t.Errorf("%s the replacement: %v", when, err)
+		}
+	}
+}
+
+// Raft would send only so many bytes to a follower.
+func TestOldSnapshotWithAWrongSizeIsReported(t *testing.T) {
+	dir := t.TempDir()
+	old, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
+	must(t, err)
+	meta := filepath.Join(dir, "snapshots", takeSnapshot(t, old, 7), metaFile)
+	must(t, os.WriteFile(meta, bytes.ReplaceAll(readFile(t, meta), []byte(`"Size":9`), []byte(`"Size":8`)), 0o600))
+	if _, err := OpenSnapshots(dir, 2, hclog.NewNullLogger()); !damage.Is(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOnlyASnapshotExplainsMissingEntries(t *testing.T) {
 	for name, c := range map[string]struct {
 		log      spans
@@ -190,7 +219,10 @@ func TestSnapshotSurvivesAnotherOfTheSameName(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s := openSnapshots(t, dir)
-		takeSnapshot(t, s, 7)
+		canceled := beginSnapshot(t, s, 7)
+		must(t, canceled.Cancel())
+		first := beginSnapshot(t, s, 7)
+		must(t, errors.Join(canceled.Cancel(), first.Close())) // the state and Raft both cancel
 		if err := beginSnapshot(t, s, 7).Close(); err == nil {
 			t.Error("the second snapshot has replaced the first")
 		}

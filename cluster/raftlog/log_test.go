@@ -352,3 +352,16 @@ func TestOpenSyncsTheNamesThatAKilledProcessHasLeft(t *testing.T) {
 		t.Errorf("a power failure leaves the segments %v, %v", files, err)
 	}
 }
+
+func TestWriteWithWrongIndexesReplacesNothing(t *testing.T) {
+	l, err := Open(t.TempDir())
+	must(t, err)
+	defer l.Close()
+	stored := entries(1, 1, 3, 9)
+	must(t, l.StoreLogs(stored))
+	for _, wrong := range [][]*raft.Log{{{Index: 0}}, {{Index: 1}, {Index: 3}}} {
+		if err := l.StoreLogs(wrong); err == nil || !slices.EqualFunc(content(t, l), stored, same) {
+			t.Errorf("a write from index %d returns %v, or has changed the log", wrong[0].Index, err)
+		}
+	}
+}

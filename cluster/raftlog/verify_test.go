@@ -64,3 +64,15 @@ func TestCompactionIsNotTakenForDamage(t *testing.T) {
 		must(t, l.DeleteRange(0, max(index, 20)-20))
 	}
 }
+
+// Zeros in the place of acknowledged entries would look like a torn write at the next start.
+func TestDeletionDoesNotPadAFileThatIsCutOff(t *testing.T) {
+	l, err := Open(t.TempDir())
+	must(t, err)
+	defer l.Close()
+	must(t, l.StoreLogs(entries(1, 1, 3, 9)))
+	must(t, l.segments[0].File.Truncate(1))
+	if err := l.DeleteRange(2, 2); !damage.Is(err) {
+		t.Errorf("got %v", err)
+	}
+}
