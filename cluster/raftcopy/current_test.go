@@ -1,8 +1,10 @@
 package raftcopy
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -56,4 +58,37 @@ func TestFaultyCopyIsNotReady(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodeAbstainsAndKeepsItsOldCopyUntilItHasTheLeadersLog(t *testing.T) {
+	a, b := pair(t, stateless{})
+	g := guardIn(t, t.TempDir())
+	g.cfg.AskTimeout = time.Minute
+	must(t, g.SetAside(b.Founding, errors.New("it is damaged")))
+	s := g.newSeat(b.Parts) // nothing else looks after this seat
+	s.Raft = b.Raft
+	once, cancel := context.WithCancel(t.Context())
+	cancel()
+	check := func(when string, abstains bool) {
+		t.Helper()
+		s.catchUp(once)
+		if _, err := os.Stat(g.cfg.AsideDir); g.Abstains() != abstains || (err == nil) != abstains {
+			t.Fatalf("%s, the mark is %+v, and the old copy gives %v", when, g.Mark(), err)
+		}
+	}
+	check("without a leader", true)
+
+	beat := &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.Addr("a"))},
+		Term:      a.Raft.CurrentTerm(),
+	}
+	must(t, a.transport.AppendEntries("b", b.transport.LocalAddr(), beat, &raft.AppendEntriesResponse{}))
+	check("without entries", true)
+
+	promote(t, a, b)
+	a.Gate.Answer(b.Raft) // with the same term and log, but as a follower
+	check("with the log of a former leader", true)
+
+	a.Gate.Answer(a.Raft)
+	check("with the leader's log", false)
 }

@@ -1,6 +1,7 @@
 package raftcopy
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"os"
@@ -66,5 +67,19 @@ func TestCopyStaysAsideAfterAPowerFailure(t *testing.T) {
 	_, aside := os.Stat(filepath.Join(left, "damaged", "log"))
 	if g := guardIn(t, left); old == nil || aside != nil || !g.Abstains() {
 		t.Errorf("the old path gives %v, the new one %v, and the mark is %+v", old, aside, g.Mark())
+	}
+}
+
+func TestChangedMarkDoesNotLetAnEmptyCopyVote(t *testing.T) {
+	dir := t.TempDir()
+	g := guardIn(t, dir)
+	must(t, g.Founded(raftlink.Founding{}, "log", nil))
+	raw, err := os.ReadFile(g.cfg.MarkPath)
+	must(t, err)
+	must(t, os.WriteFile(g.cfg.MarkPath, bytes.Replace(raw, []byte(`"index":1`), []byte(`"index":0`), 1), 0o600))
+	g = guardIn(t, dir)
+	must(t, g.compare(raftlink.Founding{}, "log", raft.NewInmemStore(), raft.NewInmemSnapshotStore()))
+	if !g.Abstains() {
+		t.Errorf("the mark is %+v", g.Mark())
 	}
 }

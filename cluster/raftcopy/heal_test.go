@@ -2,6 +2,8 @@ package raftcopy
 
 import (
 	"context"
+	"errors"
+	"os"
 	"testing"
 	"testing/synctest"
 
@@ -22,4 +24,17 @@ func TestSnapshotSettlesAllEarlierReportsOfDamage(t *testing.T) {
 			t.Errorf("the seat still suspects that %v", <-s.suspected)
 		}
 	})
+}
+
+func TestVerifyWritesALostMarkAgainOrFails(t *testing.T) {
+	g := guardIn(t, t.TempDir())
+	s := g.newSeat(Parts{Read: func(context.Context, damage.Pace) error { return nil }})
+	must(t, errors.Join(g.Founded(s.Founding, "log", nil), os.Remove(g.cfg.MarkPath), os.Mkdir(g.cfg.MarkPath, 0o700)))
+	if s.Verify(t.Context(), damage.Now) == nil {
+		t.Error("a copy whose mark can't be read is verified")
+	}
+	must(t, errors.Join(os.Remove(g.cfg.MarkPath), s.Verify(t.Context(), damage.Now)))
+	if m, err := readMark(g.cfg.MarkPath); err != nil || m.Index != 1 {
+		t.Errorf("the mark is %+v, %v", m, err)
+	}
 }
