@@ -37,3 +37,18 @@ func TestWriteIsSkippedIfAViewHasBegunSinceItsMark(t *testing.T) {
 	must(t, err)
 	s.BeforeViews(mark, func() { t.Error("a write follows a view") })
 }
+
+func TestViewDoesNotOvertakeAWriteThatMustPrecedeIt(t *testing.T) {
+	t.Parallel()
+	a, s := elect(t)
+	a.makeReady(t.Context(), s)
+	must(t, a.Confirm(t.Context(), s))
+	a.kind.Lease = time.Hour // so only the write makes a view wait
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	var during error
+	s.BeforeViews(s.MarkViews(), func() { _, during = a.committed(impatient, s) })
+	if _, after := a.committed(impatient, s); during == nil || after != nil {
+		t.Errorf("a view gives %v during the write, and %v after it", during, after)
+	}
+}

@@ -97,6 +97,18 @@ func lead(t *testing.T, followers ...testNode) (testNode, *Seat[*indexState]) {
 	return a, s
 }
 
+// elect returns the only voter of a group, just after its election. Its loops don't run.
+func elect(t *testing.T) (testNode, *Seat[*indexState]) {
+	t.Helper()
+	a := newNode(t, "a")
+	a.join(t, founding(1, a.at))
+	s := a.Current()
+	s.copy.KeepPace()
+	<-s.Raft.LeaderCh()
+	must(t, s.Raft.Apply(nil, 0).Error())
+	return a, s
+}
+
 func background(t *testing.T, run func(context.Context) error) {
 	t.Helper()
 	var running sync.WaitGroup
