@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -296,4 +299,47 @@ func TestReadinessKeepsItsConnectionToTheCurrentLeader(t *testing.T) {
 		return ""
 	})
 	waitReady(t, follower)
+}
+
+func TestLeadershipGoesOnlyToANodeThatCanKeepIt(t *testing.T) {
+	t.Parallel()
+	heir := idle(t, "heir")
+	n := idleLeader(t, heir)
+	must(t, errors.Join(n.voters.takeStep(voterChange{Promote: heir.cfg.NodeID}), n.Barrier(t.Context())))
+	for name, fault := range map[string]func(*member){
+		"has left":       func(m *member) { m.State = stateLeft },
+		"has a bad disk": func(m *member) { m.BadDisk = true },
+	} {
+		n.sees(heir, fault)
+		err := n.Metadata().HandOver(t.Context(), heir.cfg.NodeID)
+		if !errors.Is(err, raftcopy.ErrUnfit) || !n.Leadership().Self {
+			t.Fatalf("a handover to a node that %s returns %v", name, err)
+		}
+	}
+	n.sees(heir, func(*member) {})
+	must(t, n.Metadata().HandOver(t.Context(), heir.cfg.NodeID))
+}
+
+func TestVerifyReadsTheWholeCopyOrFails(t *testing.T) {
+	t.Parallel()
+	n := idleLeader(t)
+	must(t, errors.Join(n.founder.nameCluster(t.Context()), n.seats.current().copy.Snapshot(t.Context(), 0)))
+	if _, err := n.Metadata().Verify(endedContext(t), damage.Now); err == nil {
+		t.Error("an interrupted check succeeds")
+	}
+	must(t, os.RemoveAll(filepath.Join(n.cfg.DataDir, "snapshots")))
+	if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) != 1 {
+		t.Errorf("without the snapshot, it finds %v, %v", found, err)
+	}
+}
+
+func TestOnlyCopyIsNeverReplaced(t *testing.T) {
+	t.Parallel()
+	n := idleLeader(t)
+	n.Metadata().Differs(1)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := n.seats.replaceUnfit(ctx); !damage.Is(err) || n.RaftState().LastIndex == 0 {
+		t.Errorf("got %v, and the state %+v", err, n.RaftState())
+	}
 }

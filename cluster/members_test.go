@@ -41,6 +41,24 @@ func TestNodeWithAnotherProtocolIsRejected(t *testing.T) {
 	}
 }
 
+func TestNewNodeNeedsOurClusterAndAFreeName(t *testing.T) {
+	a := silentAdmission()
+	ours := idOf("our cluster")
+	hear(t, a.roster, stateAlive, &pb.GossipMeta{Name: "alive", ClusterId: ours})
+	hear(t, a.roster, stateDead, &pb.GossipMeta{Name: "dead"})
+	for _, c := range []struct {
+		name, cluster string
+		admitted      bool
+	}{{"new", ours, true}, {"dead", "", true}, {"alive", ours, false}, {"us", ours, false}, {"new", idOf("another"), false}} {
+		meta, err := proto.Marshal(&pb.GossipMeta{Name: c.name, ClusterId: c.cluster, Protocol: Protocol})
+		must(t, err)
+		err = a.NotifyMerge([]*memberlist.Node{{Name: idOf("new"), Addr: net.IPv4(127, 0, 0, 1), Meta: meta}})
+		if (err == nil) != c.admitted {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
 // A peer with any metadata is either accepted or rejected, and never crashes the node.
 func FuzzGossipMeta(f *testing.F) {
 	const them = "11111111-1111-4111-8111-111111111111"

@@ -251,7 +251,8 @@ func TestFailedFoundingChangesNothing(t *testing.T) {
 
 func TestQuorumWithALeaderIsNotReplaced(t *testing.T) {
 	t.Parallel()
-	n := founded(t, 1)[0]
+	n := idleLeader(t)
+	must(t, n.founder.nameCluster(t.Context())) // a founding also fails without the cluster's id
 	if err := n.FoundQuorum(nil, noSettings); err == nil {
 		t.Fatal("FoundQuorum succeeded")
 	}
@@ -338,4 +339,28 @@ func TestLeaderConfirmsTheQuorumOfADeadFounder(t *testing.T) {
 		})
 	}
 	waitSettled(t, rest)
+}
+
+func TestQuorumIsFoundedOnlyWithAllItsSettings(t *testing.T) {
+	t.Parallel()
+	n := idle(t, "n0")
+	n.id.learn(idOf("cluster"))
+	err := n.FoundQuorum(nil, func(Quorum) map[string]string { return map[string]string{"": "without a key"} })
+	if err == nil || n.Quorum() != (Quorum{}) {
+		t.Errorf("got quorum %+v, %v", n.Quorum(), err)
+	}
+	must(t, n.FoundQuorum([]string{"unknown"}, noSettings))
+}
+
+func TestNodeSetsItsLogAsideOnlyForANewerQuorum(t *testing.T) {
+	t.Parallel()
+	n := idleLeader(t)
+	must(t, n.seats.follow(Quorum{}))
+	if !n.Leadership().Self {
+		t.Error("the node has left its seat for the same quorum")
+	}
+	must(t, n.seats.follow(Quorum{1, idOf("founder")}))
+	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, logFile)); err != nil || n.RaftState().LastIndex != 0 {
+		t.Errorf("the old log gives %v, and the new quorum has %+v", err, n.RaftState())
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -89,6 +90,11 @@ func config(t testing.TB, name string, join ...string) Config {
 // start runs a node until the test ends or it is killed.
 func start(t testing.TB, cfg Config) *testNode {
 	t.Helper()
+	return startWith(t, cfg, (*Cluster).Run)
+}
+
+func startWith(t testing.TB, cfg Config, run func(*Cluster, context.Context) error) *testNode {
+	t.Helper()
 	n := &testNode{cfg: cfg, fsm: raftfsm.New(), ended: make(chan error, 1)}
 	port, err := rpc.Listen(hostPort(cfg.Bind, cfg.GossipPort+1), nil, cfg.Log)
 	if err != nil {
@@ -107,7 +113,7 @@ func start(t testing.TB, cfg Config) *testNode {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.ended <- n.Run(ctx)
+		n.ended <- run(n.Cluster, ctx)
 	}()
 	var once atomic.Bool
 	n.kill = func() {
@@ -219,3 +225,52 @@ func leave(ctx context.Context, n *testNode) error {
 }
 
 func noSettings(Quorum) map[string]string { return nil }
+
+// idle returns a node whose loops don't run, and whose timeouts take minutes.
+func idle(t *testing.T, name string) *testNode {
+	t.Helper()
+	cfg := config(t, name)
+	cfg.NodeID, cfg.DataDir, cfg.TimingMultiplier = idOf(name), disktest.WithoutSyncs(t), 300
+	return startWith(t, cfg, func(*Cluster, context.Context) error { return nil })
+}
+
+// idleLeader returns an idle node that is the only voter. It has long seen the others alive.
+func idleLeader(t *testing.T, others ...*testNode) *testNode {
+	t.Helper()
+	n := idle(t, "leader")
+	for _, other := range others {
+		n.sees(other, func(*member) {})
+	}
+	must(t, n.founder.bootstrap())
+	s := n.seats.current().copy
+	must(t, s.Reconfigure(func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout++; rc.ElectionTimeout++ }))
+	s.KeepPace() // Raft stands for election when its timeout shrinks
+	waitLeads(t, n)
+	must(t, n.Barrier(t.Context()))
+	return n
+}
+
+// sees stands in for gossip: it tells n what another node says about itself, after an edit.
+func (n *testNode) sees(other *testNode, edit func(*member)) {
+	m := *other.roster.get(other.cfg.NodeID)
+	m.Self, m.since = false, time.Time{}
+	edit(&m)
+	n.roster.mu.Lock()
+	defer n.roster.mu.Unlock()
+	n.roster.members[m.NodeID] = &m
+}
+
+// endedContext makes a loop return after its first round.
+func endedContext(t *testing.T) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	return ctx
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,4 +62,16 @@ func TestUnreachableNodeDoesNotLeaveTwoVoters(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func TestOnlyVoterPromotesNoHeirThatIsSilent(t *testing.T) {
+	t.Parallel()
+	heir := idle(t, "heir")
+	heir.stream.Cut()
+	n := idleLeader(t, heir)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*answerTimeout)
+	defer cancel()
+	if err := n.HandOver(ctx); err == nil || len(n.Voters()) != 1 {
+		t.Errorf("the handover returns %v, and leaves the voters %v", err, n.Voters())
+	}
 }
