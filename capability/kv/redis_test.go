@@ -289,3 +289,12 @@ func TestRedisThatEvictsKeysFails(t *testing.T) {
 		t.Errorf("check: %v", err)
 	}
 }
+
+func TestRedisUserNeedsNoRightToAskForInfo(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t)
+	do(t, admin(t, server), "ACL", "SETUSER", "default", "-info")
+	if err := open(t, "redis://"+server.addr, "kv").Check(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

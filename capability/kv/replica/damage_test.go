@@ -125,3 +125,21 @@ func TestDamagedStoreOfALeaderIsRebuilt(t *testing.T) {
 		})
 	}
 }
+
+// A snapshot replaces the log, from which the store could be rebuilt.
+func TestStoreThatLacksABlockWritesNoSnapshot(t *testing.T) {
+	f := emptyFSM(t, t.TempDir())
+	defer shut(f)
+	w := f.store.Load()
+	for _, key := range []string{"a", "b", "c"} {
+		store(t, w, key, &record{Value: make([]byte, pageSize)})
+	}
+	w.blocks = w.blocks[1:]
+	s, err := f.Snapshot()
+	must(t, err)
+	defer s.Release()
+	var sink memorySink
+	if err := s.Persist(&sink); err == nil || !sink.canceled {
+		t.Errorf("got %v; canceled: %t", err, sink.canceled)
+	}
+}

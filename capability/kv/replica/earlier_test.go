@@ -16,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func valuesAt(ctx context.Context, v *View, at time.Time) (all []string, _ error) {
@@ -89,5 +90,35 @@ func TestFollowerWithAWrongClockTakesThatOfItsLeader(t *testing.T) {
 		if left := time.Until(g.Now()); left.Abs() > time.Since(began) {
 			t.Errorf("a clock that is off by %s is still off by %s", off, left)
 		}
+	}
+}
+
+// The contents of a blob are kept while the history has one of its names.
+func TestFormerNamesAreThoseThatBlobsHaveHad(t *testing.T) {
+	f := emptyFSM(t, t.TempDir())
+	defer shut(f)
+	const blobs = capability.BlobNames + "p"
+	for n, provider := range []string{"kv", "kv", blobs, blobs} {
+		c := command{Op: opSet, Now: 1, Provider: provider, Bucket: "b", Key: "k"}
+		f.Apply(&raft.Log{Index: uint64(n + 1), Data: c.encode()})
+	}
+	v := viewOf(t, f)
+	defer v.Close()
+	var revisions []uint64
+	_, err := v.FormerNames(t.Context(), &Cursor{}, func() {}, func(k Key, _ *pb.DatabaseChange) error {
+		revisions = append(revisions, k.Revision)
+		return nil
+	})
+	if err != nil || !slices.Equal(revisions, []uint64{3}) {
+		t.Errorf("got the revisions %v, %v", revisions, err)
+	}
+}
+
+func TestReplicaThatIsBehindSendsNoHistory(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	s := n.Current()
+	if segment, err := n.keeper(s).Fetch(t.Context(), n.id, history.Range{Last: s.Raft.LastIndex() + 100}); err == nil {
+		t.Errorf("got %q", segment)
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -269,8 +270,43 @@ func TestDamagedSnapshotChangesNothing(t *testing.T) {
 			t.Fatalf("a snapshot of %d bytes was accepted when truncated to %d", len(whole), cut)
 		}
 	}
+	const callsAt, callSize = len(snapshotMagic) + 8 + 1, 16 + 4 + 1 + 8
+	const entriesAt = callsAt + 10*callSize
+	for name, harm := range map[string]func(raw []byte){
+		"a later version":  func(raw []byte) { raw[len(snapshotMagic)-1]++ },
+		"a repeated call":  func(raw []byte) { copy(raw[callsAt:], raw[callsAt+callSize:][:callSize]) },
+		"an unknown entry": func(raw []byte) { raw[entriesAt]++ },
+		"a malformed path": func(raw []byte) { raw[entriesAt+2] = 100 },
+		"a missing entry":  func(raw []byte) { raw[len(raw)-8-1]++ },
+		"a huge length":    func(raw []byte) { copy(raw[entriesAt+1:], binary.AppendUvarint(nil, math.MaxInt64)) },
+	} {
+		raw := bytes.Clone(whole)
+		harm(raw)
+		if err := f.Restore(io.NopCloser(bytes.NewReader(raw))); !errors.Is(err, errSnapshot) {
+			t.Errorf("a snapshot with %s gives %v", name, err)
+		}
+	}
 	if !bytes.Equal(snapshotOf(t, f), whole) {
 		t.Error("the state has changed")
+	}
+}
+
+func TestMalformedCommandChangesNothing(t *testing.T) {
+	f := emptyFSM(t, t.TempDir())
+	defer shut(f)
+	set := command{Op: opSet, Provider: "p", Bucket: "b", Key: "k"}
+	f.Apply(&raft.Log{Index: 1, Data: set.encode()})
+	set.Value = make([]byte, capability.MaxValue+1)
+	del := (&command{Op: opDelete, Provider: "p", Bucket: "b", Key: "k", IfRevision: new(uint64(1))}).encode()
+	for n, raw := range [][]byte{
+		slices.Concat([]byte{commandVersion + 1}, del[1:]), del[:len(del)-1], slices.Concat(del, []byte{0}), set.encode(),
+	} {
+		if a := f.Apply(&raft.Log{Index: uint64(2 + n), Data: raw}); a != (answer{Code: refused}) {
+			t.Errorf("the answer to command %d is %+v", n, a)
+		}
+	}
+	if a := f.Apply(&raft.Log{Index: 9, Data: del}); a != (answer{Number: 1}) {
+		t.Errorf("the answer to the intact command is %+v", a)
 	}
 }
 

@@ -221,6 +221,22 @@ func TestCounterIsLinearizableWhileLeadersChange(t *testing.T) {
 	wantValue(t, kv, "n", strconv.FormatInt(calls.Load(), 10))
 }
 
+func TestReadsEndWithTheLeadershipAndTheCopy(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	err := n.Store("kv", capability.DefaultQuota).read(t.Context(), "b", "k", func(*working, int64) error {
+		n.end()
+		return nil
+	})
+	if _, refused := errors.AsType[*NotLeader](err); !refused {
+		t.Errorf("a read during which the leadership ends returns %v", err)
+	}
+	_, own := n.OwnCopy("kv").Get(t.Context(), "b", "k")
+	if _, err := n.Peek(Key{}); err == nil || !errors.Is(own, errAskLeader) {
+		t.Errorf("without a copy, reads return %v and %v", err, own)
+	}
+}
+
 // A deposed leader must not return outdated values.
 func TestDeposedLeaderRejectsReads(t *testing.T) {
 	t.Parallel()
@@ -230,14 +246,26 @@ func TestDeposedLeaderRejectsReads(t *testing.T) {
 	old.stream.Load().Cut()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	var export sync.WaitGroup // both must begin before Raft gives up the leadership
-	export.Go(func() {
+	var calls sync.WaitGroup // all must begin before Raft gives up the leadership
+	calls.Go(func() {
+		if old.Store("kv", capability.DefaultQuota).Check(ctx) == nil {
+			t.Error("a check without a majority has succeeded")
+		}
+	})
+	calls.Go(func() {
+		brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		defer cancel()
+		if _, err := old.Store("kv", capability.DefaultQuota).Get(brief, "b", "k"); err == nil {
+			t.Error("a read has succeeded whose time ended before its confirmation")
+		}
+	})
+	calls.Go(func() {
 		if old.Export(ctx, func(string, string, string, []byte, time.Time) error { return nil }) == nil {
 			t.Error("an export without a majority has succeeded")
 		}
 	})
 	_, err := old.Store("kv", capability.DefaultQuota).Get(ctx, "b", "k")
-	export.Wait()
+	calls.Wait()
 	if e := capability.FromError(err); e == nil || e.Status != capability.Unavailable {
 		t.Errorf("a read without a majority returned %v", err)
 	}

@@ -112,6 +112,23 @@ func TestVerifyReadsTheSnapshots(t *testing.T) {
 	}
 }
 
+func TestVerifyReadsTheHistory(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	n := c.leader()
+	put(t, n.Store("kv", capability.DefaultQuota), "k", "v")
+	c.compact(n)
+	must(t, verifyKeys(t, n))
+	files, err := filepath.Glob(filepath.Join(n.dir, "*", "history", "*"))
+	must(t, err)
+	for _, file := range files {
+		must(t, os.Truncate(file, 1))
+	}
+	if verifyKeys(t, n) == nil {
+		t.Errorf("the copy is good without %q", files)
+	}
+}
+
 func TestVerifyKeepsItsPace(t *testing.T) {
 	f := emptyFSM(t, t.TempDir())
 	defer shut(f)
