@@ -146,6 +146,10 @@ func (g updateUndo) withdraw(stops []*pb.Instance) {
 	stops = slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
 		return slices.ContainsFunc(i.GetSpec().GetReplaces(), g.plans.Stopping)
 	})
+	_, still := rollout.Undo(g.update, g.apps.records(g.update.GetName())) // such a stop may have ended since the look
+	stops = slices.DeleteFunc(stops, func(i *pb.Instance) bool {
+		return !slices.ContainsFunc(still, func(other *pb.Instance) bool { return other.GetInstanceId() == i.GetInstanceId() })
+	})
 	if len(stops) == 0 {
 		return
 	}
