@@ -187,3 +187,23 @@ func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
 		}
 	})
 }
+
+func TestVoterConfirmsNoLossWithoutKnowingTheNodeAndTheLeader(t *testing.T) {
+	s, _, c := leads(t)
+	hearOfN3(s, 7)
+	for _, test := range []struct {
+		leader  string
+		req     *pb.CheckNodeRequest
+		answers bool
+	}{
+		{"me", &pb.CheckNodeRequest{NodeId: "n3", BootId: "boot", Seq: 7}, true},
+		{"", &pb.CheckNodeRequest{NodeId: "n3", BootId: "boot", Seq: 7}, false},
+		{"me", &pb.CheckNodeRequest{NodeId: "n4"}, false},
+	} {
+		voter := beside(s, "n1", threeVoters{c, test.leader}, "")
+		connect(t, voter, s)
+		if seen, err := voter.CheckNode(t.Context(), test.req); (err == nil) != test.answers {
+			t.Errorf("%+v: the voter answers %v, %v", test, seen, err)
+		}
+	}
+}

@@ -1,8 +1,11 @@
 package controlplane
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -91,4 +94,53 @@ func TestChangesOfAnAppExcludeEachOther(t *testing.T) {
 	delete(r.recovery.answered, "n1")
 	r.began = time.Now()
 	r.refuses("still asking the nodes", deployOf(specOf("blog")))
+}
+
+func TestRepairsAndRestoresWaitForAnUpdate(t *testing.T) {
+	for what, begin := range map[string]func(served) error{
+		"a repair": func(r served) error { return r.rollouts.repairApp("shop", true) },
+		"a pause":  func(r served) error { return r.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0) },
+	} {
+		r := servesShop(t)
+		r.put(raftfsm.PutUpdate(&pb.Update{Name: "shop.web", State: pb.UpdateState_UPDATE_STATE_RUNNING}))
+		if err := begin(r); err == nil || len(r.fsm.Releases("shop")) != 1 {
+			t.Errorf("%s begins during the update: %v", what, err)
+		}
+		write(t, r.fsm, raftfsm.DropUpdate("shop.web"))
+		if err := begin(r); err != nil || len(r.fsm.Releases("shop")) != 2 {
+			t.Errorf("%s doesn't begin after the update: %v", what, err)
+		}
+	}
+}
+
+func TestAppGetsNoReleaseFromAnUnchangedOrContradictoryDeploy(t *testing.T) {
+	r, deploy := servesShop(t), deployOf(specOf("blog"))
+	r.accepts(deploy)
+	first := r.fsm.Releases("blog")[0]
+	first.State = pb.UpdateState_UPDATE_STATE_SUCCEEDED
+	r.put(raftfsm.PutRelease(first))
+	r.runs(first.GetComponents()[0].GetSpec())
+	r.refuses("set only one", &pb.StartReleaseRequest{App: "blog", ReleaseId: onceID, Removal: true, RollbackTo: new(uint32)})
+	r.refuses("set only one", &pb.StartReleaseRequest{App: "blog", ReleaseId: onceID, Removal: true, Pause: true})
+	r.refuses("must have the name", &pb.StartReleaseRequest{App: "wiki", ReleaseId: onceID, Components: deploy.GetComponents()})
+	r.accepts(deployOf(specOf("blog")))
+	if all := r.fsm.Releases("blog"); len(all) != 1 {
+		t.Errorf("the releases are %v", all)
+	}
+}
+
+var anotherModule = &pb.InstanceSpec{ModuleHash: "sha256:" + strings.Repeat("1", 64)}
+
+func TestAppDoesNotReturnToADeletedModule(t *testing.T) {
+	r, at := servesShop(t), timestamppb.New(time.Now().Add(time.Nanosecond))
+	for n := range uint32(release.KeptModules) {
+		later := releaseOf(specOf("shop", anotherModule))
+		later.Number, later.StartedAt = n+2, at
+		r.put(raftfsm.PutRelease(later))
+	}
+	rollback := &pb.StartReleaseRequest{App: "shop", ReleaseId: onceID, RollbackTo: new(uint32(1))}
+	r.refuses("releases are kept", rollback)
+	r.refuses("releases are kept", &pb.StartRestoreRequest{App: "shop", RestoreId: onceID, At: at, WithRelease: true})
+	r.others.answer(&pb.ListModulesResponse{Modules: []*pb.Module{{ModuleHash: specOf("shop").GetModuleHash()}}})
+	r.accepts(rollback)
 }

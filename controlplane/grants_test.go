@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -230,4 +231,34 @@ func TestPermissionsAreRevokedAfterTheirProviderIsGone(t *testing.T) {
 			t.Errorf("revoke %s: %v", permission, err)
 		}
 	}
+}
+
+func TestChangeOfGrantsIsAcknowledgedOnlyIfItLasts(t *testing.T) {
+	r, grants := servesShop(t), []*pb.Grant{aGrant("kv", "kv:read")}
+	withProviders(t, r.s, nil, aProvider("kv", "kv", "memory"))
+	id := r.runs(specOf("shop"))
+	r.s.ledger.Heard(web("ended", "n1", stopped))
+	r.refuses("has ended", &pb.AssignCapabilityRequest{Ref: "ended", Grants: grants})
+	r.refuses("kv:raed", &pb.RevokeCapabilityRequest{Ref: id, CapabilityId: "kv", Permissions: []string{"kv:raed"}})
+	r.hasNotCalled("ChangeGrants")
+
+	r.others.answer(&pb.ChangeGrantsResponse{Instance: r.s.ledger.Get(id)})
+	assign := &pb.AssignCapabilityRequest{Ref: id, Grants: grants}
+	revoke := &pb.RevokeCapabilityRequest{Ref: id, CapabilityId: "kv"}
+	r.accepts(assign)
+	r.accepts(revoke)
+	r.put(raftfsm.PutRelease(&pb.Release{
+		App: "shop", Number: 2, Cause: release.Restart, State: pb.UpdateState_UPDATE_STATE_RUNNING,
+		Changes: []*pb.Change{{SpecBefore: specOf("shop", &pb.InstanceSpec{Grants: grants})}},
+	}))
+	r.fails("grant it again", assign)
+	r.fails("revoke it again", revoke)
+}
+
+func TestStartOfAProviderDoesNotReplaceAnotherOne(t *testing.T) {
+	r, cache := servesShop(t), aProvider("cache", "kv", "memory:")
+	withProviders(t, r.s, nil, cache)
+	r.refuses("exists with type kv", &pb.StartProviderRequest{Provider: &pb.Provider{ProviderId: "cache", ProviderType: "sql"}})
+	r.refuses("another configuration", &pb.StartProviderRequest{Provider: aProvider("cache", "kv", "raft:")})
+	r.accepts(&pb.StartProviderRequest{Provider: cache})
 }

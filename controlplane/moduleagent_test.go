@@ -69,7 +69,10 @@ func dialServed(t *testing.T, server *grpc.Server) *grpc.ClientConn {
 	}
 	t.Cleanup(func() {
 		server.Stop()
-		if err := errors.Join(<-served, conn.Close()); err != nil {
+		if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) { // a test may end before Serve begins
+			t.Error(err)
+		}
+		if err := conn.Close(); err != nil {
 			t.Error(err)
 		}
 	})

@@ -314,3 +314,35 @@ func TestMadeUpInstanceWithSecretsIsNotUpdated(t *testing.T) {
 		t.Errorf("the leader starts %v", call.Reserved())
 	}
 }
+
+// An older leader starts instances without proofs. Later leaders would deny them their secrets.
+func TestOlderVoterIsAdmittedOnlyOnceProofsAreOptional(t *testing.T) {
+	r, req := servesShop(t), &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4"}}
+	r.asAgent(onceID).accepts(req)
+	r.node.ID = onceID
+	r.raft.full.Store(true)
+	r.refuses("the disk is full", req)
+	r.raft.full.Store(false)
+	r.accepts(req)
+	if r.notary.asks(instanceProofs) {
+		t.Error("the leader still asks for proofs")
+	}
+}
+
+func TestLeaderOfAnOlderVoterTakesOverOnlyOnceProofsAreOptional(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		r.install("me", false)
+		r.s.setLead(nil)
+		r.raft.full.Store(true)
+		stop := r.s.startLeading(t.Context(), 1)
+		defer stop()
+		for _, full := range []bool{true, false} {
+			r.raft.full.Store(full)
+			time.Sleep(2 * adoptLook)
+			if _, err := r.s.leading(); (err != nil) != full {
+				t.Errorf("the disk is full: %t, and calls get %v", full, err)
+			}
+		}
+	})
+}

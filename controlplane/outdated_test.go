@@ -58,3 +58,16 @@ func TestOutdatedJournalIsReplacedByTheNewestCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithAnOlderJournalReturnsOnlyAfterItsLossIsStored(t *testing.T) {
+	r := servesShop(t)
+	r.s.ledger.JournalHeard("n3", &pb.JournalState{Version: 3})
+	hearOfN3(r.s, 5)
+	for _, full := range []bool{true, false} {
+		r.raft.full.Store(full)
+		err := r.registrar.replaceOutdated(t.Context(), "n3", &pb.JournalState{Version: 2, Recovered: true})
+		if n, _ := r.fsm.Node("n3"); (err != nil) != full || gone(n) == full {
+			t.Errorf("the disk is full: %t, and the node is %v: %v", full, n, err)
+		}
+	}
+}

@@ -235,3 +235,24 @@ func TestDataOfAPreviewStaysWhileOthersMayUseIt(t *testing.T) {
 		t.Errorf("a deposed leader deletes the data: %v", err)
 	}
 }
+
+func TestPreviewIsReadyOnlyIfItsCloneHasSucceeded(t *testing.T) {
+	for want, failure := range map[pb.Preview_State]*pb.StartFailure{pb.Preview_STATE_READY: nil, pb.Preview_STATE_REMOVING: {}} {
+		r := servesShop(t)
+		r.others.answer(&pb.WaitRestoreResponse{Restore: &pb.Restore{Phase: pb.Restore_PHASE_ENDED, Failure: failure}})
+		err := r.call(&pb.OpenPreviewRequest{App: "shop", Name: "2"})
+		if p := r.fsm.Preview("shop-2"); p.GetState() != want || (err == nil) != (failure == nil) {
+			t.Errorf("got %v and %v, want %v", p, err, want)
+		}
+	}
+}
+
+func TestOnlyARealCloneKeepsTheNamesOfStores(t *testing.T) {
+	for app, want := range map[string]bool{"shop-1": false, "copy": true} {
+		r := servesShop(t)
+		err := r.restores.CopyStoreNames(t.Context(), &pb.Restore{App: app, Source: "shop"})
+		if kept := hasKey(&r.others.called, "SetStoreNames"); err != nil || kept != want {
+			t.Errorf("%s: kept is %t: %v", app, kept, err)
+		}
+	}
+}

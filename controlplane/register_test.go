@@ -164,3 +164,18 @@ func TestLeaderAdoptsTheLaterEpochOfANode(t *testing.T) {
 		t.Errorf("orders have the fence %v", fence)
 	}
 }
+
+func TestNameOfADeadNodeIsFreeOnlyAfterItsLossIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		r.raft.members[3].State = "dead"
+		r.others.down.Store(true)
+		for _, full := range []bool{true, false} {
+			r.raft.full.Store(full)
+			err := r.registrar.freeName(t.Context(), &raftfsm.NameTakenError{NodeID: "n3", Name: "n3"}, &pb.Node{NodeId: onceID})
+			if n, _ := r.fsm.Node("n3"); (err != nil) != full || gone(n) == full {
+				t.Errorf("the disk is full: %t, and the node is %v: %v", full, n, err)
+			}
+		}
+	})
+}

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"testing"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func TestReportIsAcknowledgedOnlyIfItContinuesTheLastOne(t *testing.T) {
@@ -24,5 +27,17 @@ func TestReportIsAcknowledgedOnlyIfItContinuesTheLastOne(t *testing.T) {
 	err := errors.Join(old.SendMsg(late), old.RecvMsg(&pb.ReportStatusResponse{}))
 	if at := r.s.ledger.Position("n1"); err == nil || at.Seq != 1 {
 		t.Errorf("after a message on a replaced stream, the records are at %v: %v", at, err)
+	}
+}
+
+func TestListWithoutABootIDDeletesNoRecords(t *testing.T) {
+	r := servesShop(t)
+	hearOfN3(r.s, 5)
+	r.refuses("a boot id", &pb.ReportStatusRequest{NodeId: "n3"}, &pb.ReportStatusRequest{NodeId: "n3", Full: true, Seq: 6})
+
+	mute := dialServed(t, grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return nil })))
+	surroundingsOf(r.s).dial = func(string, string) (rpc.Conn, error) { return mute, nil }
+	if err := r.s.copies.pullFrom(t.Context(), r.fence, r.raft.members[3]); err == nil || r.s.ledger.Get("i") == nil {
+		t.Errorf("after an answer without pages, the records are %v: %v", r.s.ledger.All(), err)
 	}
 }

@@ -149,3 +149,48 @@ func TestErasureReplacesOnlyThatOfTheSameApp(t *testing.T) {
 		t.Errorf("the erasures are %v", all)
 	}
 }
+
+func TestAppIsNotRestoredToAMomentWithMixedData(t *testing.T) {
+	r, first, pause := servesShop(t), releaseOf(specOf("shop")), releaseOf(specOf("shop"))
+	at := func(second int64) *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: second} }
+	to := func(second int64) *pb.StartRestoreRequest {
+		return &pb.StartRestoreRequest{App: "shop", RestoreId: onceID, At: at(second), WithRelease: true, AllowEmpty: true}
+	}
+	first.Steps, first.StartedAt, first.EndedAt = []*pb.Step{{Component: "migrate"}}, at(10), at(20)
+	pause.Number, pause.Cause, pause.PausedAt = 2, release.Pause, at(30)
+	r.put(raftfsm.PutRelease(first))
+	r.put(raftfsm.PutRelease(pause))
+	r.refuses("may not have ended by then", to(15))
+	r.refuses("was being restored", to(35))
+	r.accepts(to(25))
+}
+
+// The data of an app is all that is named after it.
+func TestOnlyTheDataOfAWholeAppIsRestoredOrErased(t *testing.T) {
+	r := servesShop(t)
+	r.refuses("shop.web", &pb.EraseHistoryRequest{App: "shop.web"})
+	r.refuses("shop.web", &pb.StartRestoreRequest{RestoreId: onceID, App: "shop.web", Source: "blog", AllowEmpty: true})
+	r.refuses("shop.web", &pb.StartRestoreRequest{RestoreId: onceID, App: "blog", Source: "shop.web", AllowEmpty: true})
+}
+
+func TestSnapshotOfAnAppBringsBackOnlyThatApp(t *testing.T) {
+	r, saved := servesShop(t), releaseOf(specOf("blog"))
+	from := func(releases ...*pb.Release) *pb.RestoreAppRequest {
+		return &pb.RestoreAppRequest{App: "blog", ReleaseId: onceID, Releases: releases}
+	}
+	saved.Number = 2
+	removal := &pb.Release{App: "blog", ReleaseId: onceID, Number: 3, Removal: true, State: pb.UpdateState_UPDATE_STATE_RUNNING}
+	r.refuses("release 1 is invalid", from(saved, releaseOf(specOf("shop"))))
+	r.refuses("was not running", from(removal, saved))
+	r.accepts(from(saved))
+}
+
+func TestDeposedLeaderStopsNoAppForARestore(t *testing.T) {
+	r := servesShop(t)
+	r.shortTerm()()
+	for range 30 { // the token for updates is free too, and select chooses at random
+		if r.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0) == nil || r.s.apps.history("shop").Paused() {
+			t.Fatal("the app is stopped")
+		}
+	}
+}

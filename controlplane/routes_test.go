@@ -32,3 +32,12 @@ func TestRoutesStayWhileInstancesMove(t *testing.T) {
 		t.Errorf("the routes are %v, want one without a target", routes)
 	}
 }
+
+func TestMaintenanceIsAcknowledgedOnlyIfAllNodesHaveIt(t *testing.T) {
+	r, req := servesShop(t), &pb.SetMaintenanceRequest{App: "shop", On: true}
+	r.refuses("no app has the name", &pb.SetMaintenanceRequest{App: "blog", On: true})
+	r.others.down.Store(true)
+	r.fails("have not confirmed it", req)
+	r.others.down.Store(false)
+	r.accepts(req)
+}

@@ -3,6 +3,9 @@ package controlplane
 import (
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -19,4 +22,30 @@ func TestRunIsClaimedOnlyByItsInstanceAndWithMostVoters(t *testing.T) {
 	r.refuses("only 1 of 3 voters", claim(old, old))
 	r.raft.voters[1] = "n1"
 	r.accepts(claim(old, old))
+}
+
+func TestUpdateGivesAScheduleToOneInstanceOnly(t *testing.T) {
+	r, req := servesShop(t), scalingOf("blog.web")
+	r.runs(specOf("blog"))
+	req.Update.Spec, req.Update.Fields = hourly, &fieldmaskpb.FieldMask{Paths: []string{"schedule"}}
+	r.refuses("one guest at a time", req)
+}
+
+func TestTriggerReachesOnlyTheOneLiveInstanceOfASchedule(t *testing.T) {
+	trigger := &pb.TriggerRunRequest{Ref: "web", TriggerId: onceID}
+	for reason, records := range map[string][]*pb.Instance{
+		"is stopped":        {web("a", "n1", stopped)},
+		"is being replaced": {web("a", "n1", running), web("b", "n1", running, "a")},
+		"2 instances":       {web("a", "n1", running), web("b", "n1", running)},
+		"can't be reached":  {web("a", "dead", running)},
+	} {
+		r := servesShop(t)
+		for _, i := range records {
+			proto.Merge(i.GetSpec(), hourly)
+		}
+		r.s.ledger.Heard(records...)
+		r.refuses(reason, trigger)
+		r.hasNotCalled("StartRun")
+		r.accepts(&pb.TriggerRunRequest{Ref: r.runs(specOf("blog", hourly)), TriggerId: onceID})
+	}
 }

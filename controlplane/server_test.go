@@ -47,7 +47,8 @@ func servesShop(t *testing.T) served {
 	t.Helper()
 	r := served{notarized: leadsWithOlder(t), node: identity.Node{ID: "me", Role: identity.Voter}}
 	around := surroundingsOf(r.s)
-	r.raft, r.others = &deposableCluster{around.Cluster.(storingCluster), []string{"me"}}, &otherNodes{ledger: r.s.ledger}
+	r.raft = &deposableCluster{storingCluster: around.Cluster.(storingCluster), voters: []string{"me"}}
+	r.others = &otherNodes{ledger: r.s.ledger}
 	r.raft.deposed = &atomic.Bool{}
 	around.Cluster, around.dial = r.raft, func(string, string) (rpc.Conn, error) { return r.others, nil }
 	for _, n := range r.fsm.Nodes() {
@@ -136,16 +137,34 @@ func (r served) accepts(messages ...proto.Message) {
 	}
 }
 
+func (r served) fails(reason string, messages ...proto.Message) {
+	r.t.Helper()
+	if err := r.call(messages...); err == nil || !strings.Contains(err.Error(), reason) {
+		r.t.Errorf("%T: got %v, want an error with %q", messages[0], err, reason)
+	}
+}
+
 // refuses checks that a call fails for a reason, and leaves the metadata as it is.
 func (r served) refuses(reason string, messages ...proto.Message) {
 	r.t.Helper()
 	before := r.fsm.Metadata()
-	if err := r.call(messages...); err == nil || !strings.Contains(err.Error(), reason) {
-		r.t.Errorf("%T: got %v, want an error with %q", messages[0], err, reason)
-	}
+	r.fails(reason, messages...)
 	if !proto.Equal(before, r.fsm.Metadata()) {
 		r.t.Errorf("%T has changed the metadata", messages[0])
 	}
+}
+
+func (r served) hasNotCalled(method string) {
+	r.t.Helper()
+	if hasKey(&r.others.called, method) {
+		r.t.Errorf("the leader has called %s", method)
+	}
+}
+
+// shortTerm returns a function that ends the leader's term.
+func (r served) shortTerm() (end func()) {
+	r.ctx, end = context.WithCancel(r.ctx)
+	return end
 }
 
 // deposableCluster also fails Raft's own checks once its leader is deposed.
@@ -153,6 +172,14 @@ type deposableCluster struct {
 	storingCluster
 
 	voters []string
+	full   atomic.Bool // the log takes no entries
+}
+
+func (c *deposableCluster) Apply(ctx context.Context, cmd *pb.Command) error {
+	if c.full.Load() {
+		return errors.New("the disk is full")
+	}
+	return c.storingCluster.Apply(ctx, cmd)
 }
 
 func (c *deposableCluster) Voters() []string                  { return c.voters }
@@ -168,14 +195,26 @@ type otherNodes struct {
 	databases sync.Map // by name, the app that has created it
 	dropped   sync.Map // the ids of instances that their agents no longer have
 	called    sync.Map // the names of methods
+	answers   sync.Map // responses, by the names of their types
 	down      atomic.Bool
+	onCall    func() // may be nil
 }
 
+// answer sets the response to all calls that have a response of this type.
+func (o *otherNodes) answer(resp proto.Message) { o.answers.Store(proto.MessageName(resp), resp) }
+
 func (o *otherNodes) Invoke(_ context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
+	if o.onCall != nil {
+		o.onCall()
+	}
 	if o.down.Load() {
 		return errors.New("it is down")
 	}
 	o.called.Store(path.Base(method), true)
+	if answer, ok := o.answers.Load(proto.MessageName(resp.(proto.Message))); ok {
+		proto.Merge(resp.(proto.Message), answer.(proto.Message))
+		return nil
+	}
 	switch req := req.(type) {
 	case *pb.CompareDatabasesRequest:
 		resp := resp.(*pb.CompareDatabasesResponse)
@@ -234,6 +273,22 @@ func deployOf(spec *pb.InstanceSpec) *pb.StartReleaseRequest {
 	r := releaseOf(spec)
 	return &pb.StartReleaseRequest{ReleaseId: r.GetReleaseId(), App: r.GetApp(), Components: r.GetComponents()}
 }
+
+func startOf(spec *pb.InstanceSpec) *pb.StartInstanceRequest {
+	return &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: spec}
+}
+
+func scalingOf(name string) *pb.UpdateInstancesRequest {
+	return &pb.UpdateInstancesRequest{Update: &pb.Update{UpdateId: onceID, Name: name, Count: 2}}
+}
+
+var (
+	restarted  = &pb.InstanceSpec{RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}}
+	runOnce    = &pb.InstanceSpec{RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}}
+	neverTwice = &pb.InstanceSpec{OnPartition: pb.OnPartition_ON_PARTITION_STOP}
+	withVolume = &pb.InstanceSpec{Process: true, Volume: "/data"}
+	hourly     = &pb.InstanceSpec{Schedule: "0 * * * *"}
+)
 
 func TestAgentActsOnlyForItself(t *testing.T) {
 	r := servesShop(t)
@@ -313,4 +368,37 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 			t.Error("after its term, it reports that it has deleted a release")
 		}
 	})
+}
+
+// An older node may become the leader, and would ignore or undo these changes.
+func TestNothingIsStoredThatAnOlderNodeWouldMisread(t *testing.T) {
+	migration := deployOf(specOf("blog", withVolume, servingHost("blog.test")))
+	step := specOf("blog", withVolume, runOnce, &pb.InstanceSpec{Name: "blog.migrate", ReleaseStep: true})
+	migration.Components = append(migration.Components, &pb.Component{Name: "migrate", Count: 1, Spec: step})
+	for _, req := range []proto.Message{
+		migration, deployOf(specOf("shop-1", previewOfShop)), &pb.EraseHistoryRequest{App: "shop"},
+		&pb.StartReleaseRequest{App: "shop", ReleaseId: onceID, Restart: new(string)},
+		&pb.StartRestoreRequest{App: "shop", RestoreId: onceID, To: "5m", AllowEmpty: true},
+		&pb.SetMaintenanceRequest{App: "shop", On: true}, &pb.SetSecretRequest{Name: "first", Value: "value", Version: onceID},
+	} {
+		servesShop(t).accepts(req)
+		r := servesShop(t)
+		write(t, r.fsm, raftfsm.DropSecret("key"))
+		write(t, r.fsm, raftfsm.DropSecret("shop.KEY"))
+		withProviders(t, r.s, []string{"n3"}) // it has none of the features
+		r.refuses("node n3 does not support", req)
+	}
+}
+
+// An empty id equals that of a record that doesn't exist, or stands for the newest one.
+func TestRequestWithoutAnIDIsNotAcknowledgedAsARetry(t *testing.T) {
+	r := servesShop(t)
+	writeRestore(t, r.s, &pb.Restore{App: "shop", RestoreId: onceID, Phase: pb.Restore_PHASE_ENDED})
+	for _, req := range []proto.Message{
+		&pb.SetSecretRequest{Name: "new", Value: "value"}, &pb.StartRestoreRequest{App: "shop", To: "5m"},
+		&pb.TriggerRunRequest{Ref: r.runs(specOf("blog", hourly))},
+		&pb.UpdateInstancesRequest{Update: &pb.Update{Name: "blog.web", Count: 2}},
+	} {
+		r.refuses("want a UUID", req)
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -76,4 +78,45 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 			t.Errorf("in terms %v, deposed %t, granted is %t: %v", test.terms, test.deposed, granted, err)
 		}
 	}
+}
+
+func TestNodeAtTheAddressOfADeadVoterDoesNotConfirmTheTerm(t *testing.T) {
+	r, renew := servesShop(t), &pb.RenewContactRequest{NodeId: "n3"}
+	r.others.answer(&pb.CheckTermResponse{Term: 1})
+	r.raft.voters = []string{"me", "n1", "unknown"}
+	r.raft.members[1].State, r.raft.members[1].RPCAddr = "dead", "here"
+	r.accepts(renew)
+	r.raft.members[2].RPCAddr = "here"
+	r.refuses("may no longer be the leader", renew)
+}
+
+func TestCallerIsSentToTheNextLeaderIfTheTermEndsDuringAnOrder(t *testing.T) {
+	for _, req := range []proto.Message{
+		startOf(specOf("blog")), scalingOf("blog.web"), &pb.RevokeCapabilityRequest{Ref: "blog.web", CapabilityId: "kv"},
+		&pb.StopInstanceRequest{Refs: []string{"live"}}, &pb.StopInstanceRequest{Refs: []string{"ended"}},
+		&pb.StopInstanceRequest{Refs: []string{"silent"}},
+	} {
+		r := servesShop(t)
+		withProviders(t, r.s, nil, aProvider("kv", "kv", "memory"))
+		r.runs(specOf("blog"))
+		r.s.ledger.Heard(web("live", "n1", running), web("ended", "n1", stopped), web("silent", "dead", running))
+		end := r.shortTerm()
+		r.others.down.Store(true)
+		r.others.onCall, r.raft.apply = end, func(cmd *pb.Command) { write(t, r.fsm, cmd); end() }
+		r.fails("is not the leader", req)
+	}
+}
+
+func TestLeaderOrdersNothingAfterItsTerm(t *testing.T) {
+	r := servesShop(t)
+	i := r.s.ledger.Get(r.runs(specOf("blog", restarted)))
+	r.plans.End()
+	r.refuses("is not the leader", startOf(specOf("wiki")))
+	if _, err := r.mover.move(t.Context(), i, "drain", onNode("n2")); rpc.CodeOf(err) != rpc.NoLeader {
+		t.Errorf("a move returns %v", err)
+	}
+	r.shortTerm()()
+	r.refuses("is not the leader", &pb.RebalanceRequest{})
+	r.refuses("is not the leader", &pb.WatchEventsRequest{Follow: true})
+	r.hasNotCalled("StartInstance")
 }

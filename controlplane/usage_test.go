@@ -171,3 +171,18 @@ func BenchmarkUsages(b *testing.B) {
 		}
 	})
 }
+
+// A move passes these runs on to the next node.
+func TestAnswerAboutAnotherGenerationDoesNotChangeTheRunsOfASchedule(t *testing.T) {
+	r := servesShop(t)
+	r.s.reporters.begin("n1")
+	i := r.s.ledger.Get(r.runs(specOf("blog", hourly)))
+	for generation, want := range map[uint64]string{1: "told", 2: ""} {
+		r.others.answer(&pb.NodeAgentServiceQueryInstanceResponse{
+			Instance: &pb.Instance{Generation: generation, ScheduledRuns: &pb.ScheduledRuns{LastTriggerId: "told"}},
+		})
+		if now, _ := r.s.usage.now(t.Context(), i); now.GetScheduledRuns().GetLastTriggerId() != want {
+			t.Errorf("after an answer about generation %d, the runs are %v", generation, now.GetScheduledRuns())
+		}
+	}
+}
