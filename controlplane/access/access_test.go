@@ -42,7 +42,10 @@ func wantError(t *testing.T, err error, reason string) {
 func newApplicant(t *testing.T) *Applicant {
 	t.Helper()
 	write := func(name, content string) error { return os.WriteFile(name, []byte(content), 0o600) }
-	return &Applicant{NodeID: uuid.NewString(), Files: Files{Dir: t.TempDir(), Write: write}, Log: slog.New(slog.DiscardHandler)}
+	return &Applicant{
+		NodeID: uuid.NewString(), Files: Files{Dir: t.TempDir(), Write: write}, Log: slog.New(slog.DiscardHandler),
+		Explain: func(_ string, err error) error { return err },
+	}
 }
 
 // serve serves the AccessService until the test ends.
@@ -66,27 +69,39 @@ func leadAlone(t *testing.T) (s *Server, addr string) {
 	security, err := newSecurity(nil, time.Now().AddDate(-1, 0, 0))
 	must(t, err)
 	a.Saved = security
+	s, addr, _ = runNode(t, a)
+	return s, addr
+}
+
+// runNode runs a node until stop is called or the test ends. A founder leads when it returns.
+func runNode(t *testing.T, a *Applicant) (s *Server, addr string, stop func()) {
+	t.Helper()
 	admitted, err := Admit(t.Context(), *a)
 	must(t, err)
-	s = New(admitted.Identity, nil, raftfsm.New(), nil, a.Files, func(*pb.Event) {}, a.Log)
+	s = New(admitted.Identity, nil, raftfsm.New(), rpc.NewPeers(admitted.Identity), a.Files, func(*pb.Event) {}, a.Log)
 	port := serve(t, s.identity, s)
 	ip, gossipPort := "127.0.0.1", int(netip.MustParseAddrPort(freeport.Addr(t)).Port())
 	s.cluster, err = cluster.New(cluster.Config{
-		NodeID: a.NodeID, NodeName: "n1", DataDir: a.Files.Dir, Bind: ip, Advertise: ip, GossipPort: gossipPort,
-		RPCPort: port.Addr().(*net.TCPAddr).Port, Identity: s.identity, Founder: true, Strangers: port.Take,
+		NodeID: a.NodeID, NodeName: a.NodeID, DataDir: a.Files.Dir, Bind: ip, Advertise: ip, GossipPort: gossipPort, Join: a.Join,
+		RPCPort: port.Addr().(*net.TCPAddr).Port, Identity: s.identity, Founder: admitted.Founder, Strangers: port.Take,
 	}, s.fsm, func() cluster.StreamLayer { return port.RaftStream(port.Addr().String()) })
 	must(t, err)
 	must(t, s.cluster.Start(t.Context()))
-	work, ctx := errgroup.WithContext(t.Context())
+	running, cancel := context.WithCancel(t.Context())
+	work, ctx := errgroup.WithContext(running)
 	work.Go(func() error { return s.cluster.Run(ctx) })
-	t.Cleanup(func() { must(t, errors.Join(work.Wait(), s.cluster.Close())) })
-	for !s.cluster.Leadership().Self || !s.cluster.Votes() {
+	stop = sync.OnceFunc(func() {
+		cancel()
+		must(t, errors.Join(work.Wait(), s.cluster.Close(), s.peers.Close()))
+	})
+	t.Cleanup(stop)
+	for admitted.Founder && (!s.cluster.Leadership().Self || !s.cluster.Votes()) {
 		if !retry.Pause(ctx, time.Millisecond) {
 			t.FailNow()
 		}
 	}
 	must(t, s.restore(ctx))
-	return s, port.Addr().String()
+	return s, port.Addr().String(), stop
 }
 
 // askAt asks for a certificate until an attempt ends in time.
@@ -114,6 +129,10 @@ func TestOnlyNewNodesWithTheTokenAndMembersWithTheirKeyAreAdmitted(t *testing.T)
 	if err := askAt(t, addr, id, nil, &wrong); rpc.CodeOf(err) != rpc.Unauthenticated {
 		t.Errorf("with a wrong token: %v", err)
 	}
+	_, err = s.AdmitNode(t.Context(), &pb.AdmitNodeRequest{NodeId: id, Certificate: expired.Certificate.Raw})
+	wantError(t, err, "over TLS")
+	_, err = s.GetJoinToken(t.Context(), &pb.GetJoinTokenRequest{Role: "agents", Rotate: true})
+	wantError(t, err, "want voter or agent")
 	wantError(t, askAt(t, addr, identity.VoterName, nil, &token), "is not a node id")
 	wantError(t, askAt(t, addr, id, expired, nil), "no longer knows its key")
 	must(t, askAt(t, addr, id, nil, &token))
@@ -154,6 +173,7 @@ func TestTokenWorksWithinItsRightsUntilItExpiresOrIsRevoked(t *testing.T) {
 	}
 	for reason, req := range map[string]*pb.CreateTokenRequest{
 		"already a token":   {Name: "otto", Role: "admin"},
+		"expire at once":    {Name: "new", Role: "viewer", ExpiresAt: timestamppb.Now()},
 		"want viewer":       {Name: "new", Role: "root"},
 		"the whole cluster": {Name: "new", Role: "admin", Apps: []string{"shop"}},
 	} {
@@ -222,4 +242,39 @@ func TestOnlyAVoterWithItsOwnAuthorityFoundsAQuorum(t *testing.T) {
 	wantError(t, s.CheckFounder(theirs), "another authority")
 	id.Node.Role = identity.Agent
 	wantError(t, s.CheckFounder(ours), "token for agents")
+}
+
+// lateClock admits nodes like its server, but its clock is a day behind.
+type lateClock struct{ *Server }
+
+func (c lateClock) AdmitNode(ctx context.Context, req *pb.AdmitNodeRequest) (*pb.AdmitNodeResponse, error) {
+	resp, err := c.Server.AdmitNode(ctx, req)
+	if err == nil {
+		resp.Now = timestamppb.New(time.Now().AddDate(0, 0, -1))
+	}
+	return resp, err
+}
+
+func TestNodeJoinsOnlyWithATokenAndTheTimeOfTheCluster(t *testing.T) {
+	t.Parallel()
+	s, _ := leadAlone(t)
+	a := newApplicant(t)
+	a.Join = []string{serve(t, s.identity, lateClock{s}).Addr().String()}
+	_, err := Admit(t.Context(), *a)
+	wantError(t, err, "needs --join-token")
+	token, err := identity.ParseJoinToken(s.fsm.Security().GetJoinTokens()["agent"])
+	must(t, err)
+	a.Token = &token
+	_, err = Admit(t.Context(), *a)
+	wantError(t, err, "ahead of that of the other node")
+}
+
+// A node that is elected right after its start has the settings of its snapshot.
+func TestLeaderHandsOutNoJoinTokenBeforeItHasAppliedItsLog(t *testing.T) {
+	t.Parallel()
+	s, _, stop := runNode(t, newApplicant(t))
+	stop()
+	if resp, err := s.GetJoinToken(t.Context(), &pb.GetJoinTokenRequest{Role: "agent"}); err == nil || resp.GetToken() != "" {
+		t.Errorf("got %v, %v", resp, err)
+	}
 }

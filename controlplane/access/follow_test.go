@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"os"
 	"syscall"
 	"testing"
@@ -8,7 +9,10 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/time/rate"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -63,4 +67,31 @@ func TestChangesOfMembersCauseFewQuestions(t *testing.T) {
 			t.Errorf("in a minute, a node has asked %d times, and had %d regular rounds", asked, regular)
 		}
 	})
+}
+
+func TestAgentLearnsOfARevocationInItsNextRegularRound(t *testing.T) {
+	t.Parallel()
+	leader, _ := leadAlone(t)
+	token, err := identity.ParseJoinToken(leader.fsm.Security().GetJoinTokens()["agent"])
+	must(t, err)
+	a, revoked := newApplicant(t), uuid.NewString()
+	a.Token, a.Join = &token, []string{leader.cluster.Members()[0].GossipAddr}
+	agent, _, _ := runNode(t, a)
+	_, err = leader.RevokeNode(t.Context(), &pb.RevokeNodeRequest{Node: revoked})
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for !agent.identity.IsRevoked(revoked) {
+		if !retry.Pause(ctx, time.Millisecond) {
+			t.Fatalf("the agent still trusts the node: %v", err)
+		}
+		if agent.VoterAddr() == "" {
+			continue
+		}
+		must(t, agent.follow(ctx, &rounds{early: rate.NewLimiter(0, 0)}))
+		if agent.identity.IsRevoked(revoked) {
+			t.Error("the agent has asked between its rounds, beyond its limit")
+		}
+		err = agent.follow(ctx, &rounds{due: true})
+	}
 }
