@@ -455,3 +455,17 @@ func TestRowOfLossesEndsOnANodeThatSurvives(t *testing.T) {
 		}
 	}
 }
+
+// Several goroutines read the epochs and apply them, so an older list may arrive last.
+func TestEarlierEpochDoesNotGiveALostNodeItsInstancesBack(t *testing.T) {
+	g := New("me")
+	i := withPolicy(instance("i", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	i.NodeEpoch = 1
+	for _, epoch := range []uint64{2, 1} {
+		g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: epoch}}, silent, now)
+	}
+	g.NodeListed("n1", Position{"boot", 5}, []*pb.Instance{i})
+	if got := g.Get("i"); got.GetNodeId() == "n1" {
+		t.Errorf("the record is %v", got)
+	}
+}

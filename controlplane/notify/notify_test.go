@@ -1,10 +1,13 @@
 package notify
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability/messaging"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -207,5 +211,39 @@ func next(t *testing.T, came <-chan *nats.Msg) string {
 	case <-time.After(patience):
 		t.Fatalf("no message within %s", patience)
 		return ""
+	}
+}
+
+// lossyConn drops what is written while losing is set.
+type lossyConn struct {
+	net.Conn
+
+	losing *atomic.Bool
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	if c.losing.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func TestEventIsDeliveredOnlyWhenTheMessagingServerHasIt(t *testing.T) {
+	server, losing := newVoter(t, Config{}, "a").server, &atomic.Bool{}
+	conn, err := messaging.Open(t.Context(), messaging.ConnConfig{OfNode: true, Dial: func() (net.Conn, error) {
+		conn, err := server.Dial()
+		return lossyConn{conn, losing}, err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	to, event := publisher{conn}, delivery{kind: "node.lost"}
+	eventually(t, "a delivery", func() bool { return to.deliver(t.Context(), event) == nil })
+	losing.Store(true)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	if to.deliver(ctx, event) == nil {
+		t.Error("a lost event counts as delivered")
 	}
 }

@@ -103,3 +103,11 @@ func TestNoRuleOpensProduction(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesWithAPasswordDoNotMakePreviewsPublic(t *testing.T) {
+	for _, public := range []bool{false, true} {
+		if err := ValidateRules("shop", &pb.PreviewRules{BasicAuth: "logins", Public: public}); (err != nil) != public {
+			t.Errorf("public is %t: %v", public, err)
+		}
+	}
+}

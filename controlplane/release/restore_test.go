@@ -96,3 +96,17 @@ func TestMomentsAroundStepsAndPauses(t *testing.T) {
 		}
 	}
 }
+
+func TestAppReturnsOnlyToAReleaseThatIsKeptAndHasSucceeded(t *testing.T) {
+	h := History{
+		{Number: 3, State: pb.UpdateState_UPDATE_STATE_FAILED}, {Number: 2, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED},
+	}
+	for number := range uint32(4) {
+		if r, err := h.Target(number); (err == nil) != (number == 2) {
+			t.Errorf("a rollback to %d gets %v, %v", number, r, err)
+		}
+		if at, err := h.Before("shop", number); (err == nil) != (number >= 2) {
+			t.Errorf("the time before release %d is %v, %v", number, at, err)
+		}
+	}
+}
