@@ -244,3 +244,23 @@ func TestRevokedNodeCannotCallOverAnOpenConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyVotersActForOtherNodesAndStrangersMustSignIn(t *testing.T) {
+	voter, agent := startMembers(t, nil)
+	g, renew := &gate{allowed: allowedCallers()}, &tap.Info{FullMethodName: pb.ControlPlaneService_RenewContact_FullMethodName}
+	if _, err := g.admit(t.Context(), renew); CodeOf(err) != Unauthenticated {
+		t.Errorf("a stranger gets %v", err)
+	}
+	for _, from := range []member{voter, agent} {
+		state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{from.Current().Certificate}}
+		ctx, err := g.admit(peer.NewContext(t.Context(), &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}}), renew)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for nodeID, want := range map[string]bool{"a": true, "another": from.MayVote()} {
+			if err := OnlyNode(ctx, nodeID); (err == nil) != want {
+				t.Errorf("%s acts for %s: %v", from.Current().Node.ID, nodeID, err)
+			}
+		}
+	}
+}

@@ -307,3 +307,21 @@ func TestDeadPeerIsNotRedialedForLong(t *testing.T) {
 		}
 	})
 }
+
+func TestPersistGivesUpAfterAnOutageOrSomeLongAttempts(t *testing.T) {
+	for took, want := range map[time.Duration]int{40 * time.Second: 2, time.Hour: longAttempts} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Hour)
+			defer cancel()
+			attempts := 0
+			err := Persist(ctx, time.Minute, func(context.Context) error {
+				attempts++
+				time.Sleep(took)
+				return Errorf(NoLeader, "no leader")
+			})
+			if CodeOf(err) != NoLeader || attempts != want {
+				t.Errorf("%d attempts of %s: %v", attempts, took, err)
+			}
+		})
+	}
+}

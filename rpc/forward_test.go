@@ -453,3 +453,20 @@ func TestCallsOfOtherAgentsAreNotForwarded(t *testing.T) {
 		}
 	}
 }
+
+func (n *testNode) ListCopies(_ *pb.ListCopiesRequest, stream pb.ControlPlaneService_ListCopiesServer) error {
+	return stream.Send(&pb.ListCopiesResponse{NodeId: n.name})
+}
+
+// A new leader relies on the copies of a majority. It must not get its own one back.
+func TestVoterSendsItsOwnCopies(t *testing.T) {
+	for _, n := range startNodes(t) {
+		stream, err := n.client.ListCopies(t.Context(), &pb.ListCopiesRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp, err := stream.Recv(); resp.GetNodeId() != n.name {
+			t.Errorf("%s sends %v, %v", n.name, resp, err)
+		}
+	}
+}

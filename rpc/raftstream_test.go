@@ -1,7 +1,9 @@
 package rpc
 
 import (
+	"errors"
 	"io"
+	"net"
 	"testing"
 	"time"
 
@@ -107,4 +109,14 @@ func TestLeaderIsReplacedWhenItsTrafficIsCut(t *testing.T) {
 	}
 	old.stream.Restore()
 	waitFor(t, "the old leader to catch up", func() bool { return old.raft.AppliedIndex() >= next.raft.AppliedIndex() })
+}
+
+func TestClosedStreamOpensNoConnection(t *testing.T) {
+	p, stream := startPort(t), newRaftStream(raftByte, "x:1", nil)
+	if err := stream.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := stream.Dial(raft.ServerAddress(p.Addr().String()), patience); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v", err)
+	}
 }

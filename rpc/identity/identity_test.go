@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
@@ -220,6 +221,7 @@ func TestIssueRejectsUnknownRolesAndKeys(t *testing.T) {
 		key  crypto.PublicKey
 	}{
 		{Node{"", Voter}, key.Public()}, {Node{"n1", ""}, key.Public()}, {Node{"n1", "admin"}, key.Public()}, {Node{"n1", Voter}, nil},
+		{Node{"n1", Voter}, make(ed25519.PublicKey, ed25519.PublicKeySize)},
 	} {
 		if _, err := a.Issue(c.node, c.key, time.Now()); err == nil {
 			t.Errorf("%+v with key %T got a certificate", c.node, c.key)
@@ -310,5 +312,37 @@ func TestClientsAcceptCertificatesWithoutInvalidNames(t *testing.T) {
 		if err := cert.VerifyHostname(name); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestNothingIsProvenWithoutAHandshake(t *testing.T) {
+	a, none := newAuthority(t), tls.ConnectionState{}
+	for what, err := range map[string]error{
+		"a voter":      ToCluster(a.Fingerprint()).VerifyConnection(none),
+		"a node":       admit(t, a, Node{"n1", Voter}).ToAny().VerifyConnection(none),
+		"a join token": NewJoinToken(Voter).Check(none, Client, nil),
+	} {
+		if err == nil {
+			t.Errorf("%s is accepted", what)
+		}
+	}
+}
+
+func TestIdentityNeedsAllItsKeys(t *testing.T) {
+	id := admit(t, newAuthority(t), Node{"n1", Voter}).Current()
+	raw, err := id.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for end := 0; end < len(raw)-1; end += 100 {
+		if _, err := Parse(raw[:end]); err == nil {
+			t.Errorf("the first %d of %d bytes are accepted", end, len(raw))
+		}
+	}
+	if _, err := Parse(raw); err != nil {
+		t.Error(err)
+	}
+	if _, err := New(id.Certificate.Raw, id.Authority.Raw, [][]byte{NewGossipKey()[:16]}, id.Key()); err == nil {
+		t.Error("half a gossip key is accepted")
 	}
 }
