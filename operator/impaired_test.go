@@ -15,7 +15,11 @@ import (
 
 func (*reelected) StepDownIf(func(string) bool) {}
 
-// Node a leads. Nodes b and c vote, x doesn't, and z is dead.
+type deposed struct{ *reelected }
+
+func (deposed) LeadsIn() uint64 { return 0 }
+
+// Node a leads the keys, but not the databases. Nodes b and c vote, x doesn't, and z is dead.
 func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 	type links = map[string][]string
 	for name, c := range map[string]struct {
@@ -42,8 +46,9 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			keys := &reelected{}
 			w := &impairedWatch{
-				nodeID: "a", copies: map[string]Copy{raftcopy.Keys: keys}, log: slog.New(slog.DiscardHandler),
-				links: func([]string) linkwatch.Findings { return linkwatch.Findings{Broken: c.broken} },
+				nodeID: "a", log: slog.New(slog.DiscardHandler),
+				copies: map[string]Copy{raftcopy.Keys: keys, raftcopy.Databases: deposed{keys}},
+				links:  func([]string) linkwatch.Findings { return linkwatch.Findings{Broken: c.broken} },
 				members: func() []cluster.Member {
 					all := []cluster.Member{{NodeID: "z", State: "dead", Voter: true}, {NodeID: "x", State: "alive"}}
 					for _, id := range []string{"a", "b", "c"} {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/prototext"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -25,6 +27,9 @@ func TestNodeIsRemovedOnlyWhenOthersHaveItsData(t *testing.T) {
 	waitFor(t, "a standby", func() bool { return len(b.cluster.Standbys()) == 1 })
 	wantError(t, a.removeVoter(ctx, b), "not a voter")
 	wantError(t, a.removeVoter(ctx, a), "is the leader")
+	a.data.fault.Store("small disks")
+	waitFor(t, "the disk to be measured", func() bool { return a.cluster.TooSmall(b.cfg.NodeID) })
+	wantError(t, a.removeNode(ctx, a), "no node can take the vote")
 	for _, fault := range []string{"missing blobs", ""} {
 		a.data.fault.Store(fault)
 		err := a.removeNode(ctx, b)
@@ -63,4 +68,33 @@ func TestLeaderHandsOverInsteadOfRemovingItself(t *testing.T) {
 	if state := a.fsm.Setting(raftfsm.SettingRemoved(a.cfg.NodeID)); state != "" {
 		t.Errorf("the leader has marked itself as %s", state)
 	}
+}
+
+func TestNodeStaysUntilItsInstancesAndVotesHaveMoved(t *testing.T) {
+	t.Parallel()
+	a, b := twoNodes(t)
+	ctx, id := t.Context(), a.cfg.NodeID
+	registered := &pb.PutNode{Node: &pb.Node{NodeId: b.cfg.NodeID, Name: b.cfg.NodeName}}
+	must(t, a.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutNode{PutNode: registered}}))
+	drained := &pb.DrainNodeResponse{}
+	must(t, prototext.Unmarshal([]byte("unmoved {}"), drained))
+	a.cfg.Drain = func(context.Context, *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error) { return drained, nil }
+	stays := func(err error) {
+		t.Helper()
+		if state := a.fsm.Setting(raftfsm.SettingRemoved(b.cfg.NodeID)); err == nil || state == raftfsm.Removed {
+			t.Fatalf("got %v, and the node is %q", err, state)
+		}
+	}
+	waitFor(t, "the node to answer", func() bool { return a.askHolders(ctx, a.cluster.Members())[b.cfg.NodeID] != nil })
+	stays(a.removeNode(ctx, b))
+
+	drained.Reset()
+	a.foundKeys(t, id)
+	a.data.copy.Store(&pb.DataCopy{LeaderId: id, VoterIds: []string{id, b.cfg.NodeID}})
+	brief, cancel := context.WithTimeout(ctx, 2*censusSoon)
+	defer cancel()
+	stays(a.removeNode(brief, b))
+
+	a.data.copy.Store(&pb.DataCopy{LeaderId: id, VoterIds: []string{id}})
+	must(t, a.removeNode(ctx, b))
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
@@ -33,6 +34,7 @@ type testNode struct {
 
 	data   *fakeData
 	stream *rpc.RaftStream
+	server *grpc.Server
 	gossip string
 	stop   func()
 }
@@ -46,7 +48,7 @@ func startNode(t *testing.T, name string, voters int, join ...string) *testNode 
 	n := &testNode{data: &fakeData{}, stream: port.RaftStream(addr), gossip: freeport.Addr(t)}
 	c, err := cluster.New(cluster.Config{
 		NodeID: id, NodeName: name, DataDir: disktest.WithoutSyncs(t), Voters: voters, Join: join,
-		Bind: "127.0.0.1", Advertise: "127.0.0.1",
+		Bind: "127.0.0.1", Advertise: "127.0.0.1", Size: n.data.size,
 		GossipPort: int(netip.MustParseAddrPort(n.gossip).Port()), RPCPort: int(netip.MustParseAddrPort(addr).Port()),
 	}, fsm, func() cluster.StreamLayer { return n.stream })
 	must(t, err)
@@ -56,24 +58,39 @@ func startNode(t *testing.T, name string, voters int, join ...string) *testNode 
 		Keys: fakeCopy{data: n.data, group: "keys"}, Databases: fakeCopy{data: n.data, group: "databases"},
 		Blobs: fakeBlobs{data: n.data},
 	}, c, fsm, peers)
-	server := rpc.NewServer(rpc.ServerConfig{})
-	n.Register(server)
+	n.server = rpc.NewServer(rpc.ServerConfig{})
+	n.Register(n.server)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running errgroup.Group
 	running.Go(func() error { return port.Run(ctx) })
 	running.Go(func() error { return c.Run(ctx) })
 	running.Go(func() error {
-		_ = server.Serve(port.GRPC()) // it fails when the port closes
+		_ = n.server.Serve(port.GRPC()) // it fails when the port closes
 		return nil
 	})
 	n.stop = sync.OnceFunc(func() {
 		cancel()
-		server.Stop()
+		n.server.Stop()
 		must(t, errors.Join(running.Wait(), c.Close(), port.Close(), peers.Close()))
 	})
 	t.Cleanup(n.stop)
 	waitFor(t, "a leader", func() bool { return c.ClusterID() != "" && c.Leadership().NodeID != "" })
 	return n
+}
+
+// twoNodes starts a voter and a node without a vote, which comes first among the members.
+func twoNodes(t *testing.T) (voter, other *testNode) {
+	t.Helper()
+	voter = startNode(t, "voter", 1)
+	other = startNode(t, "other", 1, voter.gossip)
+	waitFor(t, "the node to join", func() bool { return voter.byID()[other.cfg.NodeID].State == "alive" })
+	return voter, other
+}
+
+// foundKeys records that a node has founded the group of the keys.
+func (n *testNode) foundKeys(t *testing.T, founder string) {
+	t.Helper()
+	must(t, n.cluster.Apply(t.Context(), raftfsm.PutSetting(raftfsm.SettingReplicas, raftfsm.FoundingValue(1, founder))))
 }
 
 // threeVoters starts a cluster that has recorded that it needs three voters.
@@ -142,6 +159,13 @@ func (d *fakeData) failIf(fault string) error {
 		return errors.New(fault)
 	}
 	return nil
+}
+
+func (d *fakeData) size(string) *pb.CopySize {
+	if d.has("small disks") {
+		return &pb.CopySize{Data: 1 << 30}
+	}
+	return &pb.CopySize{}
 }
 
 func (d *fakeData) verify(part string) ([]damage.Finding, error) {
