@@ -43,3 +43,22 @@ func TestAttemptOfARestoreWaitsForEarlierWritesAndRefusesLateOnes(t *testing.T) 
 		}
 	})
 }
+
+// The handlers of an attempt make these calls, so waiting for that attempt would never end.
+func TestCallsOfHandlersWaitForNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &attempts{inFlight: map[chan struct{}]*pb.RestoreFence{}, check: new(fakeNode).CheckRestoreFence}
+		_, leave := a.enter(&pb.RestoreFence{App: "a", RestoreId: "r", Term: 1})
+		defer leave()
+		fence := &pb.RestoreFence{App: "a", RestoreId: "r", Term: presentAttempt}
+		header, _ := metadata.FromOutgoingContext(restorer.WithFence(t.Context(), fence))
+		for method, waits := range map[string]bool{"CheckRestoreFence": false, "OpenDatabases": false, "LoadDatabase": true} {
+			ctx, cancel := context.WithTimeout(metadata.NewIncomingContext(t.Context(), header), time.Minute)
+			err := a.serve(ctx, method, func(context.Context) error { return nil })
+			cancel()
+			if (err != nil) != waits {
+				t.Errorf("%s: %v", method, err)
+			}
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -44,6 +45,16 @@ func TestOnlyThePresentAttemptClearsTheBucketsOfItsApp(t *testing.T) {
 	s := New(cfg)
 	set(t, s, map[string]string{"kv/shop/k": "1", "kv/other/k": "2"})
 	before := timestamppb.Now()
+	for _, req := range []*pb.RestoreBucketsRequest{
+		{App: "shop", Target: "other", Clear: true},
+		{App: "shop", Target: "other", At: timestamppb.New(time.Now().Add(time.Hour))},
+		{App: "shop.part", Target: "other", At: before},
+		{App: "shop", Target: "other.part", At: before},
+	} {
+		if _, err := s.RestoreBuckets(t.Context(), req); rpc.CodeOf(err) != rpc.InvalidRequest {
+			t.Errorf("%v: %v", req, err)
+		}
+	}
 	for _, c := range []struct {
 		attempt       uint64
 		dryRun, fails bool

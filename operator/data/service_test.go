@@ -51,6 +51,13 @@ func (n *fakeNode) Replicated(string, capability.Quota, time.Duration) capabilit
 	return &n.blobs
 }
 
+func (n *fakeNode) OfGuest(_ context.Context, caller *pb.CapabilityCaller) (capability.Blobs, error) {
+	if caller.GetInstanceId() != "granted" {
+		return nil, capability.Errorf(capability.PermissionDenied, "the guest has no grant")
+	}
+	return &n.blobs, nil
+}
+
 func (*fakeNode) ProviderSettings(_, providerType string) (capability.Settings, error) {
 	return capability.ReadSettings(providerType, map[string]string{capability.ConfigBackend: capability.BackendRaft})
 }
@@ -135,6 +142,46 @@ func TestBlobsAreDeletedOnlyByThoseWhoMayNameThem(t *testing.T) {
 			t.Errorf("%+v: %v, and the blob gives %v", c, err, missing)
 		}
 	}
+}
+
+func TestNodeDeletesForAGuestOnlyWithItsGrants(t *testing.T) {
+	for _, c := range []struct {
+		node                identity.Role
+		guest               string
+		replicated, allowed bool
+	}{
+		{node: identity.Agent, guest: "granted", allowed: true},
+		{node: identity.Agent, guest: "granted", replicated: true},
+		{node: identity.Voter, guest: "other"},
+	} {
+		n := &fakeNode{}
+		blobtest.Put(t, &n.blobs, "b", "k", nil)
+		guest := &pb.CapabilityCaller{InstanceId: c.guest}
+		_, err := pb.NewBlobServiceClient(n.serve(t, c.node)).DeleteBlob(t.Context(), &pb.DeleteBlobRequest{
+			Target: &pb.BlobTarget{ProviderId: "blob", Bucket: "b", Key: "k", Replicated: c.replicated, Caller: guest},
+		})
+		_, missing := n.blobs.Head(t.Context(), "b", "k")
+		if (missing != nil) != c.allowed || (err == nil) != c.allowed {
+			t.Errorf("%+v: %v, and the blob gives %v", c, err, missing)
+		}
+	}
+}
+
+// The cluster keeps its own data under ids that no provider can have.
+func TestNobodyDeletesTheDataOfTheClusterItself(t *testing.T) {
+	n := &fakeNode{}
+	conn := n.serve(t, identity.Voter)
+	blobtest.Put(t, &n.blobs, "b", "k", nil)
+	_, ofBlob := pb.NewBlobServiceClient(conn).DeleteBlob(t.Context(), &pb.DeleteBlobRequest{
+		Target: &pb.BlobTarget{ProviderId: "own:", Bucket: "b", Key: "k", Replicated: true},
+	})
+	_, err := pb.NewDataServiceClient(conn).DeleteDatabase(t.Context(), &pb.DeleteDatabaseRequest{
+		ProviderId: "own:", Database: "d",
+	})
+	if ofBlob == nil || err == nil || n.changed.Load() {
+		t.Errorf("deleting a blob gives %v, and a database %v", ofBlob, err)
+	}
+	blobtest.Want(t, &n.blobs, "b", "k", nil)
 }
 
 // A restore has no quota, and may name an owner or load a part.

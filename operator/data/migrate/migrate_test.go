@@ -307,3 +307,23 @@ func TestRebuildKeepsViewsAndNamesLostTriggers(t *testing.T) {
 	}
 	d.want("SELECT * FROM names UNION ALL SELECT name FROM sqlite_schema WHERE type = 'trigger'", "[[a] [b] [touch]]")
 }
+
+func TestMigrationCannotCommitAPartOfItself(t *testing.T) {
+	d := open(t, family)
+	if d.apply("1_a", "DELETE FROM photos\nCOMMIT\nINSERT INTO none VALUES (1)") == nil {
+		t.Error("the migration has succeeded")
+	}
+	d.want("SELECT count(*) FROM photos", "[[2]]")
+}
+
+// Two deploys may both have planned it.
+func TestOtherMigrationWithTheSameNameDoesNotCountAsApplied(t *testing.T) {
+	d := open(t, family)
+	if err := d.apply("1_a", "DELETE FROM photos"); err != nil {
+		t.Fatal(err)
+	}
+	d.query("UPDATE " + table + " SET checksum = 'other'")
+	if _, refused := errors.AsType[*Failure](d.apply("1_a", "DELETE FROM users")); !refused {
+		t.Error("the second migration was not refused")
+	}
+}
