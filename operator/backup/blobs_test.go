@@ -220,3 +220,31 @@ func TestSlowDeletionsDelayNoNewBlob(t *testing.T) {
 	}
 	a.want(time.Time{}, a.blobs)
 }
+
+func TestNewLeaderConfirmsNoMomentBeforeItHasListedTheContents(t *testing.T) {
+	c := newWorld(t)
+	c.server.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if strings.HasSuffix(r.URL.Query().Get("prefix"), "/"+blobDir+"/") {
+			storetest.Refuse(w, r, server)
+			return
+		}
+		server.ServeHTTP(w, r)
+	})
+	c.fails("blobs left out")
+	if !c.w.good.IsZero() {
+		t.Errorf("the backup counts as complete at %s", c.w.good)
+	}
+}
+
+func TestUnusedContentIsMarkedByTheHourlyCheck(t *testing.T) {
+	a := newAlbum(t)
+	a.put("gone", "gone")
+	a.must(a.round(time.Second))
+	clear(a.blobs)
+	for want, after := range []time.Duration{interval, tidyEvery} {
+		a.must(a.round(after))
+		if marks := a.shelf().unused; len(marks) != want {
+			t.Errorf("after %s, the marks are %v", after, marks)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -69,4 +70,25 @@ func TestKeyChoosesAmongTheBackupsAtOneURL(t *testing.T) {
 	old.isCurrent()
 	old.key = other
 	old.isUnreadable(time.Time{}, "the key doesn't fit")
+}
+
+func TestReplacedWriterNeitherDeletesNorConfirms(t *testing.T) {
+	for want, replace := range map[string]func(*world){
+		"deposed":                func(c *world) { c.w.cfg.Leads = func(context.Context) error { return errors.New("deposed") } },
+		"another node has begun": func(c *world) { c.replace(tokenName, []byte("other")) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			c := newWorld(t)
+			c.commit(interval, day, day, day)
+			*c.clock = c.now().Add(100 * day)
+			listed, _, err := c.w.check(t.Context(), c.w.head)
+			c.must(err)
+			replace(c)
+			same := c.unchanged()
+			_, err = c.w.prune(t.Context(), listed, inventory{})
+			c.wantError(err, want)
+			c.fails(want)
+			same()
+		})
+	}
 }

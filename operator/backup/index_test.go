@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func numbered(n int64) contentID { return sha256.Sum256(fmt.Append(nil, n)) }
@@ -84,4 +85,27 @@ func TestContentsThatStayInTheBackupAreCheckedWhenTheyAreRead(t *testing.T) {
 			t.Errorf("blob %s has %.20q, %v", b.GetKey(), got, err)
 		}
 	}
+}
+
+// A bootstrap gives up a lost content for good, but tries again after any other error.
+func TestContentIsLostOnlyIfItsOwnBackupIsThere(t *testing.T) {
+	c := newWorld(t)
+	open, err := Contents(t.Context(), Query{Storage: c.server.Storage, Keys: []age.Identity{c.key}})
+	c.must(err)
+	read := func(backupID string, lost bool) {
+		t.Helper()
+		missing := &pb.BlobInfo{Etag: strings.Repeat("1", 64), SizeBytes: 1}
+		content, err := open(t.Context(), missing, fmt.Sprintf(placeFormat, backupID, 1, 1))
+		if err == nil {
+			_, err = io.ReadAll(content)
+			c.must(content.Close())
+		}
+		if err == nil || errors.Is(err, snapshotfile.ErrLost) != lost {
+			t.Errorf("got %v; want it to be lost: %t", err, lost)
+		}
+	}
+	read("backup-a", false) // the directory has no entries, as without its mount
+	c.commit(interval)
+	read("backup-b", false)
+	read("backup-a", true)
 }
