@@ -3,7 +3,9 @@ package blobstorage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -147,4 +151,58 @@ func TestCredentialsAreNotDeletedRightAfterAChange(t *testing.T) {
 			t.Errorf("after %s: %d commands, %v", age, l.commands, err)
 		}
 	}
+}
+
+func TestContentsMoveOnlyWhereNoneIsLost(t *testing.T) {
+	ours, copied := storetest.Start(t), storetest.Start(t)
+	ctx, n := t.Context(), startNode(t)
+	move := func(to *pb.BackupStorage, want string) {
+		t.Helper()
+		before := n.cfg.Metadata.BlobStorage()
+		_, err := n.MoveBlobs(ctx, &pb.MoveBlobsRequest{To: to, ToDisks: to == nil})
+		kept := proto.Equal(before, n.cfg.Metadata.BlobStorage())
+		if kept != (err != nil) || !strings.Contains(fmt.Sprint(err), want) {
+			t.Fatalf("got %v, want %q; the setting is kept: %t", err, want, kept)
+		}
+	}
+	n.outdated.Store(true)
+	move(ours.Storage, "upgrade all nodes")
+	n.outdated.Store(false)
+	content := blobtest.Content(1, 100<<10)
+	blobtest.Put(t, n.cfg.Engine.Store("blob", capability.DefaultBlobQuota, time.Minute), "b", "k", content)
+	move(ours.Storage, "<nil>")
+	var folder string
+	waitFor(t, "the content to be in S3", func() bool {
+		now, err := n.cfg.Engine.Status(ctx)
+		folder = now.GetFolder()
+		return err == nil && now.GetMoved()
+	})
+
+	// Another account has a bucket of the same name, whose objects ours doesn't see.
+	ours.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if strings.Contains(r.URL.Path, "/probe/") && !strings.Contains(r.Header.Get("Authorization"), "other-key") {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		server.ServeHTTP(w, r)
+	})
+	otherAccount := proto.CloneOf(ours.Storage)
+	otherAccount.AccessKeyId = "other-key"
+	move(otherAccount, "lead to another")
+
+	// An old copy has enough objects, but not the right one.
+	ours.Break(storetest.Refuse)
+	copied.Storage.Url = ours.Storage.GetUrl()
+	bucket, err := open(copied.Storage)
+	must(t, err)
+	_, err = bucket.Client.Client.PutObject(ctx, bucket.Bucket, path.Join(bucket.Prefix, folder, "old"),
+		strings.NewReader("1"), 1, minio.PutObjectOptions{DisableContentSha256: true})
+	must(t, err)
+	move(copied.Storage, "lacks 1 of 1 objects")
+
+	ours.Mend()
+	n.full.Store(true)
+	move(nil, "the disk is full")
+	n.full.Store(false)
+	move(nil, "<nil>")
 }
