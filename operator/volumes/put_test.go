@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,9 +14,11 @@ import (
 	"testing/fstest"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/operator/data"
@@ -23,20 +26,54 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// fakeNode gives the data service real databases.
+// fakeNode gives the data service real databases, and blobs.
 type fakeNode struct {
 	data.Cluster
 	data.Control
 
-	sql capability.SQL
+	stores *stores
 }
 
-func (n fakeNode) Find(capability.Call) (any, error)         { return n.sql, nil }
+func (n fakeNode) Find(capability.Call) (any, error)         { return n.stores, nil }
+func (fakeNode) HasReplicas(string) (bool, error)            { return true, nil }
 func (fakeNode) Leadership() cluster.Leadership              { return cluster.Leadership{Self: true} }
 func (fakeNode) FoundReplicas(context.Context, string) error { return nil }
 
 func (fakeNode) ProviderSettings(_, providerType string) (capability.Settings, error) {
 	return capability.ReadSettings(providerType, nil)
+}
+
+// stores is the provider of both.
+type stores struct {
+	capability.SQL
+	memory.Blobs
+
+	short bool // the disks have little room
+}
+
+func (s *stores) Connect(name string, readOnly bool) capability.SQLConn {
+	if s.short {
+		return shortConn{s.SQL.Connect(name, readOnly)}
+	}
+	return s.SQL.Connect(name, readOnly)
+}
+
+type shortConn struct{ capability.SQLConn }
+
+func (c shortConn) Run(ctx context.Context, st capability.Statement) (capability.Result, error) {
+	if st.Text == capability.AskVolumeRoom {
+		st.Text = "SELECT 2000000, 2000000"
+	}
+	return c.SQLConn.Run(ctx, st)
+}
+
+// onlyBlobs registers only the service for blobs.
+type onlyBlobs struct{ *grpc.Server }
+
+func (o onlyBlobs) RegisterService(desc *grpc.ServiceDesc, service any) {
+	if desc.ServiceName == pb.BlobService_ServiceDesc.ServiceName {
+		o.Server.RegisterService(desc, service)
+	}
 }
 
 // shop lists an app with a database and the volume /data.
@@ -55,10 +92,12 @@ func (shop) ListDatabases(context.Context, *pb.ListDatabasesRequest) (*pb.ListDa
 	return &pb.ListDatabasesResponse{Databases: []*pb.Database{{ProviderId: capability.TypeSQL, Name: "shop"}}}, nil
 }
 
-func startShop(t *testing.T) Cluster {
+func startShop(t *testing.T, s *stores) Cluster {
 	t.Helper()
-	n, server := fakeNode{sql: sqltest.Open(t)}, rpc.NewServer(rpc.ServerConfig{})
+	s.SQL = sqltest.Open(t)
+	n, server := fakeNode{stores: s}, rpc.NewServer(rpc.ServerConfig{})
 	services := shop{Service: data.New(data.Config{Cluster: n, Control: n, Providers: n})}
+	services.Register(onlyBlobs{server})
 	pb.RegisterAppServiceServer(server, services)
 	pb.RegisterDataServiceServer(server, services)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -94,7 +133,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (c Cluster) put(t *testing.T, to string, u user, files fstest.MapFS) error {
+func (c Cluster) put(t *testing.T, to string, u Databases, files fstest.MapFS) error {
 	t.Helper()
 	from := t.TempDir()
 	must(t, os.CopyFS(from, files))
@@ -118,7 +157,7 @@ func (c Cluster) want(t *testing.T, result error, message string, entries ...str
 
 func TestChangesAreStoredWhenTheCommandReturns(t *testing.T) {
 	t.Parallel()
-	c, files := startShop(t), fstest.MapFS{"dir": {Mode: os.ModeDir}, "note": {Data: []byte("text")}}
+	c, files := startShop(t, &stores{}), fstest.MapFS{"dir": {Mode: os.ModeDir}, "note": {Data: []byte("text")}}
 	c.want(t, c.put(t, "/etc", user{}, files), "not in the volume")
 	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"link": {Mode: os.ModeSymlink, Data: []byte("/outside")}}), "links to /outside")
 	c.want(t, c.put(t, ".", user{}, files), "<nil>", "directory /data/dir", "file /data/note")
@@ -128,8 +167,73 @@ func TestChangesAreStoredWhenTheCommandReturns(t *testing.T) {
 
 func TestDatabaseIsReplacedOnlyWithConsentAndNeverRemoved(t *testing.T) {
 	t.Parallel()
-	c, files := startShop(t), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	c, files := startShop(t, &stores{}), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	one := filepath.Join(t.TempDir(), "db")
+	must(t, os.WriteFile(one, []byte(SQLiteMagic), 0o600))
+	_, err := Put(t.Context(), c, "shop", one, "/tmp/db", user{})
+	c.want(t, err, "would be gone")
 	c.want(t, c.put(t, ".", user{errors.New("keep it")}, files), "keep it")
 	c.want(t, c.put(t, ".", user{}, files), "<nil>", "database /data/db")
 	c.want(t, Remove(t.Context(), c, "shop", "db"), "is the database shop", "database /data/db")
+}
+
+// rival finds that somebody else has created the database, after it has called a function.
+type rival struct {
+	user
+
+	loading func()
+}
+
+func (r rival) Load(
+	_ context.Context, _ *os.File, begin func(int64) (*pb.LoadDatabaseRequest, error),
+) (*pb.LoadDatabaseResponse, error) {
+	_, err := begin(0)
+	r.loading()
+	return &pb.LoadDatabaseResponse{Kept: true}, err
+}
+
+// The rows of a database may name the files.
+func TestDatabaseIsLoadedAfterTheFilesAndMayBeRefused(t *testing.T) {
+	t.Parallel()
+	c, files := startShop(t, &stores{}), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	must(t, c.put(t, ".", user{}, files))
+	files["note"] = &fstest.MapFile{}
+	both := []string{"database /data/db", "file /data/note"}
+	c.want(t, c.put(t, ".", rival{loading: func() { c.want(t, nil, "", both...) }}, files), "exists already", both...)
+}
+
+func TestManyFilesAreStoredInSeveralTransactions(t *testing.T) {
+	t.Parallel()
+	c, files := startShop(t, &stores{}), fstest.MapFS{"last": {Data: []byte("text")}}
+	for n := range filesAtOnce - 1 { // their directory counts, too
+		files[fmt.Sprint(n)] = &fstest.MapFile{}
+	}
+	stored := 0
+	c.Progress = func(*Copied) { // only the last file has bytes
+		all, err := List(t.Context(), c, "shop", ".")
+		must(t, err)
+		stored = len(all)
+	}
+	must(t, c.put(t, ".", user{}, files))
+	if stored < filesAtOnce-1 {
+		t.Errorf("%d files were stored before the last one", stored)
+	}
+}
+
+// Somebody may be copying the volume, and still need the content.
+func TestRemoveDeletesAContentAtOnceOnlyIfRoomIsShort(t *testing.T) {
+	t.Parallel()
+	for short, want := range map[bool]int{false: 1, true: 0} {
+		t.Run(fmt.Sprint(short), func(t *testing.T) {
+			t.Parallel()
+			s := &stores{short: short}
+			c := startShop(t, s)
+			must(t, c.put(t, ".", user{}, fstest.MapFS{"large": {Data: make([]byte, 100<<10)}}))
+			c.want(t, Remove(t.Context(), c, "shop", "large"), "<nil>")
+			left, _, err := s.List(t.Context(), capability.VolumeOf("shop"), "", "", capability.MaxList)
+			if err != nil || len(left) != want {
+				t.Errorf("%d blobs are left, %v; want %d", len(left), err, want)
+			}
+		})
+	}
 }
