@@ -2,8 +2,10 @@ package volume
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -97,4 +99,34 @@ func TestEditedTablesLeadToNoDatabaseOfAnotherApp(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "belongs to another app") {
 		t.Errorf("with a row for the app shopping: %v", err)
 	}
+}
+
+func TestWaitForALeaseThatIsAlwaysRenewedEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*leaseFor)
+		defer cancel()
+		noRows := func(context.Context, capability.Statement) (none capability.Result, _ error) { return none, ctx.Err() }
+		c, err := OpenCatalog(ctx, CatalogConfig{App: "shop", Connect: func(string) (Run, func()) { return noRows, func() {} }})
+		r.must(err)
+		r.refuses(c.takeLease(), errLeased)
+	})
+}
+
+func TestEachPathHasOneDatabaseOrNone(t *testing.T) {
+	p := newRig(t).renamed()
+	other, err := OpenCatalog(p.ctx, CatalogConfig{App: p.app, Connect: p.connect, Explain: p.Logf})
+	p.must(err)
+	p.create("data/new.db", "first")
+	name, err := other.Open("/data/new.db", true)
+	p.must(err)
+	p.equal(p.command(name, words), "first")
+
+	p.create("tmp/c.db", "temporary")
+	p.refuses(p.catalog.Import("/tmp/c.db", strings.NewReader(""), noChange), files.ErrPlainFile)
+	p.equal(p.describe("tmp"), "c.db=temporary")
+
+	_, err = other.Open("/data/none.db", false)
+	p.refuses(err, files.ErrNotExist)
+	p.refuses(p.catalog.Move([]files.Move{{From: "/data/none.db"}}, noChange), files.ErrNotExist)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -248,4 +249,56 @@ func TestEndlessCheckOfAFileIsStopped(t *testing.T) {
 	if _, err = run.rows(ctx, capability.LoadFile, len(file), nil); err == nil || !strings.Contains(err.Error(), "takes over") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestTakeoverMovesNoDatabaseDuringATransaction(t *testing.T) {
+	r := newRig(t)
+	const begin = "BEGIN; INSERT INTO t VALUES ('more')"
+	for _, app := range []string{"before", "during"} {
+		p := r.run(app)
+		p.create("data/a.db", "old")
+		run := p.create("data/b.db", "new")
+		r.must(p.move("a.db", "c.db"))
+		begins := sync.OnceFunc(func() { p.exec(run, begin) })
+		if app == "before" {
+			begins()
+		}
+		intercept(p.catalog, func(_ string, st *capability.Statement) error {
+			if strings.HasPrefix(st.Text, "REPLACE INTO former") {
+				begins()
+			}
+			return nil
+		})
+		r.must(p.move("b.db", "a.db"))
+		if app == "before" { // nothing has moved aside
+			r.equal(p.catalog.Name("/data/c.db"), app)
+		}
+		p.exec(run, "COMMIT")
+		r.equal(p.restart().describe("data"), "a.db=new more c.db=old")
+	}
+}
+
+func TestFailedDeletionIsReportedAndRepeated(t *testing.T) {
+	p := newRig(t).renamed()
+	p.create("data/c.db", "removed")
+	name := p.catalog.Name("/data/c.db")
+	p.guest.Close()
+	p.oldLeader = true
+	p.must(p.Remove("data/c.db"))
+	p.refuses(p.catalog.sweep(), errOldLeader)
+	p.equal(p.restart().command(name, "SELECT name FROM sqlite_schema"), "")
+}
+
+func TestFileKeepsACommitThatItsCopyHasMissed(t *testing.T) {
+	p := newRig(t).run("shop")
+	p.create("data/a.db", "old")
+	p.create("data/b.db", "new")
+	intercept(p.catalog, func(database string, st *capability.Statement) error {
+		if database == "shop" && st.Text == capability.LoadFile && slices.Collect(st.Args.All())[1].Kind == capability.Null {
+			p.command("shop.b.db", "INSERT INTO t VALUES ('late')")
+		}
+		return nil
+	})
+	p.must(p.move("b.db", "a.db"))
+	p.equal(p.restart().describe("data"), "a.db=new late")
 }

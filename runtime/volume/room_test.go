@@ -96,6 +96,11 @@ func TestFullBucketLosesNothingAndBlocksNoDeletion(t *testing.T) {
 	m.stores()
 	r.refuses(write(m.File, "data/new", 0, large), files.ErrNoSpace)
 	m.volume.cfg.Blobs = &r.blobs
+	free := m.volume.room.blobs
+	m.volume.room.blobs = 0 // a probe must not take the last room of the disks
+	m.volume.probe(t.Context())
+	m.volume.room.blobs = free
+	r.refuses(write(m.File, "data/new", 0, large), files.ErrNoSpace)
 	m.volume.probe(t.Context())
 	if r.must(m.volume.Collect(t.Context(), r.tables(), 0)); r.countBlobs() != 0 {
 		t.Errorf("%d blobs are left", r.countBlobs())

@@ -2,6 +2,8 @@ package volume
 
 import (
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
 func TestWriterLearnsThatItHasLostTheVolume(t *testing.T) {
@@ -19,6 +21,8 @@ func TestWriterLearnsThatItHasLostTheVolume(t *testing.T) {
 	r.must(command.Take(ctx, run), write(old.File, "data/a", 0, []byte("lost")))
 	r.refuses(w.Check(ctx, run, 0), ErrTaken)
 	r.refuses(old.volume.Run(ctx), ErrTaken)
+	r.refuses(write(old.File, "data/a", 0, []byte("more")), files.ErrIO)
+	r.refuses(old.Mkdir("data/b"), files.ErrIO)
 	if old.volume.AwaitStored(ctx, old.volume.Unstored(true)) == nil {
 		t.Error("the old writer's file counts as stored")
 	}
