@@ -35,6 +35,9 @@ VULN     ?= $(TOOL) govulncheck
 
 FUZZ_TIME ?= 10s
 
+# The time limit of storms, simulations and other long runs. 0 is none, because flags can make them take days.
+HANGS_AFTER ?= 0
+
 # `make chaos CHAOS_ROUNDS=3 CHAOS_SEED=4711` repeats a run. See e2e/chaos/storm_test.go for CHAOS_FLAGS.
 CHAOS_ROUNDS ?= 20
 CHAOS_SEED   ?= 0
@@ -286,7 +289,7 @@ test-engines: setup ## test JavaScript with the engine that `go install` uses, a
 	$(TESTS_PLAIN) -exec "'$(CURDIR)/scripts/with-other-engines.sh'" ./runtime/js/...
 
 large: test-large test-s3 ## run the next two targets, and a few large storms
-	$(call pick,large && storm,./e2e/chaos) $(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v $$tests -chaos.rounds 4
+	$(call pick,large && storm,./e2e/chaos) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 1 -v $$tests -chaos.rounds 4
 
 # One package runs at a time, because the large test of ./cluster needs a quiet machine.
 test-large: setup ## test large guests, and components in JavaScript, Python and Rust; needs rustup, keepalived and Node.js 22
@@ -314,7 +317,7 @@ LISTINGS := internal/engine/wazevo/backend
 
 test-wazero: ## run wazero's own tests with our patches
 	$(IN_WAZERO) test -vet=off $(if $(filter arm64,$(or $(GOARCH),$(shell go env GOARCH))),-skip '^TestE2E$$') $(WAZERO_FLAGS) ./$(LISTINGS)
-	$(IN_WAZERO) test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
+	$(IN_WAZERO) test -vet=off -timeout $(HANGS_AFTER) -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
 		$$($(IN_WAZERO) list . ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/... | grep -v '$(LISTINGS)$$')
 
 nightly: ## run all tests that are too long for CI, or continue the last run; STEPS='sim fuzz' selects some
@@ -324,22 +327,22 @@ chaos: storms ## inject random faults into a real cluster and check for lost or 
 	$(if $(CHAOS_FLAGS)$(filter-out 0,$(CHAOS_SEED)),,$(MAKE) availability)
 
 storms: setup
-	$(call pick,storm,./e2e/chaos) $(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v $$tests \
+	$(call pick,storm,./e2e/chaos) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 1 -v $$tests \
 		-chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
 
 availability: ## check that apps answer while a fault lasts, for each fault and role; ROWS=disk/app-host selects some
-	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 2 -v -run 'Lasts/$(ROWS)' ./e2e/availability
+	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 2 -v -run 'Lasts/$(ROWS)' ./e2e/availability
 
 soak: setup ## run a month's work on three small hosts in 30 minutes
-	$(TESTS_PLAIN) -timeout 0 -count=1 -v ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)
+	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
-	$(call pick,schedules,./e2e/sim) $(TESTS_PLAIN) -timeout 0 -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
-	$(call pick,schedules,./capability/kv/lease) $(TESTS_PLAIN) -timeout 0 -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED)
+	$(call pick,schedules,./e2e/sim) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
+	$(call pick,schedules,./capability/kv/lease) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED)
 	$(MAKE) sim-data
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases
-	$(call pick,schedules,./e2e/sim/data) $(TESTS_PLAIN) -timeout 0 -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
+	$(call pick,schedules,./e2e/sim/data) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
 
 docs: ## build the manual as a site with search in bin/docs; needs npm
 	@scripts/docs.sh

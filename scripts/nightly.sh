@@ -12,6 +12,9 @@ for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\
 	all+=("storms/$storm")
 done
 
+# A step that hangs fails with its stacks, and the others still run.
+export HANGS_AFTER=2h
+
 # cannot_run is the exit code of a step whose service can't be reached.
 cannot_run=77
 

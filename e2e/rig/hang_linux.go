@@ -31,7 +31,13 @@ type BadDisk struct {
 // system calls for longer than any test.
 func (n *Node) HangDisk() (*BadDisk, error) {
 	n.t.Helper()
-	return hangDisk(n.t, n.PID())
+	disk, err := hangDisk(n.t, n.PID())
+	if err == nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.detach = disk.Repair
+	}
+	return disk, err
 }
 
 // LockDisk makes the node's disk read-only, as the kernel does after an error of the file system.

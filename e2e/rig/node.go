@@ -56,6 +56,7 @@ type Node struct {
 	mu     sync.Mutex
 	cmd    *exec.Cmd
 	exited chan struct{}
+	detach func() // ends the tracer that makes the disk hang; may be nil
 }
 
 // Start starts the node's process with additional flags, without waiting until it is ready.
@@ -144,6 +145,12 @@ func (n *Node) Kill() {
 	}
 	_, exited := n.process()
 	n.Signal(syscall.SIGKILL)
+	n.mu.Lock()
+	detach := n.detach
+	n.mu.Unlock()
+	if detach != nil { // strace doesn't let the threads exit whose calls it delays
+		detach()
+	}
 	<-exited
 }
 
