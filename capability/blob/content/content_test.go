@@ -32,12 +32,12 @@ func put(t testing.TB, s *Store, content []byte) Hash {
 	t.Helper()
 	w, err := s.Create()
 	must(t, err)
-	defer w.Close()
 	for part := range slices.Chunk(content, 100_000) {
 		_, err := w.Write(part)
 		must(t, err)
 	}
 	must(t, w.Place(sha256.Sum256(content)))
+	must(t, w.Close())
 	return sha256.Sum256(content)
 }
 

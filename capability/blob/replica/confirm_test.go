@@ -90,3 +90,14 @@ func TestReturnReplacesDamagedFilesBeforeItDeletesObjects(t *testing.T) {
 	b.want(0)
 	blobtest.Want(t, nodes[0].blobs(), "b", "a", photo)
 }
+
+func TestFirstRefusalOfS3IsNoOutage(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	_, nodes := evictedIn(t, b, 1, 0, photo)
+	blobtest.Want(t, nodes[0].blobs(), "b", "a", photo)
+	b.Break(storetest.Refuse)
+	if err := nodes[0].cache.evict(t.Context(), 1<<40); !errors.Is(err, errRefused) || !nodes[0].has(photo) {
+		t.Errorf("the eviction should fail and keep the file: %v", err)
+	}
+}

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -264,4 +265,45 @@ func TestUnusedContentStaysIfItWasStoredAgainLately(t *testing.T) {
 	}
 	blobtest.Want(t, n.blobs(), "b", "named", []byte("named"))
 	wantError(t, n.link(t.Context(), photo), capability.InvalidRequest, "had no room to keep")
+}
+
+func TestDeletedBlobLeavesNoKeyAndCannotBeLinkedWithoutItsContent(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	blobtest.Put(t, n.blobs(), "b", "a", photo)
+	c.delete(n, "a")
+	_, err := n.names.store(smallRequest(n, opHead, "")).Get(t.Context(), "b", "a")
+	wantError(t, err, capability.NotFound, "")
+	c.sweepNow(n)
+	wantError(t, n.link(t.Context(), photo), capability.InvalidRequest, "no room to keep")
+}
+
+func TestMalformedVersionIsRefusedOrStopsThePass(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	req := smallRequest(n, opClaim, "")
+	req.Version.Sha256 = make([]byte, 64)
+	_, err := n.serve(t.Context(), req)
+	wantError(t, err, capability.InvalidRequest, "")
+	c.must(writeName(t.Context(), n.names.store(req), req, &pb.BlobName{Current: req.GetVersion()}, 0))
+	_, err = n.keeper.pass(t.Context())
+	wantError(t, err, capability.Internal, "needs a later version")
+}
+
+func TestCopyWithAnotherHashIsNotGathered(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 1, 1)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", photo)
+	wrong, err := nodes[0].contents.Create()
+	c.must(err)
+	_, err = wrong.Write(bytes.ToUpper(photo))
+	c.must(errors.Join(err, wrong.Place(sha256.Sum256(photo)))) // its checksums are right
+	c.follow(nodes[:1], nodes[1:])
+	c.await("a fetch", func() bool {
+		err = nodes[0].Gather(t.Context())
+		return err == nil || strings.Contains(err.Error(), "has another hash")
+	})
+	if err == nil || nodes[1].contents.Has(sha256.Sum256(photo)) {
+		t.Errorf("the standby has the wrong content, or seems complete: %v", err)
+	}
 }

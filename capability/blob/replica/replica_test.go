@@ -185,3 +185,15 @@ func FuzzNamesAreValidOrRejected(f *testing.F) {
 		}
 	})
 }
+
+func TestEachStepOfAnUploadFailsWithItsLastVoter(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	n.full.Store(true)
+	out, err := n.fanOut(t.Context(), 0)
+	c.must(err)
+	defer out.close()
+	_, err = out.place(sha256.Sum256(nil), 0)
+	wantError(t, err, capability.Exhausted, "its disk is full")
+	wantError(t, out.send(&chunk{buffer: blob.GetBuffer()}), capability.Exhausted, "its disk is full")
+}

@@ -320,11 +320,12 @@ func TestNewHolderFetchesOnlyWhatS3Lacks(t *testing.T) {
 
 func TestEarlierVersionsKeepTheContentsOnTheDisks(t *testing.T) {
 	t.Parallel()
-	c, nodes := newCluster(t, still, 1, 0)
-	nodes[0].outdated.Store(true)
+	c, n := alone(t)
+	n.outdated.Store(true)
 	c.moveTo(newBucket(t))
-	wantError(t, nodes[0].CheckMove(t.Context(), c.wished()), capability.InvalidRequest, "upgrade all nodes")
-	if c.round(nodes[0]) == nil || nodes[0].InS3() {
+	wantError(t, n.CheckMove(t.Context(), c.wished()), capability.InvalidRequest, "upgrade all nodes")
+	wantError(t, c.round(n), capability.InvalidRequest, "upgrade all nodes")
+	if n.InS3() {
 		t.Error("the contents move")
 	}
 }
@@ -442,4 +443,44 @@ func TestObjectsStayWhileTheReturnToTheDisksIsInDoubt(t *testing.T) {
 	c.delete(n, "lost")
 	c.rounds(enoughRounds, n)
 	b.want(0)
+}
+
+func TestOtherBytesFromS3AreNeitherServedNorCached(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	_, nodes := evictedIn(t, b, 1, 0, photo)
+	b.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		got := httptest.NewRecorder()
+		server.ServeHTTP(got, r)
+		if r.Header.Get("Range") != "" {
+			got.Body.Bytes()[0]++
+		}
+		maps.Copy(w.Header(), got.Header())
+		w.WriteHeader(got.Code)
+		_, _ = got.Body.WriteTo(w)
+	})
+	_, err := nodes[0].openObject(t.Context(), sha256.Sum256(photo), patience, true)
+	wantError(t, err, capability.NotFound, "is damaged")
+	if nodes[0].contents.Has(sha256.Sum256(photo)) || b.Probe(t.Context()) == nil {
+		t.Error("the object is cached, or its server passes the probe")
+	}
+}
+
+func TestContentsNeitherLeaveNorReturnWithoutAReason(t *testing.T) {
+	t.Parallel()
+	c, nodes := evictedIn(t, newBucket(t), 1, 0, photo)
+	n := nodes[0]
+	blobtest.Want(t, n.blobs(), "b", "a", photo)
+	n.disk.Store(overhead)
+	c.must(n.cache.evict(t.Context(), 0))
+	if !n.has(photo) {
+		t.Error("a content that just fits was evicted")
+	}
+	c.wish.Store("")
+	for range 3 { // the last token fits when the mover is done with the first
+		n.mover.hurry <- struct{}{}
+	}
+	if !n.InS3() {
+		t.Error("the contents return although the node doesn't know the wish")
+	}
 }

@@ -140,3 +140,15 @@ func TestContentThatHasChangedOnItsWayIsNotAcknowledged(t *testing.T) {
 	to.close()
 	c.awaitFiles(0, n)
 }
+
+func TestRefusalOfASmallBlobIsFinalAndPlacesNothing(t *testing.T) {
+	t.Parallel()
+	_, n := alone(t)
+	u := &upload{Store: n.blobs(), bucket: "b", key: "a", version: &pb.BlobVersion{}}
+	u.condition.Match = capability.AnyETag
+	_, err := u.putSmall(t.Context(), photo)
+	wantError(t, err, capability.Conflict, "")
+	if n.has(photo) {
+		t.Error("the content was placed")
+	}
+}

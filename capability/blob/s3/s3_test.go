@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -176,5 +177,35 @@ func TestConditionsAreRefusedIfTheServerIgnoresThem(t *testing.T) {
 	}
 	if all, err := s.client.ListObjectsV2(s.place.Name, s.place.Prefix, "", "", "", 0); err != nil || len(all.Contents) != 1 {
 		t.Errorf("the probe has left %v, %v", all.Contents, err)
+	}
+}
+
+func TestDownloadFailsInsteadOfReturningOtherBytes(t *testing.T) {
+	s, server := start(t)
+	blobtest.Put(t, s, "b", "a", blobtest.Content(1, 2*blob.PieceSize))
+	if _, err := s.Range(t.Context(), "b", "a", 1, 2*blob.PieceSize); !blob.Is(err, capability.NotFound) {
+		t.Errorf("a range beyond the end: got %v", err)
+	}
+	otherRange := func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		r.Header.Del("Range")
+		next.ServeHTTP(w, r)
+	}
+	for n, meanwhile := range []func(){
+		func() { blobtest.Put(t, s, "b", "a", blobtest.Content(2, 2*blob.PieceSize)) },
+		func() { server.Break(otherRange) },
+	} {
+		r, err := s.Open(t.Context(), "b", "a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		meanwhile()
+		_, err = r.Seek(blob.PieceSize, io.SeekStart)
+		got, readErr := io.ReadAll(r)
+		if err = errors.Join(err, r.Close()); err != nil || readErr == nil || len(got) > 0 {
+			t.Errorf("after change %d: got %d bytes, %v, %v", n, len(got), readErr, err)
+		}
+	}
+	if _, err := s.Range(t.Context(), "b", "a", 1, 1); err == nil {
+		t.Error("the whole blob passes for a range")
 	}
 }
