@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -306,14 +307,13 @@ func TestImageLargerThanMemoryIsReplayed(t *testing.T) {
 	_, err := io.CopyN(io.NewOffsetWriter(content, 0), rand.NewChaCha8([32]byte{}), (cachedBlocks+100)*pages.BlockSize+512)
 	sum, failure := pages.Sum(content)
 	replay := NewReplay(t.TempDir(), nil)
-	defer replay.Close()
 	p := Packer{Add: func(pack []byte) error { return replay.Apply(pack, time.Now()) }}
 	for index := range uint64(2) { // the second one reuses the slots
 		err = errors.Join(err, failure, p.Image(t.Context(), State{Key: db, Content: content, Index: index, Sum: sum}), p.Flush())
 	}
 	var size int64
 	err = errors.Join(err, replay.Each(func(_ Key, i *Image, damage error) error { size = i.Size(); return damage }))
-	if err != nil || size != content.Size() || replay.space.used != pages.Blocks(size) {
+	if err = errors.Join(err, replay.Close()); err != nil || size != content.Size() || replay.space.used != pages.Blocks(size) {
 		t.Errorf("it has %d bytes in %d slots, %v", size, replay.space.used, err)
 	}
 }
@@ -386,5 +386,46 @@ func TestClosedLogDeletesNothing(t *testing.T) {
 	r.Sync()
 	if len(r.files()) != 1 {
 		t.Errorf("the files are %q", r.files())
+	}
+}
+
+func TestReplayReportsADatabaseThatItCannotBuild(t *testing.T) {
+	for name, test := range map[string]struct {
+		commit       *pb.ChangeCommit
+		knownEarlier bool // so the caller can go on to a later image
+	}{
+		"a lost commit":    {&pb.ChangeCommit{Size: 1, Lost: true}, true},
+		"a missing commit": {&pb.ChangeCommit{Size: 1, SumBefore: 1}, true},
+		"a wrong result":   {&pb.ChangeCommit{Size: 1, Sum: 1}, false},
+	} {
+		replay := NewReplay(t.TempDir(), nil)
+		p := Packer{Add: func(pack []byte) error { return replay.Apply(pack, at(1)) }}
+		later := &pb.DatabaseChange{Index: 2, Time: at(2).UnixNano(), Commit: &pb.ChangeCommit{Image: true}}
+		err := errors.Join(p.record(&pb.DatabaseChange{Index: 1, Commit: test.commit}), p.record(later), p.Flush())
+		if replay.StoppedTooEarly() != test.knownEarlier {
+			t.Errorf("with %s, the replay should ask for a later time: %t", name, test.knownEarlier)
+		}
+		damage := replay.Each(func(_ Key, _ *Image, damage error) error { return damage })
+		if err = errors.Join(err, replay.Close()); err != nil || damage == nil {
+			t.Errorf("with %s, the damage is %v: %v", name, damage, err)
+		}
+	}
+}
+
+func TestVerifyFailsUnlessADamagedSegmentIsReplaced(t *testing.T) {
+	for _, peers := range [][]string{nil, {"good"}} {
+		good, bad := newReplica(t), newReplica(t)
+		good.commit(9)
+		bad.commit(9)
+		if err := os.Truncate(bad.files()[1], 0); err != nil {
+			t.Fatal(err)
+		}
+		k := Keeper{
+			Log: func() *Log { return bad.Log }, Peers: func() ([]string, error) { return peers, nil },
+			Fetch: func(_ context.Context, _ string, hole Range) ([]byte, error) { return good.Export(hole) },
+		}
+		if err := k.Verify(t.Context(), func(context.Context, int) error { return nil }); (err != nil) != (peers == nil) {
+			t.Errorf("with the peers %q: got %v", peers, err)
+		}
 	}
 }

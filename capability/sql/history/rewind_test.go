@@ -172,3 +172,21 @@ func TestPreviewsDisplaceNoRewindOfAnotherAppOrInUse(t *testing.T) {
 		t.Error("one was displaced")
 	}
 }
+
+func TestOpenRewindDoesNotPassOverAnErasedCommit(t *testing.T) {
+	r := newReplica(t)
+	r.commit(6)
+	rewind := r.rewind(2)
+	defer rewind.Close()
+	r.wantRewound(rewind, 2) // so Peek doesn't check its result
+	r.commit(3)
+	now := r.state(9)
+	now.Changed = now.Index
+	err := r.Erase(t.Context(), []Erasure{{at(9), func(Key) bool { return true }}}, false)
+	if err == nil {
+		err = rewind.Peek(t.Context(), now, t.TempDir(), func(*Image) error { return nil })
+	}
+	if !errors.Is(err, ErrHole) {
+		t.Errorf("got %v", err)
+	}
+}

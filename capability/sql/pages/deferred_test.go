@@ -77,3 +77,16 @@ func TestDeferredBlocksLookLikeWrittenOnesToAllViews(t *testing.T) {
 		}
 	})
 }
+
+func TestViewGetsNoDamagedBlockFromBeforeADeferredCommit(t *testing.T) {
+	f := openFile(t)
+	must(t, fill(f, 0, 2, 7, 2*BlockSize))
+	v := f.View()
+	defer v.Close()
+	zeros := &Deferred{From: bytes.NewReader(emptyBlock[:]), Numbers: []uint32{1}, Checksums: []uint32{emptyChecksum}}
+	must(t, f.Apply(Commit{Size: 2 * BlockSize, Transactions: 1, Deferred: zeros}, func(WriteFunc) error { return nil }))
+	spoil(t, f.disk, BlockSize)
+	if _, err := read(v); !isDamage(err) {
+		t.Errorf("the view returned %v", err)
+	}
+}

@@ -112,3 +112,16 @@ func TestFileThatCannotBeOpenedIsNotDamaged(t *testing.T) {
 	}
 	must(t, errors.Join(os.Remove(path), os.Rename(path+".away", path), f.ReadBlock(1, 0, to)))
 }
+
+// The next owner of the directory may have deleted the file, or be using it.
+func TestClosedFileIsNeitherWrittenNorRecovered(t *testing.T) {
+	f := fileIn(t, NewDir(t.TempDir(), 1, nil), "a")
+	must(t, errors.Join(f.Close(), os.Remove(f.disk.Name())))
+	if good, _ := f.Recover(); good {
+		t.Error("the file counts as good")
+	}
+	err := fill(f, 0, 1, 7, BlockSize)
+	if _, missing := os.Stat(f.disk.Name()); !errors.Is(err, os.ErrClosed) || missing == nil {
+		t.Errorf("the write returned %v, and the file is missing: %v", err, missing)
+	}
+}

@@ -2,6 +2,7 @@ package pages
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"testing"
 
@@ -45,4 +46,17 @@ func TestSetHoldsWhatAMapWould(t *testing.T) {
 			},
 		})
 	})
+}
+
+func TestClosedSetLeavesNoFile(t *testing.T) {
+	for _, blocks := range []uint32{inMemory, inMemory + 2} {
+		s := &set{dir: t.TempDir()}
+		for n := range blocks {
+			must(t, s.write(n, 0, emptyBlock[:]))
+		}
+		must(t, s.close())
+		if left, err := os.ReadDir(s.dir); len(left) > 0 || err != nil {
+			t.Errorf("%d blocks have left %v, %v", blocks, left, err)
+		}
+	}
 }

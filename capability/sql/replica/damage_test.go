@@ -410,3 +410,29 @@ func TestHealedFileSurvivesAPowerFailure(t *testing.T) {
 		}
 	}
 }
+
+func noBlocks(pages.WriteFunc) error { return nil }
+
+func TestTransactionThatBeganBeforeACorrectionIsNotCommitted(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g := n.connect(t, "db")
+	g.do("CREATE TABLE t(v); BEGIN; INSERT INTO t VALUES (1)")
+	file := g.db.file
+	must(t, file.Apply(pages.Commit{Size: file.State().Size, Replaces: true}, noBlocks)) // begins an epoch, as a correction does
+	if _, err := g.try(t.Context(), "COMMIT"); !isAgain(err) {
+		t.Errorf("the commit returned %v", err)
+	}
+	n.connect(t, "db").want("SELECT count(*) FROM t", "0")
+}
+
+func TestCopyWithAnotherSizeThanMostIsDamaged(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	c.do("db", "CREATE TABLE t(v)")
+	c.converged("db")
+	n := c.followers()[0]
+	must(t, n.Current().State.withFile(key{"sql", "db"}).file.Apply(pages.Commit{Size: pages.BlockSize}, noBlocks))
+	waitFor(t, "the damage to be found", func() bool { return damage.Is(second(n.compare(t.Context(), n.Current()))) })
+	must(t, second(c.leader().compare(t.Context(), c.leader().Current())))
+}

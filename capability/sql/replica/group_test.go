@@ -198,6 +198,21 @@ func TestCallThatMayBeForgottenIsNotRunAgain(t *testing.T) {
 	g.want("SELECT count(*) FROM t", "1")
 }
 
+// The next leader may still commit the earlier attempt.
+func TestEndedDatabaseDoesNotDenyAnEarlierAttempt(t *testing.T) {
+	t.Parallel()
+	g := founded(t, 1).leader().connect(t, "db")
+	g.do("CREATE TABLE t(v)")
+	call := newCall()
+	call.Attempt, call.OnlyAsk = 1, true
+	for _, want := range []capability.Status{capability.Conflict, capability.Timeout} {
+		if _, _, err := g.repeat(t.Context(), call); err == nil || capability.FromError(err).Status != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		g.db.end()
+	}
+}
+
 func TestNewVoterGetsTheFilesWhileTheyChange(t *testing.T) {
 	t.Parallel()
 	c := founded(t, 1)

@@ -442,3 +442,25 @@ func TestExportFollowsOnlyAnEarlierMarkOfTheSameFounding(t *testing.T) {
 		}
 	}
 }
+
+func TestExportFailsIfWhatItReadsIsErasedOrClosed(t *testing.T) {
+	t.Parallel()
+	c, discard := founded(t, 1), func([]byte) error { return nil }
+	n := c.leader()
+	c.do("db", "CREATE TABLE t(v)")
+	mark, _, err := n.Images(t.Context(), discard)
+	must(t, err)
+	c.do("db", "INSERT INTO t VALUES (randomblob(3000000))") // more than one pack
+	all := []history.Erasure{{Until: n.Newest(), Of: func(history.Key) bool { return true }}}
+	erase := func([]byte) error { return n.History().Erase(t.Context(), all, false) }
+	if _, _, err := n.Changes(t.Context(), mark, nil, erase); err == nil {
+		t.Error("erased changes count as exported")
+	}
+
+	e, err := n.beginExport(t.Context(), discard)
+	must(t, err)
+	n.stop()
+	if err := e.end(); !errors.Is(err, errBehind) {
+		t.Errorf("the export of closed files has ended with %v", err)
+	}
+}

@@ -90,3 +90,15 @@ func TestLoanOfASilentHolderEndsForGood(t *testing.T) {
 		t.Errorf("a late renewal returned %v", err)
 	}
 }
+
+// The rest of its transaction would be committed without those blocks.
+func TestDamagedEntryEndsItsLoan(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	c.do("db", "CREATE TABLE t(v)")
+	h := c.leader().holderEnd(t)
+	h.borrow("db").receive(&pb.LoanMessage{Entry: []byte("damaged")})
+	if err := h.await(pb.LoanMessage_KIND_ENDED); !isAgain(err) {
+		t.Errorf("the loan has ended with %v", err)
+	}
+}

@@ -164,3 +164,17 @@ func TestOnlyAnObjectWithoutContentIsDeleted(t *testing.T) {
 		t.Errorf("a second deletion returned %v", err)
 	}
 }
+
+func TestHeldTransactionOfAnObjectIsNotCommitted(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	o := n.openObject(t, "a.o")
+	for _, held := range []bool{true, false} {
+		o.Hold(held)
+		must(t, answerAfter(t.Context(), o, "CREATE TABLE IF NOT EXISTS t(v)"))
+		must(t, o.Gate(false)(t.Context()))
+		if n.Current().State.exists(o.conn.key) == held {
+			t.Errorf("the transaction is held, and it is committed: both are %t", held)
+		}
+	}
+}

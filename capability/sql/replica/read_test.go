@@ -191,3 +191,28 @@ func TestLeaderListsTheSlowStatementsOfFollowers(t *testing.T) {
 		return len(slow) > 0 && slow[0].Text == endless
 	})
 }
+
+func TestLeaseDoesNotCoverACommitThatArrivesAfterItsCheck(t *testing.T) {
+	t.Parallel()
+	d, _, _, _ := ahead(t)
+	d.wantGood()
+	s, stored := &seat{State: d.fsm}, d.withFile(key{"sql", "db"})
+	now := stored.file.State()
+	l := &leased{stored: stored, size: now.Size, sum: now.Sum, since: time.Now(), lasts: time.Hour}
+	r := &lessee{of: map[key]*leased{stored.key: l}}
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	must(t, stored.file.Apply(pages.Commit{Size: 2 * now.Size, Transactions: 1}, func(pages.WriteFunc) error {
+		reader.Go(func() {
+			if view, _ := r.view(s, stored.key, nil, false); view != nil {
+				t.Errorf("the lease of %+v covers %+v", now, view.State)
+			}
+		})
+		waitFor(t, "the check of the lease", func() bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return !l.used.IsZero()
+		})
+		return nil
+	}))
+}

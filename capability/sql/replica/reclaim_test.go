@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"testing"
 
@@ -31,5 +32,25 @@ func TestFullDiskGetsTheRoomOfDeletedRows(t *testing.T) {
 		g.want(rest, want)
 		n.full.Store(false)
 		g.want(refill+"; PRAGMA integrity_check", "ok")
+	}
+}
+
+func TestDamagedListOfFreePagesFreesNothing(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		free, leaf uint32
+		sound      bool
+	}{{2, 3, true}, {1, 3, false}, {2, 1, false}, {2, 4, false}} {
+		const trunk = pages.BlockSize // the second page
+		file := make([]byte, 3*pages.BlockSize)
+		binary.BigEndian.PutUint16(file[filePageSize:], pages.BlockSize)
+		for at, number := range map[int]uint32{fileFreeTrunk: 2, fileFreePages: test.free, trunk + 4: 1, trunk + 8: test.leaf} {
+			binary.BigEndian.PutUint32(file[at:], number)
+		}
+		freed := false
+		err := eachFreeBlock(contentReader(t, file), func(uint32) bool { freed = true; return true })
+		if freed != test.sound || (err == nil) != test.sound {
+			t.Errorf("%+v: a block was freed: %t, %v", test, freed, err)
+		}
 	}
 }

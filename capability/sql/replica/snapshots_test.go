@@ -2,13 +2,17 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
+	"io"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // ahead returns a replica with a snapshot of two entries, which have created "db" and "other".
@@ -87,5 +91,49 @@ func TestReplicaThatHasGivenUpItsFilesAppliesAndSavesNothing(t *testing.T) {
 		if d.Apply(tenantEntry(t, 3, 1, "new")) == nil || d.applied.Load() != last.Index || d.isBroken() != broken {
 			t.Errorf("it uses its files after %s", name)
 		}
+	}
+}
+
+func TestVerifyReplacesAStaleManifest(t *testing.T) {
+	t.Parallel()
+	d, _, _, _ := ahead(t)
+	stale, next := readFile(t, d.snapshots.path), tenantEntry(t, 3, 1, "db")
+	d.apply(next)
+	d.checkpoint(next)
+	must(t, os.WriteFile(d.snapshots.path, stale, 0o600))
+	must(t, d.snapshots.verify(d.damage))
+	d.wantStart(d.dir)
+}
+
+func TestSnapshotWithABadManifestReplacesNothing(t *testing.T) {
+	t.Parallel()
+	d, _, last, sent := ahead(t)
+	naming := func(provider, name string) []byte {
+		raw, err := encodeManifest(&pb.DatabaseManifest{Databases: []*pb.StoredDatabase{
+			{ProviderId: provider, Name: name, Content: &pb.StoredFile{}},
+		}})
+		must(t, err)
+		return slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(len(raw))), raw, make([]byte, 8))
+	}
+	for name, stream := range map[string][]byte{
+		"has changed":              bytes.ReplaceAll(sent, []byte("other"), []byte("otter")),
+		"has a path as a provider": naming("../sql", "db"),
+		"has a path as a name":     naming("sql", "a/../db"),
+	} {
+		if d.receive(last, stream) == nil || !d.exists(key{"sql", "other"}) {
+			t.Fatalf("a manifest that %s was accepted", name)
+		}
+	}
+}
+
+func TestFilesThatWereReplacedAreNotSent(t *testing.T) {
+	t.Parallel()
+	d, _, last, sent := ahead(t)
+	_, r, err := d.snapshots.Open(idOf(d.snapshots.current()))
+	must(t, err)
+	defer r.Close()
+	must(t, d.receive(last, sent))
+	if _, err := io.ReadAll(r); err == nil {
+		t.Error("the new files were sent with the old manifest")
 	}
 }

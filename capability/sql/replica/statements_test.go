@@ -317,3 +317,13 @@ func TestReaderCannotWriteOverTheCommitForWhichItHasWaited(t *testing.T) {
 	waiting.Wait()
 	writer.want("SELECT v FROM t", "1")
 }
+
+func TestStatementForALostTemporaryTableSparesTheRealOne(t *testing.T) {
+	t.Parallel()
+	g := founded(t, 1).leader().connect(t, "db")
+	g.do("CREATE TABLE t AS SELECT 7; CREATE TEMP TABLE t(v); BEGIN IMMEDIATE")
+	g.evict(0)
+	g.do("ROLLBACK")
+	g.fails("DELETE FROM t", capability.Unavailable, "temporary tables")
+	g.want("SELECT * FROM t", "7")
+}
