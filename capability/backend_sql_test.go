@@ -1,8 +1,12 @@
 package capability
 
 import (
+	"encoding/pem"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 func TestURLsOfHostingProvidersAreUnderstood(t *testing.T) {
@@ -76,6 +80,20 @@ func TestSettingsOfSQLServersAreChecked(t *testing.T) {
 		_, err := ReadSettings(TypeSQL, map[string]string{ConfigBackend: test.backend, test.key: test.value})
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+func TestAuthorityOfAnSQLServerNeedsAModeThatChecksIt(t *testing.T) {
+	authority, err := identity.NewAuthority(time.Now())
+	want(t, err, OK)
+	issued, err := authority.IssueForClients([]string{"h"}, nil, time.Now())
+	want(t, err, OK)
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issued.Certificate[0]}))
+	for mode, valid := range map[string]bool{"verify-full": true, "require": true, "prefer": false, "disable": false} {
+		_, err := ReadSettings(TypeSQL, map[string]string{ConfigBackend: "postgres://u@h?sslmode=" + mode, ConfigCA: ca})
+		if (err == nil) != valid {
+			t.Errorf("%s: got %v", mode, err)
 		}
 	}
 }

@@ -52,6 +52,30 @@ func TestBlobsStayInTheGrantedBuckets(t *testing.T) {
 	}
 }
 
+func TestBucketCannotLeadOutOfItsPermission(t *testing.T) {
+	blobs, got := blobsWith("shop", BlobWrite, "blob:bucket:tenant-*")
+	_, err := blobs.Put(t.Context(), "tenant-7/../bank", "k", strings.NewReader(""), PutOptions{})
+	if statusOf(err) != InvalidRequest || got.bucket != "" {
+		t.Errorf("got bucket %q, %v", got.bucket, err)
+	}
+}
+
+func TestConditionsOfBlobs(t *testing.T) {
+	for c, statuses := range map[BlobCondition][3]Status{
+		{}:                   {OK, OK, OK},
+		{Match: "a"}:         {Conflict, OK, Conflict},
+		{Match: AnyETag}:     {Conflict, OK, OK},
+		{NoneMatch: "a"}:     {OK, Conflict, OK},
+		{NoneMatch: AnyETag}: {OK, Conflict, Conflict},
+	} {
+		for n, etag := range []string{"", "a", "b"} {
+			if err := c.Check("k", etag); statusOf(err) != statuses[n] {
+				t.Errorf("%+v with the ETag %q: got %v", c, etag, err)
+			}
+		}
+	}
+}
+
 func TestEachOperationOnBlobsNeedsItsPermission(t *testing.T) {
 	writer, _ := blobsWith("", BlobWrite)
 	reader, _ := blobsWith("", BlobRead, BlobDelete)

@@ -248,3 +248,5 @@ func publish(tb testing.TB, h *engines, subject string, data []byte) {
 		tb.Fatal(err)
 	}
 }
+
+func second[T any](_ T, err error) error { return err }

@@ -337,3 +337,9 @@ func TestGrantThatIsRevokedWhileSubscribingDeliversNothing(t *testing.T) {
 	_, _, err := s.Receive(t.Context(), id, 0)
 	want(t, err, PermissionDenied)
 }
+
+func TestAskingNeedsThePermissionToPublish(t *testing.T) {
+	s := guest(t, newEngines(), &counter{}, "msg:publish:own")
+	want(t, second(s.Ask(t.Context(), "msg", "other", nil)), PermissionDenied)
+	want(t, second(s.Ask(t.Context(), "msg", "own", nil)), Unavailable) // nobody subscribes
+}

@@ -3,6 +3,7 @@ package capability
 import (
 	"context"
 	"net"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -64,4 +65,52 @@ func TestRecordsAreLookedUpOnlyForGrantedHosts(t *testing.T) {
 			t.Errorf("%s %s: %q, %v", c.kind, c.name, got, err)
 		}
 	}
+}
+
+var loopback = netip.MustParseAddr("127.0.0.1")
+
+// fakeTCP is an engine that finds all hosts without asking anybody.
+type fakeTCP struct{ TCP }
+
+func (fakeTCP) Lookup(context.Context, string) ([]netip.Addr, error) {
+	return []netip.Addr{loopback}, nil
+}
+
+// fakeHTTP is an engine that accepts all requests and connections, and opens no socket.
+type fakeHTTP struct{ HTTPConn }
+
+func (fakeHTTP) Do(context.Context, *HTTPRequest) (*HTTPResponse, error)            { return &HTTPResponse{}, nil }
+func (f fakeHTTP) Dial(context.Context, *HTTPRequest, netip.Addr) (HTTPConn, error) { return f, nil }
+func (fakeHTTP) LocalAddr() net.Addr                                                { return &net.TCPAddr{} }
+func (fakeHTTP) Done() <-chan struct{}                                              { return nil }
+
+// enginesByType is a directory with one engine for each type.
+type enginesByType map[string]any
+
+func (e enginesByType) Find(c Call) (any, error) { return e[c.Grant.GetProviderType()], nil }
+
+// offline returns a session with fake engines. Its grant of http names no host that the system's
+// resolver would be asked for.
+func offline() (*Session, enginesByType) {
+	engines := enginesByType{TypeTCP: fakeTCP{}, TypeHTTP: fakeHTTP{}}
+	return NewSession(Caller{Name: "web"}, []*Grant{
+		{CapabilityId: TypeTCP, ProviderType: TypeTCP, Permissions: []string{"tcp:connect:*.shop.test:80"}},
+		{CapabilityId: TypeHTTP, ProviderType: TypeHTTP, Permissions: []string{HTTPAsk, "http:domain:127.0.0.1"}},
+	}, engines, &counter{}), engines
+}
+
+func TestOnlyGrantedHostsAreLookedUpAndLinked(t *testing.T) {
+	const withZone = "::1%a.shop.test" // it ends like a granted host
+	s, _ := offline()
+	for host, status := range map[string]Status{
+		"db.shop.test": OK, "other.test": PermissionDenied, "a/b.shop.test": InvalidRequest,
+	} {
+		want(t, second(s.Lookup(t.Context(), TypeTCP, host)), status)
+		want(t, second(s.Resolve(t.Context(), host)), status)
+		want(t, second(s.Link(t.Context(), TypeTCP, host+":80")), status)
+	}
+	want(t, second(s.Link(t.Context(), TypeTCP, "["+withZone+"]:80")), InvalidRequest)
+	want(t, second(s.Lookup(t.Context(), TypeTCP, "*.shop.test")), InvalidRequest)
+	want(t, second(s.Resolve(t.Context(), "a/b.test")), InvalidRequest)
+	want(t, second(s.Records(t.Context(), resolverWith(t, nil), "TXT", "a/b.shop.test")), InvalidRequest)
 }

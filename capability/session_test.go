@@ -371,3 +371,12 @@ func TestRequestsAreDescribedWithoutSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestPermissionForAnAppReachesNoOtherHost(t *testing.T) {
+	s, _ := offline()
+	s.SetGrants([]*Grant{{CapabilityId: TypeHTTP, ProviderType: TypeHTTP, Permissions: []string{HTTPApp + "shop"}}})
+	want(t, second(s.Request(t.Context(), TypeHTTP, &HTTPRequest{URL: "http://other.test"})), PermissionDenied)
+	if _, allowed := s.ReachOf(TypeHTTP, "other.test", "80"); allowed {
+		t.Error("the grant reaches the host")
+	}
+}

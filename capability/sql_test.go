@@ -117,7 +117,8 @@ func FuzzValues(f *testing.F) {
 type journal struct {
 	Queues
 
-	texts []string
+	texts   []string
+	failure error // ends the transaction
 }
 
 func (j *journal) Find(Call) (any, error)       { return j, nil }
@@ -127,7 +128,7 @@ func (*journal) Close()                         {}
 
 func (j *journal) Run(_ context.Context, s Statement) (Result, error) {
 	j.texts = append(j.texts, s.Text)
-	return Result{InTransaction: s.Text != "SELECT 1"}, nil
+	return Result{InTransaction: s.Text != "SELECT 1" && j.failure == nil}, j.failure
 }
 
 func (*journal) SendWith(run func(Statement) (Result, error), _ QueueName, _ Job) (string, error) {
@@ -155,8 +156,44 @@ func TestStatementsAndJobsReachOnlyTheirOwnDatabaseAndTransaction(t *testing.T) 
 	want(t, sent(s.SendJobIn(ctx, 2, "queue", "mail", Job{})), InvalidRequest)
 	want(t, sent(s.SendJobInTransaction(ctx, "queue", "mail", Job{})), InvalidRequest)
 	want(t, run(1, "shop", "BEGIN"), OK)
+	want(t, sent(s.SendJob(ctx, "queue", "mail", Job{})), InvalidRequest)
 	want(t, sent(s.SendJobIn(ctx, 1, "queue", "mail", Job{})), OK)
 	if !slices.Equal(j.texts, []string{"SELECT 1", "BEGIN", "BEGIN", "INSERT"}) {
 		t.Errorf("the databases have got %q", j.texts)
+	}
+}
+
+func sqlGrant(permissions ...string) []*Grant {
+	return []*Grant{{CapabilityId: "sql", ProviderType: TypeSQL, Permissions: permissions}}
+}
+
+func TestStatementsFromOtherNodesAreChecked(t *testing.T) {
+	check := func(text string, permissions ...string) error {
+		grants := sqlGrant(permissions...)
+		return CheckStatement(Call{Caller: &Caller{Name: "web"}, Grant: grants[0]}, Compile(grants), "", &Statement{Text: text})
+	}
+	want(t, check("SELECT 1", SQLRead), OK)
+	want(t, check("SELECT 1", SQLWrite), PermissionDenied)
+	want(t, check("DELETE FROM t\x00 WHERE id = 1", SQLRead, SQLWrite), InvalidRequest)
+}
+
+func TestRestOfALostTransactionIsNotAcknowledged(t *testing.T) {
+	for lostIn, status := range map[string]Status{"DELETE FROM t": Conflict, "DELETE FROM t; COMMIT": Timeout} {
+		j := &journal{}
+		s := NewSession(Caller{Name: "web"}, sqlGrant(SQLRead, SQLWrite), j, &counter{})
+		t.Cleanup(s.Close)
+		run := func(text string) error {
+			return second(s.Run(t.Context(), Connection{CapabilityID: "sql"}, Statement{Text: text}))
+		}
+		want(t, run("BEGIN"), OK)
+		j.failure = Errorf(Timeout, "the node was lost")
+		want(t, run(lostIn), Timeout)
+		j.failure = nil
+		want(t, run("INSERT"), status)
+		want(t, run("COMMIT"), status)
+		want(t, run("SELECT 1"), OK)
+		if !slices.Equal(j.texts, []string{"BEGIN", lostIn, "SELECT 1"}) {
+			t.Errorf("the database has got %q", j.texts)
+		}
 	}
 }

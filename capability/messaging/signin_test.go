@@ -1,9 +1,14 @@
 package messaging
 
 import (
+	"bufio"
 	"bytes"
+	"crypto/tls"
 	"encoding/json"
+	"io"
 	"log/slog"
+	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -63,5 +68,41 @@ func TestServerDoesNotWarnOfVerifiedRoutes(t *testing.T) {
 	s.Close()
 	if strings.Contains(logged.String(), "verified") {
 		t.Errorf("the server logs %s", logged)
+	}
+}
+
+func TestOnlyAClientWithAValidTokenIsGreeted(t *testing.T) {
+	authority, err := identity.NewAuthority(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := authority.Admit(identity.Node{ID: "a", Role: identity.Voter}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := identity.NewKeeper(id).BetweenVoters()
+	secure.SessionTicketsDisabled = true // a pipe has no buffer for them
+	for command, valid := range map[string]bool{
+		`CONNECT {"auth_token":"right"}`: true, `CONNECT {"auth_token":"wrong"}`: false, `PUBLISH {"auth_token":"right"}`: false,
+	} {
+		t.Run(command, func(t *testing.T) {
+			client, conn := net.Pipe()
+			defer conn.Close()
+			go func() { // if one of these steps fails, Greet does
+				_, _ = bufio.NewReader(client).ReadString('\n')
+				secured := tls.Client(client, secure)
+				_, _ = io.WriteString(secured, command+"\r\n")
+				_, _ = io.Copy(io.Discard, secured)
+			}()
+			_, began, err := Greet(conn, secure, func(token string) error {
+				if token != "right" {
+					return os.ErrPermission
+				}
+				return nil
+			})
+			if (err == nil) != valid || (began != nil) != valid {
+				t.Errorf("the server would get %q, %v", began, err)
+			}
+		})
 	}
 }

@@ -442,3 +442,22 @@ func TestCallThatTheNodeDoesNotAllowHasNoEffect(t *testing.T) {
 	_, err = a.session("cache", "kv", "kv:read").Get(t.Context(), "cache", "", "k")
 	wantStatus(t, err, capability.NotFound)
 }
+
+func TestNodeServesOnlyItsOwnProvidersAndNamedCallers(t *testing.T) {
+	a, b := newSite(t, "a", nil), newSite(t, "b", nil)
+	set := func(on *site, name string) error {
+		on.Set(tableOf(1, []*pb.Provider{running("cache", "kv", "memory:")}, b))
+		grant := &pb.Grant{CapabilityId: "cache", ProviderType: "kv", Permissions: []string{"kv:write"}}
+		_, err := on.Invoke(t.Context(), &pb.InvokeCapabilityRequest{
+			Caller:    &pb.CapabilityCaller{InstanceId: "i", Name: name, Grant: grant},
+			Operation: &pb.InvokeCapabilityRequest_KvSet{KvSet: &pb.KVSet{Key: []byte("k")}},
+		})
+		if refusal, _ := fromWire(err); refusal != nil {
+			return refusal
+		}
+		return nil
+	}
+	wantStatus(t, set(a, "guest"), capability.Unavailable)
+	wantStatus(t, set(b, ""), capability.InvalidRequest)
+	wantStatus(t, set(b, "guest"), capability.OK)
+}

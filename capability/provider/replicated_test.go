@@ -3,6 +3,7 @@ package provider
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -142,4 +143,22 @@ func TestLeaderOfReplicatedKeysIsRemembered(t *testing.T) {
 		_, _ = s.Get(ctx, "cache", "", "k") // it fails unless another voter leads by now
 		return unequal("remembered", a.keysLeader.Likely() == leader.id, false)
 	})
+}
+
+func TestEachVoterDeletesKeysOnTheLeader(t *testing.T) {
+	t.Parallel()
+	voters, _ := newVoters(t)
+	for n, v := range slices.Backward(voters) {
+		s := v.session("cache", "kv", "kv:write", "kv:delete")
+		_, err := s.Set(t.Context(), "cache", "", "k", nil, capability.SetOptions{})
+		wantStatus(t, err, capability.OK)
+		if n == 0 {
+			v.server.Stop() // the leader's own guests need no network
+		}
+		for _, want := range []bool{true, false} {
+			if existed, err := s.Delete(t.Context(), "cache", "", "k", nil); existed != want || err != nil {
+				t.Errorf("on %s, the key has existed: %t, %v; want %t", v.id, existed, err, want)
+			}
+		}
+	}
 }

@@ -164,6 +164,11 @@ func TestStatementsWhoseAnswersAreLost(t *testing.T) {
 	lose()
 	g.wantRows(2)
 
+	// A commit counts wherever it stands in its text.
+	g.run("BEGIN", capability.OK)
+	lose()
+	g.run("UPDATE t SET v = 3; COMMIT", capability.OK)
+
 	// A suspended process repeats nothing.
 	lose()
 	suspended := retry.WithGate(t.Context(), func(context.Context) error { return capability.ErrWithheld })
@@ -321,4 +326,24 @@ func TestGuestOnAFollowerReadsWithoutTheLeader(t *testing.T) {
 	g.wantRows(2)
 	g.run("ROLLBACK; CREATE TEMP TABLE t(v)", capability.OK)
 	g.wantRows(0)
+}
+
+func TestOnlyRunningProvidersOnTheVotersUseTheirDatabases(t *testing.T) {
+	t.Parallel()
+	c := newSQLCluster(t)
+	leader, _ := c.leader()
+	g := c.agent.sqlGuest()
+	g.run("CREATE TABLE t(v)", capability.OK)
+	_, err := c.agent.ObjectLimits("guest")
+	wantStatus(t, err, capability.OK)
+
+	stopped := running("sql", "sql", "raft:")
+	stopped.State = pb.ProviderState_PROVIDER_STATE_STOPPED
+	c.agent.Set(tableOf(2, []*pb.Provider{stopped}, c.voters...))
+	g.run("INSERT INTO t VALUES (1)", capability.Unavailable)
+	leader.sqlGuest().wantRows(0)
+
+	c.agent.Set(tableOf(3, []*pb.Provider{running("sql", "sql", "postgres://u@db.invalid")})) // no node opens it
+	_, err = c.agent.ObjectLimits("guest")
+	wantStatus(t, err, capability.InvalidRequest)
 }

@@ -394,3 +394,13 @@ func TestWrongTotalsRefuseNoJob(t *testing.T) {
 	r.send(capability.Job{})
 	r.want("2 0 0")
 }
+
+func TestPurgeOfAnUnknownStateDeletesNothing(t *testing.T) {
+	r := newRig(t, time.Hour)
+	r.send(capability.Job{})
+	purge := &pb.ChangeJobsRequest{Action: pb.ChangeJobsRequest_ACTION_PURGE, State: 99}
+	if _, err := r.Change(t.Context(), mail, purge); err == nil {
+		t.Error("the state was accepted")
+	}
+	r.want("1 0 0")
+}
