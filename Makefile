@@ -147,7 +147,7 @@ PACKAGES     ?=
 MUTATE_FLAGS ?=
 
 mutate: ## list the guards whose removal no test notices, in the lines changed since BASE, or in PACKAGES
-	@CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TAGS) -modfile=$(CURDIR)/$(PATCHED)' \
+	@CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TAGS)$(ALL:%=,all) -modfile=$(CURDIR)/$(PATCHED)' \
 		go run ./scripts/mutate -base '$(BASE)' $(MUTATE_FLAGS) $(PACKAGES)
 
 vuln: ## check the dependencies for known vulnerabilities

@@ -39,6 +39,9 @@ func survive(guards []*guard, dir, tests string) (survivors []*guard, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	if err := os.Chmod(temp, 0o711); err != nil { //nolint:gosec // as root, tests start servers as other users
+		return nil, err
+	}
 	overlay, err := writeOverlay(temp, guards)
 	if err != nil {
 		return nil, err
