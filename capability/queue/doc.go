@@ -10,7 +10,7 @@
 //
 // A claim is durable, but its lease is only in the dispatcher's memory: a long job writes nothing
 // while it runs, and neither does an idle queue. The next leader finds the running rows, and gives
-// their workers a moment to report them. Each claim raises the job's attempt, and an outcome
+// their workers a whole lease to report them. Each claim raises the job's attempt, and an outcome
 // counts only for the newest attempt.
 //
 // The package runs no guests, and knows nothing about nodes and grants. Workers decide about

@@ -260,6 +260,8 @@ func TestLateOutcomeOfALostAttemptHarmsNothing(t *testing.T) {
 	}
 }
 
+// The next leader waited for only a part of the lease. After a quick election, a job began again
+// before `on-partition: stop` had ended it on the former leader.
 func TestNextLeaderKeepsReportedJobsAndFreesTheOthers(t *testing.T) {
 	r := newRig(t, time.Hour)
 	r.send(capability.Job{})
@@ -268,9 +270,11 @@ func TestNextLeaderKeepsReportedJobsAndFreesTheOthers(t *testing.T) {
 	if r.wantNone("other", 1); !r.keeps(job) {
 		t.Error("the job was revoked")
 	}
-	r.restart(100 * time.Millisecond)
-	if again := r.claim("other", 1)[0]; again.GetId() != job.GetId() || again.GetAttempt() != 2 {
-		t.Errorf("got %v", again)
+	r.restart(time.Second)
+	began := time.Now()
+	again := r.claim("other", 1)[0]
+	if waited := time.Since(began); again.GetId() != job.GetId() || again.GetAttempt() != 2 || waited < time.Second {
+		t.Errorf("got %v after %s", again, waited)
 	}
 }
 

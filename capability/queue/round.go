@@ -98,8 +98,8 @@ func (d *dispatcher) plan(v view) (lost []attempt, room int) {
 	defer d.mu.Unlock()
 	for a := range v.running {
 		until, known := d.leases[a]
-		if !known { // an earlier leader has claimed it, and the election has used up some of its lease
-			d.leases[a] = time.Now().Add(d.lease * 3 / 5)
+		if !known { // an earlier leader has claimed it, and may have renewed its lease just now
+			d.leases[a] = time.Now().Add(d.lease)
 		} else if !time.Now().Before(until) {
 			lost = append(lost, a)
 		}
