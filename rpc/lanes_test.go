@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -26,6 +27,12 @@ func TestLeasesAndBulkDataHaveConnectionsOfTheirOwn(t *testing.T) {
 	}
 	const report, renew = pb.ControlPlaneService_ReportStatus_FullMethodName, pb.ControlPlaneService_RenewContact_FullMethodName
 	ordinary, bulk := socketOf(report), socketOf(pb.BlobReplicaService_WriteBlobContent_FullMethodName)
+	// gRPC lets calls use a new connection just before it calls the connection ready.
+	waitFor(t, "the ordinary connection", func() bool {
+		conn, _ := peers.conn(peerKey{nodeID: "n", addr: p.Addr().String()})
+		open, ok := conn.(*grpc.ClientConn)
+		return ok && open.GetState() == connectivity.Ready
+	})
 	if socketOf(renew) != ordinary {
 		t.Error("the first lease has waited for a handshake")
 	}
