@@ -10,6 +10,8 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -32,12 +34,20 @@ func (ro *rollouts) repair() {
 	for ro.recovery.awaitNodes(); ro.MayDecide(); retry.Pause(ctx, repairLook) {
 		forgotten := slices.ContainsFunc(ro.fsm.Nodes(), ro.recovery.isForgotten)
 		again := ro.recovery.anyUnseen() || !ro.recovery.knowsAll()
-		for _, newest := range ro.fsm.NewestReleases() {
+		releases := ro.fsm.NewestReleases() // with production first
+		slices.SortStableFunc(releases, func(a, b *pb.Release) int { return strings.Compare(previewOf(a), previewOf(b)) })
+		evicting := false
+		for _, newest := range releases {
 			app := newest.GetApp()
+			if previewOf(newest) != "" && (evicting || slices.ContainsFunc(ro.fsm.NewestReleases(), repairsProduction)) {
+				again = true
+				break
+			}
 			if again = again || release.InProgress(newest); release.InProgress(newest) || !ro.recovery.knowsAll() {
 				continue
 			}
 			if err := ro.exclusively(ctx, func() error { return ro.repairApp(app, forgotten) }); err != nil && ctx.Err() == nil {
+				evicting = evicting || errors.Is(err, errEvicting)
 				if again = true; failed[app] != err.Error() {
 					failed[app] = err.Error()
 					ro.log.Warn("can't give an app the instances of its release; retrying", "name", app, "err", err)
@@ -48,6 +58,10 @@ func (ro *rollouts) repair() {
 			return
 		}
 	}
+}
+
+func repairsProduction(r *pb.Release) bool {
+	return r.GetCause() == release.Repair && release.InProgress(r) && previewOf(r) == ""
 }
 
 // isForgotten reports whether a node is away, and nobody knows what ran there.
@@ -78,10 +92,29 @@ func (ro *rollouts) repairApp(app string, forgotten bool) error {
 			return errors.New(u.GetName() + " is being updated")
 		}
 	}
-	if err := ro.fit(next); err != nil {
+	if err := ro.fitOrEvict(next); err != nil {
 		return err
 	}
 	return ro.put(next)
+}
+
+var errEvicting = errors.New("previews are being stopped to make room")
+
+// fitOrEvict is like fit, but begins to evict previews if the whole release fits without them.
+func (ro *rollouts) fitOrEvict(r *pb.Release) error {
+	var nodes []placement.Candidate
+	p := ro.starter.placer
+	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
+	gauge := p.usages.gauge(ro.ledger.Get)
+	placement.VacatePreviews(nodes, ro.ledger.All(), gauge)
+	if _, err := placement.Fit(nodes, release.Goals(r), ro.apps.records, gauge); err != nil {
+		return ro.fit(r)
+	}
+	again, err := ro.evictor.try(r.GetApp(), func() error { return ro.fit(r) })
+	if again != nil {
+		return errEvicting
+	}
+	return err
 }
 
 // madeUpFor returns those of a returning node's instances, given with their names, that nobody knew

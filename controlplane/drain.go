@@ -3,11 +3,13 @@ package controlplane
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -65,22 +67,38 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID), "drain"), nil
 }
 
-// moveAll moves instances to any nodes except the given ones.
+// moveAll moves instances to any nodes except the given ones. Production moves first, and evicts
+// previews if it must.
 func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason string, except ...string) *pb.DrainNodeResponse {
 	var (
-		mu   sync.Mutex // guards resp
-		resp = &pb.DrainNodeResponse{}
-		g    errgroup.Group
+		mu      sync.Mutex // guards resp
+		resp    = &pb.DrainNodeResponse{}
+		g       errgroup.Group
+		placing sync.WaitGroup
 	)
 	g.SetLimit(moveAtOnce)
-	for _, i := range instances {
+	production, previews := placement.SplitPreviews(instances)
+	for n, i := range slices.Concat(production, previews) {
+		if n == len(production) {
+			placing.Wait()
+		}
 		if !fact.Live(i.GetStatus()) {
 			continue
 		}
+		placing.Add(1)
+		placed := sync.OnceFunc(placing.Done)
+		choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
+			nodes, err := mv.placer.choose(i, except...)(now, count)
+			if err == nil {
+				placed()
+			}
+			return nodes, err
+		}
 		g.Go(func() error {
+			defer placed()
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
-			moved, err := mv.move(ctx, i, reason, mv.placer.choose(i, except...))
+			moved, err := mv.move(ctx, i, reason, choose, mv.evictor)
 			rpc.EndSpan(span, err)
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,8 +120,10 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 
 // move starts an instance on another node with the next generation, then stops it on its present
 // one. It returns nil if there is nothing left to move. If the leader dies in between, the next
-// leader finds the instance twice and stops the lower generation.
-func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose ledger.Choose) (*pb.Instance, error) {
+// leader finds the instance twice and stops the lower generation. evictor may be nil.
+func (mv *mover) move(
+	ctx context.Context, i *pb.Instance, reason string, choose ledger.Choose, evictor *evictor,
+) (*pb.Instance, error) {
 	if err := mv.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 		return nil, err
 	}
@@ -120,7 +140,11 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose
 	if err := mv.leases.waitEnded(ctx, i.GetSpec()); err != nil { // an earlier leader may have moved it already
 		return nil, err
 	}
-	call, err := mv.plans.Move(i.GetInstanceId(), from, choose)
+	var call *ledger.Call
+	err := evictor.insist(ctx, i.GetSpec().GetName(), func() (err error) {
+		call, err = mv.plans.Move(i.GetInstanceId(), from, choose)
+		return err
+	})
 	switch {
 	case errors.Is(err, ledger.ErrOver):
 		return nil, mv.nodes.notLeading()

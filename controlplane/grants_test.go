@@ -211,7 +211,7 @@ func TestOrphansKeepTheirGrants(t *testing.T) {
 	s.ledger.Heard(i)
 	lose(t, s, "n1")
 	o := s.ledger.Get(onceID)
-	call := l.mover.reserveRelocation(o)
+	call, _ := l.mover.reserveRelocation(o)
 	if call == nil || call.Reserved().GetNodeId() != "n2" {
 		t.Fatalf("%v becomes %v", o, call)
 	}

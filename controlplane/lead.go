@@ -90,6 +90,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.members.watchMembers)
 	g.Go(l.losses.watchLosses)
 	g.Go(l.mover.relocate)
+	g.Go(func() { l.evictor.run(l.rollouts) })
 	g.Go(l.mover.followVoters)
 	g.Go(l.balancer.keepReturning)
 	g.Go(l.balancer.keepEvacuating)

@@ -98,7 +98,7 @@ func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 			mv.nodes.isDraining(n) || gone(n) {
 			continue
 		}
-		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", mv.placer.only(i, host))
+		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", mv.placer.only(i, host), mv.evictor)
 		return err
 	}
 	return nil

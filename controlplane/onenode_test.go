@@ -238,11 +238,11 @@ func TestOrphanWaitsForTheLeaseWhoeverReportedIt(t *testing.T) {
 		voter.EpochsRaised(s.fsm.Nodes(), silent, time.Now())
 		s.ledger.VoterListed(voter.Orphans())
 		o := s.ledger.Get(onceID)
-		if call := l.mover.reserveRelocation(o); call != nil {
+		if call, _ := l.mover.reserveRelocation(o); call != nil {
 			t.Fatalf("it is started on %s, but may still run on n1", call.Reserved().GetNodeName())
 		}
 		time.Sleep(contactFor + contactMargin)
-		if call := l.mover.reserveRelocation(o); call == nil {
+		if call, _ := l.mover.reserveRelocation(o); call == nil {
 			t.Fatal("the lease has expired, but it is not started elsewhere")
 		}
 	})
@@ -258,7 +258,7 @@ func TestMoveWaitsForNodesThatHaveNotReported(t *testing.T) {
 		delete(l.recovery.answered, "n3")
 		ctx, cancel := context.WithTimeout(t.Context(), contactFor)
 		defer cancel()
-		if moved, err := l.mover.move(ctx, i, "drain", l.mover.placer.choose(i)); rpc.CodeOf(err) != rpc.Timeout {
+		if moved, err := l.mover.move(ctx, i, "drain", l.mover.placer.choose(i), nil); rpc.CodeOf(err) != rpc.Timeout {
 			t.Errorf("n3 may run it, but a move returned %v, %v", moved, err)
 		}
 	})

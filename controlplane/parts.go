@@ -21,6 +21,7 @@ type lead struct {
 	providers *providerKeeper
 	starter   *starter
 	stopper   *stopper
+	evictor   *evictor
 	losses    *lossWatch
 	mover     *mover
 	balancer  *balancer
@@ -85,6 +86,9 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		term: t, nodes: nodes, fsm: s.fsm, ledger: s.ledger, plans: t.plans, usages: s.usages,
 		orders: l.orders, recovery: l.recovery,
 	}
+	l.evictor = &evictor{
+		stopper: l.stopper, local: s.local, log: log, next: make(chan *eviction, 1), failedAt: map[string]time.Time{},
+	}
 	l.losses = &lossWatch{
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, local: s.local, lossGrace: &s.lossGrace, ledger: s.ledger,
 		reporters: s.reporters, metrics: s.metrics, log: log,
@@ -94,6 +98,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, peers: s.peers, local: s.local, ledger: s.ledger, plans: t.plans,
 		usages: s.usages, usage: s.usage, metrics: s.metrics, log: log, tracer: s.cfg.Tracer, spareNodes: s.cfg.SpareNodes,
 		leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer, recovery: l.recovery, router: l.router,
+		evictor: l.evictor,
 	}
 	l.balancer = &balancer{mover: l.mover}
 	l.replacer = &replacer{
@@ -108,7 +113,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, local: s.local, ledger: s.ledger, plans: t.plans, usage: s.usage,
 		updating: s.updating, log: log, historyTime: s.cfg.HistoryTime, data: s.dataClient,
 		apps: s.apps, notary: l.notary, recovery: l.recovery, router: l.router, starter: l.starter, stopper: l.stopper,
-		moreTasks: make(chan struct{}, 1), controls: map[string]*releaseControl{},
+		evictor: l.evictor, moreTasks: make(chan struct{}, 1), controls: map[string]*releaseControl{},
 	}
 	l.restores = &restoreKeeper{server: s, term: t, rollouts: l.rollouts}
 	l.registrar = &registrar{

@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -56,8 +55,7 @@ func (u *usages) planned(now ledger.Now, n *pb.Node) uint64 {
 func (s *Server) problemsOfFailover(l *lead) (all problem.List) {
 	var nodes []placement.Candidate
 	s.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, nil) })
-	records := slices.DeleteFunc(s.ledger.All(), func(i *pb.Instance) bool { return i.GetSpec().GetPreviewOf() != "" })
-	warning := placement.CheckFailover(nodes, records, s.usages.gauge(s.ledger.Get), func(string) bool { return true })
+	warning := placement.CheckFailover(nodes, s.ledger.All(), s.usages.gauge(s.ledger.Get), func(string) bool { return true })
 	if warning != "" {
 		all.Add(problem.Warning, problem.Cluster, "failover", "/nodes", "The cluster is too full: %s", warning)
 	}

@@ -237,7 +237,7 @@ func (b *balancer) carryOut(ctx context.Context, m placement.Move, reason string
 	}
 	moving, stop := context.WithTimeout(b.term.ctx, moveWithin)
 	defer stop()
-	now, err := b.move(moving, i, reason, b.placer.only(i, m.ToID))
+	now, err := b.move(moving, i, reason, b.placer.only(i, m.ToID), nil)
 	return now != nil, err
 }
 

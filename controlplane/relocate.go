@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,7 @@ type mover struct {
 	metrics  *metrics
 	log      *slog.Logger
 	tracer   trace.Tracer
+	evictor  *evictor
 	leases   *leases
 	modules  *moduleKeeper
 	orders   *orders
@@ -80,7 +82,7 @@ type mover struct {
 }
 
 // relocate starts the instances of lost nodes on other nodes, while this node leads. Instances that
-// no node can take wait, with the reason in their record.
+// no node can take wait, with the reason in their record. Previews get what production leaves.
 func (mv *mover) relocate() {
 	if mv.recovery.waitRecovered(mv.term.ctx) != nil {
 		// before that, an instance may already run on a node that has not been asked
@@ -92,11 +94,11 @@ func (mv *mover) relocate() {
 	for {
 		waiting, changed := mv.ledger.Waiting()
 		leased := time.Until(mv.leases.endsBy(mv.leases.over))
-		for _, i := range waiting {
-			if mv.term.ctx.Err() != nil {
-				return
-			}
-			g.Go(func() error { mv.relocateOne(i); return nil })
+		production, previews := placement.SplitPreviews(waiting)
+		held := slices.ContainsFunc(production, mv.awaitsLease)
+		evicted := mv.relocateAll(&g, production)
+		if evicted == nil && !held {
+			mv.relocateAll(&g, previews)
 		}
 		var again <-chan time.Time
 		if len(waiting) > 0 {
@@ -104,7 +106,7 @@ func (mv *mover) relocate() {
 			if leased > 0 {
 				pause = min(pause, leased)
 			}
-			changed, again = nil, time.After(pause)
+			changed, again = evicted, time.After(pause)
 		}
 		select {
 		case <-changed:
@@ -115,11 +117,20 @@ func (mv *mover) relocate() {
 	}
 }
 
-func (mv *mover) relocateOne(i *pb.Instance) {
-	call := mv.reserveRelocation(i)
-	if call == nil {
-		return
+// relocateAll reserves nodes for instances, and starts them in the background. If an instance waits
+// for an eviction, it returns a channel that is closed when that has ended.
+func (mv *mover) relocateAll(g *errgroup.Group, waiting []*pb.Instance) (evicted <-chan struct{}) {
+	for _, i := range waiting {
+		call, again := mv.reserveRelocation(i)
+		if call != nil {
+			g.Go(func() error { mv.relocateOne(i, call); return nil })
+		}
+		evicted = cmp.Or(evicted, again)
 	}
+	return evicted
+}
+
+func (mv *mover) relocateOne(i *pb.Instance, call *ledger.Call) {
 	// it belongs to no request, but is traced like one
 	ctx := tracing.WithCorrelationID(mv.term.ctx, tracing.NewCorrelationID())
 	ctx, span := tracing.Begin(ctx, mv.tracer, "relocate instance", trace.SpanKindInternal,
@@ -175,23 +186,33 @@ func (mv *mover) holdOtherCopy(ctx context.Context, reserved *pb.Instance) {
 }
 
 // reserveRelocation chooses a node for an instance without one, and reserves capacity there. It
-// prefers nodes that have compiled the module. It returns nil if there is nothing to do now.
-func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
-	if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(mv.leases.endsBy(mv.leases.over)) {
-		return nil // the lost node may still run it
+// prefers nodes that have compiled the module. It returns no call if there is nothing to do now.
+// again is the result of [evictor.try].
+func (mv *mover) reserveRelocation(i *pb.Instance) (call *ledger.Call, again <-chan struct{}) {
+	if mv.awaitsLease(i) || mv.term.ctx.Err() != nil {
+		return nil, nil
 	}
 	only, suspected := mv.checkLosses(i)
-	call, err := mv.plans.Relocate(i, mv.nodes.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
+	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
 		if suspected != nil {
 			return nil, suspected
 		}
 		candidates := placement.OnlySpare(mv.placer.candidates(now, i), only)
 		return placement.Place(mv.modules.markReady(candidates, i.GetSpec()), i.GetSpec(), count)
+	}
+	again, err := mv.evictor.try(i.GetSpec().GetName(), func() (err error) {
+		call, err = mv.plans.Relocate(i, mv.nodes.orderable, choose)
+		return err
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason
 		mv.placer.countRefusal(err)
 	}
-	return call
+	return call, again
+}
+
+// awaitsLease reports whether an instance must not run twice, and its lost node may still run it.
+func (mv *mover) awaitsLease(i *pb.Instance) bool {
+	return fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(mv.leases.endsBy(mv.leases.over))
 }
 
 // checkLosses applies [placement.CheckLosses] to an instance. Lost nodes don't count once they are

@@ -48,6 +48,7 @@ type rollouts struct {
 	router   *router
 	starter  *starter
 	stopper  *stopper
+	evictor  *evictor
 
 	historyTime func() time.Time
 	data        func() pb.DataServiceClient

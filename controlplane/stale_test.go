@@ -23,7 +23,7 @@ func TestNothingIsMovedOffANodeThatHasNotAnsweredTheLeader(t *testing.T) {
 	i := instance("i", "n", 1, 2, running)
 	s.ledger.Heard(i)
 	l := s.newLead(t.Context(), 1, time.Now())
-	moved, err := l.mover.move(t.Context(), i, "drain", l.mover.placer.choose(i))
+	moved, err := l.mover.move(t.Context(), i, "drain", l.mover.placer.choose(i), nil)
 	if moved != nil || rpc.CodeOf(err) != rpc.CommunicationFailure {
 		t.Errorf("the answer is %v, %v", moved, err)
 	}

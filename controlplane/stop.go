@@ -247,14 +247,19 @@ func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) erro
 			old = append(old, sp.ledger.ReplacedBy(now, unseen, time.Now())...)
 		}
 	}
-	sp.plans.StopsBegan(old)
-	defer sp.plans.StopsEnded(old)
-	for _, i := range old {
+	return sp.stopStarted(ctx, old)
+}
+
+// stopStarted waits for the starts and moves of instances, and then stops them.
+func (sp *stopper) stopStarted(ctx context.Context, stops []*pb.Instance) error {
+	sp.plans.StopsBegan(stops)
+	defer sp.plans.StopsEnded(stops)
+	for _, i := range stops {
 		if err := sp.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return err
 		}
 	}
-	return sp.stopNow(ctx, old, 0)
+	return sp.stopNow(ctx, stops, 0)
 }
 
 // anyUnseen reports whether a node has not told this leader what it runs.

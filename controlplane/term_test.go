@@ -112,7 +112,7 @@ func TestLeaderOrdersNothingAfterItsTerm(t *testing.T) {
 	i := r.s.ledger.Get(r.runs(specOf("blog", restarted)))
 	r.plans.End()
 	r.refuses("is not the leader", startOf(specOf("wiki")))
-	if _, err := r.mover.move(t.Context(), i, "drain", onNode("n2")); rpc.CodeOf(err) != rpc.NoLeader {
+	if _, err := r.mover.move(t.Context(), i, "drain", onNode("n2"), nil); rpc.CodeOf(err) != rpc.NoLeader {
 		t.Errorf("a move returns %v", err)
 	}
 	r.shortTerm()()

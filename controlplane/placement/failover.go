@@ -21,8 +21,11 @@ const (
 // CheckFailover returns a warning if the loss of one node would leave a name without any instance,
 // because the other nodes are full. An instance that no other node could ever take causes no
 // warning: its user has chosen that. The warning has only the names that its reader may see.
+// Previews don't count, because they are evicted.
 func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visible func(name string) bool) string {
-	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Candidate) int {
+	nodes = slices.Clone(nodes)
+	records = VacatePreviews(nodes, records, g)
+	slices.SortFunc(nodes, func(a, b Candidate) int {
 		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.NodeID, b.NodeID))
 	})
 	nodes = slices.DeleteFunc(nodes, func(c Candidate) bool { return c.Refusal != "" })

@@ -35,7 +35,7 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 			step = rollout.Reach(g, named)
 		}
 		for _, i := range slices.Concat(first, step.Surplus) {
-			o.vacate(nodes, i, gauge)
+			o.stop(nodes, i, gauge)
 		}
 		for _, i := range named {
 			live[i.GetInstanceId()] = i
@@ -57,7 +57,7 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 		}
 		spread[place{name, nodeID}]++
 		for _, id := range start.Spec.GetReplaces() {
-			o.vacate(nodes, live[id], gauge)
+			o.stop(nodes, live[id], gauge)
 		}
 		i.NodeId, i.Usage = nodeID, &pb.Usage{MemoryPeakBytes: gauge.Peak(i)}
 		i.Spec.Replaces = nil // their memory is free, and can't be taken over again
@@ -79,9 +79,13 @@ func occupy(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) (nodeID string,
 	return chosen[0].ID, nil
 }
 
-// vacate frees what an instance takes on its node.
-func (o Outcome) vacate(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) {
+func (o Outcome) stop(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) {
 	o.stopped[i.GetInstanceId()] = true
+	vacate(nodes, i, gauge)
+}
+
+// vacate frees what an instance takes on its node.
+func vacate(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) {
 	if at := slices.IndexFunc(nodes, func(c Candidate) bool { return c.NodeID == i.GetNodeId() }); at >= 0 {
 		nodes[at].remove(i.GetSpec(), gauge.Peak(i))
 	}

@@ -124,6 +124,9 @@ type Unplaceable struct {
 	Reasons map[string]string // node name → reason
 	// At least one node is suitable, but full.
 	Full bool
+
+	spec  *pb.InstanceSpec
+	nodes []Candidate
 }
 
 func (e *Unplaceable) Error() string {
@@ -246,7 +249,7 @@ func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 }
 
 func unplaceable(nodes []Candidate, spec *pb.InstanceSpec) *Unplaceable {
-	e := &Unplaceable{Reasons: make(map[string]string, len(nodes))}
+	e := &Unplaceable{Reasons: make(map[string]string, len(nodes)), spec: spec, nodes: nodes}
 	for _, n := range nodes {
 		reason, full := Refuses(n, spec)
 		e.Reasons[n.Name] = reason

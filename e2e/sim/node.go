@@ -259,6 +259,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 		Limits: &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
 		Capabilities: []string{
 			feature.Schedules.Name, feature.Secrets.Name, feature.ReleaseSteps.Name, feature.Proofs.Name, feature.GrantProofs.Name,
+			feature.Previews.Name, feature.PrivateSubjects.Name,
 		},
 		Labels: map[string]string{"on": l.node.name},
 	}

@@ -1,0 +1,133 @@
+package controlplane
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// evictWithin limits the stop of the victims on one node.
+	evictWithin = 10 * time.Second
+	// evictAgain is how long a node is passed over after such a stop has failed.
+	evictAgain = 30 * time.Second
+)
+
+// evictor stops instances of previews when production has to leave a node, and lacks room. It makes
+// one eviction at a time, so that two instances don't count on the same room.
+type evictor struct {
+	stopper *stopper
+	local   LocalAgent
+	log     *slog.Logger
+	next    chan *eviction // with room for the current one
+
+	mu       sync.Mutex // guards the fields below
+	current  *eviction
+	failedAt map[string]time.Time // by node id
+}
+
+type eviction struct {
+	name    string // of the component or app that needs the room
+	victims []*pb.Instance
+	ended   chan struct{}
+}
+
+// try calls place, which places instances of the named component or app, and returns its error. If
+// previews are in the way, it also returns a channel that is closed when another try may succeed.
+func (e *evictor) try(name string, place func() error) (again <-chan struct{}, refusal error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	refusal = place()
+	none, ok := errors.AsType[*placement.Unplaceable](refusal)
+	if !ok || !none.Full || len(e.stopper.fsm.Previews()) == 0 {
+		return nil, refusal
+	}
+	if e.current == nil {
+		victims := e.victimsLocked(none)
+		if len(victims) == 0 {
+			return nil, refusal
+		}
+		e.current = &eviction{name, victims, make(chan struct{})}
+		e.next <- e.current
+	}
+	return e.current.ended, refusal
+}
+
+// insist repeats try while that may help. A nil evictor only calls place.
+func (e *evictor) insist(ctx context.Context, name string, place func() error) error {
+	if e == nil {
+		return place()
+	}
+	for {
+		again, refusal := e.try(name, place)
+		if again == nil {
+			return refusal
+		}
+		select {
+		case <-again:
+		case <-ctx.Done():
+			return refusal
+		}
+	}
+}
+
+// victimsLocked avoids instances that are starting, because their stop waits for the compiler.
+func (e *evictor) victimsLocked(refusal *placement.Unplaceable) (victims []*pb.Instance) {
+	sp := e.stopper
+	for _, evenStarting := range []bool{false, true} {
+		victims = refusal.Victims(func(nodeID string) []*pb.Instance {
+			return slices.DeleteFunc(sp.ledger.OnNode(nodeID), func(i *pb.Instance) bool {
+				return time.Since(e.failedAt[nodeID]) < evictAgain || !evenStarting && sp.plans.Starting(i.GetInstanceId()) != nil
+			})
+		}, sp.usages.gauge(sp.ledger.Get))
+		if len(victims) > 0 {
+			break
+		}
+	}
+	return victims
+}
+
+// run carries out the evictions, while this node leads.
+func (e *evictor) run(ro *rollouts) {
+	for ctx := ro.term.ctx; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case current := <-e.next:
+			err := e.evict(ctx, ro, current)
+			e.mu.Lock()
+			if err != nil && ctx.Err() == nil {
+				e.log.WarnContext(ctx, "could not stop a preview to make room", "name", current.name, "err", err)
+				e.failedAt[current.victims[0].GetNodeId()] = time.Now()
+			}
+			e.current = nil
+			e.mu.Unlock()
+			close(current.ended)
+		}
+	}
+}
+
+func (e *evictor) evict(ctx context.Context, ro *rollouts, current *eviction) error {
+	ctx, cancel := context.WithTimeout(ctx, evictWithin)
+	defer cancel()
+	if err := ro.note(ctx, current.victims, release.NoteStop); err != nil { // so that no repair starts them again
+		return err
+	}
+	if err := e.stopper.stopStarted(ctx, current.victims); err != nil {
+		return err
+	}
+	for _, i := range current.victims {
+		e.local.RecordEvent(&pb.Event{
+			Type: "instance.evicted", NodeId: i.GetNodeId(), InstanceId: i.GetInstanceId(), Name: i.GetSpec().GetName(),
+			Details: map[string]string{"reason": current.name + " needs its room"},
+		})
+	}
+	return nil
+}

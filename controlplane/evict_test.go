@@ -1,0 +1,62 @@
+package controlplane
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func TestEvictionPassesOverANodeThatStopsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		defer r.shortTerm()()
+		var full []placement.Candidate
+		for _, nodeID := range []string{"n1", "n2"} {
+			i := instance(uuid.NewString(), nodeID, 1, 1, running)
+			i.Spec = specOf("shop-1", previewOfShop)
+			r.s.ledger.Heard(i)
+			full = append(full, placement.Candidate{NodeID: nodeID, Instances: 1, MaxInstances: 1})
+		}
+		r.others.down.Store(true)
+		go r.evictor.run(r.rollouts)
+		var failed []int
+		err := r.evictor.insist(t.Context(), "shop.web", func() error {
+			if failed = append(failed, len(r.evictor.failedAt)); len(failed) > 3 {
+				return nil
+			}
+			_, err := placement.Place(full, specOf("shop"), 1)
+			return err
+		})
+		if err == nil || !slices.Equal(failed, []int{0, 1, 2}) {
+			t.Errorf("got %v after tries with %v failed nodes, want a refusal after each node has failed once", err, failed)
+		}
+	})
+}
+
+func TestPreviewTakesNoPlaceWhileProductionWaitsForALease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		defer r.shortTerm()()
+		time.Sleep(time.Minute)
+		r.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
+		r.runs(specOf("shop", &pb.InstanceSpec{OnPartition: pb.OnPartition_ON_PARTITION_STOP}))
+		id := r.runs(specOf("shop-1", previewOfShop))
+		lose(t, r.s, "n1")
+		orphan := r.s.ledger.Get(id)
+		go r.mover.relocate()
+		time.Sleep(contactFor)
+		if now := r.s.ledger.Get(id); now != orphan {
+			t.Errorf("the preview has not waited: %v", now)
+		}
+		time.Sleep(contactMargin + relocateAgain)
+		if r.s.ledger.Get(id) == orphan {
+			t.Error("the preview still waits after the lease")
+		}
+	})
+}
