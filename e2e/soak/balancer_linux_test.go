@@ -78,11 +78,15 @@ func (b *balancer) call(via int, method, url string, body io.Reader, read func(i
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode != http.StatusOK {
-			said, _ := io.ReadAll(resp.Body) // the status is error enough
-			return fmt.Errorf("status %d: %.400s", resp.StatusCode, said)
+			return refusal(resp)
 		}
 		return read(resp.Body)
 	})
+}
+
+func refusal(resp *http.Response) error {
+	said, _ := io.ReadAll(resp.Body) // the status is error enough
+	return fmt.Errorf("status %d: %.400s", resp.StatusCode, said)
 }
 
 // without waits for the requests through a node, and sends it no others while do runs.

@@ -57,12 +57,19 @@ func every(pause time.Duration, do func()) func(context.Context) {
 }
 
 func (a *app) call(via int, method, path string, body io.Reader, read func(io.Reader) error) error {
+	began := time.Now()
 	err := a.web.call(via, method, "http://"+a.name+".test"+path, body, read)
-	// docs/objects.md says that a drain interrupts the running calls of objects.
-	if err != nil && (!a.web.restarting.Load() || !strings.Contains(err.Error(), "status 503: retryable")) {
+	if !a.interrupted(err, began) {
 		a.web.check(a.name+" "+method+" "+path, err)
 	}
 	return err
+}
+
+// interrupted reports whether a drain has ended a running call of an object, as docs/objects.md
+// allows. A call that has waited in vain for its object has the same error, but takes 20 seconds.
+func (a *app) interrupted(err error, began time.Time) bool {
+	return err != nil && a.web.restarting.Load() && strings.Contains(err.Error(), "status 503: retryable") &&
+		time.Since(began) < 15*time.Second
 }
 
 // ask returns an answer, and reports whether there is one.
@@ -157,8 +164,12 @@ func (a *app) count(ctx context.Context) {
 func (a *app) chat() {
 	ctx, cancel := context.WithTimeout(a.web.t.Context(), time.Minute)
 	defer cancel()
+	began := time.Now()
 	err := a.web.through(anyNode(), func(client *http.Client) error {
-		socket, _, err := websocket.Dial(ctx, "ws://"+a.name+".test/socket", &websocket.DialOptions{HTTPClient: client})
+		socket, resp, err := websocket.Dial(ctx, "ws://"+a.name+".test/socket", &websocket.DialOptions{HTTPClient: client})
+		if err != nil && resp != nil {
+			return refusal(resp)
+		}
 		if err != nil {
 			return err
 		}
@@ -176,7 +187,7 @@ func (a *app) chat() {
 		}
 		return socket.Close(websocket.StatusNormalClosure, "")
 	})
-	if websocket.CloseStatus(err) != websocket.StatusServiceRestart {
+	if websocket.CloseStatus(err) != websocket.StatusServiceRestart && !a.interrupted(err, began) {
 		a.web.check(a.name+" /socket", err)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"context"
 	"flag"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -52,6 +54,7 @@ func TestMonthOnRentedHosts(t *testing.T) {
 		m.install(name, name)
 	}
 	m.waitReady()
+	m.fillCallTables(m.apps[2])
 	m.do(&m.backup, "backup", "start", m.backup.URL)
 	m.leaveOrphan()
 	m.forbidAlerts()
@@ -100,6 +103,23 @@ func start(t *testing.T, results string, build func(dir string) (rig.Product, er
 	})
 	m.web = newBalancer(t, m.cluster.Nodes())
 	return m
+}
+
+// fillCallTables makes as many writes of keys and of rows as voters remember for retries. The
+// clients would take the whole month to fill those tables, which would look like a leak.
+func (m *month) fillCallTables(worker *app) {
+	const remembered, writers, perRequest = 1 << 16, 64, 16
+	began := time.Now()
+	var writing sync.WaitGroup
+	for range writers {
+		writing.Go(func() {
+			for range remembered / writers / perRequest {
+				worker.want(anyNode(), http.MethodPost, "/writes", strconv.Itoa(perRequest), "")
+			}
+		})
+	}
+	writing.Wait()
+	m.t.Logf("the tables of calls are full after %s", time.Since(began).Round(time.Second))
 }
 
 // day does the operator's work beside the clients. A day that has taken too long shortens the next.

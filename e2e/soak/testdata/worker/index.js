@@ -19,6 +19,13 @@ const routes = {
   },
   'PUT file': async ({ body }, { BUCKET }) => (await BUCKET.put('upload', body)).size,
   'GET file': async (_, { BUCKET }) => (await BUCKET.get('upload')).body,
+  async 'POST writes'(request, { DB, KV }) {
+    const write = async () => {
+      await DB.prepare('REPLACE INTO scratch VALUES (1, random())').run();
+      await KV.put('scratch', crypto.randomUUID());
+    };
+    await Promise.all(Array.from({ length: await request.json() }, write));
+  },
   'POST jobs': async (request, { QUEUE }) => void (await QUEUE.send(await request.text())),
   'DELETE jobs': async (_, { DB }) => (await DB.prepare('DELETE FROM delivered RETURNING id').raw()).join(' '),
 };
