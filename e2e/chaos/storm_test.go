@@ -158,7 +158,8 @@ func TestStormOfOverlappingFaults(t *testing.T) {
 	storm(t, Storm{
 		Process: process, Branch: branch(t),
 		Shape: shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
-		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
+		FormsWithin: time.Minute, Watch: 2 * pulseEvery,
+		SettlesWithin: 5 * time.Minute, // a wiped node compiles both programs again
 	})
 }
 
