@@ -57,6 +57,8 @@ type Server struct {
 	certificates map[string]certificate // by what they are for; see ForClients
 
 	applied atomic.Uint64 // the last term in which this node has led and applied the whole log
+
+	doubted sync.Map // the ids of the voters whose last answer to askTrust was an error
 }
 
 // New returns a server for a node with an identity. It announces events with the given function.

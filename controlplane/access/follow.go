@@ -117,8 +117,10 @@ func (s *Server) askTrust(ctx context.Context) error {
 	}
 	resp, err := s.trustOf(ctx, voter)
 	if err != nil {
+		s.doubted.Store(voter.NodeID, true)
 		return err
 	}
+	s.doubted.Delete(voter.NodeID)
 	return s.trust(resp.GetGossipKeys(), resp.GetRevokedNodeIds())
 }
 
@@ -177,21 +179,25 @@ func pick[T any](some []T) (one T, ok bool) {
 }
 
 // VoterAddr returns where to pass on the connections of users: "" if this node serves them itself.
-func (s *Server) VoterAddr() string {
-	if s.cluster.Votes() {
-		return ""
-	}
-	voter, _ := s.anyVoter()
-	return voter.RPCAddr
-}
+func (s *Server) VoterAddr() string { return s.voterForUsers().RPCAddr }
 
 // VoterHTTPAddr is like VoterAddr, but for the http port.
-func (s *Server) VoterHTTPAddr() string {
+func (s *Server) VoterHTTPAddr() string { return s.voterForUsers().HTTPAddr }
+
+// voterForUsers avoids doubted voters if it can. A node that was replaced while it was down
+// still claims its vote, but closes the connections of users.
+func (s *Server) voterForUsers() cluster.Member {
 	if s.cluster.Votes() {
-		return ""
+		return cluster.Member{}
 	}
-	voter, _ := s.anyVoter()
-	return voter.HTTPAddr
+	voter, ok := pick(slices.DeleteFunc(s.voters(), func(m cluster.Member) bool {
+		_, doubted := s.doubted.Load(m.NodeID)
+		return doubted || m.State != "alive"
+	}))
+	if !ok {
+		voter, _ = s.anyVoter()
+	}
+	return voter
 }
 
 // trust updates what this node recognizes others by.

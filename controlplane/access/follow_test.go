@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -93,5 +94,38 @@ func TestAgentLearnsOfARevocationInItsNextRegularRound(t *testing.T) {
 			t.Error("the agent has asked between its rounds, beyond its limit")
 		}
 		err = agent.follow(ctx, &rounds{due: true})
+	}
+}
+
+// In the storm 1366545626, a node passed every fourth user on to a former voter.
+func TestUsersAreNotPassedOnToANodeThatOnlyClaimsAVote(t *testing.T) {
+	t.Parallel()
+	leader, _ := leadAlone(t)
+	seed := leader.cluster.Members()[0].GossipAddr
+	join := func(role string) (*Server, string) {
+		token, err := identity.ParseJoinToken(leader.fsm.Security().GetJoinTokens()[role])
+		must(t, err)
+		a := newApplicant(t)
+		a.Token, a.Join = &token, []string{seed}
+		s, addr, _ := runNode(t, a)
+		return s, addr
+	}
+	agent, _ := join("agent")
+	join("voter")
+	former, formerAddr := join("voter")
+	former.fsm = raftfsm.New() // so it knows no users, like a former voter
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for chosen := map[string]bool{}; len(chosen) != 2 || chosen[formerAddr]; {
+		if !retry.Pause(ctx, 10*time.Millisecond) {
+			t.Fatalf("users are passed on to %v, want both voters except %s", chosen, formerAddr)
+		}
+		if len(agent.voters()) < 3 || agent.askTrust(ctx) != nil {
+			continue
+		}
+		clear(chosen)
+		for range 100 {
+			chosen[agent.VoterAddr()] = true
+		}
 	}
 }
