@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,6 +21,10 @@ import (
 // moveAtOnce limits how many instances a drain moves in parallel, so that it doesn't delay new
 // starts.
 const moveAtOnce = 16
+
+// previewsWait limits how long previews wait for an instance of production to get its place. That
+// one may still be compiling, and a node that shuts down has little time.
+const previewsWait = 5 * time.Second
 
 // DrainNode stops placing instances on a node, then moves each of its instances: it starts the
 // instance on another node and then stops it here. Instances with restart policy never are not
@@ -87,6 +92,7 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 		}
 		placing.Add(1)
 		placed := sync.OnceFunc(placing.Done)
+		time.AfterFunc(previewsWait, placed)
 		choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
 			nodes, err := mv.placer.choose(i, except...)(now, count)
 			if err == nil {
