@@ -69,7 +69,11 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 		return nil, err
 	}
 	defer l.balancer.endDrain()
-	return l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID), "drain"), nil
+	resp := l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID), "drain")
+	if len(resp.GetUnmoved()) > 0 && (l.ctx.Err() != nil || ctx.Err() == nil && !l.inItsTerm(ctx)) {
+		return nil, s.notLeading() // the caller asks the next leader to move the rest
+	}
+	return resp, nil
 }
 
 // moveAll moves instances to any nodes except the given ones. Production moves first, and evicts

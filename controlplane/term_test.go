@@ -107,6 +107,19 @@ func TestCallerIsSentToTheNextLeaderIfTheTermEndsDuringAnOrder(t *testing.T) {
 	}
 }
 
+// A list of unmoved instances is final, so a node that shut down during an election stopped them.
+func TestDrainThatOutlastsTheTermIsLeftToTheNextLeader(t *testing.T) {
+	r := servesShop(t)
+	r.runs(specOf("blog", restarted))
+	r.others.down.Store(true)
+	r.accepts(&pb.DrainNodeRequest{Node: "n1"})
+	r.runs(specOf("wiki", restarted))
+	r.others.onCall = r.shortTerm()
+	if err := r.call(&pb.DrainNodeRequest{Node: "n1"}); rpc.CodeOf(err) != rpc.NoLeader {
+		t.Errorf("got %v, want an error that callers retry", err)
+	}
+}
+
 func TestLeaderOrdersNothingAfterItsTerm(t *testing.T) {
 	r := servesShop(t)
 	i := r.s.ledger.Get(r.runs(specOf("blog", restarted)))
