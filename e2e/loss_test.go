@@ -76,7 +76,14 @@ func loseAndReturn(t *testing.T, c *rig.Cluster, lost *rig.Node) {
 			if err != nil {
 				return fmt.Errorf("%s: %w", n.Name, err)
 			}
-			if err := sameFacts(byID(listed), before); err != nil {
+			now := byID(listed)
+			for id, i := range before {
+				// After an election, a list may lack lost instances until the leader has recovered.
+				if _, ok := now[id]; !ok && i.Status == "lost" {
+					now[id] = n.Inspect(id) // which waits for that
+				}
+			}
+			if err := sameFacts(now, before); err != nil {
 				return fmt.Errorf("%s: %w", n.Name, err)
 			}
 		}
