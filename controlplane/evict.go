@@ -126,7 +126,7 @@ func (e *evictor) evict(ctx context.Context, ro *rollouts, current *eviction) er
 	for _, i := range current.victims {
 		e.local.RecordEvent(&pb.Event{
 			Type: "instance.evicted", NodeId: i.GetNodeId(), InstanceId: i.GetInstanceId(), Name: i.GetSpec().GetName(),
-			Details: map[string]string{"reason": current.name + " needs its room"},
+			Details: map[string]string{"reason": "production needs its room"}, // its readers may not see other apps
 		})
 	}
 	return nil
