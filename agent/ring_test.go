@@ -20,8 +20,9 @@ func TestEmptyRingTakesNoMemory(t *testing.T) {
 	}
 }
 
-// A ring has the newest entries, unchanged and without a gap. It stays within its limit and uses at
-// least half of it.
+// A ring has the newest entries, unchanged and without a gap. It stays within its limit, and uses
+// at least a quarter of it: a small ring drops a quarter at once, needs another one for the new
+// block, and long lines can leave the other blocks half empty.
 func TestRingKeepsTheNewestLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.IntRange(4<<10, 64<<10).Draw(t, "limit")
@@ -62,7 +63,7 @@ func TestRingKeepsTheNewestLines(t *testing.T) {
 			}
 			size += entryOverhead + len(kept[n].line)
 		}
-		if len(kept) < len(all) && size < limit/2 {
+		if len(kept) < len(all) && size < limit/4 {
 			t.Fatalf("only %d bytes were kept of a limit of %d", size, limit)
 		}
 		if len(kept) > 0 && r.first() != kept[0].seq {
@@ -92,6 +93,17 @@ func TestRingKeepsTheNewestLines(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRingOfTheDefaultSizeIsHalfFullWithTheLongestLines(t *testing.T) {
+	r := ring{limit: 1 << 20}
+	line := make([]byte, maxLine(r.limit))
+	for range 200 {
+		r.append(time.Now(), streamStdout, line)
+		if kept := int(r.last()-r.first()+1) * len(line); r.first() > 1 && kept < r.limit/2 {
+			t.Fatalf("only %d bytes were kept after %d lines", kept, r.last())
+		}
+	}
 }
 
 func equalLines(a, b logLine) bool {
