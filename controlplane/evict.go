@@ -117,7 +117,8 @@ func (e *evictor) run(ro *rollouts) {
 func (e *evictor) evict(ctx context.Context, ro *rollouts, current *eviction) error {
 	ctx, cancel := context.WithTimeout(ctx, evictWithin)
 	defer cancel()
-	if err := ro.note(ctx, current.victims, release.NoteStop); err != nil { // so that no repair starts them again
+	// No repair may start the victims again. A record without a proof can name any app, though.
+	if err := ro.note(ctx, ro.notary.onlyProven(slices.Clone(current.victims)), release.NoteStop); err != nil {
 		return err
 	}
 	if err := e.stopper.stopStarted(ctx, current.victims); err != nil {

@@ -60,3 +60,15 @@ func TestPreviewTakesNoPlaceWhileProductionWaitsForALease(t *testing.T) {
 		}
 	})
 }
+
+// With a stolen certificate, a node can report a preview under the name of a real app.
+func TestEvictionOfAMadeUpPreviewIsNoStopInProduction(t *testing.T) {
+	r := servesShop(t)
+	i := instance(uuid.NewString(), "n1", 1, 1, running)
+	i.Spec = specOf("shop", previewOfShop, &pb.InstanceSpec{App: "shop"})
+	r.s.ledger.Heard(i)
+	err := r.evictor.evict(t.Context(), r.rollouts, &eviction{victims: []*pb.Instance{i}})
+	if stopped := r.s.apps.history("shop").Current().GetStopped(); len(stopped) > 0 || !hasKey(&r.others.called, "StopInstance") {
+		t.Errorf("the release of shop has the stops %v, or the node got no order: %v", stopped, err)
+	}
+}
