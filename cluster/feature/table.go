@@ -32,6 +32,9 @@ var (
 	ContentsInS3    = declare("blob-contents-in-s3", "contents in S3")
 	BackupRollups   = declare("blob-contents-in-s3", "rollups of backups")
 	VolumeFolders   = guardingData(declare("blob-contents-in-s3", "volumes that share their bucket in S3 with another cluster"))
+	ThinHistory     = declare("thin-history", "a history that is shortened app by app")
+	BackupReach     = declare("thin-history", "the record of a backup's reach")
+	PreviewErasure  = declare("thin-history", "erasing the history of previews")
 )
 
 var declared []string

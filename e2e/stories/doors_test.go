@@ -159,6 +159,8 @@ var doors = []door{
 	{name: "AppService/EraseHistory", who: "admin voter"},
 	{name: "BlobReplicaService/KeepBlobContents", who: "voter"},
 	{name: "DataService/DumpBlob", who: "admin voter"},
+	{name: "DataService/ListLostContents", who: "admin voter"},
+	{name: "DataService/RepairContent", who: "admin voter"},
 	{name: "DataService/RestoreDatabase", who: "operator admin voter token:own"},
 	{name: "DataService/DeleteDatabase", who: "operator admin voter token:own"},
 	{name: "DataService/ListQueues", who: "viewer operator admin agent voter token"},

@@ -1923,7 +1923,9 @@ func (x *EraseHistoryRequest) GetDatabases() []string {
 }
 
 type EraseHistoryResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The app's previews, also removed ones. Their history is erased, too.
+	Previews      []string `protobuf:"bytes,1,rep,name=previews,proto3" json:"previews,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1956,6 +1958,13 @@ func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
 func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *EraseHistoryResponse) GetPreviews() []string {
+	if x != nil {
+		return x.Previews
+	}
+	return nil
 }
 
 // Erasures is the erasures of the last days in the cluster's metadata.
@@ -2005,9 +2014,11 @@ func (x *Erasures) GetAll() []*Erasures_Erasure {
 
 // One erasure.
 type Erasures_Erasure struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Of            *EraseHistoryRequest   `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
-	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Of    *EraseHistoryRequest   `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	// The names of the app's previews, and until when each was one.
+	Previews      map[string]*timestamppb.Timestamp `protobuf:"bytes,3,rep,name=previews,proto3" json:"previews,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2052,6 +2063,13 @@ func (x *Erasures_Erasure) GetOf() *EraseHistoryRequest {
 func (x *Erasures_Erasure) GetUntil() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Until
+	}
+	return nil
+}
+
+func (x *Erasures_Erasure) GetPreviews() map[string]*timestamppb.Timestamp {
+	if x != nil {
+		return x.Previews
 	}
 	return nil
 }
@@ -2243,13 +2261,18 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"E\n" +
 	"\x13EraseHistoryRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1c\n" +
-	"\tdatabases\x18\x02 \x03(\tR\tdatabases\"\x16\n" +
-	"\x14EraseHistoryResponse\"\xac\x01\n" +
+	"\tdatabases\x18\x02 \x03(\tR\tdatabases\"2\n" +
+	"\x14EraseHistoryResponse\x12\x1a\n" +
+	"\bpreviews\x18\x01 \x03(\tR\bpreviews\"\xd0\x02\n" +
 	"\bErasures\x120\n" +
-	"\x03all\x18\x01 \x03(\v2\x1e.wasmatrix.v1.Erasures.ErasureR\x03all\x1an\n" +
+	"\x03all\x18\x01 \x03(\v2\x1e.wasmatrix.v1.Erasures.ErasureR\x03all\x1a\x91\x02\n" +
 	"\aErasure\x121\n" +
 	"\x02of\x18\x01 \x01(\v2!.wasmatrix.v1.EraseHistoryRequestR\x02of\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until*\x95\x01\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12H\n" +
+	"\bpreviews\x18\x03 \x03(\v2,.wasmatrix.v1.Erasures.Erasure.PreviewsEntryR\bpreviews\x1aW\n" +
+	"\rPreviewsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01*\x95\x01\n" +
 	"\fReleaseCause\x12\x1d\n" +
 	"\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13RELEASE_CAUSE_PAUSE\x10\x01\x12\x18\n" +
@@ -2284,7 +2307,7 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(ReleaseCause)(0),              // 0: wasmatrix.v1.ReleaseCause
 	(Change_Kind)(0),               // 1: wasmatrix.v1.Change.Kind
@@ -2316,87 +2339,90 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	nil,                            // 27: wasmatrix.v1.Release.StoppedEntry
 	nil,                            // 28: wasmatrix.v1.Provenance.StoresEntry
 	(*Erasures_Erasure)(nil),       // 29: wasmatrix.v1.Erasures.Erasure
-	(*InstanceSpec)(nil),           // 30: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 31: google.protobuf.Timestamp
-	(UpdateState)(0),               // 32: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 33: wasmatrix.v1.StartFailure
-	(*Secret)(nil),                 // 34: wasmatrix.v1.Secret
-	(*Preview)(nil),                // 35: wasmatrix.v1.Preview
-	(*SetSecretRequest)(nil),       // 36: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 37: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 38: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 39: wasmatrix.v1.Copy
-	(*StartExecRequest)(nil),       // 40: wasmatrix.v1.StartExecRequest
-	(*ContinueExecRequest)(nil),    // 41: wasmatrix.v1.ContinueExecRequest
-	(*StartExecResponse)(nil),      // 42: wasmatrix.v1.StartExecResponse
-	(*ContinueExecResponse)(nil),   // 43: wasmatrix.v1.ContinueExecResponse
+	nil,                            // 30: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	(*InstanceSpec)(nil),           // 31: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 32: google.protobuf.Timestamp
+	(UpdateState)(0),               // 33: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 34: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 35: wasmatrix.v1.Secret
+	(*Preview)(nil),                // 36: wasmatrix.v1.Preview
+	(*SetSecretRequest)(nil),       // 37: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 38: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 39: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 40: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 41: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 42: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 43: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 44: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	30, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	31, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
 	8,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	31, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	31, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	32, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	33, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	32, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	32, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	33, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	34, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
 	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
 	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	31, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	32, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
 	4,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
 	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
-	31, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	32, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
 	27, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	31, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	32, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
 	28, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	34, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	31, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	35, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	32, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
 	1,  // 18: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	30, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	31, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 20: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
 	3,  // 21: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	35, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	36, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
 	2,  // 23: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
 	3,  // 24: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
 	2,  // 25: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	31, // 26: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	32, // 26: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
 	4,  // 27: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	36, // 28: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	37, // 28: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
 	3,  // 29: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
 	3,  // 30: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
 	3,  // 31: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	37, // 32: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	38, // 33: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	38, // 32: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	39, // 33: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
 	3,  // 34: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
 	9,  // 35: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	39, // 36: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	40, // 36: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
 	29, // 37: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
 	24, // 38: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	31, // 39: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	10, // 40: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	12, // 41: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	14, // 42: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	16, // 43: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	18, // 44: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	20, // 45: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	40, // 46: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	41, // 47: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	22, // 48: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	24, // 49: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	11, // 50: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	13, // 51: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	15, // 52: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	17, // 53: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	19, // 54: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	21, // 55: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	42, // 56: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	43, // 57: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	23, // 58: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	25, // 59: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	50, // [50:60] is the sub-list for method output_type
-	40, // [40:50] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	32, // 39: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	30, // 40: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	32, // 41: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
+	10, // 42: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	12, // 43: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	14, // 44: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	16, // 45: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	18, // 46: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	20, // 47: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	41, // 48: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	42, // 49: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	22, // 50: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	24, // 51: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	11, // 52: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	13, // 53: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	15, // 54: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	17, // 55: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	19, // 56: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	21, // 57: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	43, // 58: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	44, // 59: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	23, // 60: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	25, // 61: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	52, // [52:62] is the sub-list for method output_type
+	42, // [42:52] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -2419,7 +2445,7 @@ func file_wasmatrix_v1_app_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -123,6 +123,7 @@ type BackupSettings struct {
 	// A recent time at which the backup was complete. A new leader learns that from here.
 	GoodAt        *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=good_at,json=goodAt,proto3" json:"good_at,omitempty"`
 	Claims        *BackupClaims          `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
+	Reach         *BackupReach           `protobuf:"bytes,8,opt,name=reach,proto3" json:"reach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +207,129 @@ func (x *BackupSettings) GetClaims() *BackupClaims {
 	return nil
 }
 
+func (x *BackupSettings) GetReach() *BackupReach {
+	if x != nil {
+		return x.Reach
+	}
+	return nil
+}
+
+// BackupReach is the result of the last check of a backup.
+type BackupReach struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest time that the storage should have.
+	PromisedSince *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=promised_since,json=promisedSince,proto3" json:"promised_since,omitempty"`
+	// The oldest first.
+	Losses        []*BackupLoss `protobuf:"bytes,2,rep,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupReach) Reset() {
+	*x = BackupReach{}
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupReach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupReach) ProtoMessage() {}
+
+func (x *BackupReach) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupReach.ProtoReflect.Descriptor instead.
+func (*BackupReach) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupReach) GetPromisedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PromisedSince
+	}
+	return nil
+}
+
+func (x *BackupReach) GetLosses() []*BackupLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+// BackupLoss is a period that can't be restored, because objects are missing or damaged.
+type BackupLoss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	FoundAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupLoss) Reset() {
+	*x = BackupLoss{}
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupLoss) ProtoMessage() {}
+
+func (x *BackupLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupLoss.ProtoReflect.Descriptor instead.
+func (*BackupLoss) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BackupLoss) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *BackupLoss) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *BackupLoss) GetFoundAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FoundAt
+	}
+	return nil
+}
+
 // BackupClaims names the newest entries that a cluster has written, or tried to. A copy of the
 // cluster's disks lacks the later ones, and so recognizes them as another cluster's.
 type BackupClaims struct {
@@ -220,7 +344,7 @@ type BackupClaims struct {
 
 func (x *BackupClaims) Reset() {
 	*x = BackupClaims{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +356,7 @@ func (x *BackupClaims) String() string {
 func (*BackupClaims) ProtoMessage() {}
 
 func (x *BackupClaims) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +369,7 @@ func (x *BackupClaims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupClaims.ProtoReflect.Descriptor instead.
 func (*BackupClaims) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupClaims) GetNumber() uint64 {
@@ -285,13 +409,14 @@ type BackupStatus struct {
 	// The oldest time that can be restored, and the size of all objects at the last count.
 	OldestAt      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=oldest_at,json=oldestAt,proto3" json:"oldest_at,omitempty"`
 	SizeBytes     uint64                 `protobuf:"varint,13,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Losses        []*BackupLoss          `protobuf:"bytes,14,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +428,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +441,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupStatus) GetUrl() string {
@@ -410,6 +535,13 @@ func (x *BackupStatus) GetSizeBytes() uint64 {
 	return 0
 }
 
+func (x *BackupStatus) GetLosses() []*BackupLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 type StartBackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A UUID for the new backup, so that the call can be repeated.
@@ -423,7 +555,7 @@ type StartBackupRequest struct {
 
 func (x *StartBackupRequest) Reset() {
 	*x = StartBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +567,7 @@ func (x *StartBackupRequest) String() string {
 func (*StartBackupRequest) ProtoMessage() {}
 
 func (x *StartBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +580,7 @@ func (x *StartBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBackupRequest.ProtoReflect.Descriptor instead.
 func (*StartBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StartBackupRequest) GetId() string {
@@ -483,7 +615,7 @@ type StartBackupResponse struct {
 
 func (x *StartBackupResponse) Reset() {
 	*x = StartBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +627,7 @@ func (x *StartBackupResponse) String() string {
 func (*StartBackupResponse) ProtoMessage() {}
 
 func (x *StartBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +640,7 @@ func (x *StartBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBackupResponse.ProtoReflect.Descriptor instead.
 func (*StartBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartBackupResponse) GetStatus() *BackupStatus {
@@ -533,7 +665,7 @@ type GetBackupStatusRequest struct {
 
 func (x *GetBackupStatusRequest) Reset() {
 	*x = GetBackupStatusRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +677,7 @@ func (x *GetBackupStatusRequest) String() string {
 func (*GetBackupStatusRequest) ProtoMessage() {}
 
 func (x *GetBackupStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +690,7 @@ func (x *GetBackupStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 type GetBackupStatusResponse struct {
@@ -570,7 +702,7 @@ type GetBackupStatusResponse struct {
 
 func (x *GetBackupStatusResponse) Reset() {
 	*x = GetBackupStatusResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +714,7 @@ func (x *GetBackupStatusResponse) String() string {
 func (*GetBackupStatusResponse) ProtoMessage() {}
 
 func (x *GetBackupStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +727,7 @@ func (x *GetBackupStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupStatusResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetBackupStatusResponse) GetStatus() *BackupStatus {
@@ -613,7 +745,7 @@ type FlushBackupRequest struct {
 
 func (x *FlushBackupRequest) Reset() {
 	*x = FlushBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +757,7 @@ func (x *FlushBackupRequest) String() string {
 func (*FlushBackupRequest) ProtoMessage() {}
 
 func (x *FlushBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +770,7 @@ func (x *FlushBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushBackupRequest.ProtoReflect.Descriptor instead.
 func (*FlushBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{10}
 }
 
 type FlushBackupResponse struct {
@@ -650,7 +782,7 @@ type FlushBackupResponse struct {
 
 func (x *FlushBackupResponse) Reset() {
 	*x = FlushBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +794,7 @@ func (x *FlushBackupResponse) String() string {
 func (*FlushBackupResponse) ProtoMessage() {}
 
 func (x *FlushBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +807,7 @@ func (x *FlushBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushBackupResponse.ProtoReflect.Descriptor instead.
 func (*FlushBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FlushBackupResponse) GetStatus() *BackupStatus {
@@ -693,7 +825,7 @@ type StopBackupRequest struct {
 
 func (x *StopBackupRequest) Reset() {
 	*x = StopBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +837,7 @@ func (x *StopBackupRequest) String() string {
 func (*StopBackupRequest) ProtoMessage() {}
 
 func (x *StopBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +850,7 @@ func (x *StopBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBackupRequest.ProtoReflect.Descriptor instead.
 func (*StopBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 type StopBackupResponse struct {
@@ -731,7 +863,7 @@ type StopBackupResponse struct {
 
 func (x *StopBackupResponse) Reset() {
 	*x = StopBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +875,7 @@ func (x *StopBackupResponse) String() string {
 func (*StopBackupResponse) ProtoMessage() {}
 
 func (x *StopBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +888,7 @@ func (x *StopBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBackupResponse.ProtoReflect.Descriptor instead.
 func (*StopBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StopBackupResponse) GetStatus() *BackupStatus {
@@ -777,7 +909,7 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12'\n" +
 	"\raccess_key_id\x18\x04 \x01(\tB\x03\x80\x01\x01R\vaccessKeyId\x12/\n" +
 	"\x11secret_access_key\x18\x05 \x01(\tB\x03\x80\x01\x01R\x0fsecretAccessKey\x12(\n" +
-	"\rsession_token\x18\x06 \x01(\tB\x03\x80\x01\x01R\fsessionToken\"\xb8\x02\n" +
+	"\rsession_token\x18\x06 \x01(\tB\x03\x80\x01\x01R\fsessionToken\"\xe9\x02\n" +
 	"\x0eBackupSettings\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x0e\n" +
@@ -787,10 +919,19 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x123\n" +
 	"\agood_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06goodAt\x122\n" +
-	"\x06claims\x18\a \x01(\v2\x1a.wasmatrix.v1.BackupClaimsR\x06claims\"<\n" +
+	"\x06claims\x18\a \x01(\v2\x1a.wasmatrix.v1.BackupClaimsR\x06claims\x12/\n" +
+	"\x05reach\x18\b \x01(\v2\x19.wasmatrix.v1.BackupReachR\x05reach\"\x82\x01\n" +
+	"\vBackupReach\x12A\n" +
+	"\x0epromised_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\rpromisedSince\x120\n" +
+	"\x06losses\x18\x02 \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"\x9f\x01\n" +
+	"\n" +
+	"BackupLoss\x12.\n" +
+	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
+	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x125\n" +
+	"\bfound_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\afoundAt\"<\n" +
 	"\fBackupClaims\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05began\x18\x02 \x03(\x03R\x05began\"\xe0\x03\n" +
+	"\x05began\x18\x02 \x03(\x03R\x05began\"\x92\x04\n" +
 	"\fBackupStatus\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x17\n" +
 	"\aown_url\x18\x02 \x01(\tR\x06ownUrl\x12\x1a\n" +
@@ -809,7 +950,8 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"written_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\twrittenAt\x127\n" +
 	"\toldest_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\boldestAt\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\r \x01(\x04R\tsizeBytes\"y\n" +
+	"size_bytes\x18\r \x01(\x04R\tsizeBytes\x120\n" +
+	"\x06losses\x18\x0e \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"y\n" +
 	"\x12StartBackupRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\astorage\x18\x02 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\astorage\x12\x1c\n" +
@@ -846,49 +988,58 @@ func file_wasmatrix_v1_backup_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_backup_proto_rawDescData
 }
 
-var file_wasmatrix_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_wasmatrix_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_wasmatrix_v1_backup_proto_goTypes = []any{
 	(*BackupStorage)(nil),           // 0: wasmatrix.v1.BackupStorage
 	(*BackupSettings)(nil),          // 1: wasmatrix.v1.BackupSettings
-	(*BackupClaims)(nil),            // 2: wasmatrix.v1.BackupClaims
-	(*BackupStatus)(nil),            // 3: wasmatrix.v1.BackupStatus
-	(*StartBackupRequest)(nil),      // 4: wasmatrix.v1.StartBackupRequest
-	(*StartBackupResponse)(nil),     // 5: wasmatrix.v1.StartBackupResponse
-	(*GetBackupStatusRequest)(nil),  // 6: wasmatrix.v1.GetBackupStatusRequest
-	(*GetBackupStatusResponse)(nil), // 7: wasmatrix.v1.GetBackupStatusResponse
-	(*FlushBackupRequest)(nil),      // 8: wasmatrix.v1.FlushBackupRequest
-	(*FlushBackupResponse)(nil),     // 9: wasmatrix.v1.FlushBackupResponse
-	(*StopBackupRequest)(nil),       // 10: wasmatrix.v1.StopBackupRequest
-	(*StopBackupResponse)(nil),      // 11: wasmatrix.v1.StopBackupResponse
-	(*timestamppb.Timestamp)(nil),   // 12: google.protobuf.Timestamp
+	(*BackupReach)(nil),             // 2: wasmatrix.v1.BackupReach
+	(*BackupLoss)(nil),              // 3: wasmatrix.v1.BackupLoss
+	(*BackupClaims)(nil),            // 4: wasmatrix.v1.BackupClaims
+	(*BackupStatus)(nil),            // 5: wasmatrix.v1.BackupStatus
+	(*StartBackupRequest)(nil),      // 6: wasmatrix.v1.StartBackupRequest
+	(*StartBackupResponse)(nil),     // 7: wasmatrix.v1.StartBackupResponse
+	(*GetBackupStatusRequest)(nil),  // 8: wasmatrix.v1.GetBackupStatusRequest
+	(*GetBackupStatusResponse)(nil), // 9: wasmatrix.v1.GetBackupStatusResponse
+	(*FlushBackupRequest)(nil),      // 10: wasmatrix.v1.FlushBackupRequest
+	(*FlushBackupResponse)(nil),     // 11: wasmatrix.v1.FlushBackupResponse
+	(*StopBackupRequest)(nil),       // 12: wasmatrix.v1.StopBackupRequest
+	(*StopBackupResponse)(nil),      // 13: wasmatrix.v1.StopBackupResponse
+	(*timestamppb.Timestamp)(nil),   // 14: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_backup_proto_depIdxs = []int32{
 	0,  // 0: wasmatrix.v1.BackupSettings.storage:type_name -> wasmatrix.v1.BackupStorage
-	12, // 1: wasmatrix.v1.BackupSettings.started_at:type_name -> google.protobuf.Timestamp
-	12, // 2: wasmatrix.v1.BackupSettings.good_at:type_name -> google.protobuf.Timestamp
-	2,  // 3: wasmatrix.v1.BackupSettings.claims:type_name -> wasmatrix.v1.BackupClaims
-	12, // 4: wasmatrix.v1.BackupStatus.started_at:type_name -> google.protobuf.Timestamp
-	12, // 5: wasmatrix.v1.BackupStatus.good_at:type_name -> google.protobuf.Timestamp
-	12, // 6: wasmatrix.v1.BackupStatus.written_at:type_name -> google.protobuf.Timestamp
-	12, // 7: wasmatrix.v1.BackupStatus.oldest_at:type_name -> google.protobuf.Timestamp
-	0,  // 8: wasmatrix.v1.StartBackupRequest.storage:type_name -> wasmatrix.v1.BackupStorage
-	3,  // 9: wasmatrix.v1.StartBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	3,  // 10: wasmatrix.v1.GetBackupStatusResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	3,  // 11: wasmatrix.v1.FlushBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	3,  // 12: wasmatrix.v1.StopBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	4,  // 13: wasmatrix.v1.BackupService.StartBackup:input_type -> wasmatrix.v1.StartBackupRequest
-	6,  // 14: wasmatrix.v1.BackupService.GetBackupStatus:input_type -> wasmatrix.v1.GetBackupStatusRequest
-	8,  // 15: wasmatrix.v1.BackupService.FlushBackup:input_type -> wasmatrix.v1.FlushBackupRequest
-	10, // 16: wasmatrix.v1.BackupService.StopBackup:input_type -> wasmatrix.v1.StopBackupRequest
-	5,  // 17: wasmatrix.v1.BackupService.StartBackup:output_type -> wasmatrix.v1.StartBackupResponse
-	7,  // 18: wasmatrix.v1.BackupService.GetBackupStatus:output_type -> wasmatrix.v1.GetBackupStatusResponse
-	9,  // 19: wasmatrix.v1.BackupService.FlushBackup:output_type -> wasmatrix.v1.FlushBackupResponse
-	11, // 20: wasmatrix.v1.BackupService.StopBackup:output_type -> wasmatrix.v1.StopBackupResponse
-	17, // [17:21] is the sub-list for method output_type
-	13, // [13:17] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	14, // 1: wasmatrix.v1.BackupSettings.started_at:type_name -> google.protobuf.Timestamp
+	14, // 2: wasmatrix.v1.BackupSettings.good_at:type_name -> google.protobuf.Timestamp
+	4,  // 3: wasmatrix.v1.BackupSettings.claims:type_name -> wasmatrix.v1.BackupClaims
+	2,  // 4: wasmatrix.v1.BackupSettings.reach:type_name -> wasmatrix.v1.BackupReach
+	14, // 5: wasmatrix.v1.BackupReach.promised_since:type_name -> google.protobuf.Timestamp
+	3,  // 6: wasmatrix.v1.BackupReach.losses:type_name -> wasmatrix.v1.BackupLoss
+	14, // 7: wasmatrix.v1.BackupLoss.from:type_name -> google.protobuf.Timestamp
+	14, // 8: wasmatrix.v1.BackupLoss.to:type_name -> google.protobuf.Timestamp
+	14, // 9: wasmatrix.v1.BackupLoss.found_at:type_name -> google.protobuf.Timestamp
+	14, // 10: wasmatrix.v1.BackupStatus.started_at:type_name -> google.protobuf.Timestamp
+	14, // 11: wasmatrix.v1.BackupStatus.good_at:type_name -> google.protobuf.Timestamp
+	14, // 12: wasmatrix.v1.BackupStatus.written_at:type_name -> google.protobuf.Timestamp
+	14, // 13: wasmatrix.v1.BackupStatus.oldest_at:type_name -> google.protobuf.Timestamp
+	3,  // 14: wasmatrix.v1.BackupStatus.losses:type_name -> wasmatrix.v1.BackupLoss
+	0,  // 15: wasmatrix.v1.StartBackupRequest.storage:type_name -> wasmatrix.v1.BackupStorage
+	5,  // 16: wasmatrix.v1.StartBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	5,  // 17: wasmatrix.v1.GetBackupStatusResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	5,  // 18: wasmatrix.v1.FlushBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	5,  // 19: wasmatrix.v1.StopBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	6,  // 20: wasmatrix.v1.BackupService.StartBackup:input_type -> wasmatrix.v1.StartBackupRequest
+	8,  // 21: wasmatrix.v1.BackupService.GetBackupStatus:input_type -> wasmatrix.v1.GetBackupStatusRequest
+	10, // 22: wasmatrix.v1.BackupService.FlushBackup:input_type -> wasmatrix.v1.FlushBackupRequest
+	12, // 23: wasmatrix.v1.BackupService.StopBackup:input_type -> wasmatrix.v1.StopBackupRequest
+	7,  // 24: wasmatrix.v1.BackupService.StartBackup:output_type -> wasmatrix.v1.StartBackupResponse
+	9,  // 25: wasmatrix.v1.BackupService.GetBackupStatus:output_type -> wasmatrix.v1.GetBackupStatusResponse
+	11, // 26: wasmatrix.v1.BackupService.FlushBackup:output_type -> wasmatrix.v1.FlushBackupResponse
+	13, // 27: wasmatrix.v1.BackupService.StopBackup:output_type -> wasmatrix.v1.StopBackupResponse
+	24, // [24:28] is the sub-list for method output_type
+	20, // [20:24] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_backup_proto_init() }
@@ -903,7 +1054,7 @@ func file_wasmatrix_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_backup_proto_rawDesc), len(file_wasmatrix_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

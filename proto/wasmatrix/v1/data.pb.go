@@ -2057,7 +2057,11 @@ type DatabaseComparison struct {
 	Tables     []*TableComparison `protobuf:"bytes,8,rep,name=tables,proto3" json:"tables,omitempty"`
 	MoreTables uint32             `protobuf:"varint,9,opt,name=more_tables,json=moreTables,proto3" json:"more_tables,omitempty"`
 	// Only for the database of a volume, instead of tables.
-	Files         *NameChanges `protobuf:"bytes,10,opt,name=files,proto3" json:"files,omitempty"`
+	Files *NameChanges `protobuf:"bytes,10,opt,name=files,proto3" json:"files,omitempty"`
+	// These are no details: about how much a restore adds to the history, and how much of that the
+	// history can undo, for all databases together. 0 if that is unknown.
+	ChangedBytes  uint64 `protobuf:"varint,11,opt,name=changed_bytes,json=changedBytes,proto3" json:"changed_bytes,omitempty"`
+	UndoableBytes uint64 `protobuf:"varint,12,opt,name=undoable_bytes,json=undoableBytes,proto3" json:"undoable_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2160,6 +2164,20 @@ func (x *DatabaseComparison) GetFiles() *NameChanges {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *DatabaseComparison) GetChangedBytes() uint64 {
+	if x != nil {
+		return x.ChangedBytes
+	}
+	return 0
+}
+
+func (x *DatabaseComparison) GetUndoableBytes() uint64 {
+	if x != nil {
+		return x.UndoableBytes
+	}
+	return 0
 }
 
 // TableComparison describes a table now and at an earlier time.
@@ -3831,6 +3849,176 @@ func (*SnapshotPart_Omission) isSnapshotPart_Part() {}
 
 func (*SnapshotPart_Blob) isSnapshotPart_Part() {}
 
+type ListLostContentsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLostContentsRequest) Reset() {
+	*x = ListLostContentsRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLostContentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLostContentsRequest) ProtoMessage() {}
+
+func (x *ListLostContentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLostContentsRequest.ProtoReflect.Descriptor instead.
+func (*ListLostContentsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{57}
+}
+
+type ListLostContentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without a bucket and a key if only the history names the content.
+	Blob          *SavedBlob `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLostContentsResponse) Reset() {
+	*x = ListLostContentsResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLostContentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLostContentsResponse) ProtoMessage() {}
+
+func (x *ListLostContentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLostContentsResponse.ProtoReflect.Descriptor instead.
+func (*ListLostContentsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ListLostContentsResponse) GetBlob() *SavedBlob {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+type RepairContentRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only in the first request: the ETag and the size.
+	Blob          *BlobInfo `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
+	Data          []byte    `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepairContentRequest) Reset() {
+	*x = RepairContentRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepairContentRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepairContentRequest) ProtoMessage() {}
+
+func (x *RepairContentRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepairContentRequest.ProtoReflect.Descriptor instead.
+func (*RepairContentRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *RepairContentRequest) GetBlob() *BlobInfo {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+func (x *RepairContentRequest) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+type RepairContentResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepairContentResponse) Reset() {
+	*x = RepairContentResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepairContentResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepairContentResponse) ProtoMessage() {}
+
+func (x *RepairContentResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepairContentResponse.ProtoReflect.Descriptor instead.
+func (*RepairContentResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{60}
+}
+
 var File_wasmatrix_v1_data_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_data_proto_rawDesc = "" +
@@ -4008,7 +4196,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\adetails\x18\x05 \x01(\bR\adetails\"\x88\x01\n" +
 	"\x18CompareDatabasesResponse\x12>\n" +
 	"\tdatabases\x18\x01 \x03(\v2 .wasmatrix.v1.DatabaseComparisonR\tdatabases\x12,\n" +
-	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\x98\x03\n" +
+	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xe4\x03\n" +
 	"\x12DatabaseComparison\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -4022,7 +4210,9 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\vmore_tables\x18\t \x01(\rR\n" +
 	"moreTables\x12/\n" +
 	"\x05files\x18\n" +
-	" \x01(\v2\x19.wasmatrix.v1.NameChangesR\x05files\"{\n" +
+	" \x01(\v2\x19.wasmatrix.v1.NameChangesR\x05files\x12#\n" +
+	"\rchanged_bytes\x18\v \x01(\x04R\fchangedBytes\x12%\n" +
+	"\x0eundoable_bytes\x18\f \x01(\x04R\rundoableBytes\"{\n" +
 	"\x0fTableComparison\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x03now\x18\x02 \x01(\v2\x16.wasmatrix.v1.RowCountR\x03now\x12*\n" +
@@ -4137,14 +4327,23 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xa3\x12\n" +
+	"\x04part\"\x19\n" +
+	"\x17ListLostContentsRequest\"G\n" +
+	"\x18ListLostContentsResponse\x12+\n" +
+	"\x04blob\x18\x01 \x01(\v2\x17.wasmatrix.v1.SavedBlobR\x04blob\"[\n" +
+	"\x14RepairContentRequest\x12*\n" +
+	"\x04blob\x18\x01 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\x12\x17\n" +
+	"\x04data\x18\x02 \x01(\fB\x03\x80\x01\x01R\x04data\"\x17\n" +
+	"\x15RepairContentResponse2\xf6\x13\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
 	"\x0ePlanMigrations\x12#.wasmatrix.v1.PlanMigrationsRequest\x1a$.wasmatrix.v1.PlanMigrationsResponse\"\x05\xa2\xbb\x18\x01\x02\x12b\n" +
 	"\x0eApplyMigration\x12#.wasmatrix.v1.ApplyMigrationRequest\x1a$.wasmatrix.v1.ApplyMigrationResponse\"\x05\xa2\xbb\x18\x01\x03\x12h\n" +
 	"\x10SettleMigrations\x12%.wasmatrix.v1.SettleMigrationsRequest\x1a&.wasmatrix.v1.SettleMigrationsResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
-	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x020\x01\x12b\n" +
+	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x020\x01\x12j\n" +
+	"\x10ListLostContents\x12%.wasmatrix.v1.ListLostContentsRequest\x1a&.wasmatrix.v1.ListLostContentsResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12e\n" +
+	"\rRepairContent\x12\".wasmatrix.v1.RepairContentRequest\x1a#.wasmatrix.v1.RepairContentResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x02(\x01\x12b\n" +
 	"\fLoadDatabase\x12!.wasmatrix.v1.LoadDatabaseRequest\x1a\".wasmatrix.v1.LoadDatabaseResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x02(\x01\x12e\n" +
 	"\x0fRestoreDatabase\x12$.wasmatrix.v1.RestoreDatabaseRequest\x1a%.wasmatrix.v1.RestoreDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
 	"\x0eDeleteDatabase\x12#.wasmatrix.v1.DeleteDatabaseRequest\x1a$.wasmatrix.v1.DeleteDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12W\n" +
@@ -4180,7 +4379,7 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Database)(nil),                  // 0: wasmatrix.v1.Database
 	(*SlowStatement)(nil),             // 1: wasmatrix.v1.SlowStatement
@@ -4239,49 +4438,53 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*OpenDatabasesRequest)(nil),      // 54: wasmatrix.v1.OpenDatabasesRequest
 	(*OpenDatabasesResponse)(nil),     // 55: wasmatrix.v1.OpenDatabasesResponse
 	(*SnapshotPart)(nil),              // 56: wasmatrix.v1.SnapshotPart
-	nil,                               // 57: wasmatrix.v1.SetStoreNamesRequest.StoresEntry
-	nil,                               // 58: wasmatrix.v1.GetStoreNamesResponse.StoresEntry
-	(*timestamppb.Timestamp)(nil),     // 59: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 60: google.protobuf.Duration
-	(*BlobInfo)(nil),                  // 61: wasmatrix.v1.BlobInfo
-	(*Snapshot)(nil),                  // 62: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                  // 63: wasmatrix.v1.SavedApp
-	(*Module)(nil),                    // 64: wasmatrix.v1.Module
-	(*Omission)(nil),                  // 65: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                 // 66: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),         // 67: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),           // 68: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),            // 69: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),         // 70: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),        // 71: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),          // 72: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),           // 73: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),        // 74: wasmatrix.v1.ChangeJobsResponse
+	(*ListLostContentsRequest)(nil),   // 57: wasmatrix.v1.ListLostContentsRequest
+	(*ListLostContentsResponse)(nil),  // 58: wasmatrix.v1.ListLostContentsResponse
+	(*RepairContentRequest)(nil),      // 59: wasmatrix.v1.RepairContentRequest
+	(*RepairContentResponse)(nil),     // 60: wasmatrix.v1.RepairContentResponse
+	nil,                               // 61: wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	nil,                               // 62: wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	(*timestamppb.Timestamp)(nil),     // 63: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 64: google.protobuf.Duration
+	(*BlobInfo)(nil),                  // 65: wasmatrix.v1.BlobInfo
+	(*Snapshot)(nil),                  // 66: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                  // 67: wasmatrix.v1.SavedApp
+	(*Module)(nil),                    // 68: wasmatrix.v1.Module
+	(*Omission)(nil),                  // 69: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                 // 70: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),         // 71: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),           // 72: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),            // 73: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),         // 74: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),        // 75: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),          // 76: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),           // 77: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),        // 78: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	59, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	59, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	60, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	59, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	63, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	63, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	64, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	63, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	59, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	63, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	59, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	63, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	59, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	59, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	59, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	59, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	63, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	63, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	63, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	63, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
 	19, // 15: wasmatrix.v1.RestoreDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
 	19, // 16: wasmatrix.v1.CheckRestoreFenceRequest.fence:type_name -> wasmatrix.v1.RestoreFence
-	57, // 17: wasmatrix.v1.SetStoreNamesRequest.stores:type_name -> wasmatrix.v1.SetStoreNamesRequest.StoresEntry
-	58, // 18: wasmatrix.v1.GetStoreNamesResponse.stores:type_name -> wasmatrix.v1.GetStoreNamesResponse.StoresEntry
-	59, // 19: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	59, // 20: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	61, // 17: wasmatrix.v1.SetStoreNamesRequest.stores:type_name -> wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	62, // 18: wasmatrix.v1.GetStoreNamesResponse.stores:type_name -> wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	63, // 19: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	63, // 20: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
 	29, // 21: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
-	59, // 22: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	63, // 22: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	34, // 23: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
 	34, // 24: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
 	30, // 25: wasmatrix.v1.DatabaseComparison.tables:type_name -> wasmatrix.v1.TableComparison
@@ -4291,82 +4494,88 @@ var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	33, // 29: wasmatrix.v1.NameChanges.returned:type_name -> wasmatrix.v1.NameList
 	33, // 30: wasmatrix.v1.NameChanges.replaced:type_name -> wasmatrix.v1.NameList
 	33, // 31: wasmatrix.v1.NameChanges.deleted:type_name -> wasmatrix.v1.NameList
-	59, // 32: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	63, // 32: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
 	19, // 33: wasmatrix.v1.RestoreBucketsRequest.fence:type_name -> wasmatrix.v1.RestoreFence
 	37, // 34: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
 	32, // 35: wasmatrix.v1.BucketChange.names:type_name -> wasmatrix.v1.NameChanges
 	19, // 36: wasmatrix.v1.DeleteDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
-	59, // 37: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	63, // 37: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
 	41, // 38: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
 	40, // 39: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
 	45, // 40: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	59, // 41: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	59, // 42: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
+	63, // 41: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	63, // 42: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
 	44, // 43: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	61, // 44: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	65, // 44: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
 	40, // 45: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
 	40, // 46: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
 	44, // 47: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	62, // 48: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	66, // 48: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
 	44, // 49: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
 	0,  // 50: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	63, // 51: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	64, // 52: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	65, // 53: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	66, // 54: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 55: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 56: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 57: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 58: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 59: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 60: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	16, // 61: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 62: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	38, // 63: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	67, // 64: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	68, // 65: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	69, // 66: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	70, // 67: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	46, // 68: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	50, // 69: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	52, // 70: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	54, // 71: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	27, // 72: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
-	35, // 73: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
-	48, // 74: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
-	42, // 75: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
-	20, // 76: wasmatrix.v1.DataService.CheckRestoreFence:input_type -> wasmatrix.v1.CheckRestoreFenceRequest
-	22, // 77: wasmatrix.v1.DataService.SetStoreNames:input_type -> wasmatrix.v1.SetStoreNamesRequest
-	24, // 78: wasmatrix.v1.DataService.GetStoreNames:input_type -> wasmatrix.v1.GetStoreNamesRequest
-	3,  // 79: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 80: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 81: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 82: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 83: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 84: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	17, // 85: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	26, // 86: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	39, // 87: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	71, // 88: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	72, // 89: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	73, // 90: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	74, // 91: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	47, // 92: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	51, // 93: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	53, // 94: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	55, // 95: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	28, // 96: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
-	36, // 97: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
-	49, // 98: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
-	43, // 99: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
-	21, // 100: wasmatrix.v1.DataService.CheckRestoreFence:output_type -> wasmatrix.v1.CheckRestoreFenceResponse
-	23, // 101: wasmatrix.v1.DataService.SetStoreNames:output_type -> wasmatrix.v1.SetStoreNamesResponse
-	25, // 102: wasmatrix.v1.DataService.GetStoreNames:output_type -> wasmatrix.v1.GetStoreNamesResponse
-	79, // [79:103] is the sub-list for method output_type
-	55, // [55:79] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	67, // 51: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	68, // 52: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	69, // 53: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	70, // 54: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	70, // 55: wasmatrix.v1.ListLostContentsResponse.blob:type_name -> wasmatrix.v1.SavedBlob
+	65, // 56: wasmatrix.v1.RepairContentRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	2,  // 57: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 58: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 59: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 60: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 61: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 62: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	57, // 63: wasmatrix.v1.DataService.ListLostContents:input_type -> wasmatrix.v1.ListLostContentsRequest
+	59, // 64: wasmatrix.v1.DataService.RepairContent:input_type -> wasmatrix.v1.RepairContentRequest
+	16, // 65: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 66: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	38, // 67: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	71, // 68: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	72, // 69: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	73, // 70: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	74, // 71: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	46, // 72: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	50, // 73: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	52, // 74: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	54, // 75: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	27, // 76: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	35, // 77: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	48, // 78: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
+	42, // 79: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
+	20, // 80: wasmatrix.v1.DataService.CheckRestoreFence:input_type -> wasmatrix.v1.CheckRestoreFenceRequest
+	22, // 81: wasmatrix.v1.DataService.SetStoreNames:input_type -> wasmatrix.v1.SetStoreNamesRequest
+	24, // 82: wasmatrix.v1.DataService.GetStoreNames:input_type -> wasmatrix.v1.GetStoreNamesRequest
+	3,  // 83: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 84: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 85: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 86: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 87: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 88: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	58, // 89: wasmatrix.v1.DataService.ListLostContents:output_type -> wasmatrix.v1.ListLostContentsResponse
+	60, // 90: wasmatrix.v1.DataService.RepairContent:output_type -> wasmatrix.v1.RepairContentResponse
+	17, // 91: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	26, // 92: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	39, // 93: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	75, // 94: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	76, // 95: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	77, // 96: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	78, // 97: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	47, // 98: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	51, // 99: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	53, // 100: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	55, // 101: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	28, // 102: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	36, // 103: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	49, // 104: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
+	43, // 105: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
+	21, // 106: wasmatrix.v1.DataService.CheckRestoreFence:output_type -> wasmatrix.v1.CheckRestoreFenceResponse
+	23, // 107: wasmatrix.v1.DataService.SetStoreNames:output_type -> wasmatrix.v1.SetStoreNamesResponse
+	25, // 108: wasmatrix.v1.DataService.GetStoreNames:output_type -> wasmatrix.v1.GetStoreNamesResponse
+	83, // [83:109] is the sub-list for method output_type
+	57, // [57:83] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -4396,7 +4605,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

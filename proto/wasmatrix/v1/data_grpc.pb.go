@@ -25,6 +25,8 @@ const (
 	DataService_ApplyMigration_FullMethodName    = "/wasmatrix.v1.DataService/ApplyMigration"
 	DataService_SettleMigrations_FullMethodName  = "/wasmatrix.v1.DataService/SettleMigrations"
 	DataService_DumpDatabase_FullMethodName      = "/wasmatrix.v1.DataService/DumpDatabase"
+	DataService_ListLostContents_FullMethodName  = "/wasmatrix.v1.DataService/ListLostContents"
+	DataService_RepairContent_FullMethodName     = "/wasmatrix.v1.DataService/RepairContent"
 	DataService_LoadDatabase_FullMethodName      = "/wasmatrix.v1.DataService/LoadDatabase"
 	DataService_RestoreDatabase_FullMethodName   = "/wasmatrix.v1.DataService/RestoreDatabase"
 	DataService_DeleteDatabase_FullMethodName    = "/wasmatrix.v1.DataService/DeleteDatabase"
@@ -68,6 +70,10 @@ type DataServiceClient interface {
 	SettleMigrations(ctx context.Context, in *SettleMigrationsRequest, opts ...grpc.CallOption) (*SettleMigrationsResponse, error)
 	// DumpDatabase returns a replicated database as an SQLite file, as it was at one moment.
 	DumpDatabase(ctx context.Context, in *DumpDatabaseRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpDatabaseResponse], error)
+	// ListLostContents returns the blobs whose contents can be read neither from a live node nor from S3.
+	ListLostContents(ctx context.Context, in *ListLostContentsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListLostContentsResponse], error)
+	// RepairContent stores a lost content again. It changes no blob.
+	RepairContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[RepairContentRequest, RepairContentResponse], error)
 	// LoadDatabase creates or replaces a replicated database from an SQLite file, in one step.
 	LoadDatabase(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[LoadDatabaseRequest, LoadDatabaseResponse], error)
 	// RestoreDatabase creates or replaces a replicated database by one as it was at an earlier time.
@@ -189,9 +195,41 @@ func (c *dataServiceClient) DumpDatabase(ctx context.Context, in *DumpDatabaseRe
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpDatabaseClient = grpc.ServerStreamingClient[DumpDatabaseResponse]
 
+func (c *dataServiceClient) ListLostContents(ctx context.Context, in *ListLostContentsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListLostContentsResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[2], DataService_ListLostContents_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ListLostContentsRequest, ListLostContentsResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_ListLostContentsClient = grpc.ServerStreamingClient[ListLostContentsResponse]
+
+func (c *dataServiceClient) RepairContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[RepairContentRequest, RepairContentResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[3], DataService_RepairContent_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RepairContentRequest, RepairContentResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_RepairContentClient = grpc.ClientStreamingClient[RepairContentRequest, RepairContentResponse]
+
 func (c *dataServiceClient) LoadDatabase(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[LoadDatabaseRequest, LoadDatabaseResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[2], DataService_LoadDatabase_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[4], DataService_LoadDatabase_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +302,7 @@ func (c *dataServiceClient) ChangeJobs(ctx context.Context, in *ChangeJobsReques
 
 func (c *dataServiceClient) ExportKeys(ctx context.Context, in *ExportKeysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportKeysResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[3], DataService_ExportKeys_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[5], DataService_ExportKeys_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -333,7 +371,7 @@ func (c *dataServiceClient) RestoreBuckets(ctx context.Context, in *RestoreBucke
 
 func (c *dataServiceClient) DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[4], DataService_DumpBlob_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[6], DataService_DumpBlob_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -413,6 +451,10 @@ type DataServiceServer interface {
 	SettleMigrations(context.Context, *SettleMigrationsRequest) (*SettleMigrationsResponse, error)
 	// DumpDatabase returns a replicated database as an SQLite file, as it was at one moment.
 	DumpDatabase(*DumpDatabaseRequest, grpc.ServerStreamingServer[DumpDatabaseResponse]) error
+	// ListLostContents returns the blobs whose contents can be read neither from a live node nor from S3.
+	ListLostContents(*ListLostContentsRequest, grpc.ServerStreamingServer[ListLostContentsResponse]) error
+	// RepairContent stores a lost content again. It changes no blob.
+	RepairContent(grpc.ClientStreamingServer[RepairContentRequest, RepairContentResponse]) error
 	// LoadDatabase creates or replaces a replicated database from an SQLite file, in one step.
 	LoadDatabase(grpc.ClientStreamingServer[LoadDatabaseRequest, LoadDatabaseResponse]) error
 	// RestoreDatabase creates or replaces a replicated database by one as it was at an earlier time.
@@ -479,6 +521,12 @@ func (UnimplementedDataServiceServer) SettleMigrations(context.Context, *SettleM
 }
 func (UnimplementedDataServiceServer) DumpDatabase(*DumpDatabaseRequest, grpc.ServerStreamingServer[DumpDatabaseResponse]) error {
 	return status.Error(codes.Unimplemented, "method DumpDatabase not implemented")
+}
+func (UnimplementedDataServiceServer) ListLostContents(*ListLostContentsRequest, grpc.ServerStreamingServer[ListLostContentsResponse]) error {
+	return status.Error(codes.Unimplemented, "method ListLostContents not implemented")
+}
+func (UnimplementedDataServiceServer) RepairContent(grpc.ClientStreamingServer[RepairContentRequest, RepairContentResponse]) error {
+	return status.Error(codes.Unimplemented, "method RepairContent not implemented")
 }
 func (UnimplementedDataServiceServer) LoadDatabase(grpc.ClientStreamingServer[LoadDatabaseRequest, LoadDatabaseResponse]) error {
 	return status.Error(codes.Unimplemented, "method LoadDatabase not implemented")
@@ -644,6 +692,24 @@ func _DataService_DumpDatabase_Handler(srv interface{}, stream grpc.ServerStream
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpDatabaseServer = grpc.ServerStreamingServer[DumpDatabaseResponse]
+
+func _DataService_ListLostContents_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ListLostContentsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DataServiceServer).ListLostContents(m, &grpc.GenericServerStream[ListLostContentsRequest, ListLostContentsResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_ListLostContentsServer = grpc.ServerStreamingServer[ListLostContentsResponse]
+
+func _DataService_RepairContent_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(DataServiceServer).RepairContent(&grpc.GenericServerStream[RepairContentRequest, RepairContentResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_RepairContentServer = grpc.ClientStreamingServer[RepairContentRequest, RepairContentResponse]
 
 func _DataService_LoadDatabase_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(DataServiceServer).LoadDatabase(&grpc.GenericServerStream[LoadDatabaseRequest, LoadDatabaseResponse]{ServerStream: stream})
@@ -1039,6 +1105,16 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "DumpDatabase",
 			Handler:       _DataService_DumpDatabase_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "ListLostContents",
+			Handler:       _DataService_ListLostContents_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "RepairContent",
+			Handler:       _DataService_RepairContent_Handler,
+			ClientStreams: true,
 		},
 		{
 			StreamName:    "LoadDatabase",

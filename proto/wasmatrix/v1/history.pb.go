@@ -301,7 +301,14 @@ type HistorySegment struct {
 	// each database, only the last one of each kind.
 	Notable []*DatabaseChange `protobuf:"bytes,5,rep,name=notable,proto3" json:"notable,omitempty"`
 	// The CRC-32C of the compressed records.
-	Checksum      uint32 `protobuf:"fixed32,6,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Checksum uint32 `protobuf:"fixed32,6,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// The apps with much of the records, and their shares in thousandths. Versions up to 0.5 have
+	// not measured that.
+	Shares   map[string]uint32 `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Measured bool              `protobuf:"varint,9,opt,name=measured,proto3" json:"measured,omitempty"`
+	// By app, the records that were removed to make room. They count for newest. The file of such a
+	// segment has a magic of its own, so that versions up to 0.5 take it for a hole.
+	Cutoffs       map[string]*HistoryCutoff `protobuf:"bytes,10,rep,name=cutoffs,proto3" json:"cutoffs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -385,6 +392,88 @@ func (x *HistorySegment) GetChecksum() uint32 {
 	return 0
 }
 
+func (x *HistorySegment) GetShares() map[string]uint32 {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
+func (x *HistorySegment) GetMeasured() bool {
+	if x != nil {
+		return x.Measured
+	}
+	return false
+}
+
+func (x *HistorySegment) GetCutoffs() map[string]*HistoryCutoff {
+	if x != nil {
+		return x.Cutoffs
+	}
+	return nil
+}
+
+// HistoryCutoff describes the last record of an app that was removed.
+type HistoryCutoff struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Time          int64                  `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`
+	Preview       bool                   `protobuf:"varint,3,opt,name=preview,proto3" json:"preview,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryCutoff) Reset() {
+	*x = HistoryCutoff{}
+	mi := &file_wasmatrix_v1_history_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryCutoff) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryCutoff) ProtoMessage() {}
+
+func (x *HistoryCutoff) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_history_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryCutoff.ProtoReflect.Descriptor instead.
+func (*HistoryCutoff) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_history_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HistoryCutoff) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *HistoryCutoff) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *HistoryCutoff) GetPreview() bool {
+	if x != nil {
+		return x.Preview
+	}
+	return false
+}
+
 var File_wasmatrix_v1_history_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_history_proto_rawDesc = "" +
@@ -413,7 +502,7 @@ const file_wasmatrix_v1_history_proto_rawDesc = "" +
 	"\x05began\x18\x05 \x01(\x04R\x05began\x12\x12\n" +
 	"\x04lost\x18\x06 \x01(\bR\x04lost\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
-	"\x05image\x18\b \x01(\bR\x05image\"\xd4\x01\n" +
+	"\x05image\x18\b \x01(\bR\x05image\"\x8b\x04\n" +
 	"\x0eHistorySegment\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x14\n" +
@@ -421,7 +510,21 @@ const file_wasmatrix_v1_history_proto_rawDesc = "" +
 	"\x06newest\x18\x04 \x01(\x10R\x06newest\x12\x16\n" +
 	"\x06oldest\x18\a \x01(\x10R\x06oldest\x126\n" +
 	"\anotable\x18\x05 \x03(\v2\x1c.wasmatrix.v1.DatabaseChangeR\anotable\x12\x1a\n" +
-	"\bchecksum\x18\x06 \x01(\aR\bchecksumB\xb0\x01\n" +
+	"\bchecksum\x18\x06 \x01(\aR\bchecksum\x12@\n" +
+	"\x06shares\x18\b \x03(\v2(.wasmatrix.v1.HistorySegment.SharesEntryR\x06shares\x12\x1a\n" +
+	"\bmeasured\x18\t \x01(\bR\bmeasured\x12C\n" +
+	"\acutoffs\x18\n" +
+	" \x03(\v2).wasmatrix.v1.HistorySegment.CutoffsEntryR\acutoffs\x1a9\n" +
+	"\vSharesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aW\n" +
+	"\fCutoffsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.wasmatrix.v1.HistoryCutoffR\x05value:\x028\x01\"S\n" +
+	"\rHistoryCutoff\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x18\n" +
+	"\apreview\x18\x03 \x01(\bR\apreviewB\xb0\x01\n" +
 	"\x10com.wasmatrix.v1B\fHistoryProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -436,21 +539,27 @@ func file_wasmatrix_v1_history_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_history_proto_rawDescData
 }
 
-var file_wasmatrix_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_wasmatrix_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_wasmatrix_v1_history_proto_goTypes = []any{
 	(*EntryHistory)(nil),   // 0: wasmatrix.v1.EntryHistory
 	(*DatabaseChange)(nil), // 1: wasmatrix.v1.DatabaseChange
 	(*ChangeCommit)(nil),   // 2: wasmatrix.v1.ChangeCommit
 	(*HistorySegment)(nil), // 3: wasmatrix.v1.HistorySegment
+	(*HistoryCutoff)(nil),  // 4: wasmatrix.v1.HistoryCutoff
+	nil,                    // 5: wasmatrix.v1.HistorySegment.SharesEntry
+	nil,                    // 6: wasmatrix.v1.HistorySegment.CutoffsEntry
 }
 var file_wasmatrix_v1_history_proto_depIdxs = []int32{
 	2, // 0: wasmatrix.v1.DatabaseChange.commit:type_name -> wasmatrix.v1.ChangeCommit
 	1, // 1: wasmatrix.v1.HistorySegment.notable:type_name -> wasmatrix.v1.DatabaseChange
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 2: wasmatrix.v1.HistorySegment.shares:type_name -> wasmatrix.v1.HistorySegment.SharesEntry
+	6, // 3: wasmatrix.v1.HistorySegment.cutoffs:type_name -> wasmatrix.v1.HistorySegment.CutoffsEntry
+	4, // 4: wasmatrix.v1.HistorySegment.CutoffsEntry.value:type_name -> wasmatrix.v1.HistoryCutoff
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_history_proto_init() }
@@ -464,7 +573,7 @@ func file_wasmatrix_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_history_proto_rawDesc), len(file_wasmatrix_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -87,7 +87,9 @@ type Preview struct {
 	State     Preview_State          `protobuf:"varint,4,opt,name=state,proto3,enum=wasmatrix.v1.Preview_State" json:"state,omitempty"`
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	// The moment whose data it has got, by the clock of the history.
-	ClonedAt      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=cloned_at,json=clonedAt,proto3" json:"cloned_at,omitempty"`
+	ClonedAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=cloned_at,json=clonedAt,proto3" json:"cloned_at,omitempty"`
+	// Only in the record that stays while the history may have its data; by the same clock.
+	RemovedAt     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +162,13 @@ func (x *Preview) GetExpiresAt() *timestamppb.Timestamp {
 func (x *Preview) GetClonedAt() *timestamppb.Timestamp {
 	if x != nil {
 		return x.ClonedAt
+	}
+	return nil
+}
+
+func (x *Preview) GetRemovedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RemovedAt
 	}
 	return nil
 }
@@ -716,7 +725,7 @@ var File_wasmatrix_v1_preview_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\n" +
-	"\x1awasmatrix/v1/preview.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\xc9\x02\n" +
+	"\x1awasmatrix/v1/preview.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\x84\x03\n" +
 	"\aPreview\x12\x1d\n" +
 	"\n" +
 	"preview_id\x18\x01 \x01(\tR\tpreviewId\x12\x10\n" +
@@ -725,7 +734,9 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\x0e2\x1b.wasmatrix.v1.Preview.StateR\x05state\x129\n" +
 	"\n" +
 	"expires_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x127\n" +
-	"\tcloned_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\bclonedAt\"V\n" +
+	"\tcloned_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\bclonedAt\x129\n" +
+	"\n" +
+	"removed_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tremovedAt\"V\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_CLONING\x10\x01\x12\x0f\n" +
@@ -818,27 +829,28 @@ var file_wasmatrix_v1_preview_proto_depIdxs = []int32{
 	0,  // 0: wasmatrix.v1.Preview.state:type_name -> wasmatrix.v1.Preview.State
 	13, // 1: wasmatrix.v1.Preview.expires_at:type_name -> google.protobuf.Timestamp
 	13, // 2: wasmatrix.v1.Preview.cloned_at:type_name -> google.protobuf.Timestamp
-	14, // 3: wasmatrix.v1.PreviewRules.ttl:type_name -> google.protobuf.Duration
-	11, // 4: wasmatrix.v1.PreviewRules.secrets:type_name -> wasmatrix.v1.PreviewRules.SecretsEntry
-	1,  // 5: wasmatrix.v1.OpenPreviewResponse.preview:type_name -> wasmatrix.v1.Preview
-	2,  // 6: wasmatrix.v1.OpenPreviewResponse.rules:type_name -> wasmatrix.v1.PreviewRules
-	12, // 7: wasmatrix.v1.OpenPreviewResponse.stores:type_name -> wasmatrix.v1.OpenPreviewResponse.StoresEntry
-	1,  // 8: wasmatrix.v1.ListPreviewsResponse.previews:type_name -> wasmatrix.v1.Preview
-	2,  // 9: wasmatrix.v1.ListPreviewsResponse.rules:type_name -> wasmatrix.v1.PreviewRules
-	2,  // 10: wasmatrix.v1.SetPreviewRulesRequest.rules:type_name -> wasmatrix.v1.PreviewRules
-	3,  // 11: wasmatrix.v1.PreviewService.OpenPreview:input_type -> wasmatrix.v1.OpenPreviewRequest
-	5,  // 12: wasmatrix.v1.PreviewService.RemovePreview:input_type -> wasmatrix.v1.RemovePreviewRequest
-	7,  // 13: wasmatrix.v1.PreviewService.ListPreviews:input_type -> wasmatrix.v1.ListPreviewsRequest
-	9,  // 14: wasmatrix.v1.PreviewService.SetPreviewRules:input_type -> wasmatrix.v1.SetPreviewRulesRequest
-	4,  // 15: wasmatrix.v1.PreviewService.OpenPreview:output_type -> wasmatrix.v1.OpenPreviewResponse
-	6,  // 16: wasmatrix.v1.PreviewService.RemovePreview:output_type -> wasmatrix.v1.RemovePreviewResponse
-	8,  // 17: wasmatrix.v1.PreviewService.ListPreviews:output_type -> wasmatrix.v1.ListPreviewsResponse
-	10, // 18: wasmatrix.v1.PreviewService.SetPreviewRules:output_type -> wasmatrix.v1.SetPreviewRulesResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	13, // 3: wasmatrix.v1.Preview.removed_at:type_name -> google.protobuf.Timestamp
+	14, // 4: wasmatrix.v1.PreviewRules.ttl:type_name -> google.protobuf.Duration
+	11, // 5: wasmatrix.v1.PreviewRules.secrets:type_name -> wasmatrix.v1.PreviewRules.SecretsEntry
+	1,  // 6: wasmatrix.v1.OpenPreviewResponse.preview:type_name -> wasmatrix.v1.Preview
+	2,  // 7: wasmatrix.v1.OpenPreviewResponse.rules:type_name -> wasmatrix.v1.PreviewRules
+	12, // 8: wasmatrix.v1.OpenPreviewResponse.stores:type_name -> wasmatrix.v1.OpenPreviewResponse.StoresEntry
+	1,  // 9: wasmatrix.v1.ListPreviewsResponse.previews:type_name -> wasmatrix.v1.Preview
+	2,  // 10: wasmatrix.v1.ListPreviewsResponse.rules:type_name -> wasmatrix.v1.PreviewRules
+	2,  // 11: wasmatrix.v1.SetPreviewRulesRequest.rules:type_name -> wasmatrix.v1.PreviewRules
+	3,  // 12: wasmatrix.v1.PreviewService.OpenPreview:input_type -> wasmatrix.v1.OpenPreviewRequest
+	5,  // 13: wasmatrix.v1.PreviewService.RemovePreview:input_type -> wasmatrix.v1.RemovePreviewRequest
+	7,  // 14: wasmatrix.v1.PreviewService.ListPreviews:input_type -> wasmatrix.v1.ListPreviewsRequest
+	9,  // 15: wasmatrix.v1.PreviewService.SetPreviewRules:input_type -> wasmatrix.v1.SetPreviewRulesRequest
+	4,  // 16: wasmatrix.v1.PreviewService.OpenPreview:output_type -> wasmatrix.v1.OpenPreviewResponse
+	6,  // 17: wasmatrix.v1.PreviewService.RemovePreview:output_type -> wasmatrix.v1.RemovePreviewResponse
+	8,  // 18: wasmatrix.v1.PreviewService.ListPreviews:output_type -> wasmatrix.v1.ListPreviewsResponse
+	10, // 19: wasmatrix.v1.PreviewService.SetPreviewRules:output_type -> wasmatrix.v1.SetPreviewRulesResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_preview_proto_init() }
