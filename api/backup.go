@@ -22,6 +22,14 @@ type Backup struct {
 	Error      string     `json:"error"`
 	// Whether the cluster has keys, databases, secrets or apps.
 	HasData bool `json:"has_data"`
+	// The periods that can't be restored, because objects are missing or damaged.
+	Losses []BackupLoss `json:"losses,omitempty"`
+}
+
+// BackupLoss is a period that a backup has lost.
+type BackupLoss struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
 }
 
 // Text returns the age of the last good backup for people, or "" if there is nothing to back up.
@@ -49,8 +57,12 @@ func FromBackup(b *pb.BackupStatus) Backup {
 		}
 		return new(t.AsTime())
 	}
+	var losses []BackupLoss
+	for _, l := range b.GetLosses() {
+		losses = append(losses, BackupLoss{l.GetFrom().AsTime(), l.GetTo().AsTime()})
+	}
 	return Backup{
 		URL: b.GetUrl(), OwnURL: b.GetOwnUrl(), Recipient: b.GetRecipient(), GoodAt: at(b.GetGoodAt()), AgeSeconds: b.GetAgeSeconds(),
-		OldestAt: at(b.GetOldestAt()), SizeBytes: b.GetSizeBytes(), Error: b.GetError(), HasData: b.GetHasData(),
+		OldestAt: at(b.GetOldestAt()), SizeBytes: b.GetSizeBytes(), Error: b.GetError(), HasData: b.GetHasData(), Losses: losses,
 	}
 }

@@ -114,10 +114,15 @@ func show(c *client.Client, status *pb.BackupStatus, key string) error {
 	if b.SizeBytes > 0 {
 		size = output.Size(b.SizeBytes)
 	}
+	var lost []string
+	for _, l := range b.Losses {
+		lost = append(lost, output.ToSecond(&l.From)+" to "+output.ToSecond(&l.To))
+	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "url", Value: b.OwnURL}, {Name: "last good", Value: good},
 		{Name: "complete up to", Value: output.ToSecond(b.GoodAt)},
-		{Name: "reaches back to", Value: output.ToSecond(b.OldestAt)}, {Name: "size", Value: size},
+		{Name: "reaches back to", Value: output.ToSecond(b.OldestAt)}, {Name: "has lost", Value: strings.Join(lost, ", ")},
+		{Name: "size", Value: size},
 		{Name: "recipient", Value: b.Recipient}, {Name: "error", Value: b.Error}, {Name: "key", Value: key},
 	})
 }

@@ -45,11 +45,7 @@ func (b *copier) check(ctx context.Context, keys KeyView) {
 	if !named && b.listed && b.size.Load() == 0 && b.checkFailure == nil && !b.forgot {
 		return
 	}
-	var oldest time.Time
-	if base := b.w.left.oldest; base != nil {
-		oldest = time.Unix(0, base.began)
-	}
-	round := b.round
+	oldest, round := b.w.left.neededSince, b.round
 	b.checking, b.awaited = true, b.awaited+1
 	b.work.Go(func() {
 		leftovers, err := b.list(ctx)

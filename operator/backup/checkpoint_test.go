@@ -77,11 +77,14 @@ func TestDataThatChangesLittleGetsOneBaseAMonthAndKeepsEachDay(t *testing.T) {
 	seen, err := openCatalog(t.Context(), c.w.to)
 	c.must(err)
 	seen.bases = slices.DeleteFunc(seen.bases, func(e *entry) bool { return e.dir == rollupDir })
-	_, err = c.w.prune(t.Context(), seen, inventory{})
+	_, err = c.w.prune(t.Context(), seen, inventory{}, c.now())
 	c.must(err)
 	c.w = c.leader(3)
-	c.days(1)
-	c.hasCheckpoints(2, 12)
+	c.days(2) // that has lost daily states, so nothing is pruned for a day
+	if c.lossesFound != 1 {
+		t.Errorf("%d losses were announced", c.lossesFound)
+	}
+	c.hasCheckpoints(2, 13)
 	c.isCurrent()
 	_, _, err = c.read(c.now().Add(-keepAll))
 	c.must(err)

@@ -30,8 +30,10 @@ type chores struct {
 	tidied, failedAt time.Time
 	failure          error // of the last chore
 	left             inventory
-	scrubbed         int64 // the last hour since 1970 whose parts were read back
-	unread           int   // how many scrubs in a row have failed
+	oldest           int64                // see [reach]; 0 if it is unknown
+	listed           map[string]time.Time // see [catalog.reach]; only chores use it
+	scrubbed         int64                // the last hour since 1970 whose parts were read back
+	unread           int                  // how many scrubs in a row have failed
 }
 
 func (c *chores) start(ctx context.Context, chore func(context.Context) (result func() error)) {
@@ -74,12 +76,12 @@ func (w *writer) tidy(ctx context.Context) {
 	head, before := *w.head, w.left
 	hour := w.now().UnixNano() / int64(tidyEvery)
 	w.scrubbed = cmp.Or(w.scrubbed, hour-1)
-	hours := hour - w.scrubbed
+	hours, lastTry := hour-w.scrubbed, w.unread+1 >= mostUnread
 	w.start(ctx, func(ctx context.Context) func() error {
 		c, found, err := w.check(ctx, &head)
 		var unread error
 		if err == nil {
-			if unread = w.scrub(ctx, c, found, hour, hours); isDamage(unread) {
+			if unread = w.scrub(ctx, c, found, hour, hours, lastTry); isDamage(unread) {
 				err = unread
 			}
 		}
@@ -92,8 +94,9 @@ func (w *writer) tidy(ctx context.Context) {
 				return nil
 			}
 		}
-		left, err := w.prune(ctx, c, before)
+		oldest, left, err := w.takeStock(ctx, c, before)
 		return func() error {
+			w.oldest = cmp.Or(oldest, w.oldest)
 			if w.unread++; unread == nil {
 				w.scrubbed, w.unread = hour, 0
 			}
@@ -134,6 +137,28 @@ func (w *writer) check(ctx context.Context, head *entry) (*catalog, chain, error
 	return c, found, nil
 }
 
+// takeStock records the reach of the backup, and then prunes it. In the other order, the next
+// leader could take a pruned base for a lost one.
+func (w *writer) takeStock(ctx context.Context, c *catalog, before inventory) (oldest int64, left inventory, _ error) {
+	now := w.now()
+	r, err := c.reach(ctx, now, w.listed)
+	if err != nil {
+		return 0, left, err
+	}
+	recorded, err := w.recordReach(ctx, r)
+	if err != nil {
+		return 0, left, err
+	}
+	if hasNewLoss(recorded.GetLosses(), now) {
+		left, err = w.prune(ctx, c, before, time.Time{}) // nothing was old then
+		return r.oldest, left, err
+	}
+	if left, err = w.prune(ctx, c, before, now); err == nil {
+		left.neededSince = time.Unix(0, left.oldest.began)
+	}
+	return r.oldest, left, err
+}
+
 func (w *writer) tidyModules(ctx context.Context, left inventory) error {
 	w.left = left
 	listed, err := listModules(ctx, w.to)
@@ -142,7 +167,7 @@ func (w *writer) tidyModules(ctx context.Context, left inventory) error {
 	}
 	w.shelf = listed
 	needed := func(hash string) bool { return slices.Contains(w.metadata.modules, hash) }
-	size, err := w.pruneShelf(ctx, listed, needed, time.Unix(0, left.oldest.began))
+	size, err := w.pruneShelf(ctx, listed, needed, left.neededSince)
 	if w.left.size += size; err == nil {
 		w.tidied = w.now()
 	}

@@ -85,7 +85,7 @@ func TestReplacedWriterNeitherDeletesNorConfirms(t *testing.T) {
 			c.must(err)
 			replace(c)
 			same := c.unchanged()
-			_, err = c.w.prune(t.Context(), listed, inventory{})
+			_, err = c.w.prune(t.Context(), listed, inventory{}, c.now())
 			c.wantError(err, want)
 			c.fails(want)
 			same()

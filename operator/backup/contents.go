@@ -26,29 +26,56 @@ func ContentsInS3(m *pb.Metadata) bool {
 
 // Contents returns the source of the contents that [Read] has left in the backup.
 func Contents(ctx context.Context, q Query) (snapshotfile.Source, error) {
-	top, err := store.Open(q.Storage)
+	from, err := q.source(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a, err := choose(ctx, top, q.Keys)
-	if err != nil {
-		return nil, err
-	}
-	from := source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}
 	return func(ctx context.Context, b *pb.BlobInfo, place string) (io.ReadCloser, error) {
 		var backupID string
 		id, _ := parseContentID(b.GetEtag())
 		r := indexed{id: id}
-		if _, err := fmt.Sscanf(place, placeFormat, &backupID, &r.stored, &r.parts); err != nil || backupID != a.ID {
-			return nil, fmt.Errorf("the restore began with another source than %s; give the same one", a.in.URL())
+		if _, err := fmt.Sscanf(place, placeFormat, &backupID, &r.stored, &r.parts); err != nil || backupID != from.id {
+			return nil, fmt.Errorf("the restore began with another source than %s; give the same one", from.URL())
 		}
-		r.sealed = r.parts * aheadBytes // one part at a time, because many contents are read at once
-		s := r.stream()
-		d := from.download(ctx, s)
-		d.next(s)
-		present := func() error { return stillThere(ctx, from) }
-		return &checkedContent{from: d, id: id, left: b.GetSizeBytes(), sum: sha256.New(), present: present}, nil
+		return from.content(ctx, r, b.GetSizeBytes()), nil
 	}, nil
+}
+
+// FindContents looks for contents by their ETags, whichever blobs have had them at any time. It
+// returns a function that opens them.
+func FindContents(
+	ctx context.Context, q Query, wanted func(etag string) bool,
+) (open func(context.Context, *pb.BlobInfo) (io.ReadCloser, error), _ error) {
+	from, err := q.source(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]indexed{}
+	for s, err := range streams(ctx, from, blobDir, "") {
+		if err != nil {
+			return nil, err
+		}
+		etag, _, _ := splitID(s.id)
+		if r, ours := indexedOf(s); ours && s.sound && wanted(etag) {
+			found[etag] = r
+		}
+	}
+	return func(ctx context.Context, b *pb.BlobInfo) (io.ReadCloser, error) {
+		r, ok := found[b.GetEtag()]
+		if !ok {
+			return nil, fmt.Errorf("%w: the backup lacks it", snapshotfile.ErrLost)
+		}
+		return from.content(ctx, r, b.GetSizeBytes()), nil
+	}, nil
+}
+
+func (s source) content(ctx context.Context, r indexed, size int64) *checkedContent {
+	r.sealed = r.parts * aheadBytes // one part at a time, because many contents are read at once
+	parts := r.stream()
+	d := s.download(ctx, parts)
+	d.next(parts)
+	present := func() error { return stillThere(ctx, s) }
+	return &checkedContent{from: d, id: r.id, left: size, sum: sha256.New(), present: present}
 }
 
 // stillThere returns an error if a whole backup is gone, for example with its mount.

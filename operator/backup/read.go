@@ -45,6 +45,19 @@ type Query struct {
 	Dir string
 }
 
+// source finds the backup that the keys open.
+func (q Query) source(ctx context.Context) (source, error) {
+	top, err := store.Open(q.Storage)
+	if err != nil {
+		return source{}, err
+	}
+	a, err := choose(ctx, top, q.Keys)
+	if err != nil {
+		return source{}, err
+	}
+	return source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}, nil
+}
+
 // Result describes what was read.
 type Result struct {
 	// URL is that of the backup's own directory.
@@ -65,15 +78,11 @@ type Result struct {
 // Read writes a backup as a snapshot file. If a base is damaged, it begins with an earlier one. A
 // damaged module, database or blob becomes an omission in the file.
 func Read(ctx context.Context, q Query, to io.Writer) (Result, error) {
-	top, err := store.Open(q.Storage)
+	from, err := q.source(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	a, err := choose(ctx, top, q.Keys)
-	if err != nil {
-		return Result{}, err
-	}
-	r := &reader{query: q, from: source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}, until: newest}
+	r := &reader{query: q, from: from, until: newest}
 	r.contents.dir = q.Dir
 	defer r.contents.clear()
 	if r.keys.path = filepath.Join(q.Dir, "keys"); !q.At.IsZero() {
@@ -89,9 +98,9 @@ func Read(ctx context.Context, q Query, to io.Writer) (Result, error) {
 		err = r.write(ctx, to)
 	}
 	if err = errors.Join(err, r.close()); err != nil {
-		return Result{}, fmt.Errorf("read the backup %s: %w", a.in.URL(), err)
+		return Result{}, fmt.Errorf("read the backup %s: %w", from.URL(), err)
 	}
-	r.URL = a.in.URL()
+	r.URL = from.URL()
 	return r.Result, nil
 }
 

@@ -61,6 +61,8 @@ func thin(all []*entry, now time.Time) (old []*entry, keepFrom uint64) {
 type inventory struct {
 	oldest *entry // checkpoint
 	size   int64  // of all entries
+	// Modules and blobs that nothing has used since neededSince can be deleted.
+	neededSince time.Time
 	// The increments before a number have been pruned for keepFrom, and have this size. The next
 	// pruning needn't list them again.
 	keepFrom, counted uint64
@@ -69,8 +71,8 @@ type inventory struct {
 
 // prune deletes the entries that the rule doesn't keep. The rule depends only on names, so a
 // deposed leader deletes nothing that its successor would keep.
-func (w *writer) prune(ctx context.Context, c *catalog, before inventory) (inventory, error) {
-	old, keepFrom := thin(c.bases, w.now())
+func (w *writer) prune(ctx context.Context, c *catalog, before inventory, now time.Time) (inventory, error) {
+	old, keepFrom := thin(c.bases, now)
 	if len(old) > 0 || keepFrom != before.keepFrom {
 		before = inventory{}
 	}
@@ -104,7 +106,7 @@ func (w *writer) prune(ctx context.Context, c *catalog, before inventory) (inven
 		}
 	}
 	if err == nil {
-		err = w.delete(ctx, c.sumsExcept(kept))
+		err = w.delete(ctx, c.sumsExcept(kept, keepFrom))
 	}
 	return left, err
 }

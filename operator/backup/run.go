@@ -87,7 +87,7 @@ func newWriter(cfg Sources, j job, c claims) (*writer, error) {
 	w := &writer{
 		cfg: cfg, to: target{top.In(b.GetId()), b.GetId(), recipient}, term: j.term, token: rand.Text(), claims: c, now: cfg.Now,
 	}
-	w.blobs = newCopier(w)
+	w.blobs, w.listed = newCopier(w), map[string]time.Time{}
 	return w, err
 }
 
@@ -103,6 +103,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 		<-ctx.Done()
 		return
 	}
+	w.recordReach = func(ctx context.Context, r reach) (*pb.BackupReach, error) { return s.recordReach(ctx, j, r) }
 	defer w.interrupt()
 	ctx, cancel := context.WithCancel(ctx)
 	defer w.blobs.index.clear()
@@ -124,10 +125,10 @@ func (s *Service) keep(ctx context.Context, j job) {
 		} else if w.good.After(p.good) {
 			p.good = w.good
 		}
-		if p.chore, p.left = w.failure, w.left; w.head != nil {
+		p.chore, p.oldest, p.size = w.failure, w.oldest, w.left.size+w.blobs.size.Load()
+		if w.head != nil {
 			p.written = w.head.began
 		}
-		p.left.size += w.blobs.size.Load()
 		s.remember(ctx, j, p.good)
 		s.report(p)
 		s.logChange(ctx, previous, p.failure)

@@ -52,16 +52,29 @@ func (c *catalog) lacksSums(e *entry) bool {
 	return e.dir != logDir && !slices.Contains(c.sums, sumsName(e.dir, e.id))
 }
 
-// sumsExcept returns the objects in sumDir that belong to none of some checkpoints.
-func (c *catalog) sumsExcept(kept []*entry) []string {
+// sumsExcept returns the objects in sumDir that belong to none of some checkpoints, nor to one from
+// a number on, which a listing may only have missed.
+func (c *catalog) sumsExcept(kept []*entry, keepFrom uint64) []string {
 	return slices.DeleteFunc(slices.Clone(c.sums), func(name string) bool {
-		return slices.ContainsFunc(kept, func(e *entry) bool { return sumsName(e.dir, e.id) == strings.TrimSuffix(name, damagedMark) })
+		_, id, _ := strings.Cut(name, "-")
+		return id >= fmt.Sprintf(numberFormat, max(keepFrom, 1)-1) ||
+			slices.ContainsFunc(kept, func(e *entry) bool { return sumsName(e.dir, e.id) == strings.TrimSuffix(name, damagedMark) })
+	})
+}
+
+// abandoned returns the unfinished streams that were never finished. The others have checksums or a
+// child, so their last part may only be missing for now.
+func (c *catalog) abandoned() []*stream {
+	return slices.DeleteFunc(slices.Clone(c.unfinished), func(s *stream) bool {
+		return slices.Contains(c.sums, sumsName(s.dir, s.id)) ||
+			s.dir == logDir && slices.ContainsFunc(c.log, func(e *entry) bool { return e.parentID() == s.id })
 	})
 }
 
 // scrub reads back the parts of a chain's checkpoints that are due in the hours up to one. The
-// clock decides which these are, so a new leader continues where the last one has stopped.
-func (w *writer) scrub(ctx context.Context, c *catalog, found chain, hour, hours int64) error {
+// clock decides which these are, so a new leader continues where the last one has stopped. A
+// part that is listed, but missing, counts as damaged only at the last try.
+func (w *writer) scrub(ctx context.Context, c *catalog, found chain, hour, hours int64, lastTry bool) error {
 	period := int64(day / tidyEvery)
 	if found[0].size() > smallBase {
 		period *= 7
@@ -70,7 +83,13 @@ func (w *writer) scrub(ctx context.Context, c *catalog, found chain, hour, hours
 		if e.dir == logDir || c.lacksSums(e) {
 			continue
 		}
-		err := w.readBack(ctx, e, func(part int) bool { return ((hour-int64(part))%period+period)%period < hours })
+		due := func(part int) bool { return ((hour-int64(part))%period+period)%period < hours }
+		err := w.readBack(ctx, e, due)
+		if isDamage(err) { // the mark lasts, so one bad download must not cause it
+			err = w.readBack(ctx, e, due)
+		} else if lastTry && errors.Is(err, store.ErrMissing) {
+			err = damaged{err}
+		}
 		if isDamage(err) {
 			return cmp.Or(w.to.Put(ctx, sumsName(e.dir, e.id)+damagedMark, []byte(err.Error())), err)
 		} else if err != nil {
@@ -95,7 +114,7 @@ func (w *writer) readBack(ctx context.Context, e *entry, due func(part int) bool
 		}
 		name := path.Join(e.dir, o.Name)
 		sealed, err := w.to.Get(ctx, name)
-		if err != nil && !errors.Is(err, store.ErrMissing) {
+		if err != nil {
 			return err
 		}
 		if len(sums) != crc32.Size*len(e.parts) || !bytes.HasPrefix(sums[crc32.Size*n:], appendSum(nil, sealed)) {

@@ -21,7 +21,8 @@ type progress struct {
 	failure error     // of the last attempt
 	chore   error     // of the last chore
 	written int64     // when the newest entry began
-	left    inventory
+	oldest  int64     // the oldest time that can be restored; 0 if that is unknown
+	size    int64
 	// hopeless is set if there will be no attempt.
 	hopeless bool
 }
@@ -60,7 +61,7 @@ func (s *Service) Status() *pb.BackupStatus {
 	at := b.GetStorage()
 	status.Url, status.OwnUrl = at.GetUrl(), strings.TrimSuffix(at.GetUrl(), "/")+"/"+b.GetId()
 	status.Endpoint, status.Region = at.GetEndpoint(), at.GetRegion()
-	status.Recipient, status.StartedAt = b.GetRecipient(), b.GetStartedAt()
+	status.Recipient, status.StartedAt, status.Losses = b.GetRecipient(), b.GetStartedAt(), b.GetReach().GetLosses()
 	p, _ := s.current()
 	if p.id != b.GetId() {
 		p = inherited(b)
@@ -74,8 +75,8 @@ func (s *Service) Status() *pb.BackupStatus {
 	if p.written != 0 {
 		status.WrittenAt = timestamppb.New(time.Unix(0, p.written))
 	}
-	if p.left.oldest != nil {
-		status.OldestAt, status.SizeBytes = timestamppb.New(time.Unix(0, p.left.oldest.ended)), uint64(p.left.size)
+	if p.oldest != 0 {
+		status.OldestAt, status.SizeBytes = timestamppb.New(time.Unix(0, p.oldest)), uint64(p.size)
 	}
 	return status
 }
@@ -104,6 +105,9 @@ func (s *Service) Warnings() []string {
 		return []string{"the backup to " + b.GetUrl() + " has never been complete; run `wasmatrix backup status`"}
 	case b.GetAgeSeconds() > lateAfter.Seconds():
 		return []string{"the backup to " + b.GetUrl() + " is behind; run `wasmatrix backup status`"}
+	case hasNewLoss(b.GetLosses(), s.cfg.Now()):
+		return []string{"the backup to " + b.GetUrl() + " has lost earlier restore points, which `wasmatrix backup status` lists; " +
+			"check that nothing else deletes or changes its objects"}
 	case b.GetError() != "":
 		if p, _ := s.current(); p.chore != nil {
 			return []string{"the backup to " + b.GetUrl() + " can't get a new base, or be thinned; run `wasmatrix backup status`"}

@@ -38,6 +38,9 @@ type world struct {
 	clock    *time.Time
 	w        *writer
 
+	reach       *pb.BackupReach
+	lossesFound int
+
 	commits   uint64
 	module    string
 	ballast   int    // random bytes that follow the count in the key
@@ -105,6 +108,12 @@ func (c *world) leader(term uint64) *writer {
 	})
 	c.must(err)
 	w.now = c.now
+	w.recordReach = func(_ context.Context, r reach) (*pb.BackupReach, error) {
+		var found []*pb.BackupLoss
+		c.reach, found = r.record(c.reach, c.now())
+		c.lossesFound += len(found)
+		return c.reach, nil
+	}
 	return w
 }
 

@@ -26,6 +26,8 @@ type writer struct {
 	token  string // random
 	claims claims
 	now    func() time.Time
+	// recordReach stores the result of a check in the cluster's metadata, and returns the record.
+	recordReach func(context.Context, reach) (*pb.BackupReach, error)
 	// mixed is set while a node runs version 0.4, which sees no rollups.
 	mixed bool
 
@@ -151,7 +153,7 @@ func (w *writer) survey(ctx context.Context) error {
 		return err
 	}
 	var leftovers []string
-	for _, s := range slices.Concat(c.unfinished, modules.unfinished) {
+	for _, s := range slices.Concat(c.abandoned(), modules.unfinished) {
 		leftovers = append(leftovers, s.names()...)
 	}
 	if err := w.delete(ctx, leftovers); err != nil { // they only take up room
@@ -162,11 +164,12 @@ func (w *writer) survey(ctx context.Context) error {
 		w.next = last.number + 1
 	}
 	if found == nil {
+		w.oldest = 0
+	} else if head := found.head(); head.number+1 == w.next && head.lacks == 0 && slices.Contains(ours.GetBegan(), head.began) {
+		w.head, w.checkpoints, w.lacking, w.settled = head, checkpointsOf(found), lacking{}, head.settled()
 		return nil
 	}
-	if head := found.head(); head.number+1 == w.next && head.lacks == 0 && slices.Contains(ours.GetBegan(), head.began) {
-		w.head, w.checkpoints, w.lacking, w.settled = head, checkpointsOf(found), lacking{}, head.settled()
-	}
+	w.next = max(w.next, ours.GetNumber()) // the numbers of lost entries stay free, which shows their loss
 	return nil
 }
 

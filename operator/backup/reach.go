@@ -1,0 +1,153 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// lossIsNew is how long a loss is a warning. Meanwhile, nothing is pruned, because the objects may
+// come back.
+const lossIsNew = day
+
+// reach is what the names of the objects say about the times that can be restored. Each check
+// derives it anew, so a loss ends when its objects are back.
+type reach struct {
+	oldest int64    // the end of the first checkpoint that can be restored, and that the rule keeps
+	pruned bool     // the rule deletes an earlier one that can be restored
+	losses []period // after oldest
+}
+
+type period struct{ from, to int64 }
+
+// reach looks at the checkpoints, and at the increments of the last days. The newest chain must be
+// whole. listed holds when those before each checkpoint were last found whole: once a day will do.
+func (c *catalog) reach(ctx context.Context, now time.Time, listed map[string]time.Time) (r reach, _ error) {
+	maps.DeleteFunc(listed, func(_ string, at time.Time) bool { return now.Sub(at).Abs() >= day })
+	old, _ := thin(c.bases, now)
+	var lostFrom, lastGood int64
+	whole := map[string]bool{}
+	for n, e := range c.bases {
+		if slices.Contains(old, e) {
+			r.pruned = r.pruned || r.oldest == 0 && e.sound && e.dir == baseDir
+			continue
+		}
+		good, err := c.restores(ctx, c.bases[:n+1], whole)
+		if err != nil {
+			return r, err
+		}
+		whole[e.id] = good
+		switch {
+		case r.oldest == 0 && good:
+			r.oldest = e.ended
+		case r.oldest == 0, lostFrom != 0:
+		case !good:
+			lostFrom = lastGood
+		case listed[e.id].IsZero() && now.Sub(time.Unix(0, e.ended)) < keepAll:
+			if lostFrom, err = c.brokenSince(ctx, c.bases[n-1], e); err != nil {
+				return r, err
+			} else if lostFrom == 0 {
+				listed[e.id] = now
+			}
+		}
+		if good && lostFrom != 0 {
+			r.losses, lostFrom = append(r.losses, period{lostFrom, e.ended}), 0
+		}
+		if good {
+			lastGood = e.ended
+		}
+	}
+	return r, nil
+}
+
+// restores reports whether the last of some checkpoints can be restored, if need be from
+// increments. whole has the answers for the earlier ones, by id.
+func (c *catalog) restores(ctx context.Context, checkpoints []*entry, whole map[string]bool) (bool, error) {
+	e := checkpoints[len(checkpoints)-1]
+	if parent, known := whole[e.parentID()]; e.sound && (e.dir == baseDir || known) {
+		return e.dir == baseDir || parent, nil
+	}
+	_, err := (&catalog{in: c.in, spoiled: c.spoiled}).trace(ctx, e, checkpoints)
+	if _, broken := errors.AsType[incomplete](err); broken {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// brokenSince returns the last time that the increments after a checkpoint reach, or 0 if they
+// reach the next one.
+func (c *catalog) brokenSince(ctx context.Context, checkpoint, next *entry) (int64, error) {
+	if checkpoint.number+1 >= next.number {
+		return 0, nil
+	}
+	log, err := (&catalog{in: c.in, spoiled: c.spoiled}).listBetween(ctx, checkpoint.number+1, next.number-1)
+	last, reached := checkpoint, map[string]bool{}
+	for _, e := range log {
+		if e.sound && (reached[e.parentID()] || e.parentNumber() == checkpoint.number) { // which may be a deposed leader's
+			last, reached[e.id] = e, true
+		}
+	}
+	if err != nil || last.number+1 >= next.number {
+		return 0, err
+	}
+	return max(checkpoint.ended, last.began), nil
+}
+
+// record returns the record that follows an earlier one, which may be nil, and its new losses. A
+// lost oldest base leaves no trace in the storage, so only the record can show that.
+func (r reach) record(before *pb.BackupReach, now time.Time) (next *pb.BackupReach, found []*pb.BackupLoss) {
+	stamp := func(at int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(0, at)) }
+	promised, losses := r.oldest, r.losses
+	if since := before.GetPromisedSince(); since != nil && !r.pruned && since.AsTime().UnixNano() < r.oldest {
+		promised = since.AsTime().UnixNano()
+		losses = append([]period{{promised, r.oldest}}, losses...)
+	}
+	next = &pb.BackupReach{PromisedSince: stamp(promised)}
+	for _, p := range losses {
+		loss := &pb.BackupLoss{From: stamp(p.from), To: stamp(p.to), FoundAt: timestamppb.New(now)}
+		same := func(known *pb.BackupLoss) bool {
+			to := known.GetTo().AsTime()
+			thinned := now.Sub(to) > keepAll && time.Unix(0, p.to).Sub(to).Abs() < 2*day // to one checkpoint a day
+			return to.UnixNano() == p.to || thinned && known.GetFrom().AsTime().UnixNano() == p.from
+		}
+		if n := slices.IndexFunc(before.GetLosses(), same); n >= 0 {
+			loss.FoundAt = before.GetLosses()[n].GetFoundAt()
+		} else {
+			found = append(found, loss)
+		}
+		next.Losses = append(next.Losses, loss)
+	}
+	return next, found
+}
+
+func hasNewLoss(losses []*pb.BackupLoss, now time.Time) bool {
+	return slices.ContainsFunc(losses, func(l *pb.BackupLoss) bool { return now.Sub(l.GetFoundAt().AsTime()) < lossIsNew })
+}
+
+// recordReach stores the result of a check, and reports its new losses.
+func (s *Service) recordReach(ctx context.Context, j job, r reach) (next *pb.BackupReach, _ error) {
+	var found []*pb.BackupLoss
+	err := s.amend(ctx, j, func(b *pb.BackupSettings) {
+		next, found = r.record(b.GetReach(), s.cfg.Now())
+		b.Reach = next
+		if feature.BackupReach.Require(s.cfg.Metadata.Nodes()...) != nil { // its leader would prune without a word
+			next.PromisedSince = nil
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, loss := range found {
+		s.cfg.Event(&pb.Event{Type: "backup.lost", Details: map[string]string{
+			"from": loss.GetFrom().AsTime().Format(time.RFC3339), "to": loss.GetTo().AsTime().Format(time.RFC3339),
+		}})
+	}
+	return next, nil
+}
