@@ -62,6 +62,20 @@ func operatorCommand() *cli.Command {
 			},
 			snapshotCommand(),
 			verifyCommand(),
+			{
+				Name:      "repair",
+				Usage:     "fetch lost contents of blobs from a snapshot or a backup",
+				ArgsUsage: " ",
+				Description: "Finds the blobs and the files of volumes whose contents neither a live node nor S3 has, and fetches those\n" +
+					"contents by their hashes. Nothing is rolled back, and apps keep running. The exit code is 1 if a blob stays\n" +
+					"unreadable.\n\n" +
+					"The command doesn't read all contents. It repairs a damaged one once a read has failed, or once\n" +
+					"`wasmatrix operator verify` has found it on the disks.",
+				Flags: client.Flags(snapshot.SourceFlags(
+					&cli.StringFlag{Name: "from", EnvVars: flags.Env("from"), Usage: "the snapshot or the backup, as `FILE|URL`"},
+				)...),
+				Action: client.Action(snapshot.Repair),
+			},
 			logLevelCommand(),
 			debugCommand(),
 			{

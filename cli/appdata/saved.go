@@ -83,7 +83,11 @@ func (p *plan) sendSaved(ctx context.Context, f *snapshotfile.File) error {
 		return err
 	}
 	cfg := restore.Config{Conn: conn, Timeout: p.c.Timeout, Progress: func() restore.Progress { return p.c.IO.Progress() }}
-	return restore.Replace(ctx, cfg, f, now.Buckets.GetBuckets())
+	notes, err := restore.Replace(ctx, cfg, f, now.Buckets.GetBuckets())
+	for _, note := range notes {
+		p.c.IO.Note("%s", note)
+	}
+	return err
 }
 
 // accept returns an error unless the user wants data that lacks something.
@@ -137,6 +141,7 @@ func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
 		if err := restore.CompareSaved(ctx, d, saved, p.App, inspector); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "read the saved database %s: %w", d.GetName(), err)
 		}
+		d.ChangedBytes = max(d.GetNow().GetSizeBytes(), saved.GetSizeBytes()) // the whole file is loaded
 	}
 	slices.SortFunc(p.Databases, func(a, b *pb.DatabaseComparison) int {
 		return cmp.Or(cmp.Compare(a.GetProviderId(), b.GetProviderId()), cmp.Compare(a.GetName(), b.GetName()))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ type History struct {
 	Link func(ctx context.Context, names []keys.Key, dryRun bool) error
 	// Content opens the content of a blob with an ETag and a size.
 	Content func(context.Context, *pb.BlobInfo) (*blob.Reader, error)
+	// EachLost and Repair are those of [blobreplica.Engine].
+	EachLost func(context.Context, func(*pb.SavedBlob) error) error
+	Repair   func(context.Context, *pb.BlobInfo, io.Reader) error
 	// Fits returns an error unless the quota of a provider has room for more bytes.
 	Fits func(provider string, more int64) error
 	// Undoable returns how many bytes of deleted blobs this node can keep.

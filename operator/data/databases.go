@@ -132,7 +132,7 @@ func (s *Service) LoadDatabase(stream uploadStream) error {
 			return err
 		},
 		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
-			resp, err = passUpload(ctx, next, first, stream)
+			resp, err = passUpload(ctx, next.LoadDatabase, first, stream)
 			return err
 		},
 	})
@@ -203,10 +203,12 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
-func passUpload(
-	ctx context.Context, next pb.DataServiceClient, req *pb.LoadDatabaseRequest, from uploadStream,
-) (*pb.LoadDatabaseResponse, error) {
-	to, err := next.LoadDatabase(ctx)
+// passUpload sends on the requests of a stream, of which the first was received.
+func passUpload[Req, Resp any](
+	ctx context.Context, open func(context.Context, ...grpc.CallOption) (grpc.ClientStreamingClient[Req, Resp], error),
+	req *Req, from grpc.ClientStreamingServer[Req, Resp],
+) (*Resp, error) {
+	to, err := open(ctx)
 	for err == nil {
 		if err = to.Send(req); err == nil {
 			req, err = from.Recv()

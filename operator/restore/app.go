@@ -14,7 +14,7 @@ import (
 
 // Replace overwrites datasets of the cluster with those in a file. It restores neither metadata nor
 // apps. It also empties the present buckets that the file lacks.
-func Replace(ctx context.Context, cfg Config, f *snapshotfile.File, present []*pb.BucketChange) error {
+func Replace(ctx context.Context, cfg Config, f *snapshotfile.File, present []*pb.BucketChange) (notes []string, _ error) {
 	cfg.Overwrite = true
 	r := newRestoration(newClient(cfg), f)
 	r.overwrite, r.Problems = true, nil
@@ -26,13 +26,16 @@ func Replace(ctx context.Context, cfg Config, f *snapshotfile.File, present []*p
 	}
 	for _, b := range present {
 		if err := r.emptyUnsaved(ctx, b); err != nil {
-			return fmt.Errorf("empty bucket %s: %w", b.GetName(), err)
+			return nil, fmt.Errorf("empty bucket %s: %w", b.GetName(), err)
 		}
 	}
-	if err := r.restoreData(ctx); err != nil || len(r.Problems) == 0 {
-		return err
+	if err := r.restoreData(ctx); err != nil {
+		return nil, err
 	}
-	return rpc.Errorf(rpc.InvalidRequest, "restore %s: %s", r.Problems[0].What, r.Problems[0].Why)
+	if err := r.repairBlobs(ctx); err != nil || len(r.Problems) == 0 {
+		return r.Notes, err
+	}
+	return r.Notes, rpc.Errorf(rpc.InvalidRequest, "restore %s: %s", r.Problems[0].What, r.Problems[0].Why)
 }
 
 func (r *restoration) emptyUnsaved(ctx context.Context, b *pb.BucketChange) error {

@@ -110,6 +110,9 @@ func (r *restoration) run(ctx context.Context) error {
 		return err
 	}
 	if err = r.restoreData(ctx); err == nil {
+		err = r.repairBlobs(ctx)
+	}
+	if err == nil {
 		err = r.restoreApps(ctx)
 	}
 	if err != nil {

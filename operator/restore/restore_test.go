@@ -44,7 +44,8 @@ func TestOnlyOverwritingDeletesLaterBlobs(t *testing.T) {
 	blobtest.Put(t, &c.blobs, "b", "later", nil)
 	must(t, r.restoreData(t.Context()))
 	c.want(t, "blob later", "blob saved")
-	must(t, Replace(t.Context(), cfg, f, nil))
+	_, err := Replace(t.Context(), cfg, f, nil)
+	must(t, err)
 	c.want(t, "blob saved")
 }
 
@@ -55,9 +56,10 @@ func TestReplaceEmptiesOnlyTheBucketsThatTheFileLacks(t *testing.T) {
 	})
 	c := &fakeCluster{}
 	blobtest.Put(t, &c.blobs, "b", "later", nil)
-	must(t, Replace(t.Context(), c.start(t), f, []*pb.BucketChange{
+	_, err := Replace(t.Context(), c.start(t), f, []*pb.BucketChange{
 		{ProviderId: "kv", Name: "saved"}, {ProviderId: "kv", Name: "later"}, {ProviderId: "blob", Name: "b", Blobs: true},
-	}))
+	})
+	must(t, err)
 	c.want(t, "0 keys in later", "1 keys in saved")
 }
 

@@ -35,6 +35,7 @@ type download struct {
 	size    int64
 	timeout time.Duration
 	caches  bool // what it reads from S3
+	once    bool // it asks only the live nodes, and each only once
 	// formerIDs are former holders whose answers count like those of the holders.
 	formerIDs []string
 
@@ -84,7 +85,7 @@ func (d *download) find(use func() error) error {
 		var reasons []string
 		unsure, triedS3 := false, false
 		for n := range d.ways {
-			if n.s3 && n.ID != d.engine.cfg.NodeID && triedS3 && time.Now().After(deadline) {
+			if n.ID != d.engine.cfg.NodeID && (n.s3 && triedS3 && time.Now().After(deadline) || d.once && !n.Alive) {
 				continue
 			}
 			_ = d.Close() // it was only read
@@ -105,10 +106,11 @@ func (d *download) find(use func() error) error {
 		_ = d.Close() // it was only read
 		switch why := strings.Join(reasons, "; "); {
 		case !unsure && len(reasons) > 0:
-			return capability.Errorf(capability.Internal, "%w; store the blob again, or restore it from a backup (%s)", errNoCopy, why)
-		case !retry.Pause(d.ctx, raftgroup.RetryDelay):
+			return capability.Errorf(capability.Internal, "%w; store the blob again, or fetch it from a backup with "+
+				"`wasmatrix operator repair` (%s)", errNoCopy, why)
+		case !d.once && !retry.Pause(d.ctx, raftgroup.RetryDelay):
 			return capability.FromError(d.ctx.Err())
-		case time.Now().After(deadline):
+		case d.once || time.Now().After(deadline):
 			return capability.Errorf(capability.Unavailable, "no reachable node has the content of the blob (%s)", why)
 		}
 	}

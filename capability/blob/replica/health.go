@@ -38,7 +38,7 @@ func (e *Engine) Warnings() (all []string) {
 	}
 	if r.lost.count > 0 {
 		all = append(all, fmt.Sprintf("%s finds no good copy of %s: `wasmatrix operator verify` names them; "+
-			"restore them from a backup, store them again, or delete them", self, blobs(r.lost.count)))
+			"fetch them from a backup with `wasmatrix operator repair`, store them again, or delete them", self, blobs(r.lost.count)))
 	}
 	if r.unfetched.count > 0 {
 		all = append(all, fmt.Sprintf("%s lacks %s, and can't fetch them: `wasmatrix operator verify` says why",

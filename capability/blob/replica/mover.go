@@ -335,8 +335,8 @@ func (m *mover) warnings() (all []string) {
 		all = append(all, "contents of blobs can't be moved to or from S3: `wasmatrix blob status` says why")
 	}
 	if m.status.GetMissingContents() > 0 {
-		all = append(all, "contents of blobs are missing or damaged in S3: `wasmatrix operator verify` names those that no disk has; "+
-			"check that nothing else deletes objects in the bucket")
+		all = append(all, "contents of blobs are missing or damaged in S3: `wasmatrix operator verify` names those that no disk has, "+
+			"and `wasmatrix operator repair` fetches them from a backup; check that nothing else deletes objects in the bucket")
 	}
 	return all
 }

@@ -163,7 +163,8 @@ func (e *Engine) fetchContents(ctx context.Context, req *pb.FetchBlobContentsReq
 		case !req.GetLeaveS3():
 			return nil
 		case r.lost.count > 0:
-			return fmt.Errorf("it finds no good copy of %s; restore it from a backup, store it again, or delete it", r.lost.first)
+			return fmt.Errorf("it finds no good copy of %s; fetch it from a backup with `wasmatrix operator repair`, "+
+				"store it again, or delete it", r.lost.first)
 		case r.formerErr != nil:
 			return r.formerErr
 		case !r.formerLeft:
