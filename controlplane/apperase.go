@@ -3,7 +3,9 @@ package controlplane
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -26,18 +28,38 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	slices.Sort(req.GetDatabases())
-	return &pb.EraseHistoryResponse{}, l.rollouts.exclusively(ctx, func() error {
-		if err := a.server.apps.checkNotRestoring(req.GetApp()); err != nil {
-			return err
-		}
+	resp := &pb.EraseHistoryResponse{}
+	return resp, l.rollouts.exclusively(ctx, func() error {
 		now := a.server.cfg.HistoryTime()
+		erasure := &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now), Previews: previewsUntil(a.server.fsm, req.GetApp(), now)}
+		previews := slices.Sorted(maps.Keys(erasure.GetPreviews()))
+		for _, app := range append([]string{req.GetApp()}, previews...) {
+			if err := a.server.apps.checkNotRestoring(app); err != nil {
+				return err
+			}
+		}
+		if a.server.Supports(feature.PreviewErasure) == nil { // an older voter erases them after its upgrade
+			resp.Previews = previews
+		}
 		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
 			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept
 		})
-		cmd, err := raftfsm.PutErasures(&pb.Erasures{All: append(all, &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now)})})
+		cmd, err := raftfsm.PutErasures(&pb.Erasures{All: append(all, erasure)})
 		if err != nil {
 			return err
 		}
 		return a.server.cluster.Apply(l.ctx, cmd)
 	})
+}
+
+// previewsUntil returns until when each preview of an app has had its name. A real app may have
+// got the name since.
+func previewsUntil(fsm *raftfsm.FSM, of string, now time.Time) map[string]*timestamppb.Timestamp {
+	all := map[string]*timestamppb.Timestamp{}
+	for _, p := range slices.Concat(fsm.Previews(), fsm.RemovedPreviews()) {
+		if p.GetOf() == of && all[p.GetApp()] == nil {
+			all[p.GetApp()] = cmp.Or(p.GetRemovedAt(), timestamppb.New(now))
+		}
+	}
+	return all
 }

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -91,7 +93,25 @@ func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
 			_, err = s.secrets.RemoveSecret(ctx, &pb.RemoveSecretRequest{Name: name})
 		}
 	}
-	return l.apply(raftfsm.DropPreview(app), err)
+	if err != nil {
+		return err
+	}
+	return l.apply(raftfsm.DropPreview(app), s.rememberPreview(l, p))
+}
+
+// rememberPreview stores whose data a preview leaves in the histories. It forgets the previews that
+// have left them.
+func (s *Server) rememberPreview(l *lead, p *pb.Preview) error {
+	now := s.cfg.HistoryTime()
+	for _, old := range s.fsm.RemovedPreviews() {
+		if now.Sub(old.GetRemovedAt().AsTime()) <= 2*history.Kept {
+			continue
+		}
+		if err := s.cluster.Apply(l.ctx, raftfsm.DropRemovedPreview(old)); err != nil {
+			return err
+		}
+	}
+	return l.apply(raftfsm.PutRemovedPreview(&pb.Preview{App: p.GetApp(), Of: p.GetOf(), RemovedAt: timestamppb.New(now)}))
 }
 
 // beginRemoval stores that a preview is to be removed, if it is still due after other changes.

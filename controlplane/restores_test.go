@@ -150,6 +150,22 @@ func TestErasureReplacesOnlyThatOfTheSameApp(t *testing.T) {
 	}
 }
 
+func TestErasureIncludesTheAppsPreviewsWhileTheyHadTheirNames(t *testing.T) {
+	r := servesShop(t)
+	r.put(raftfsm.PutRemovedPreview(&pb.Preview{App: "shop-old", Of: "shop", RemovedAt: &timestamppb.Timestamp{Seconds: 1}}))
+	for app, of := range map[string]string{"shop-1": "shop", "shop-2": "shop", "blog-1": "blog"} {
+		if err := r.s.rememberPreview(r.lead, &pb.Preview{App: app, Of: of}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.accepts(&pb.EraseHistoryRequest{App: "shop"})
+	e := r.fsm.Erasures().GetAll()[0]
+	if now, until := e.GetUntil().AsTime(), e.GetPreviews(); len(until) != 2 || !until["shop-1"].AsTime().Equal(now) ||
+		until["shop-2"] == nil || !until["shop-2"].AsTime().Before(now) {
+		t.Errorf("the erasure is %v", e)
+	}
+}
+
 func TestAppIsNotRestoredToAMomentWithMixedData(t *testing.T) {
 	r, first, pause := servesShop(t), releaseOf(specOf("shop")), releaseOf(specOf("shop"))
 	at := func(second int64) *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: second} }

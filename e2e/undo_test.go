@@ -4,97 +4,95 @@ package e2e
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-var undoHint = regexp.MustCompile(`to undo this: wasmatrix (.*)`)
-
-// undoneBy runs a command, and returns the one that it names to undo it.
-func undoneBy(t *testing.T, n *rig.Node, args ...string) []string {
-	t.Helper()
-	r := n.CLI(append(args, "-o", "table", "--yes")...)
-	hint := undoHint.FindStringSubmatch(r.Stderr)
-	if r.Code != 0 || hint == nil {
-		t.Fatalf("%v: %+v", args, r)
+func TestPreviewsNeitherEndUndoNorEscapeAnErasure(t *testing.T) {
+	t.Parallel()
+	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 400<<20) // the history gets 40 MiB
+	if err != nil {
+		t.Skip(err)
 	}
-	return strings.Fields(hint[1])
+	n, app := product.New(t).NodeOn("n1", rig.Host{DataDir: disk.Path()}), filepath.Join("testdata", "shopfront")
+	n.Start()
+	rig.Wait(t, "the node", time.Minute, n.Ready)
+	now := func() string { return time.Now().Format(time.RFC3339Nano) }
+	const tenMiB = "CREATE TABLE t AS SELECT randomblob(65000) FROM generate_series(1, 160)"
+	tells(t, n, 0, "", "deploy", app)
+	query(t, n, "billing", "CREATE TABLE t(v)")
+	query(t, n, "shop", "CREATE TABLE first(v)")
+	early := now()
+	query(t, n, "billing", "DROP TABLE t")
+	query(t, n, "shop", tenMiB)
+	open := map[string]string{}
+	for _, name := range []string{"1", "2", "3", "4", "5"} {
+		tells(t, n, 0, "", "deploy", app, "--preview", name)
+		open[name] = now()
+		tells(t, n, 0, "", "app", "rm", "shop", "--preview", name)
+	}
+	forgets := func(name string) {
+		t.Helper()
+		rig.Wait(t, "the history to lose a preview", time.Minute, func() error {
+			return rig.Want("its being listed", strings.Contains(n.CLI("sql", "--list", "--deleted").Stdout, "shop-"+name), false)
+		})
+		tells(t, n, 1, "reaches back only", "app", "restore", "shop-"+name, "--to", open[name], "--plan")
+	}
+	forgets("1")
+	tells(t, n, 0, "", "sql", "--restore", "shop", "--to", early, "--as", "copy")
+	tells(t, n, 0, "", "app", "restore", "shop-5", "--to", open["5"], "--plan")
+
+	tells(t, n, 0, "", "deploy", app, "--preview", "6")
+	tells(t, n, 0, "history of its previews.*keep their copies of the data: shop-6", "app", "erase-history", "shop", "--yes")
+	forgets("5")
+
+	for _, name := range []string{"billing.a", "billing.b", "billing.c"} {
+		query(t, n, name, tenMiB)
+	}
+	tells(t, n, 0, "undo may fail", "app", "restore", "billing", "--to", early, "--plan")
 }
 
-func TestMistakesAreUndoneAfterAFailover(t *testing.T) {
+func TestLostContentsAreRepairedAndNothingIsRolledBack(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 3)
-	waitVoters(t, c, 3)
-	n, dir := c.Followers()[0], t.TempDir()
-	deploy := func(number int, migration string) {
-		file := appFile(t, fmt.Sprintf("web: http: /, env: V=%d, capability: {sql: [sql:read]}, %s", number, answersOne))
-		text, err := os.ReadFile(file)
-		if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(text, "\nmigrations: %s", dir), 0o600),
-			os.WriteFile(filepath.Join(dir, fmt.Sprint(number, ".sql")), []byte(migration), 0o600),
-			n.CLI("deploy", "--timeout", "1m", file).Err()); err != nil {
-			t.Fatal(err)
+	c, url, saved := product.Form(t, 3), "file://"+t.TempDir(), filepath.Join(t.TempDir(), "saved")
+	n, photo, later := c.Any(), blobtest.Content(1, 600<<10), blobtest.Content(2, 100)
+	lose := func(content []byte) {
+		t.Helper()
+		rig.Wait(t, "a copy on each node", time.Minute, func() (err error) {
+			for _, holder := range c.Nodes() {
+				_, missing := os.Stat(blobCopy(holder, content))
+				err = errors.Join(err, missing)
+			}
+			return err
+		})
+		for _, holder := range c.Nodes() { // so that none fetches it from another one meanwhile
+			holder.Pause()
+			defer holder.Continue()
+		}
+		for _, holder := range c.Nodes() {
+			if err := os.Remove(blobCopy(holder, content)); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
-	deploy(1, "CREATE TABLE orders(id, note); INSERT INTO orders VALUES (1, 'first')")
-	saved := filepath.Join(t.TempDir(), "snapshot")
-	n.JSON(&struct{}{}, "operator", "snapshot", "save", saved)
-	query(t, n, "shop", "INSERT INTO orders VALUES (2, 'second')")
-	deploy(2, "ALTER TABLE orders DROP COLUMN note")
-	before := time.Now()
-	query(t, n, "shop", "DELETE FROM orders")
-	query(t, n, "other", "CREATE TABLE t(v); INSERT INTO t VALUES ('stays')")
-	c.Leader().Kill()
-	const orders = "SELECT * FROM orders"
-	wantRows(t, n, "shop", orders, "[]")
+	storeBlob(t, n, "photo", photo)
+	tells(t, n, 0, "", "operator", "snapshot", "save", saved)
+	storeBlob(t, n, "later", later)
+	var backup struct{ Key string }
+	n.JSON(&backup, "backup", "start", url)
+	rig.Wait(t, "the backup", 3*time.Minute, func() error { return n.CLI("backup", "verify", "--backup-key", backup.Key).Err() })
 
-	n.JSON(&struct{}{}, "sql", "--timeout", "1m", "--restore", "shop", "--to", before.Format(time.RFC3339Nano), "--as", "copy")
-	wantRows(t, n, "copy", orders, "[[1],[2]]")
-	wantRows(t, n, "shop", orders, "[]")
-
-	undo := undoneBy(t, n, "sql", "--restore", "shop", "--to", " Before  Release 2\n")
-	wantRows(t, n, "shop", orders, `[[1,"first"],[2,"second"]]`)
-	undoneBy(t, n, undo...)
-	wantRows(t, n, "shop", orders, "[]")
-
-	undoneBy(t, n, "sql", "--restore", "shop", "--from", saved)
-	wantRows(t, n, "shop", orders, `[[1,"first"]]`)
-	wantRows(t, n, "other", "SELECT v FROM t", `[["stays"]]`)
-
-	undo = undoneBy(t, n, "sql", "--delete", "other")
-	var listed []api.Database
-	n.JSON(&listed, "sql", "--list", "--deleted")
-	if len(listed) != 1 || listed[0].Name != "other" || !listed[0].HistorySince.Before(before) {
-		t.Errorf("the deleted databases are %+v", listed)
-	}
-	n.JSON(&struct{}{}, undo...)
-	wantRows(t, n, "other", "SELECT v FROM t", `[["stays"]]`)
-
-	for _, mistake := range []struct{ args, want string }{
-		{"shop --to 0s", "add --yes"},
-		{"shop --to 0s --as copy", `would replace database "copy"`},
-		{"shop --to 0s --as=", "--as"},
-		{"shop", "needs a time"},
-		{"shop --to 2026-01-02 15:04", "quotes if it has spaces"},
-		{"shop --to yesterday --yes", "must be a duration"},
-		{"shop --to 2d --yes", "reaches back only to"},
-		{"shop --to 2999-01-01 --yes", "in the future"},
-		{"shop --to before-release-3 --yes", "has no release 3"},
-		{"copy --to before-release-1 --yes", "of APP"},
-		{"shpo --to 0s", "check the name"},
-		{"copy --yes --from " + saved, "has no database"},
-	} {
-		if r := n.CLI(append([]string{"sql", "-o", "table", "--restore"}, strings.Fields(mistake.args)...)...); r.Code == 0 ||
-			!strings.Contains(r.Stderr, mistake.want) {
-			t.Errorf("--restore %s: %+v, want %q", mistake.args, r, mistake.want)
-		}
-	}
-	wantRows(t, n, "shop", orders, `[[1,"first"]]`)
+	lose(photo)
+	tells(t, c.Nodes()[0], 0, "stored again: 1", "operator", "snapshot", "restore", saved)
+	hasBlob(t, n, "photo", photo)
+	lose(later)
+	tells(t, c.Nodes()[1], 1, "still unreadable.*later.*the snapshot lacks it", "operator", "repair", "--from", saved)
+	tells(t, c.Nodes()[2], 0, "", "operator", "repair", "--from", url, "--backup-key", backup.Key)
+	hasBlob(t, n, "later", later)
 }

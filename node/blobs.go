@@ -37,7 +37,7 @@ func (n *node) openBlobs() (err error) {
 	}
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
-		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs),
+		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs), Previews: n.previews,
 		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect,
 		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs,
 		Event: n.damageEvent, Log: n.cfg.Log,
@@ -63,7 +63,7 @@ func (n *node) wantedLocation() (location string, known bool) {
 	return n.fsm.BlobStorage().GetWanted(), known
 }
 
-// undoableBlobs returns how many bytes of deleted blobs the history keeps at most.
+// undoableBlobs returns how many bytes of deleted blobs the history keeps of one change.
 func (n *node) undoableBlobs() int64 {
 	if n.blobs.InS3() {
 		return math.MaxInt64

@@ -11,10 +11,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -60,7 +62,7 @@ func (h histories) tidy(ctx context.Context, erasures []history.Erasure, short b
 		}
 		edits := l.Edits()
 		if err = errors.Join(err, l.Erase(ctx, erasures, l == keys)); short {
-			l.Tidy(time.Now())
+			l.Shrink(time.Now())
 		}
 		short = short || l.Edits() != edits
 	}
@@ -76,6 +78,31 @@ func (h histories) erasures() (all []history.Erasure) {
 			_, listed := slices.BinarySearch(e.GetOf().GetDatabases(), k.Provider+"/"+k.Name)
 			return listed || fact.NamedAfter(e.GetOf().GetApp(), k.Name)
 		}})
+		for app, until := range e.GetPreviews() {
+			of := func(k history.Key) bool { return fact.NamedAfter(app, k.Name) }
+			all = append(all, history.Erasure{Until: until.AsTime(), Ordered: e.GetUntil().AsTime(), Of: of})
+		}
 	}
 	return all
+}
+
+// previews returns a function that reports whether an app was a preview at a time.
+func (n *node) previews() func(app string, at time.Time) bool {
+	byApp := map[string][]*pb.Preview{}
+	for _, p := range slices.Concat(n.fsm.Previews(), n.fsm.RemovedPreviews()) {
+		byApp[p.GetApp()] = append(byApp[p.GetApp()], p)
+	}
+	return func(app string, at time.Time) bool {
+		return slices.ContainsFunc(byApp[app], func(p *pb.Preview) bool {
+			return p.GetRemovedAt() == nil || !at.After(p.GetRemovedAt().AsTime())
+		})
+	}
+}
+
+// previewsForThinning is like previews, but returns nil while a node can't read a thinned history.
+func (n *node) previewsForThinning() func(app string, at time.Time) bool {
+	if feature.ThinHistory.Require(n.fsm.Nodes()...) != nil {
+		return nil
+	}
+	return n.previews()
 }

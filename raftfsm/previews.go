@@ -11,7 +11,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const previewPrefix, previewRulesPrefix = "preview/", "preview.rules/"
+const previewPrefix, previewRulesPrefix, removedPreviewPrefix = "preview/", "preview.rules/", "preview.removed/"
 
 // Preview returns the preview that has this name as an app, or nil.
 func (f *FSM) Preview(app string) *pb.Preview {
@@ -38,6 +38,24 @@ func PutPreview(p *pb.Preview) (*pb.Command, error) {
 
 // DropPreview returns the command that removes the record of a preview.
 func DropPreview(app string) *pb.Command { return PutSetting(previewPrefix+app, "") }
+
+// RemovedPreviews returns the previews whose data may still be in the histories.
+func (f *FSM) RemovedPreviews() []*pb.Preview {
+	return slices.Collect(maps.Values(settingsBelow[pb.Preview](f, removedPreviewPrefix)))
+}
+
+// PutRemovedPreview returns the command that stores such a preview.
+func PutRemovedPreview(p *pb.Preview) (*pb.Command, error) {
+	raw, err := proto.Marshal(p)
+	return PutSetting(removedPreviewKey(p), base64.StdEncoding.EncodeToString(raw)), err
+}
+
+// DropRemovedPreview returns the command that forgets such a preview.
+func DropRemovedPreview(p *pb.Preview) *pb.Command { return PutSetting(removedPreviewKey(p), "") }
+
+func removedPreviewKey(p *pb.Preview) string {
+	return removedPreviewPrefix + p.GetOf() + "/" + p.GetApp()
+}
 
 // PutPreviewRules returns the command that stores the rules of an app, or deletes empty ones.
 func PutPreviewRules(app string, rules *pb.PreviewRules) (*pb.Command, error) {

@@ -18,7 +18,8 @@ func (f *FSM) Backup() *pb.Metadata {
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
 		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, appRestorePrefix) ||
 			strings.HasPrefix(key, stagedPrefix) || key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
-			key == settingBootstrap || key == settingBackup || key == settingErasures || key == settingDNS
+			key == settingBootstrap || key == settingBackup || key == settingErasures || key == settingDNS ||
+			strings.HasPrefix(key, removedPreviewPrefix)
 	})
 	return m
 }
@@ -30,7 +31,7 @@ func (f *FSM) Backup() *pb.Metadata {
 func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
-			strings.HasPrefix(key, appRestorePrefix) || key == settingDNS ||
+			strings.HasPrefix(key, appRestorePrefix) || key == settingDNS || strings.HasPrefix(key, removedPreviewPrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
 			key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
 			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||

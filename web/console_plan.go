@@ -8,6 +8,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -120,7 +121,10 @@ func planEffects(plan *pb.RestorePlan) g.Node {
 		dropped += b.GetDroppedBytes()
 	}
 	kept := plan.GetBuckets().GetUndoableBytes()
+	changed, undoable := restorer.RowsToUndo(plan.GetDatabases())
 	return g.Group{
+		g.If(changed > undoable, said("bad", "This changes ", size(changed), " of databases, and the history keeps only ",
+			size(undoable), " of one change, so an undo may be impossible.")),
 		g.If(repeated > 0, said("warn", "Jobs that waited then will run, maybe for the second time: ", count(repeated))),
 		g.If(waiting > 0, said("warn", "Waiting jobs will be dropped, unless they were sent before then: ", count(waiting))),
 		g.If(dropped > kept, said("bad", "This drops ", size(dropped), " of keys and blobs, and the history keeps only ", size(kept),

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -38,6 +39,11 @@ func (p *plan) describe() {
 		p.tooLarge = true
 		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so undo may fail",
 			output.Size(dropped), output.Size(most)))
+	}
+	if changed, most := restorer.RowsToUndo(p.Databases); changed > most {
+		p.tooLarge = true
+		effects = append(effects, fmt.Sprintf("this changes %s of databases, and the history keeps only %s of one change, so undo may "+
+			"fail; save a snapshot first", output.Size(changed), output.Size(most)))
 	}
 	if !p.c.IO.JSON {
 		for _, line := range p.changes.lines() { // notes would leave out the lines that repeat

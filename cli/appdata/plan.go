@@ -17,7 +17,7 @@ type plan struct {
 
 	c        *client.Client
 	changes  *changes // once it is described
-	tooLarge bool     // the history may lack room for the keys and blobs that are dropped
+	tooLarge bool     // the history may lack room for what is replaced
 }
 
 func newPlan(c *client.Client, app string) (*plan, error) {

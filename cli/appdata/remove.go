@@ -40,6 +40,22 @@ func noteSecrets(ctx context.Context, c *client.Client, app string) {
 	}
 }
 
+// notePreviews names the previews that still have a copy of an app's data.
+func notePreviews(ctx context.Context, c *client.Client, app string) {
+	all, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: app})
+	if err != nil && !rpc.UnknownMethod(err) {
+		c.IO.Note("its previews keep their copies of the data, if it has any; see `wasmatrix app previews %s`", app)
+	}
+	var names []string
+	for _, p := range all.GetPreviews() {
+		names = append(names, p.GetApp())
+	}
+	if len(names) > 0 {
+		c.IO.Note("these previews keep their copies of the data: %s; to erase those, remove each preview with `wasmatrix app rm`, "+
+			"and then run `wasmatrix app erase-history %s`", restore.List(names), app)
+	}
+}
+
 func presentOfArgument(ctx context.Context, c *client.Client) (*plan, error) {
 	args, err := usage.Exactly(c.Context, "APP")
 	if err != nil {
@@ -80,6 +96,7 @@ func Remove(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("%w; run the same command again", err)
 		}
 		noteSecrets(ctx, p.c, p.App)
+		notePreviews(ctx, p.c, p.App)
 		var undoAt *time.Time
 		if !p.Empty() {
 			undoAt = p.noteUndo(ctx, p.Now, false)
@@ -113,9 +130,14 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	if err := p.c.Confirm("erase the history of " + p.App + ", so that nothing can be undone"); err != nil {
 		return err
 	}
-	if _, err := client.Ask(ctx, c, c.Apps.EraseHistory, req); err != nil {
+	erased, err := client.Ask(ctx, c, c.Apps.EraseHistory, req)
+	if err != nil {
 		return err
 	}
+	if len(erased.GetPreviews()) > 0 {
+		c.IO.Remark("this includes the history of its previews: %s", restore.List(erased.GetPreviews()))
+	}
+	notePreviews(ctx, c, p.App)
 	if !p.deployed() && p.Empty() {
 		_, err := client.Ask(ctx, c, c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App})
 		if err != nil && !rpc.UnknownMethod(err) {

@@ -30,6 +30,9 @@ type Config struct {
 	// Unsaved returns the time from which a backup may still need such data, and how many bytes that
 	// part may take even if none are spare. nil for no backup.
 	Unsaved func(used int64) (since time.Time, room int64)
+	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
+	// while such data must not be dropped app by app. nil for always.
+	Previews func() func(app string, at time.Time) bool
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
 	// TooSmall reports whether a node's disk can't hold the data. nil for never.

@@ -72,6 +72,8 @@ type Opening struct {
 	Spare func(used int64) int64
 	// Unsaved is [Config.Unsaved].
 	Unsaved func(used int64) (since time.Time, room int64)
+	// Previews is [Config.Previews].
+	Previews func() func(app string, at time.Time) bool
 }
 
 // State is a group's state machine on one node.

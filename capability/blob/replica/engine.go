@@ -34,6 +34,8 @@ type Config struct {
 	// Spare returns how many bytes the contents that only the history names may have, which have some
 	// already. nil for none.
 	Spare func(used int64) int64
+	// Previews returns a function that reports whether an app was a preview at a time. nil for none.
+	Previews func() func(app string, at time.Time) bool
 	// Wish returns the location in S3 where the contents should be, or "" for the disks. It has no
 	// secrets. known is false until this node can tell. nil for the disks, without the next three.
 	Wish func() (location string, known bool)
@@ -81,6 +83,9 @@ func New(cfg Config) (*Engine, error) {
 	cfg.Timing = cmp.Or(cfg.Timing, 1)
 	if cfg.Spare == nil {
 		cfg.Spare = func(int64) int64 { return 0 }
+	}
+	if cfg.Previews == nil {
+		cfg.Previews = func() func(string, time.Time) bool { return func(string, time.Time) bool { return false } }
 	}
 	if cfg.Wish == nil {
 		cfg.Wish = func() (string, bool) { return "", false }

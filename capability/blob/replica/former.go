@@ -8,11 +8,14 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unique"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -34,17 +37,21 @@ type formerContent struct {
 	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
 	index   uint64
 	dropped int64
+	app     unique.Handle[string] // after which that name's bucket is named, or severalApps
 }
+
+// severalApps stands for the apps that have all dropped a content.
+var severalApps = unique.Make("")
 
 // eachFormer is like [keys.View.FormerNames] for the contents of those names.
 func eachFormer(
 	ctx context.Context, view *keys.View, from *keys.Cursor, reset func(), each func(content.Hash, formerContent) error,
-) (begin uint64, _ error) {
+) (history.Reach, error) {
 	return view.FormerNames(ctx, from, reset, func(key keys.Key, at *pb.DatabaseChange) error {
 		name, err := decode(key.Value)
 		if v := name.GetCurrent(); v != nil {
-			hash := content.Hash(v.GetSha256())
-			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), at.GetIndex(), at.GetTime()})
+			hash, app := content.Hash(v.GetSha256()), unique.Make(fact.AppOf(key.Bucket))
+			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), at.GetIndex(), at.GetTime(), app})
 		}
 		return err
 	})
@@ -58,11 +65,16 @@ func (f *former) update(ctx context.Context, view *keys.View) error {
 	merge := func() {
 		slices.SortFunc(f.contents,
 			func(a, b formerContent) int { return cmp.Or(a.compare(b.mark), cmp.Compare(b.index, a.index)) })
+		for n := len(f.contents) - 1; n > 0; n-- {
+			if a, b := &f.contents[n-1], f.contents[n]; a.compare(b.mark) == 0 && a.app != b.app {
+				a.app = severalApps
+			}
+		}
 		f.contents = slices.CompactFunc(f.contents, func(a, b formerContent) bool { return a.compare(b.mark) == 0 })
 		sorted = len(f.contents)
 	}
 	reset := func() { f.contents, sorted = nil, 0 }
-	begin, err := eachFormer(ctx, view, &f.read, reset, func(_ content.Hash, c formerContent) error {
+	reach, err := eachFormer(ctx, view, &f.read, reset, func(_ content.Hash, c formerContent) error {
 		if f.contents = append(f.contents, c); len(f.contents) > 2*sorted+formerAtOnce {
 			merge()
 		}
@@ -74,7 +86,7 @@ func (f *former) update(ctx context.Context, view *keys.View) error {
 	if f.partial = err != nil; err != nil {
 		return fmt.Errorf("read the history of the names of blobs: %w", err)
 	}
-	f.contents = slices.DeleteFunc(f.contents, func(c formerContent) bool { return c.index <= begin })
+	f.contents = slices.DeleteFunc(f.contents, func(c formerContent) bool { return c.index <= reach.Begin(c.app.Value()) })
 	return nil
 }
 
@@ -99,8 +111,8 @@ func (f *former) set(hash content.Hash, flag mark) (before formerContent, ok boo
 	return before, ok
 }
 
-// spare marks the unused contents that stay on the disk for the history: the last ones that were
-// dropped, as far as there is room. Those in S3 need none.
+// spare marks the unused contents that stay on the disk for the history: in the order of
+// [sortForSparing], as far as there is room. Those in S3 need none.
 func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *report) error {
 	f := &k.former
 	if err := f.update(ctx, view); err != nil {
@@ -127,14 +139,14 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 			newest = append(newest, c)
 		}
 	}
-	slices.SortFunc(newest, func(a, b *formerContent) int { return cmp.Compare(b.index, a.index) })
 	room := k.cfg.Spare(taken)
+	production := sortForSparing(newest, room, k.cfg.Previews())
 	whole, unfound := room, int64(0)
-	for _, c := range newest {
+	for n, c := range newest {
 		switch size := c.size + overhead; {
 		case size > room:
-			if r.crowdedOut.IsZero() && size <= whole {
-				r.crowdedOut = time.Unix(0, c.dropped)
+			if dropped := time.Unix(0, c.dropped); n < production && size <= whole && dropped.After(r.crowdedOut) {
+				r.crowdedOut = dropped
 			}
 			if !r.returning { // until the return has ended, there may be room again
 				c.mark |= tried
@@ -151,6 +163,38 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		k.fetchedTo = f.read
 	}
 	return nil
+}
+
+// sortForSparing puts the contents of previews last, and returns how many others there are. Recent
+// ones get half of the room. Then apps take turns by size, each with what it has dropped last. So
+// the app with most is cut short first.
+func sortForSparing(all []*formerContent, room int64, isPreview func(app string, at time.Time) bool) (production int) {
+	const afterProduction = 1 << 62
+	type turn struct {
+		content *formerContent
+		bytes   int64 // of its app, up to this content
+	}
+	slices.SortFunc(all, func(a, b *formerContent) int { return cmp.Compare(b.index, a.index) })
+	turns, taken, forRecent := make([]turn, len(all)), map[unique.Handle[string]]int64{}, room/2
+	for n, c := range all {
+		taken[c.app] += c.size + overhead
+		turns[n] = turn{c, taken[c.app]}
+		if isPreview(c.app.Value(), time.Unix(0, c.dropped)) {
+			turns[n].bytes += afterProduction
+			continue
+		}
+		production++
+		if c.size <= forRecent && time.Since(time.Unix(0, c.dropped)) < history.Recent {
+			forRecent, turns[n].bytes = forRecent-c.size-overhead, 0
+		}
+	}
+	slices.SortFunc(turns, func(a, b turn) int {
+		return cmp.Or(cmp.Compare(a.bytes, b.bytes), cmp.Compare(b.content.index, a.content.index))
+	})
+	for n, t := range turns {
+		all[n] = t.content
+	}
+	return production
 }
 
 // fetchFormer gets such contents from the other holders for a moment, and leaves the rest to the

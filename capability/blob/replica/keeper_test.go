@@ -192,7 +192,7 @@ func TestVerifyHealsWhatItCanAndNamesWhatIsLost(t *testing.T) {
 	c.must(err)
 	defer b.Close()
 	_, err = io.ReadAll(b)
-	wantError(t, err, capability.Internal, "restore it from a backup")
+	wantError(t, err, capability.Internal, "operator repair")
 	c.must(nodes[0].Gather(t.Context()))
 	if got := nodes[0].Warnings(); len(got) != 1 || !strings.Contains(got[0], "n0 finds no good copy of 1 blob") {
 		t.Errorf("the warnings are %q", got)
@@ -305,5 +305,26 @@ func TestCopyWithAnotherHashIsNotGathered(t *testing.T) {
 	})
 	if err == nil || nodes[1].contents.Has(sha256.Sum256(photo)) {
 		t.Errorf("the standby has the wrong content, or seems complete: %v", err)
+	}
+}
+
+func TestDeletedBlobsOfPreviewsAndOfTheLargestAppGoFirst(t *testing.T) {
+	t.Parallel()
+	c, n := alone(t)
+	n.spare.Store(4 * (1 + overhead))
+	buckets := []string{"quiet", "shop", "shop", "shop.files", "shop", "shop-1"}
+	for number, bucket := range buckets {
+		blobtest.Put(t, n.blobs(), bucket, "a", []byte{byte(number)})
+		_, err := n.blobs().Delete(t.Context(), bucket, "a", "")
+		c.must(err)
+	}
+	blobtest.Put(t, n.blobs(), "quiet-1", "a", []byte{0}) // production still needs it
+	_, err := n.blobs().Delete(t.Context(), "quiet-1", "a", "")
+	c.must(err)
+	c.sweepNow(n)
+	for number, want := range []bool{true, false, true, true, true, false} {
+		if n.has([]byte{byte(number)}) != want {
+			t.Errorf("content %d, of %s, should stay: %t", number, buckets[number], want)
+		}
 	}
 }

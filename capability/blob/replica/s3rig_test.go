@@ -67,6 +67,9 @@ func (c *cluster) withS3(n *node, cfg Config) Config {
 	}
 	cfg.Cache = func(used int64) int64 { return used + n.free() }
 	cfg.Spare = func(int64) int64 { return n.spare.Load() }
+	cfg.Previews = func() func(string, time.Time) bool {
+		return func(app string, _ time.Time) bool { return strings.Contains(app, "-") }
+	}
 	cfg.Fits = func(bytes int64) error {
 		if bytes > n.disk.Load() {
 			return errors.New("its disk is too small")

@@ -26,7 +26,7 @@ func (v *View) Changes(ctx context.Context, after Mark, each func(Key) error) er
 		return history.ErrHole
 	}
 	written := map[string]int64{} // the next change of a key, or the view, has the value
-	err := v.history.Each(ctx, history.Range{After: after.Index, Last: v.index}, func(c *pb.DatabaseChange) error {
+	err := v.history.Each(ctx, history.Range{After: after.Index, Last: v.index}, history.AllApps, func(c *pb.DatabaseChange) error {
 		k, err := keyBefore(c)
 		at := string(k.path())
 		if k.Written, written[at] = written[at], c.GetTime(); err != nil || k.Written == 0 {
@@ -53,16 +53,20 @@ func (v *View) Changes(ctx context.Context, after Mark, each func(Key) error) er
 // changed since, and then for the others, in order. A key that came later has the revision 0.
 //
 // Calls for the same app and time read the history only once, so they must want the same buckets.
-// app is empty for a call that isn't repeated.
+// Those must be named after the app. app is empty for any other call.
 func (v *View) At(
 	ctx context.Context, t time.Time, app string, wanted func(history.Key) bool, each func(k Key, changed bool) error,
 ) error {
-	after, err := v.history.EntryAt(ctx, t, v.index)
+	needed := history.AllApps
+	if app != "" {
+		needed = history.Only(app)
+	}
+	after, err := v.history.EntryAt(ctx, t, v.index, needed)
 	if errors.Is(err, history.ErrHole) {
 		_ = v.fill(ctx) // a hole that remains is reported below
-		after, err = v.history.EntryAt(ctx, t, v.index)
+		after, err = v.history.EntryAt(ctx, t, v.index, needed)
 	}
-	var bucket history.Key
+	bucket := history.Key{Name: app}
 	changed := map[string]bool{}
 	first := func(c *pb.DatabaseChange) (bool, error) {
 		k, err := keyBefore(c)
@@ -79,7 +83,7 @@ func (v *View) At(
 	case app != "":
 		err = v.history.EachNeeded(ctx, app, since, first)
 	default:
-		err = v.history.Each(ctx, since, func(c *pb.DatabaseChange) error { _, err := first(c); return err })
+		err = v.history.Each(ctx, since, needed, func(c *pb.DatabaseChange) error { _, err := first(c); return err })
 	}
 	if errors.Is(err, history.ErrHole) {
 		return capability.Errorf(capability.InvalidRequest,
@@ -133,19 +137,19 @@ func (v *View) Fill(ctx context.Context) error { return v.fill(ctx) }
 
 // FormerNames calls each for the names of blobs that were changed or deleted since a cursor, with
 // that change, and advances the cursor. If the history before the cursor has changed, it calls
-// reset, and begins anew. It returns the entry after which the history begins.
+// reset, and begins anew. It returns the reach of the history.
 func (v *View) FormerNames(
 	ctx context.Context, from *Cursor, reset func(), each func(Key, *pb.DatabaseChange) error,
-) (begin uint64, _ error) {
+) (history.Reach, error) {
 	if edits := v.history.Edits(); from.log != v.history || from.edits != edits {
 		*from = Cursor{log: v.history, edits: edits}
 		reset()
 	}
 	if from.index > v.index { // a later view has advanced it
-		return v.history.Begin(), nil
+		return v.history.Reach(), nil
 	}
 	unread := history.Range{After: max(from.index, v.history.Begin()), Last: v.index}
-	err := v.history.Each(ctx, unread, func(c *pb.DatabaseChange) error {
+	err := v.history.Each(ctx, unread, history.Only(), func(c *pb.DatabaseChange) error {
 		if k, erased := keyBefore(c); erased == nil && k.Revision != 0 && namesBlobs(k.Provider) {
 			return each(k, c)
 		}
@@ -154,5 +158,5 @@ func (v *View) FormerNames(
 	if err == nil {
 		from.index = v.index
 	}
-	return v.history.Begin(), err
+	return v.history.Reach(), err
 }

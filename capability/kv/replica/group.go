@@ -84,7 +84,8 @@ func New(cfg Config) (g *Group, err error) {
 				return nil, nil, err
 			}
 			past := history.Config{
-				Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Log: log.With("group", raftgroup.Keys),
+				Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Previews: o.Previews,
+				Log: log.With("group", raftgroup.Keys),
 			}
 			if err := f.past.begin(past, func() (uint64, error) { return newestIndex(snapshots) }); err != nil {
 				return nil, nil, errors.Join(err, f.Close())

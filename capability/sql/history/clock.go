@@ -29,18 +29,19 @@ func (p *passage) next(after uint64, t time.Time) {
 }
 
 // EntryAt returns the last entry up to a time, among those up to an applied one. It returns 0 for a
-// time before the first change ever, and [ErrHole] for one before the newest hole.
-func (l *Log) EntryAt(ctx context.Context, t time.Time, applied uint64) (uint64, error) {
-	index, err := (&reader{log: l}).entryAt(ctx, t, applied)
-	if errors.Is(err, ErrHole) && l.Covers(0) {
+// time before the first change ever, and [ErrHole] for one before the newest hole of a needed app.
+func (l *Log) EntryAt(ctx context.Context, t time.Time, applied uint64, needed Apps) (uint64, error) {
+	index, err := l.entryAt(ctx, t, applied, needed)
+	if errors.Is(err, ErrHole) && !errors.Is(err, errThinned) && l.Covers(0) {
 		return 0, nil
 	}
 	return index, err
 }
 
 // entryAt is like [Log.EntryAt], but takes the time before the first change for a hole.
-func (r *reader) entryAt(ctx context.Context, t time.Time, applied uint64) (uint64, error) {
-	since, periods := r.log.periods()
+func (l *Log) entryAt(ctx context.Context, t time.Time, applied uint64, needed Apps) (uint64, error) {
+	r := reader{log: l, needed: Only()}
+	since, periods, removed := l.periods()
 	p := passage{of: t, previous: since, step: math.MaxInt64}
 	if since.After(t) {
 		p.step = since.Sub(t)
@@ -59,12 +60,17 @@ func (r *reader) entryAt(ctx context.Context, t time.Time, applied uint64) (uint
 			}); err != nil {
 				return 0, err
 			}
+			removed.addAll(r.last.cutoffs) // it may have been thinned meanwhile
 		}
+	}
+	last := removed.last(needed)
+	if last != nil && time.Unix(0, last.GetTime()).After(t) {
+		return 0, errThinned
 	}
 	if p.next(applied, t.Add(max(time.Since(t), 1))); !p.found {
 		return 0, ErrHole
 	}
-	return p.after, nil
+	return max(p.after, min(last.GetIndex(), applied)), nil
 }
 
 // period is a segment or the draft, with the times of its records.
@@ -74,8 +80,9 @@ type period struct {
 	oldest, newest time.Time
 }
 
-// periods returns when the history after the newest hole begins, and its parts that have records.
-func (l *Log) periods() (since time.Time, all []period) {
+// periods returns when the history after the newest hole begins, its parts that have records, and
+// its cutoffs.
+func (l *Log) periods() (since time.Time, all []period, _ cutoffs) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tail := l.tailLocked()
@@ -84,5 +91,5 @@ func (l *Log) periods() (since time.Time, all []period) {
 			all = append(all, period{rangeOf(s), time.Unix(0, s.GetOldest()), time.Unix(0, s.GetNewest())})
 		}
 	}
-	return time.Unix(0, tail[0].GetSince()), all
+	return time.Unix(0, tail[0].GetSince()), all, cutoffsOf(tail)
 }

@@ -10,6 +10,9 @@
 // its entries again after a restart. A segment that is missing or damaged is a hole, which another
 // replica can fill.
 //
+// A log that lacks room is thinned: previews and the apps that have most lose their oldest changes.
+// A segment then has a cutoff for such an app, and is a hole only for readers who need that app.
+//
 // The restore of an app reads the log once: a [Rewind] gathers the deltas of all its databases.
 //
 // The replicated keys have a Log, too. A [Key] is a bucket there, and a delta is what a key was

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,11 @@ import (
 type Erasure struct {
 	Until time.Time
 	Of    func(Key) bool
+	// Ordered is when it was asked for, if that is after Until.
+	Ordered time.Time
 }
+
+func (e Erasure) ordered() time.Time { return cmp.Or(e.Ordered, e.Until) }
 
 // Erase removes the deltas that some erasures name, so that their commits are lost. It is cheap if
 // there is nothing new. Call it regularly: Raft and other replicas may bring such deltas back.
@@ -24,16 +29,16 @@ type Erasure struct {
 // A record without a commit belongs to the next commit of its key. With single, it is a whole
 // change.
 func (l *Log) Erase(ctx context.Context, all []Erasure, single bool) error {
-	l.erasing.Lock()
-	defer l.erasing.Unlock()
+	l.rewriting.Lock()
+	defer l.rewriting.Unlock()
 	e := eraser{single: single, begun: map[Key]bool{}}
 	l.mu.Lock()
-	e.all = slices.DeleteFunc(slices.Clone(all), func(one Erasure) bool { return one.Until.UnixNano() <= l.erased })
+	e.all = slices.DeleteFunc(slices.Clone(all), func(one Erasure) bool { return one.ordered().UnixNano() <= l.erased })
 	if len(e.all) == 0 {
 		l.mu.Unlock()
 		return nil
 	}
-	l.erased = slices.MaxFunc(e.all, func(a, b Erasure) int { return a.Until.Compare(b.Until) }).Until.UnixNano()
+	l.erased = slices.MaxFunc(e.all, func(a, b Erasure) int { return a.ordered().Compare(b.ordered()) }).ordered().UnixNano()
 	if l.draft.about.GetOldest() <= l.erased {
 		l.sealLocked(l.draft.about.GetLast())
 	}
@@ -84,7 +89,7 @@ func (l *Log) rewrite(s *segment, edit func(*pb.DatabaseChange) bool) error {
 	if errors.Is(err, ErrHole) {
 		return nil
 	} else if err == nil {
-		err = stored.each(Range{0, math.MaxUint64}, func(c *pb.DatabaseChange) error { all = append(all, c); return nil })
+		err = stored.records.each(Range{0, math.MaxUint64}, func(c *pb.DatabaseChange) error { all = append(all, c); return nil })
 	}
 	changed := false
 	for _, c := range slices.Backward(all) {
@@ -93,7 +98,7 @@ func (l *Log) rewrite(s *segment, edit func(*pb.DatabaseChange) bool) error {
 	if err != nil || !changed {
 		return err
 	}
-	d := newDraft(s.GetAfter(), s.GetSince())
+	d := stored.redraft(s.GetAfter(), s.GetSince())
 	for _, c := range all {
 		if err := d.add(c); err != nil {
 			return err

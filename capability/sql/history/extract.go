@@ -216,7 +216,7 @@ func (l *Log) EachNeeded(ctx context.Context, app string, in Range, use func(*pb
 		kept, ok := c.read(e.space)
 		if !ok { // use may not need the records that it has just seen, so this call can't choose any
 			l.forget(func(other *extract) bool { return other == e })
-			return l.Each(ctx, in, pass)
+			return l.Each(ctx, in, Only(app), pass)
 		}
 		if err := kept.each(in, pass); err != nil {
 			return err
@@ -233,7 +233,7 @@ func (e *extract) extend(ctx context.Context, last uint64, use func(*pb.Database
 		c, err := writeChunk(e.space, pending)
 		chunks, pending, complete = append(chunks, c), pending[:0], err == nil && e.fits()
 	}
-	err := e.log.Each(ctx, Range{e.last, last}, func(c *pb.DatabaseChange) error {
+	err := e.log.Each(ctx, Range{e.last, last}, Only(e.app), func(c *pb.DatabaseChange) error {
 		needed, err := use(c)
 		if err == nil && needed && complete {
 			if pending, err = pending.append(c); len(pending) >= segmentBytes {

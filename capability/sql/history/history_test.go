@@ -429,3 +429,17 @@ func TestVerifyFailsUnlessADamagedSegmentIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterErasureCanEndAtAnEarlierTime(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.commit(9)
+	for _, e := range []Erasure{
+		{Until: at(8), Of: func(Key) bool { return false }}, {Until: at(4), Ordered: at(9), Of: func(Key) bool { return true }},
+	} {
+		if err := r.Erase(t.Context(), []Erasure{e}, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.wantReach(4)
+}

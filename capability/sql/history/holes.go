@@ -26,21 +26,22 @@ func (l *Log) Holes(now time.Time) (holes []Range) {
 	return holes
 }
 
-// Edits counts the imports and erasures. While it stays the same, the log only changes at its ends.
+// Edits counts the imports and erasures. While it stays the same, the log only changes at its ends,
+// and is thinned.
 func (l *Log) Edits() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.edits
 }
 
-// Begin returns the entry after which the log has all changes.
+// Begin returns the entry after which the log has no hole. It may be thinned, though.
 func (l *Log) Begin() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.tailLocked()[0].GetAfter()
 }
 
-// Covers reports whether the log has all changes after an entry.
+// Covers reports whether the log has no hole after an entry.
 func (l *Log) Covers(after uint64) bool { return l.Begin() <= after }
 
 // Export returns a segment with the newest changes that the log has of a range, or nil if it has
@@ -80,10 +81,10 @@ func (l *Log) newestIn(r Range) uint64 {
 // cut returns a segment with the changes in a range.
 func (p part) cut(wanted Range) ([]byte, error) {
 	both, _ := p.overlap(wanted)
-	d := newDraft(both.After, p.since)
+	d := p.redraft(both.After, p.since)
 	err := p.records.each(Range{p.After, both.Last}, func(c *pb.DatabaseChange) error {
 		if c.GetIndex() <= both.After {
-			d = newDraft(both.After, c.GetTime())
+			d = p.redraft(both.After, c.GetTime())
 			return nil
 		}
 		return d.add(c)
@@ -93,6 +94,13 @@ func (p part) cut(wanted Range) ([]byte, error) {
 	}
 	d.about.Last = both.Last
 	return d.encode()
+}
+
+// redraft returns an empty draft for records of a part.
+func (p part) redraft(after uint64, since int64) *draft {
+	d := newDraft(after, since)
+	cutoffs(d.about.GetCutoffs()).addAll(p.cutoffs)
+	return d
 }
 
 // Import adds a segment of another replica's [Log.Export], unless the log has any of its changes.

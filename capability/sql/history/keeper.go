@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/calendar"
@@ -40,6 +41,9 @@ func (k Keeper) Run(ctx context.Context) {
 	tidy, refill := time.NewTicker(cmp.Or(k.TidyEvery, tidyEvery)), time.NewTimer(refillEvery)
 	defer tidy.Stop()
 	defer refill.Stop()
+	var thinning sync.WaitGroup
+	defer thinning.Wait()
+	thinning.Go(func() { k.thin(ctx) })
 	var tried []Range // the holes at the last attempt
 	for pause := time.Duration(0); ; {
 		select {
@@ -58,6 +62,18 @@ func (k Keeper) Run(ctx context.Context) {
 			pause = 0
 		}
 		refill.Reset(cmp.Or(pause, refillEvery))
+	}
+}
+
+// thin makes room as soon as that is needed, also while a replica is slow to fill a hole.
+func (k Keeper) thin(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-k.Log().overfull:
+			k.Log().makeRoom(ctx)
+		case <-time.After(time.Second): // the replica may have another log by now
+		case <-ctx.Done():
+		}
 	}
 }
 

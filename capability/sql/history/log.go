@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,11 +15,15 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/calendar"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Kept is how long changes are kept if there is room.
 const Kept = 7 * calendar.Day
+
+// sealAfter limits the time that a segment spans, because its changes expire together.
+const sealAfter = Kept / 100
 
 // Config configures a Log.
 type Config struct {
@@ -28,6 +33,9 @@ type Config struct {
 	// Unsaved returns the time from which a backup may still need the changes, and how many bytes
 	// those may have even if Room allows less. nil for no backup.
 	Unsaved func(used int64) (since time.Time, room int64)
+	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
+	// while the log must not be thinned. nil for always.
+	Previews func() func(app string, at time.Time) bool
 	// Holed is called when the log has lost a segment. It must not use the log.
 	Holed func()
 	Log   *slog.Logger
@@ -39,14 +47,16 @@ type Log struct {
 	cfg Config
 
 	bytesRead atomic.Int64
+	overfull  chan struct{} // has a value when the log waits for the [Keeper] to thin it
 
-	syncing sync.Mutex // held during Sync, around mu
-	erasing sync.Mutex // held during Erase, around mu
+	syncing   sync.Mutex // held during Sync, around mu
+	rewriting sync.Mutex // held while segments are erased or thinned, around mu
 
 	mu       sync.Mutex // guards the fields below, and the directory
 	segments []*segment // ascending, and before the draft
 	unsynced []*segment
 	bytes    int64 // of the segments
+	backlog  int64 // by how many bytes thinning is behind the writes
 	draft    *draft
 	closed   bool
 	erased   int64  // the erasures up to this time are carried out
@@ -63,29 +73,76 @@ func Open(cfg Config, applied uint64, since time.Time) *Log {
 	if cfg.Unsaved == nil {
 		cfg.Unsaved = func(int64) (time.Time, int64) { return time.Time{}, 0 }
 	}
-	l := &Log{cfg: cfg}
+	if cfg.Previews == nil {
+		cfg.Previews = func() func(string, time.Time) bool { return nil }
+	}
+	l := &Log{cfg: cfg, overfull: make(chan struct{}, 1)}
 	files, err := os.ReadDir(cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cfg.Log.Warn("could not read the history", "err", err)
 	}
-	var last *pb.HistorySegment
 	for _, file := range files {
-		switch s, err := openSegment(filepath.Join(cfg.Dir, file.Name())); {
-		case err != nil:
+		if err := l.openFile(file.Name(), applied); err != nil {
 			cfg.Log.Warn("could not read a part of the history", "path", file.Name(), "err", err)
 			if isDamage(err) {
 				l.remove(file.Name())
 			}
-		case s.GetLast() > applied || s.GetAfter() < last.GetLast():
-			l.remove(file.Name())
-		default:
-			l.segments, l.bytes, last = append(l.segments, s), l.bytes+s.bytes, s.HistorySegment
 		}
 	}
-	if l.draft = newDraft(applied, since.UnixNano()); last != nil && last.GetLast() == applied {
+	l.draft = newDraft(applied, since.UnixNano())
+	if last := l.lastSegment(); last != nil && last.GetLast() == applied {
 		l.draft = newDraft(applied, last.GetNewest())
 	}
 	return l
+}
+
+// openFile adds the next file to a log that is being opened. A thinned segment may have been merged
+// from others, which a crash has left, and may span the applied entry.
+func (l *Log) openFile(name string, applied uint64) error {
+	s, err := openSegment(filepath.Join(l.cfg.Dir, name))
+	if err != nil {
+		return err
+	}
+	thinned := len(s.GetCutoffs()) > 0
+	if last := l.lastSegment(); thinned && last != nil && last.GetAfter() == s.GetAfter() && last.GetLast() < applied {
+		l.dropLocked(len(l.segments) - 1)
+	}
+	switch {
+	case s.GetAfter() < l.lastSegment().GetLast(), s.GetLast() > applied && (!thinned || s.GetAfter() >= applied):
+		l.remove(name)
+		return nil
+	case s.GetLast() > applied:
+		if s, err = l.shorten(s, applied); err != nil {
+			return err
+		}
+	}
+	l.segments, l.bytes = append(l.segments, s), l.bytes+s.bytes
+	return nil
+}
+
+func (l *Log) lastSegment() *pb.HistorySegment {
+	if len(l.segments) == 0 {
+		return nil
+	}
+	return l.segments[len(l.segments)-1].HistorySegment
+}
+
+// shorten replaces the file of a segment by one that ends with an entry.
+func (l *Log) shorten(s *segment, last uint64) (*segment, error) {
+	defer l.remove(fileName(s.HistorySegment))
+	p, err := l.read(s)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := p.cut(Range{s.GetAfter(), last})
+	if err != nil {
+		return nil, err
+	}
+	path := l.path(&pb.HistorySegment{After: s.GetAfter(), Last: last})
+	if err := atomicfile.Write(path, raw); err != nil {
+		return nil, err
+	}
+	return openSegment(path)
 }
 
 // Append adds the changes of the next entry. It keeps nothing of their deltas.
@@ -148,7 +205,14 @@ func (l *Log) writeLocked(about *pb.HistorySegment, raw []byte) error {
 	s := &segment{about, int64(len(raw))}
 	l.segments = slices.Insert(l.segments, l.findLocked(about.GetLast()), s)
 	l.unsynced, l.bytes = append(l.unsynced, s), l.bytes+s.bytes
-	l.trimLocked()
+	room := l.cfg.Room(l.bytes)
+	if l.bytes > room && room >= leastThinned && l.cfg.Previews() != nil {
+		wake.Up(l.overfull)
+		l.backlog += s.bytes
+		excess := max(0, l.backlog-mostBacklog)
+		room, l.backlog = max(room, l.bytes-excess), l.backlog-excess
+	}
+	l.trimLocked(room)
 	return nil
 }
 
@@ -196,12 +260,28 @@ func (l *Log) Sync() {
 	}
 }
 
-// Tidy deletes the changes that are too old, or for which there is no room.
-func (l *Log) Tidy(now time.Time) {
+// Tidy deletes the changes that are too old, or for which there is no room. It reports whether it
+// has finished. Otherwise, the [Keeper] continues.
+func (l *Log) Tidy(now time.Time) bool {
 	l.forget(func(e *extract) bool { return e.users == 0 && (now.Sub(e.usedAt) > extractKept || !e.fitsLocked()) })
+	l.expire(now)
+	ctx, cancel := context.WithTimeout(context.Background(), tidyTime)
+	defer cancel()
+	return l.makeRoom(ctx)
+}
+
+// Shrink is like [Log.Tidy] when other data waits for the room. If thinning takes too long, it
+// drops the oldest segments.
+func (l *Log) Shrink(now time.Time) {
+	if !l.Tidy(now) {
+		l.planOrTrim(nil)
+	}
+}
+
+func (l *Log) expire(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if about := l.draft.about; now.Sub(time.Unix(0, about.GetSince())) > Kept/100 { // so that a segment's changes expire together
+	if about := l.draft.about; now.Sub(time.Unix(0, about.GetSince())) > sealAfter {
 		l.sealLocked(about.GetLast())
 	}
 	expired := 0
@@ -215,12 +295,11 @@ func (l *Log) Tidy(now time.Time) {
 	for ; expired > 0 && !l.closed; expired-- {
 		l.dropLocked(0)
 	}
-	l.trimLocked()
 }
 
 // trimLocked drops the oldest segments for which there is no room.
-func (l *Log) trimLocked() {
-	for room := l.cfg.Room(l.bytes); !l.closed && len(l.segments) > 0 && l.bytes > room; {
+func (l *Log) trimLocked(room int64) {
+	for !l.closed && len(l.segments) > 0 && l.bytes > room {
 		if since, most := l.cfg.Unsaved(l.bytes); l.bytes <= most && time.Unix(0, l.segments[0].GetNewest()).After(since) {
 			return
 		}

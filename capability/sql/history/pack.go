@@ -23,7 +23,7 @@ type Packer struct {
 // Changes adds the commits in a range of applied entries. It returns [ErrHole] if the log lacks
 // any.
 func (p *Packer) Changes(ctx context.Context, from *Log, in Range) error {
-	r := reader{log: from}
+	r := reader{log: from, needed: AllApps}
 	return r.commits(ctx, in, func(c *pb.DatabaseChange) error { return r.whole(ctx, c, p.record) })
 }
 

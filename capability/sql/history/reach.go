@@ -9,7 +9,9 @@ import (
 
 // Reach says how far back the databases can be restored.
 type Reach struct {
-	since int64
+	since   int64
+	after   uint64
+	cutoffs cutoffs
 	// The last commit of each database that is wholly or partly lost, and its last deletion.
 	lost, deleted map[Key]*pb.DatabaseChange
 }
@@ -19,11 +21,14 @@ func (l *Log) Reach() Reach {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tail := l.tailLocked()
-	r := Reach{since: tail[0].GetSince(), lost: map[Key]*pb.DatabaseChange{}, deleted: map[Key]*pb.DatabaseChange{}}
+	r := Reach{
+		since: tail[0].GetSince(), after: tail[0].GetAfter(), cutoffs: cutoffsOf(tail),
+		lost: map[Key]*pb.DatabaseChange{}, deleted: map[Key]*pb.DatabaseChange{},
+	}
 	for _, s := range tail {
 		for _, c := range s.GetNotable() {
 			switch k, commit := keyOf(c), c.GetCommit(); {
-			case commit.GetLost() || beganBy(commit, tail[0].GetAfter()):
+			case commit.GetLost() || beganBy(commit, r.Begin(k.app())):
 				r.lost[k] = c
 			case commit.GetSize() == 0:
 				r.deleted[k] = c
@@ -47,7 +52,17 @@ func (l *Log) tailLocked() []*pb.HistorySegment {
 }
 
 // Since returns the earliest time to which a database can be restored.
-func (r Reach) Since(k Key) time.Time { return time.Unix(0, max(r.since, r.lost[k].GetTime())) }
+func (r Reach) Since(k Key) time.Time {
+	return time.Unix(0, max(r.since, r.lost[k].GetTime(), r.cutoffs[k.app()].GetTime()))
+}
+
+// Begin returns the entry after which the log has all changes of an app.
+func (r Reach) Begin(app string) uint64 { return max(r.after, r.cutoffs[app].GetIndex()) }
+
+// ThinnedAfter reports whether changes of an app after a time were removed to make room.
+func (r Reach) ThinnedAfter(app string, t time.Time) bool {
+	return r.cutoffs[app] != nil && time.Unix(0, r.cutoffs[app].GetTime()).After(t)
+}
 
 // LostAfter returns the databases with a commit after an entry whose delta was not recorded.
 func (r Reach) LostAfter(index uint64) (all []Key) {

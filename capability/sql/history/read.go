@@ -18,6 +18,8 @@ var (
 	ErrHole = errors.New("a part of the history is missing")
 	// errDropped is a hole that the call has made, by dropping a damaged segment.
 	errDropped = fmt.Errorf("%w, because it was damaged", ErrHole)
+	// errThinned is a hole in the changes of one app.
+	errThinned = fmt.Errorf("%w, because the disk had no room for it", ErrHole)
 )
 
 // part is the content of a segment, or of the draft.
@@ -26,29 +28,42 @@ type part struct {
 
 	since   int64
 	records records
+	cutoffs cutoffs
 }
 
 // part returns the part with an entry, which must be applied.
 func (l *Log) part(index uint64) (part, error) {
-	l.mu.Lock()
-	if d := l.draft; index > d.about.GetAfter() {
-		defer l.mu.Unlock()
-		return part{Range{d.about.GetAfter(), math.MaxUint64}, d.about.GetSince(), d.records}, nil
+	for gone := (*segment)(nil); ; { // thinning may merge the segment with others meanwhile
+		s, draft := l.locate(index)
+		if draft != nil {
+			return *draft, nil
+		}
+		if s == nil || s == gone {
+			return part{}, ErrHole
+		}
+		p, err := l.read(s)
+		if !errors.Is(err, ErrHole) || errors.Is(err, errDropped) {
+			return p, err
+		}
+		gone = s
 	}
-	var s *segment
-	if at := l.findLocked(index); at < len(l.segments) && l.segments[at].GetAfter() < index {
-		s = l.segments[at]
-	}
-	l.mu.Unlock()
-	if s == nil {
-		return part{}, ErrHole
-	}
-	all, err := l.read(s)
-	return part{rangeOf(s.HistorySegment), s.GetSince(), all}, err
 }
 
-// read returns the records of a segment. A damaged one becomes a hole.
-func (l *Log) read(s *segment) (records, error) {
+// locate returns the segment with an entry, or the draft, or neither.
+func (l *Log) locate(index uint64) (*segment, *part) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d := l.draft; index > d.about.GetAfter() {
+		return nil, &part{Range: Range{d.about.GetAfter(), math.MaxUint64}, since: d.about.GetSince(), records: d.records}
+	}
+	if at := l.findLocked(index); at < len(l.segments) && l.segments[at].GetAfter() < index {
+		return l.segments[at], nil
+	}
+	return nil, nil
+}
+
+// read returns the content of a segment. A damaged one becomes a hole.
+func (l *Log) read(s *segment) (part, error) {
 	var (
 		about *pb.HistorySegment
 		all   records
@@ -65,11 +80,11 @@ func (l *Log) read(s *segment) (records, error) {
 	if isDamage(err) {
 		err = fmt.Errorf("%s: %w", path, err)
 		if !l.discard(s, "read", err) {
-			return nil, ErrHole
+			return part{}, ErrHole
 		}
-		return nil, fmt.Errorf("%w: %w", errDropped, err)
+		return part{}, fmt.Errorf("%w: %w", errDropped, err)
 	}
-	return all, err
+	return part{rangeOf(about), about.GetSince(), all, about.GetCutoffs()}, err
 }
 
 // isDamage reports whether another attempt to read a file would fail, too.
@@ -98,15 +113,16 @@ func (l *Log) Verify(pace func(bytes int) error) (damaged []Range, _ error) {
 }
 
 // Each passes on the records in a range of applied entries. It returns [ErrHole] if the log lacks
-// any.
-func (l *Log) Each(ctx context.Context, in Range, use func(*pb.DatabaseChange) error) error {
-	return (&reader{log: l}).each(ctx, in, use)
+// any of the needed apps.
+func (l *Log) Each(ctx context.Context, in Range, needed Apps, use func(*pb.DatabaseChange) error) error {
+	return (&reader{log: l, needed: needed}).each(ctx, in, use)
 }
 
 // reader reads a log. It keeps the last part, since a commit's pieces are read after the commit.
 type reader struct {
-	log  *Log
-	last part
+	log    *Log
+	needed Apps
+	last   part
 }
 
 // commits passes on the commits in a range of applied entries, without their pieces.
@@ -146,6 +162,9 @@ func (r *reader) each(ctx context.Context, in Range, use func(*pb.DatabaseChange
 				return err
 			}
 			r.last = p
+		}
+		if p.cutoffs.last(r.needed).GetIndex() > in.After {
+			return errThinned
 		}
 		if err := p.records.each(in, use); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -12,6 +13,9 @@ import (
 type Key struct{ Provider, Name string }
 
 func keyOf(c *pb.DatabaseChange) Key { return Key{c.GetProviderId(), c.GetName()} }
+
+// app returns the app after which a database is named.
+func (k Key) app() string { return fact.AppOf(k.Name) }
 
 // records is a sequence of changes. Each begins with its index and its length, as varints, so that
 // readers can skip it.

@@ -23,6 +23,7 @@ type Rewind struct {
 
 	to      time.Time
 	covers  func(Key) bool
+	needed  Apps // whose thinning it notices
 	readers atomic.Int32
 
 	after   uint64           // the last entry up to the time
@@ -52,6 +53,14 @@ type Selection struct {
 	Keep bool
 }
 
+func (s Selection) apps() Apps {
+	all := map[string]bool{s.App: true}
+	for _, k := range s.Needed {
+		all[k.app()] = true
+	}
+	return func(app string) bool { return all[app] }
+}
+
 // Rewind opens a rewind that the log has kept, or makes one, or returns nil. applied returns the
 // last applied entry. It returns [ErrHole] if the log lacks entries. The caller must close the
 // rewind.
@@ -59,12 +68,13 @@ func (l *Log) Rewind(ctx context.Context, s Selection, applied func() uint64) (*
 	e, err := l.useExtract(ctx,
 		func(e *extract) bool {
 			r := e.rewind
-			return r != nil && r.to.Equal(s.To) && !slices.ContainsFunc(s.Needed, func(k Key) bool { return !r.covers(k) })
+			lacks := func(k Key) bool { return !r.covers(k) || !r.needed(k.app()) }
+			return r != nil && r.to.Equal(s.To) && !slices.ContainsFunc(s.Needed, lacks)
 		},
 		func() (e *extract) {
 			if s.Covers != nil {
 				e = l.newExtractLocked(s.App, s.Keep)
-				e.rewind = &Rewind{extract: e, to: s.To, covers: s.Covers}
+				e.rewind = &Rewind{extract: e, to: s.To, covers: s.Covers, needed: s.apps()}
 			}
 			return e
 		})
@@ -85,12 +95,12 @@ func (l *Log) Rewind(ctx context.Context, s Selection, applied func() uint64) (*
 // advance reads the entries up to one. After an error, the next call continues where it stopped.
 func (r *Rewind) advance(ctx context.Context, applied uint64) (err error) {
 	if r.changed == nil {
-		if r.after, err = r.log.EntryAt(ctx, r.to, applied); err != nil {
+		if r.after, err = r.log.EntryAt(ctx, r.to, applied, r.needed); err != nil {
 			return err
 		}
 		r.last, r.changed = r.after, map[Key]*rewound{}
 	}
-	from, unused, whole := reader{log: r.log}, make([]byte, pages.BlockSize), context.WithoutCancel(ctx)
+	from, unused, whole := reader{log: r.log, needed: r.needed}, make([]byte, pages.BlockSize), context.WithoutCancel(ctx)
 	err = from.commits(ctx, Range{r.last, applied}, func(c *pb.DatabaseChange) error {
 		if r.last = c.GetIndex(); !r.covers(keyOf(c)) {
 			return nil
@@ -159,28 +169,42 @@ func (d *rewound) drop() {
 	d.dropped = true
 }
 
+// differs returns the size of the blocks that have changed, or the whole size if that is unknown.
+func (d *rewound) differs() (bytes int64) {
+	if d.dropped {
+		return d.delta.size
+	}
+	for _, slot := range d.delta.slots {
+		if slot != 0 {
+			bytes += pages.BlockSize
+		}
+	}
+	return bytes
+}
+
 // Earlier describes a database at the time of a rewind.
 type Earlier struct {
-	Size int64
-	Lost bool // it can't be restored
+	Size    int64
+	Differs int64 // about how many of its bytes have changed since
+	Lost    bool  // it can't be restored
 }
 
 // Changed returns the databases that have changed since the time, up to an applied entry.
 func (r *Rewind) Changed(ctx context.Context, applied uint64) (map[Key]Earlier, error) {
 	all := make(map[Key]Earlier, len(r.changed))
 	for k, d := range r.changed {
-		all[k] = Earlier{d.delta.size, d.lost}
+		all[k] = Earlier{Size: d.delta.size, Differs: d.differs(), Lost: d.lost}
 	}
-	err := (&reader{log: r.log}).commits(ctx, Range{r.last, applied}, func(c *pb.DatabaseChange) error {
+	err := (&reader{log: r.log, needed: r.needed}).commits(ctx, Range{r.last, applied}, func(c *pb.DatabaseChange) error {
 		if _, known := all[keyOf(c)]; !known && r.covers(keyOf(c)) {
 			all[keyOf(c)] = Earlier{Size: c.GetCommit().GetSizeBefore()}
 		}
 		return nil
 	})
-	lost, trimmed := r.log.Reach().lost, !r.log.Covers(r.after)
+	reach := r.log.Reach()
 	for k, then := range all {
-		if lost[k].GetIndex() > r.after || trimmed && !r.Has(k) {
-			all[k] = Earlier{then.Size, true}
+		if reach.lost[k].GetIndex() > r.after || reach.Begin(k.app()) > r.after && !r.Has(k) {
+			all[k] = Earlier{Size: then.Size, Lost: true}
 		}
 	}
 	return all, err

@@ -73,7 +73,7 @@ func TestExtractsAreFewAndExpireAndAreErased(t *testing.T) {
 		t.Error("they don't expire")
 	}
 	r.rewind(2).Close()
-	err := r.Erase(t.Context(), []Erasure{{time.Now(), func(Key) bool { return true }}}, false)
+	err := r.Erase(t.Context(), []Erasure{{Until: time.Now(), Of: func(Key) bool { return true }}}, false)
 	if err == nil {
 		err = r.rewind(2).Undo(t.Context(), r.state(9), t.TempDir(), func(*Image) error { return nil })
 	}
@@ -182,7 +182,7 @@ func TestOpenRewindDoesNotPassOverAnErasedCommit(t *testing.T) {
 	r.commit(3)
 	now := r.state(9)
 	now.Changed = now.Index
-	err := r.Erase(t.Context(), []Erasure{{at(9), func(Key) bool { return true }}}, false)
+	err := r.Erase(t.Context(), []Erasure{{Until: at(9), Of: func(Key) bool { return true }}}, false)
 	if err == nil {
 		err = rewind.Peek(t.Context(), now, t.TempDir(), func(*Image) error { return nil })
 	}

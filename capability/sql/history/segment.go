@@ -23,6 +23,9 @@ const (
 // segmentHead has the description of a segment. Its records follow in the file as one block of S2.
 var segmentHead = atomicfile.Envelope{Magic: "wmhist\x01", Limit: mostBytes}
 
+// thinnedHead takes its place if the segment has cutoffs, which earlier versions would overlook.
+var thinnedHead = atomicfile.Envelope{Magic: "wmhist\x02", Limit: mostBytes}
+
 var errDamaged = atomicfile.ErrDamaged
 
 // segment is a part of the history in a file.
@@ -43,6 +46,7 @@ type draft struct {
 	about   *pb.HistorySegment
 	records records
 	notable map[notableKind]int // positions in about
+	sizes   map[string]int      // of the records that thinning may remove, by app
 }
 
 type notableKind struct {
@@ -52,7 +56,10 @@ type notableKind struct {
 }
 
 func newDraft(after uint64, since int64) *draft {
-	return &draft{about: &pb.HistorySegment{After: after, Last: after, Since: since, Newest: since}, notable: map[notableKind]int{}}
+	return &draft{
+		about:   &pb.HistorySegment{After: after, Last: after, Since: since, Newest: since, Cutoffs: cutoffs{}},
+		notable: map[notableKind]int{}, sizes: map[string]int{},
+	}
 }
 
 func (d *draft) add(c *pb.DatabaseChange) (err error) {
@@ -62,13 +69,17 @@ func (d *draft) add(c *pb.DatabaseChange) (err error) {
 	if len(d.records) == 0 {
 		d.about.Oldest, d.about.Newest = c.GetTime(), c.GetTime()
 	}
+	before, app := len(d.records), keyOf(c).app()
 	if d.records, err = d.records.append(c); err != nil {
 		return err
+	}
+	if !namesOwner(c) || !c.GetCommit().GetLost() {
+		d.sizes[app] += len(d.records) - before
 	}
 	d.about.Last = c.GetIndex()
 	d.about.Oldest, d.about.Newest = min(d.about.GetOldest(), c.GetTime()), max(d.about.GetNewest(), c.GetTime())
 	commit := c.GetCommit()
-	kind := notableKind{keyOf(c), commit.GetLost(), beganBy(commit, d.about.GetAfter())}
+	kind := notableKind{keyOf(c), commit.GetLost(), beganBy(commit, max(d.about.GetAfter(), d.about.GetCutoffs()[app].GetIndex()))}
 	if commit != nil && (kind.lost || kind.continued || commit.GetSize() == 0) {
 		if _, known := d.notable[kind]; !known {
 			d.notable[kind], d.about.Notable = len(d.about.GetNotable()), append(d.about.Notable, nil)
@@ -89,14 +100,27 @@ func beganBy(commit *pb.ChangeCommit, index uint64) bool {
 func (d *draft) encode() ([]byte, error) {
 	body := s2.Encode(nil, d.records)
 	d.about.Checksum = atomicfile.Checksum(0, body)
+	d.about.Shares, d.about.Measured = d.shares(), true
+	head := segmentHead
+	for _, c := range d.about.GetCutoffs() {
+		head, d.about.Newest = thinnedHead, max(d.about.GetNewest(), c.GetTime())
+	}
 	about, err := proto.Marshal(d.about)
-	return append(segmentHead.Seal(about), body...), err
+	return append(head.Seal(about), body...), err
 }
 
 // readAbout reads the description at the beginning of a segment.
 func readAbout(from io.Reader) (*pb.HistorySegment, error) {
 	about := &pb.HistorySegment{}
-	raw, err := segmentHead.Open(from)
+	magic, err := io.ReadAll(io.LimitReader(from, int64(len(thinnedHead.Magic))))
+	if err != nil {
+		return nil, err
+	}
+	head := segmentHead
+	if string(magic) == thinnedHead.Magic {
+		head = thinnedHead
+	}
+	raw, err := head.Open(io.MultiReader(bytes.NewReader(magic), from))
 	if err == nil && proto.Unmarshal(raw, about) != nil {
 		err = errDamaged
 	}

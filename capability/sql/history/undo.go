@@ -23,7 +23,7 @@ type State struct {
 // Undo builds a database as it was at a time, and passes it to use. It returns [ErrHole] if the
 // history lacks a later commit. dir is for a temporary file.
 func (l *Log) Undo(ctx context.Context, now State, to time.Time, dir string, use func(*Image) error) error {
-	after, err := (&reader{log: l}).entryAt(ctx, to, now.Index)
+	after, err := l.entryAt(ctx, to, now.Index, Only(now.app()))
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (s State) image(dir string) *Image {
 
 // undo takes back the commits of a database in a range.
 func (i *Image) undo(ctx context.Context, from *Log, k Key, in Range) error {
-	r, undoing := reader{log: from}, false
+	r, undoing := reader{log: from, needed: Only(k.app())}, false
 	return r.commits(ctx, in, func(c *pb.DatabaseChange) error {
 		commit := c.GetCommit()
 		switch {

@@ -51,7 +51,9 @@ func openFSM(o raftgroup.Opening, log *slog.Logger) (*fsm, error) {
 		damage: cmp.Or(o.Damage, &damage.List{}), heal: newSignal(), compare: newSignal(), comparing: make(chan struct{}, 1),
 		refill: newSignal(),
 	}
-	f.past = history.Config{Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Holed: f.refill.send, Log: log}
+	f.past = history.Config{
+		Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Previews: o.Previews, Holed: f.refill.send, Log: log,
+	}
 	snapshots.state = f
 	if err := f.load(false); err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
@@ -38,6 +39,9 @@ func (g *Group) Compare(ctx context.Context, req *pb.CompareDatabasesRequest) (*
 	}
 	c, app := &Comparison{group: g, seat: s, at: req.GetAt().AsTime()}, req.GetApp()
 	sizes := s.State.sizesOf(app, history.Key{Provider: req.GetProviderId(), Name: req.GetDatabase()})
+	if reach := s.State.history.Load().Reach(); req.GetAt() != nil && len(sizes) == 0 && reach.ThinnedAfter(app, c.at) {
+		return nil, tooEarly(key{capability.TypeSQL, app}, reach.Since(history.Key{Name: app}), nil) // it has had databases
+	}
 	var changed map[history.Key]history.Earlier
 	if req.GetAt() != nil && len(sizes) > 0 {
 		if changed, err = c.findChanges(ctx, app, sizes); err != nil {
@@ -45,11 +49,13 @@ func (g *Group) Compare(ctx context.Context, req *pb.CompareDatabasesRequest) (*
 			return nil, err
 		}
 	}
+	undoable := uint64(s.State.undoable())
 	for k, size := range sizes {
 		now := &pb.DatabaseSummary{SizeBytes: uint64(size)}
-		d := &pb.DatabaseComparison{ProviderId: k.Provider, Name: k.Name, Now: now, Then: now}
+		d := &pb.DatabaseComparison{ProviderId: k.Provider, Name: k.Name, Now: now, Then: now, UndoableBytes: undoable}
 		if then, ok := changed[k]; ok {
 			d.Changed, d.Then = true, &pb.DatabaseSummary{SizeBytes: uint64(then.Size)}
+			d.ChangedBytes = uint64(then.Differs + max(0, size-then.Size))
 		}
 		if size > 0 || d.GetThen().GetSizeBytes() > 0 {
 			c.Databases = append(c.Databases, d)

@@ -1,0 +1,3 @@
+app: shop
+components:
+  web: {static: site, http: /}
