@@ -9,6 +9,11 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// mostOvertaken is how far times may step back without a wrong clock. An entry gets its time before
+// it reaches the log, so those of other databases can overtake it. It is acknowledged after them,
+// and so counts as late as they do.
+const mostOvertaken = 10 * time.Second
+
 // passage finds where the times of records pass a given time. If a clock was wrong for a while,
 // they pass it more than once: also when that clock jumped forward. The shortest step counts. That
 // mistakes a jump for the real step only if no database changed for longer than the clock was off.
@@ -25,7 +30,9 @@ func (p *passage) next(after uint64, t time.Time) {
 	if step := t.Sub(p.previous); !p.previous.After(p.of) && t.After(p.of) && step <= p.step {
 		p.step, p.after, p.found = step, after, true
 	}
-	p.previous = t
+	if t.After(p.previous) || p.previous.Sub(t) > mostOvertaken {
+		p.previous = t
+	}
 }
 
 // EntryAt returns the last entry up to a time, among those up to an applied one. It returns 0 for a

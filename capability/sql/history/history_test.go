@@ -443,3 +443,15 @@ func TestLaterErasureCanEndAtAnEarlierTime(t *testing.T) {
 	}
 	r.wantReach(4)
 }
+
+// A storm (seed 1366545626) found a restored database with a commit that began after its time. An
+// entry of another database had got its time earlier, but had reached the log later.
+func TestEntryThatWasOvertakenIsNoWrongClock(t *testing.T) {
+	r := newReplica(t)
+	for n, ms := range []time.Duration{-53, 6, -11, 29} {
+		r.Append(&pb.DatabaseChange{Index: uint64(n + 1), Time: epoch.Add(ms * time.Millisecond).UnixNano()})
+	}
+	if got, err := r.EntryAt(t.Context(), epoch, 4, AllApps); got != 1 || err != nil {
+		t.Errorf("got entry %d, %v", got, err)
+	}
+}
