@@ -70,14 +70,15 @@ func (l *Log) entryAt(ctx context.Context, t time.Time, applied uint64, needed A
 			removed.addAll(r.last.cutoffs) // it may have been thinned meanwhile
 		}
 	}
-	last := removed.last(needed)
-	if last != nil && time.Unix(0, last.GetTime()).After(t) {
-		return 0, errThinned
+	for app, c := range removed {
+		if needed(app) && time.Unix(0, c.GetTime()).After(t) {
+			return 0, errThinned
+		}
 	}
 	if p.next(applied, t.Add(max(time.Since(t), 1))); !p.found {
 		return 0, ErrHole
 	}
-	return max(p.after, min(last.GetIndex(), applied)), nil
+	return max(p.after, min(removed.last(needed).GetIndex(), applied)), nil
 }
 
 // period is a segment or the draft, with the times of its records.

@@ -2,6 +2,7 @@ package history
 
 import (
 	"slices"
+	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -33,9 +34,14 @@ func (all cutoffs) addAll(more cutoffs) {
 }
 
 func (all cutoffs) add(app string, c *pb.HistoryCutoff) {
-	if c.GetIndex() >= all[app].GetIndex() {
-		all[app] = c
+	earlier := all[app]
+	if c.GetIndex() < earlier.GetIndex() {
+		earlier, c = c, earlier
 	}
+	if back := time.Duration(earlier.GetTime() - c.GetTime()); back > 0 && back <= mostOvertaken {
+		c = &pb.HistoryCutoff{Index: c.GetIndex(), Time: earlier.GetTime(), Preview: c.GetPreview()}
+	}
+	all[app] = c
 }
 
 // last returns the last cutoff of some apps, or nil.
@@ -46,4 +52,8 @@ func (all cutoffs) last(of Apps) (last *pb.HistoryCutoff) {
 		}
 	}
 	return last
+}
+
+func (all cutoffs) lastOfProduction() *pb.HistoryCutoff {
+	return all.last(func(app string) bool { return !all[app].GetPreview() })
 }

@@ -14,7 +14,7 @@ func (l *Log) Full() (since time.Time, full bool) {
 	}
 	tail := l.tailLocked()
 	removed := cutoffsOf(tail)
-	last := removed.last(func(app string) bool { return !removed[app].GetPreview() })
+	last := removed.lastOfProduction()
 	if last == nil && len(removed) > 0 && tail[0].GetAfter() == 0 { // only previews have lost anything
 		return since, false
 	}

@@ -9,8 +9,20 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Holes returns the ranges that the log lacks and would keep, the newest first.
-func (l *Log) Holes(now time.Time) (holes []Range) {
+// Holes returns the ranges that the log lacks and would keep, the newest first. A thinned one may
+// follow.
+func (l *Log) Holes(now time.Time) []Range {
+	holes := l.gaps(now)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.regainableLocked(); s != nil {
+		return append(holes, rangeOf(s.HistorySegment))
+	}
+	return holes
+}
+
+// gaps returns the holes for which there is no segment at all.
+func (l *Log) gaps(now time.Time) (holes []Range) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := l.draft.about
@@ -98,15 +110,30 @@ func (p part) cut(wanted Range) ([]byte, error) {
 
 // redraft returns an empty draft for records of a part.
 func (p part) redraft(after uint64, since int64) *draft {
+	within := cutoffs{}
+	for app, c := range p.cutoffs {
+		if c.GetIndex() > after {
+			within[app] = c
+		} else {
+			since = max(since, c.GetTime())
+		}
+	}
 	d := newDraft(after, since)
-	cutoffs(d.about.GetCutoffs()).addAll(p.cutoffs)
+	d.about.Cutoffs = within
 	return d
 }
 
-// Import adds a segment of another replica's [Log.Export], unless the log has any of its changes.
+// Import adds a segment of another replica's [Log.Export], unless the log has its range and has
+// not thinned it.
 func (l *Log) Import(raw []byte) error {
 	about, _, err := decodeSegment(raw)
 	if err != nil {
+		return err
+	}
+	if about.GetAfter() >= about.GetLast() {
+		return nil
+	}
+	if regained, err := l.regain(about, raw); regained {
 		return err
 	}
 	defer l.Sync() // without the lock, for which commits wait
@@ -117,7 +144,7 @@ func (l *Log) Import(raw []byte) error {
 	if at < len(l.segments) {
 		next = l.segments[at].HistorySegment
 	}
-	if l.closed || about.GetAfter() >= about.GetLast() || about.GetLast() > next.GetAfter() {
+	if l.closed || about.GetLast() > next.GetAfter() {
 		return nil
 	}
 	l.erased = 0

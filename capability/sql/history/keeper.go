@@ -122,7 +122,7 @@ func (k Keeper) Verify(ctx context.Context, pace func(ctx context.Context, bytes
 		return err
 	}
 	silent := k.Fill(ctx)
-	for _, hole := range l.Holes(time.Now()) {
+	for _, hole := range l.gaps(time.Now()) {
 		if slices.ContainsFunc(damaged, func(r Range) bool { _, both := r.overlap(hole); return both }) {
 			return errors.Join(err, silent, fmt.Errorf("a part of the history of %s was damaged, and no other voter has sent it; "+
 				"this node can restore them only to times from %s on", k.Of, moment(l.Reach().Since(Key{}))))

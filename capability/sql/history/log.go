@@ -97,7 +97,7 @@ func Open(cfg Config, applied uint64, since time.Time) *Log {
 }
 
 // openFile adds the next file to a log that is being opened. A thinned segment may have been merged
-// from others, which a crash has left, and may span the applied entry.
+// from others, which a crash has left. It, or one from another replica, may span the applied entry.
 func (l *Log) openFile(name string, applied uint64) error {
 	s, err := openSegment(filepath.Join(l.cfg.Dir, name))
 	if err != nil {
@@ -108,7 +108,7 @@ func (l *Log) openFile(name string, applied uint64) error {
 		l.dropLocked(len(l.segments) - 1)
 	}
 	switch {
-	case s.GetAfter() < l.lastSegment().GetLast(), s.GetLast() > applied && (!thinned || s.GetAfter() >= applied):
+	case s.GetAfter() < l.lastSegment().GetLast(), s.GetAfter() >= applied:
 		l.remove(name)
 		return nil
 	case s.GetLast() > applied:
@@ -129,7 +129,6 @@ func (l *Log) lastSegment() *pb.HistorySegment {
 
 // shorten replaces the file of a segment by one that ends with an entry.
 func (l *Log) shorten(s *segment, last uint64) (*segment, error) {
-	defer l.remove(fileName(s.HistorySegment))
 	p, err := l.read(s)
 	if err != nil {
 		return nil, err
@@ -142,6 +141,7 @@ func (l *Log) shorten(s *segment, last uint64) (*segment, error) {
 	if err := atomicfile.Write(path, raw); err != nil {
 		return nil, err
 	}
+	l.remove(fileName(s.HistorySegment))
 	return openSegment(path)
 }
 

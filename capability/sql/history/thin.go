@@ -3,13 +3,11 @@ package history
 import (
 	"context"
 	"errors"
-	"os"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -26,8 +24,6 @@ const (
 	tidyTime = 4 * time.Second
 	// mostMerged is how many segments one step of thinning reads.
 	mostMerged = 32
-	// thinnedSuffix ends the name of a file until it is complete.
-	thinnedSuffix = ".tmp"
 )
 
 // thinning is one step. It merges consecutive segments, without the records of its victims.
@@ -165,7 +161,11 @@ func (l *Log) thin(t *thinning) error {
 		}
 	}
 	d.about.Since = merged[0].GetSince()
-	return l.replace(merged, d)
+	raw, err := d.encode()
+	if err != nil {
+		return err
+	}
+	return l.replace(merged, raw)
 }
 
 // copyWithout adds a segment to a draft, except for the records of the apps from [victims.in].
@@ -201,57 +201,4 @@ func (l *Log) copyWithout(apps map[string]bool, s *segment, to *draft) error {
 func namesOwner(c *pb.DatabaseChange) bool {
 	owner := c.GetCommit().GetOwner()
 	return c.GetCommit().GetSize() == 0 && owner != "" && owner != keyOf(c).app()
-}
-
-// replace puts a draft in the place of some segments, unless one of them is gone. Commits wait for
-// the lock, so it holds none while it syncs.
-func (l *Log) replace(old []*segment, d *draft) error {
-	raw, err := d.encode()
-	if err != nil {
-		return err
-	}
-	s, temporary := &segment{d.about, int64(len(raw))}, fileName(d.about)+thinnedSuffix
-	defer l.remove(temporary)
-	path := l.path(d.about) + thinnedSuffix
-	if err := writeBehind(path, raw); err != nil {
-		return err
-	}
-	if err := atomicfile.SyncPath(path); err != nil {
-		return err
-	}
-	if err := l.swap(old, s, path); err != nil {
-		return err
-	}
-	if err := atomicfile.SyncPath(l.cfg.Dir); err != nil {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, one := range old {
-		if len(old) > 1 && !l.closed { // a single one has been overwritten
-			l.remove(fileName(one.HistorySegment))
-		}
-	}
-	return nil
-}
-
-// swap gives a new segment its name and its place. It returns [ErrHole] if an old one is gone.
-func (l *Log) swap(old []*segment, s *segment, path string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	at := slices.Index(l.segments, old[0])
-	if at < 0 || l.closed || !slices.Equal(l.segments[at:min(at+len(old), len(l.segments))], old) {
-		return ErrHole
-	}
-	if err := os.Rename(path, l.path(s.HistorySegment)); err != nil {
-		return err
-	}
-	freed := -s.bytes
-	for _, one := range old {
-		freed += one.bytes
-	}
-	l.segments, l.bytes, l.backlog = slices.Replace(l.segments, at, at+len(old), s), l.bytes-freed, max(0, l.backlog-freed)
-	l.unsynced = slices.DeleteFunc(l.unsynced, func(one *segment) bool { return slices.Contains(old, one) })
-	l.unsynced = append(l.unsynced, s) // until its name is synced
-	return nil
 }

@@ -147,6 +147,41 @@ func TestLargeRecentChangeCanBeUndone(t *testing.T) {
 	s.wantWhole("quiet", "c", "mistake")
 }
 
+func TestThinnedChangesComeBackFromAReplicaThatHasThem(t *testing.T) {
+	t.Parallel()
+	s, also, whole := newShared(t), newShared(t), newShared(t)
+	for _, one := range []*shared{s, also, whole} {
+		one.write("quiet", 2, 1)
+		one.write("shop", 20, 512)
+	}
+	s.wantWhole("quiet")
+	also.wantWhole("quiet")
+	before := s.since("shop")
+	s.room = 2 * leastThinned
+	s.fill(also.replica)
+	if s.since("shop") != before || s.Edits() > 0 {
+		t.Error("it has taken a thinned segment")
+	}
+	s.fill(whole.replica)
+	if first := s.since("shop"); first >= before || first == 1 {
+		t.Errorf("with twice the room, it reaches back to entry %d, after %d", first, before)
+	}
+	s.room = 1 << 30
+	s.fill(whole.replica)
+	s.wantWhole("quiet", "shop")
+	s.reopen(s.cfg.Dir, 5) // inside of a segment of the other replica
+	s.wantWhole("quiet", "shop")
+}
+
+func TestCutoffCoversOvertakingEntriesAndStaysInItsRange(t *testing.T) {
+	all := cutoffs{}
+	all.add("shop", &pb.HistoryCutoff{Index: 2, Time: 20})
+	all.add("shop", &pb.HistoryCutoff{Index: 3, Time: 10})
+	if later := (part{cutoffs: all}).redraft(3, 5).about; later.GetSince() != 20 || len(later.GetCutoffs()) > 0 {
+		t.Errorf("the entries after %v are described by %v", all, later)
+	}
+}
+
 func TestNoReaderOverlooksThinnedChanges(t *testing.T) {
 	t.Parallel()
 	s, ctx := newShared(t), t.Context()

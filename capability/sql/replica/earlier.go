@@ -38,15 +38,25 @@ func (g *Group) Compare(ctx context.Context, req *pb.CompareDatabasesRequest) (*
 		return nil, err
 	}
 	c, app := &Comparison{group: g, seat: s, at: req.GetAt().AsTime()}, req.GetApp()
-	sizes := s.State.sizesOf(app, history.Key{Provider: req.GetProviderId(), Name: req.GetDatabase()})
-	if reach := s.State.history.Load().Reach(); req.GetAt() != nil && len(sizes) == 0 && reach.ThinnedAfter(app, c.at) {
-		return nil, tooEarly(key{capability.TypeSQL, app}, reach.Since(history.Key{Name: app}), nil) // it has had databases
+	h, one := s.State.history.Load(), history.Key{Provider: req.GetProviderId(), Name: req.GetDatabase()}
+	edits := h.Edits()
+	sizes := s.State.sizesOf(app, one)
+	if req.GetAt() != nil && len(sizes) == 0 && h.Reach().ThinnedAfter(app, c.at) { // it has had databases
+		sizes[history.Key{Provider: capability.TypeSQL, Name: app}] = 0
 	}
 	var changed map[history.Key]history.Earlier
 	if req.GetAt() != nil && len(sizes) > 0 {
 		if changed, err = c.findChanges(ctx, app, sizes); err != nil {
 			c.Close()
 			return nil, err
+		}
+	}
+	if h.Edits() != edits { // what has filled a hole may name further deleted databases
+		for k := range s.State.sizesOf(app, one) {
+			if _, known := sizes[k]; !known {
+				c.Close()
+				return g.Compare(ctx, req)
+			}
 		}
 	}
 	undoable := uint64(s.State.undoable())

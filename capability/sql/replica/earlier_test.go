@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -82,5 +84,31 @@ func TestFencedRestoreAndDeletionChangeNothing(t *testing.T) {
 	}
 	if got := c.do("db", "UPDATE t SET v = v + 1 RETURNING v"); got != "2" {
 		t.Errorf("the database has %q", got)
+	}
+}
+
+func TestThinnedAppIsNotComparedWithoutItsDeletedDatabase(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	c.do("db", "CREATE TABLE t(v)")
+	c.do("shop.old", "CREATE TABLE t(v)")
+	n, before := c.leader(), c.version("the creation")
+	must(t, second(n.Delete(t.Context(), "sql", "shop.old", nil)))
+	c.do("db", "INSERT INTO t VALUES (1)")
+	c.do("shop", "CREATE TABLE t AS SELECT randomblob(4000) FROM generate_series(1, 1500)")
+	c.converged("shop")
+	n.spare.Store(4 << 20)
+	waitFor(t, "the thinning", func() bool { return n.History().Tidy(time.Now()) })
+	c.wantVersions([]version{before})
+	req := &pb.CompareDatabasesRequest{App: "shop", At: timestamppb.New(before.at)}
+	if _, err := n.Compare(t.Context(), req); !strings.Contains(fmt.Sprint(err), "reaches back only") {
+		t.Fatalf("got %v", err)
+	}
+	n.spare.Store(0)
+	got, err := n.Compare(t.Context(), req)
+	must(t, err)
+	defer got.Close()
+	if len(got.Databases) != 2 {
+		t.Errorf("with the history of the other voters, it has %v", got.Databases)
 	}
 }

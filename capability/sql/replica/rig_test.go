@@ -104,8 +104,9 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 			}
 			return nil
 		},
-		Spare:   func(used int64) int64 { return cmp.Or(n.spare.Load(), roomy(used)) },
-		Unsaved: func(int64) (time.Time, int64) { return time.Time{}, n.unsaved.Load() },
+		Spare:    func(used int64) int64 { return cmp.Or(n.spare.Load(), roomy(used)) },
+		Unsaved:  func(int64) (time.Time, int64) { return time.Time{}, n.unsaved.Load() },
+		Previews: func() func(string, time.Time) bool { return func(string, time.Time) bool { return false } },
 		OpenStream: func() raftgroup.StreamLayer {
 			n.stream.Store(port.DatabaseStream(port.Addr().String()))
 			return n.stream.Load()
