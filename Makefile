@@ -301,9 +301,9 @@ test-s3: setup ## test backups and blobs with a real server for S3; needs weed, 
 	$(call pick,s3,./e2e) scripts/with-seaweedfs.sh $(NICE) $(TESTS_PLAIN) -count=1 $$tests
 
 # On machines with another processor, QEMU's user mode runs the tests.
-test-arm64: ## run the tests of compiled guests for arm64 in 15 minutes; needs qemu-user-static
-	GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static ./runtime/patch ./runtime/meter ./runtime/optimize
-	$(call pick,!native,./runtime) WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static $$tests \
+test-arm64: ## run the tests of compiled guests for arm64; needs qemu-user-static
+	GOARCH=arm64 $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -exec qemu-aarch64-static ./runtime/patch ./runtime/meter ./runtime/optimize
+	$(call pick,!native,./runtime) WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -exec qemu-aarch64-static $$tests \
 		-args -rapid.checks=10
 
 # `make test-wazero GOARCH=arm64 WAZERO_FLAGS='-exec qemu-aarch64-static'` tests the other processor.

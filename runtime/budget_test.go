@@ -60,6 +60,7 @@ func underBudget(t *testing.T, most uint64, url string) (_ *fixedBudget, _ Exit,
 	return b, exit, answer.Body.String()
 }
 
+//test:native
 func TestWaitingGuestCountsOnlyWhatItHasWritten(t *testing.T) {
 	if goruntime.GOOS != "linux" {
 		t.Skip("other systems don't tell which pages were written")
