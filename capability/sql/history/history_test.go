@@ -448,8 +448,8 @@ func TestLaterErasureCanEndAtAnEarlierTime(t *testing.T) {
 // entry of another database had got its time earlier, but had reached the log later.
 func TestEntryThatWasOvertakenIsNoWrongClock(t *testing.T) {
 	r := newReplica(t)
-	for n, ms := range []time.Duration{-53, 6, -11, 29} {
-		r.Append(&pb.DatabaseChange{Index: uint64(n + 1), Time: epoch.Add(ms * time.Millisecond).UnixNano()})
+	for n, ms := range []int{-53, 6, -11, 29} {
+		r.Append(&pb.DatabaseChange{Index: uint64(n + 1), Time: epoch.Add(time.Duration(ms) * time.Millisecond).UnixNano()})
 	}
 	if got, err := r.EntryAt(t.Context(), epoch, 4, AllApps); got != 1 || err != nil {
 		t.Errorf("got entry %d, %v", got, err)
