@@ -30,16 +30,13 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 	slices.Sort(req.GetDatabases())
 	resp := &pb.EraseHistoryResponse{}
 	return resp, l.rollouts.exclusively(ctx, func() error {
+		if err := a.server.apps.checkNotRestoring(req.GetApp()); err != nil {
+			return err
+		}
 		now := a.server.cfg.HistoryTime()
 		erasure := &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now), Previews: previewsUntil(a.server.fsm, req.GetApp(), now)}
-		previews := slices.Sorted(maps.Keys(erasure.GetPreviews()))
-		for _, app := range append([]string{req.GetApp()}, previews...) {
-			if err := a.server.apps.checkNotRestoring(app); err != nil {
-				return err
-			}
-		}
 		if a.server.Supports(feature.PreviewErasure) == nil { // an older voter erases them after its upgrade
-			resp.Previews = previews
+			resp.Previews = slices.Sorted(maps.Keys(erasure.GetPreviews()))
 		}
 		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
 			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept
