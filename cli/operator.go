@@ -72,7 +72,7 @@ func operatorCommand() *cli.Command {
 					"The command doesn't read all contents. It repairs a damaged one once a read has failed, or once\n" +
 					"`wasmatrix operator verify` has found it on the disks.",
 				Flags: client.Flags(snapshot.SourceFlags(
-					&cli.StringFlag{Name: "from", EnvVars: flags.Env("from"), Usage: "the `SOURCE`: a snapshot file, or the URL of a backup"},
+					&cli.StringFlag{Name: "from", EnvVars: flags.Env("from"), Usage: "the snapshot `FILE`, or the URL of a backup"},
 				)...),
 				Action: client.Action(snapshot.Repair),
 			},
