@@ -35,6 +35,9 @@ var (
 	ThinHistory     = declare("thin-history", "a history that is shortened app by app")
 	BackupReach     = declare("thin-history", "the record of a backup's reach")
 	PreviewErasure  = declare("thin-history", "erasing the history of previews")
+	DatabaseFile    = declare("database-file", "the setting database")
+	S3HistoryLimit  = declare("s3-history-limit", "a limit for the history in S3")
+	KeepsLastCopy   = declare("s3-history-limit", "keeping the last copy of a content while S3 is silent")
 )
 
 var declared []string

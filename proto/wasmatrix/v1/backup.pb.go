@@ -124,6 +124,7 @@ type BackupSettings struct {
 	GoodAt        *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=good_at,json=goodAt,proto3" json:"good_at,omitempty"`
 	Claims        *BackupClaims          `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
 	Reach         *BackupReach           `protobuf:"bytes,8,opt,name=reach,proto3" json:"reach,omitempty"`
+	Protection    *BackupProtection      `protobuf:"bytes,9,opt,name=protection,proto3" json:"protection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,6 +215,67 @@ func (x *BackupSettings) GetReach() *BackupReach {
 	return nil
 }
 
+func (x *BackupSettings) GetProtection() *BackupProtection {
+	if x != nil {
+		return x.Protection
+	}
+	return nil
+}
+
+// BackupProtection says whether the cluster's credentials could destroy a test object.
+type BackupProtection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "protected", "locked" for a time, "deletable" despite versions, or "unversioned".
+	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	CheckedAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=checked_at,json=checkedAt,proto3" json:"checked_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupProtection) Reset() {
+	*x = BackupProtection{}
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupProtection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupProtection) ProtoMessage() {}
+
+func (x *BackupProtection) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupProtection.ProtoReflect.Descriptor instead.
+func (*BackupProtection) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupProtection) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *BackupProtection) GetCheckedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CheckedAt
+	}
+	return nil
+}
+
 // BackupReach is the result of the last check of a backup.
 type BackupReach struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -227,7 +289,7 @@ type BackupReach struct {
 
 func (x *BackupReach) Reset() {
 	*x = BackupReach{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +301,7 @@ func (x *BackupReach) String() string {
 func (*BackupReach) ProtoMessage() {}
 
 func (x *BackupReach) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +314,7 @@ func (x *BackupReach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReach.ProtoReflect.Descriptor instead.
 func (*BackupReach) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupReach) GetPromisedSince() *timestamppb.Timestamp {
@@ -281,7 +343,7 @@ type BackupLoss struct {
 
 func (x *BackupLoss) Reset() {
 	*x = BackupLoss{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -293,7 +355,7 @@ func (x *BackupLoss) String() string {
 func (*BackupLoss) ProtoMessage() {}
 
 func (x *BackupLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -306,7 +368,7 @@ func (x *BackupLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLoss.ProtoReflect.Descriptor instead.
 func (*BackupLoss) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupLoss) GetFrom() *timestamppb.Timestamp {
@@ -344,7 +406,7 @@ type BackupClaims struct {
 
 func (x *BackupClaims) Reset() {
 	*x = BackupClaims{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +418,7 @@ func (x *BackupClaims) String() string {
 func (*BackupClaims) ProtoMessage() {}
 
 func (x *BackupClaims) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +431,7 @@ func (x *BackupClaims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupClaims.ProtoReflect.Descriptor instead.
 func (*BackupClaims) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupClaims) GetNumber() uint64 {
@@ -410,13 +472,14 @@ type BackupStatus struct {
 	OldestAt      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=oldest_at,json=oldestAt,proto3" json:"oldest_at,omitempty"`
 	SizeBytes     uint64                 `protobuf:"varint,13,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	Losses        []*BackupLoss          `protobuf:"bytes,14,rep,name=losses,proto3" json:"losses,omitempty"`
+	Protection    *BackupProtection      `protobuf:"bytes,15,opt,name=protection,proto3" json:"protection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +491,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +504,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupStatus) GetUrl() string {
@@ -542,6 +605,13 @@ func (x *BackupStatus) GetLosses() []*BackupLoss {
 	return nil
 }
 
+func (x *BackupStatus) GetProtection() *BackupProtection {
+	if x != nil {
+		return x.Protection
+	}
+	return nil
+}
+
 type StartBackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A UUID for the new backup, so that the call can be repeated.
@@ -555,7 +625,7 @@ type StartBackupRequest struct {
 
 func (x *StartBackupRequest) Reset() {
 	*x = StartBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +637,7 @@ func (x *StartBackupRequest) String() string {
 func (*StartBackupRequest) ProtoMessage() {}
 
 func (x *StartBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +650,7 @@ func (x *StartBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBackupRequest.ProtoReflect.Descriptor instead.
 func (*StartBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartBackupRequest) GetId() string {
@@ -615,7 +685,7 @@ type StartBackupResponse struct {
 
 func (x *StartBackupResponse) Reset() {
 	*x = StartBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +697,7 @@ func (x *StartBackupResponse) String() string {
 func (*StartBackupResponse) ProtoMessage() {}
 
 func (x *StartBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +710,7 @@ func (x *StartBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBackupResponse.ProtoReflect.Descriptor instead.
 func (*StartBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StartBackupResponse) GetStatus() *BackupStatus {
@@ -665,7 +735,7 @@ type GetBackupStatusRequest struct {
 
 func (x *GetBackupStatusRequest) Reset() {
 	*x = GetBackupStatusRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +747,7 @@ func (x *GetBackupStatusRequest) String() string {
 func (*GetBackupStatusRequest) ProtoMessage() {}
 
 func (x *GetBackupStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +760,7 @@ func (x *GetBackupStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 type GetBackupStatusResponse struct {
@@ -702,7 +772,7 @@ type GetBackupStatusResponse struct {
 
 func (x *GetBackupStatusResponse) Reset() {
 	*x = GetBackupStatusResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +784,7 @@ func (x *GetBackupStatusResponse) String() string {
 func (*GetBackupStatusResponse) ProtoMessage() {}
 
 func (x *GetBackupStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +797,7 @@ func (x *GetBackupStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupStatusResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetBackupStatusResponse) GetStatus() *BackupStatus {
@@ -745,7 +815,7 @@ type FlushBackupRequest struct {
 
 func (x *FlushBackupRequest) Reset() {
 	*x = FlushBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +827,7 @@ func (x *FlushBackupRequest) String() string {
 func (*FlushBackupRequest) ProtoMessage() {}
 
 func (x *FlushBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +840,7 @@ func (x *FlushBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushBackupRequest.ProtoReflect.Descriptor instead.
 func (*FlushBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{11}
 }
 
 type FlushBackupResponse struct {
@@ -782,7 +852,7 @@ type FlushBackupResponse struct {
 
 func (x *FlushBackupResponse) Reset() {
 	*x = FlushBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +864,7 @@ func (x *FlushBackupResponse) String() string {
 func (*FlushBackupResponse) ProtoMessage() {}
 
 func (x *FlushBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +877,7 @@ func (x *FlushBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushBackupResponse.ProtoReflect.Descriptor instead.
 func (*FlushBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FlushBackupResponse) GetStatus() *BackupStatus {
@@ -825,7 +895,7 @@ type StopBackupRequest struct {
 
 func (x *StopBackupRequest) Reset() {
 	*x = StopBackupRequest{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +907,7 @@ func (x *StopBackupRequest) String() string {
 func (*StopBackupRequest) ProtoMessage() {}
 
 func (x *StopBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +920,7 @@ func (x *StopBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBackupRequest.ProtoReflect.Descriptor instead.
 func (*StopBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 type StopBackupResponse struct {
@@ -863,7 +933,7 @@ type StopBackupResponse struct {
 
 func (x *StopBackupResponse) Reset() {
 	*x = StopBackupResponse{}
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +945,7 @@ func (x *StopBackupResponse) String() string {
 func (*StopBackupResponse) ProtoMessage() {}
 
 func (x *StopBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_backup_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +958,7 @@ func (x *StopBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBackupResponse.ProtoReflect.Descriptor instead.
 func (*StopBackupResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StopBackupResponse) GetStatus() *BackupStatus {
@@ -909,7 +979,7 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12'\n" +
 	"\raccess_key_id\x18\x04 \x01(\tB\x03\x80\x01\x01R\vaccessKeyId\x12/\n" +
 	"\x11secret_access_key\x18\x05 \x01(\tB\x03\x80\x01\x01R\x0fsecretAccessKey\x12(\n" +
-	"\rsession_token\x18\x06 \x01(\tB\x03\x80\x01\x01R\fsessionToken\"\xe9\x02\n" +
+	"\rsession_token\x18\x06 \x01(\tB\x03\x80\x01\x01R\fsessionToken\"\xa9\x03\n" +
 	"\x0eBackupSettings\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x0e\n" +
@@ -920,7 +990,14 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"started_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x123\n" +
 	"\agood_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06goodAt\x122\n" +
 	"\x06claims\x18\a \x01(\v2\x1a.wasmatrix.v1.BackupClaimsR\x06claims\x12/\n" +
-	"\x05reach\x18\b \x01(\v2\x19.wasmatrix.v1.BackupReachR\x05reach\"\x82\x01\n" +
+	"\x05reach\x18\b \x01(\v2\x19.wasmatrix.v1.BackupReachR\x05reach\x12>\n" +
+	"\n" +
+	"protection\x18\t \x01(\v2\x1e.wasmatrix.v1.BackupProtectionR\n" +
+	"protection\"c\n" +
+	"\x10BackupProtection\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x129\n" +
+	"\n" +
+	"checked_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tcheckedAt\"\x82\x01\n" +
 	"\vBackupReach\x12A\n" +
 	"\x0epromised_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\rpromisedSince\x120\n" +
 	"\x06losses\x18\x02 \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"\x9f\x01\n" +
@@ -931,7 +1008,7 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\bfound_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\afoundAt\"<\n" +
 	"\fBackupClaims\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05began\x18\x02 \x03(\x03R\x05began\"\x92\x04\n" +
+	"\x05began\x18\x02 \x03(\x03R\x05began\"\xd2\x04\n" +
 	"\fBackupStatus\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x17\n" +
 	"\aown_url\x18\x02 \x01(\tR\x06ownUrl\x12\x1a\n" +
@@ -951,7 +1028,10 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\toldest_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\boldestAt\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\r \x01(\x04R\tsizeBytes\x120\n" +
-	"\x06losses\x18\x0e \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"y\n" +
+	"\x06losses\x18\x0e \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\x12>\n" +
+	"\n" +
+	"protection\x18\x0f \x01(\v2\x1e.wasmatrix.v1.BackupProtectionR\n" +
+	"protection\"y\n" +
 	"\x12StartBackupRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\astorage\x18\x02 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\astorage\x12\x1c\n" +
@@ -988,58 +1068,62 @@ func file_wasmatrix_v1_backup_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_backup_proto_rawDescData
 }
 
-var file_wasmatrix_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wasmatrix_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wasmatrix_v1_backup_proto_goTypes = []any{
 	(*BackupStorage)(nil),           // 0: wasmatrix.v1.BackupStorage
 	(*BackupSettings)(nil),          // 1: wasmatrix.v1.BackupSettings
-	(*BackupReach)(nil),             // 2: wasmatrix.v1.BackupReach
-	(*BackupLoss)(nil),              // 3: wasmatrix.v1.BackupLoss
-	(*BackupClaims)(nil),            // 4: wasmatrix.v1.BackupClaims
-	(*BackupStatus)(nil),            // 5: wasmatrix.v1.BackupStatus
-	(*StartBackupRequest)(nil),      // 6: wasmatrix.v1.StartBackupRequest
-	(*StartBackupResponse)(nil),     // 7: wasmatrix.v1.StartBackupResponse
-	(*GetBackupStatusRequest)(nil),  // 8: wasmatrix.v1.GetBackupStatusRequest
-	(*GetBackupStatusResponse)(nil), // 9: wasmatrix.v1.GetBackupStatusResponse
-	(*FlushBackupRequest)(nil),      // 10: wasmatrix.v1.FlushBackupRequest
-	(*FlushBackupResponse)(nil),     // 11: wasmatrix.v1.FlushBackupResponse
-	(*StopBackupRequest)(nil),       // 12: wasmatrix.v1.StopBackupRequest
-	(*StopBackupResponse)(nil),      // 13: wasmatrix.v1.StopBackupResponse
-	(*timestamppb.Timestamp)(nil),   // 14: google.protobuf.Timestamp
+	(*BackupProtection)(nil),        // 2: wasmatrix.v1.BackupProtection
+	(*BackupReach)(nil),             // 3: wasmatrix.v1.BackupReach
+	(*BackupLoss)(nil),              // 4: wasmatrix.v1.BackupLoss
+	(*BackupClaims)(nil),            // 5: wasmatrix.v1.BackupClaims
+	(*BackupStatus)(nil),            // 6: wasmatrix.v1.BackupStatus
+	(*StartBackupRequest)(nil),      // 7: wasmatrix.v1.StartBackupRequest
+	(*StartBackupResponse)(nil),     // 8: wasmatrix.v1.StartBackupResponse
+	(*GetBackupStatusRequest)(nil),  // 9: wasmatrix.v1.GetBackupStatusRequest
+	(*GetBackupStatusResponse)(nil), // 10: wasmatrix.v1.GetBackupStatusResponse
+	(*FlushBackupRequest)(nil),      // 11: wasmatrix.v1.FlushBackupRequest
+	(*FlushBackupResponse)(nil),     // 12: wasmatrix.v1.FlushBackupResponse
+	(*StopBackupRequest)(nil),       // 13: wasmatrix.v1.StopBackupRequest
+	(*StopBackupResponse)(nil),      // 14: wasmatrix.v1.StopBackupResponse
+	(*timestamppb.Timestamp)(nil),   // 15: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_backup_proto_depIdxs = []int32{
 	0,  // 0: wasmatrix.v1.BackupSettings.storage:type_name -> wasmatrix.v1.BackupStorage
-	14, // 1: wasmatrix.v1.BackupSettings.started_at:type_name -> google.protobuf.Timestamp
-	14, // 2: wasmatrix.v1.BackupSettings.good_at:type_name -> google.protobuf.Timestamp
-	4,  // 3: wasmatrix.v1.BackupSettings.claims:type_name -> wasmatrix.v1.BackupClaims
-	2,  // 4: wasmatrix.v1.BackupSettings.reach:type_name -> wasmatrix.v1.BackupReach
-	14, // 5: wasmatrix.v1.BackupReach.promised_since:type_name -> google.protobuf.Timestamp
-	3,  // 6: wasmatrix.v1.BackupReach.losses:type_name -> wasmatrix.v1.BackupLoss
-	14, // 7: wasmatrix.v1.BackupLoss.from:type_name -> google.protobuf.Timestamp
-	14, // 8: wasmatrix.v1.BackupLoss.to:type_name -> google.protobuf.Timestamp
-	14, // 9: wasmatrix.v1.BackupLoss.found_at:type_name -> google.protobuf.Timestamp
-	14, // 10: wasmatrix.v1.BackupStatus.started_at:type_name -> google.protobuf.Timestamp
-	14, // 11: wasmatrix.v1.BackupStatus.good_at:type_name -> google.protobuf.Timestamp
-	14, // 12: wasmatrix.v1.BackupStatus.written_at:type_name -> google.protobuf.Timestamp
-	14, // 13: wasmatrix.v1.BackupStatus.oldest_at:type_name -> google.protobuf.Timestamp
-	3,  // 14: wasmatrix.v1.BackupStatus.losses:type_name -> wasmatrix.v1.BackupLoss
-	0,  // 15: wasmatrix.v1.StartBackupRequest.storage:type_name -> wasmatrix.v1.BackupStorage
-	5,  // 16: wasmatrix.v1.StartBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	5,  // 17: wasmatrix.v1.GetBackupStatusResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	5,  // 18: wasmatrix.v1.FlushBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	5,  // 19: wasmatrix.v1.StopBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
-	6,  // 20: wasmatrix.v1.BackupService.StartBackup:input_type -> wasmatrix.v1.StartBackupRequest
-	8,  // 21: wasmatrix.v1.BackupService.GetBackupStatus:input_type -> wasmatrix.v1.GetBackupStatusRequest
-	10, // 22: wasmatrix.v1.BackupService.FlushBackup:input_type -> wasmatrix.v1.FlushBackupRequest
-	12, // 23: wasmatrix.v1.BackupService.StopBackup:input_type -> wasmatrix.v1.StopBackupRequest
-	7,  // 24: wasmatrix.v1.BackupService.StartBackup:output_type -> wasmatrix.v1.StartBackupResponse
-	9,  // 25: wasmatrix.v1.BackupService.GetBackupStatus:output_type -> wasmatrix.v1.GetBackupStatusResponse
-	11, // 26: wasmatrix.v1.BackupService.FlushBackup:output_type -> wasmatrix.v1.FlushBackupResponse
-	13, // 27: wasmatrix.v1.BackupService.StopBackup:output_type -> wasmatrix.v1.StopBackupResponse
-	24, // [24:28] is the sub-list for method output_type
-	20, // [20:24] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	15, // 1: wasmatrix.v1.BackupSettings.started_at:type_name -> google.protobuf.Timestamp
+	15, // 2: wasmatrix.v1.BackupSettings.good_at:type_name -> google.protobuf.Timestamp
+	5,  // 3: wasmatrix.v1.BackupSettings.claims:type_name -> wasmatrix.v1.BackupClaims
+	3,  // 4: wasmatrix.v1.BackupSettings.reach:type_name -> wasmatrix.v1.BackupReach
+	2,  // 5: wasmatrix.v1.BackupSettings.protection:type_name -> wasmatrix.v1.BackupProtection
+	15, // 6: wasmatrix.v1.BackupProtection.checked_at:type_name -> google.protobuf.Timestamp
+	15, // 7: wasmatrix.v1.BackupReach.promised_since:type_name -> google.protobuf.Timestamp
+	4,  // 8: wasmatrix.v1.BackupReach.losses:type_name -> wasmatrix.v1.BackupLoss
+	15, // 9: wasmatrix.v1.BackupLoss.from:type_name -> google.protobuf.Timestamp
+	15, // 10: wasmatrix.v1.BackupLoss.to:type_name -> google.protobuf.Timestamp
+	15, // 11: wasmatrix.v1.BackupLoss.found_at:type_name -> google.protobuf.Timestamp
+	15, // 12: wasmatrix.v1.BackupStatus.started_at:type_name -> google.protobuf.Timestamp
+	15, // 13: wasmatrix.v1.BackupStatus.good_at:type_name -> google.protobuf.Timestamp
+	15, // 14: wasmatrix.v1.BackupStatus.written_at:type_name -> google.protobuf.Timestamp
+	15, // 15: wasmatrix.v1.BackupStatus.oldest_at:type_name -> google.protobuf.Timestamp
+	4,  // 16: wasmatrix.v1.BackupStatus.losses:type_name -> wasmatrix.v1.BackupLoss
+	2,  // 17: wasmatrix.v1.BackupStatus.protection:type_name -> wasmatrix.v1.BackupProtection
+	0,  // 18: wasmatrix.v1.StartBackupRequest.storage:type_name -> wasmatrix.v1.BackupStorage
+	6,  // 19: wasmatrix.v1.StartBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	6,  // 20: wasmatrix.v1.GetBackupStatusResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	6,  // 21: wasmatrix.v1.FlushBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	6,  // 22: wasmatrix.v1.StopBackupResponse.status:type_name -> wasmatrix.v1.BackupStatus
+	7,  // 23: wasmatrix.v1.BackupService.StartBackup:input_type -> wasmatrix.v1.StartBackupRequest
+	9,  // 24: wasmatrix.v1.BackupService.GetBackupStatus:input_type -> wasmatrix.v1.GetBackupStatusRequest
+	11, // 25: wasmatrix.v1.BackupService.FlushBackup:input_type -> wasmatrix.v1.FlushBackupRequest
+	13, // 26: wasmatrix.v1.BackupService.StopBackup:input_type -> wasmatrix.v1.StopBackupRequest
+	8,  // 27: wasmatrix.v1.BackupService.StartBackup:output_type -> wasmatrix.v1.StartBackupResponse
+	10, // 28: wasmatrix.v1.BackupService.GetBackupStatus:output_type -> wasmatrix.v1.GetBackupStatusResponse
+	12, // 29: wasmatrix.v1.BackupService.FlushBackup:output_type -> wasmatrix.v1.FlushBackupResponse
+	14, // 30: wasmatrix.v1.BackupService.StopBackup:output_type -> wasmatrix.v1.StopBackupResponse
+	27, // [27:31] is the sub-list for method output_type
+	23, // [23:27] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_backup_proto_init() }
@@ -1054,7 +1138,7 @@ func file_wasmatrix_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_backup_proto_rawDesc), len(file_wasmatrix_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1181,7 +1181,8 @@ type BlobContentsStatus struct {
 	// Folders from before a recovery. The cluster copies its contents from them, and never deletes them.
 	FormerFolders []string `protobuf:"bytes,13,rep,name=former_folders,json=formerFolders,proto3" json:"former_folders,omitempty"`
 	// All contents that existed when the move began are in S3.
-	Moved         bool `protobuf:"varint,14,opt,name=moved,proto3" json:"moved,omitempty"`
+	Moved         bool           `protobuf:"varint,14,opt,name=moved,proto3" json:"moved,omitempty"`
+	Use           *BlobBucketUse `protobuf:"bytes,15,opt,name=use,proto3" json:"use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1314,6 +1315,120 @@ func (x *BlobContentsStatus) GetMoved() bool {
 	return false
 }
 
+func (x *BlobContentsStatus) GetUse() *BlobBucketUse {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
+// BlobBucketUse describes what the contents in S3 cost besides the current ones.
+type BlobBucketUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The size of the deleted and replaced contents that S3 keeps for undo, and its limit; 0 for none.
+	HistoryBytes      int64 `protobuf:"varint,1,opt,name=history_bytes,json=historyBytes,proto3" json:"history_bytes,omitempty"`
+	HistoryLimitBytes int64 `protobuf:"varint,2,opt,name=history_limit_bytes,json=historyLimitBytes,proto3" json:"history_limit_bytes,omitempty"`
+	// What the history would add in a week, if the steady changes of the last minutes went on.
+	WeeklyBytes int64 `protobuf:"varint,3,opt,name=weekly_bytes,json=weeklyBytes,proto3" json:"weekly_bytes,omitempty"`
+	// The app that has deleted or replaced most.
+	LargestApp string `protobuf:"bytes,4,opt,name=largest_app,json=largestApp,proto3" json:"largest_app,omitempty"`
+	// If the limit has cut the history short: since when it is complete.
+	CompleteSince *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=complete_since,json=completeSince,proto3" json:"complete_since,omitempty"`
+	// The requests of the node that leads the keys, since it has started.
+	Requests      int64                  `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
+	RequestsSince *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=requests_since,json=requestsSince,proto3" json:"requests_since,omitempty"`
+	// The bucket keeps deleted objects as versions that the cluster can't delete.
+	KeepsVersions bool `protobuf:"varint,8,opt,name=keeps_versions,json=keepsVersions,proto3" json:"keeps_versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlobBucketUse) Reset() {
+	*x = BlobBucketUse{}
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlobBucketUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlobBucketUse) ProtoMessage() {}
+
+func (x *BlobBucketUse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlobBucketUse.ProtoReflect.Descriptor instead.
+func (*BlobBucketUse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *BlobBucketUse) GetHistoryBytes() int64 {
+	if x != nil {
+		return x.HistoryBytes
+	}
+	return 0
+}
+
+func (x *BlobBucketUse) GetHistoryLimitBytes() int64 {
+	if x != nil {
+		return x.HistoryLimitBytes
+	}
+	return 0
+}
+
+func (x *BlobBucketUse) GetWeeklyBytes() int64 {
+	if x != nil {
+		return x.WeeklyBytes
+	}
+	return 0
+}
+
+func (x *BlobBucketUse) GetLargestApp() string {
+	if x != nil {
+		return x.LargestApp
+	}
+	return ""
+}
+
+func (x *BlobBucketUse) GetCompleteSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CompleteSince
+	}
+	return nil
+}
+
+func (x *BlobBucketUse) GetRequests() int64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *BlobBucketUse) GetRequestsSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RequestsSince
+	}
+	return nil
+}
+
+func (x *BlobBucketUse) GetKeepsVersions() bool {
+	if x != nil {
+		return x.KeepsVersions
+	}
+	return false
+}
+
 var File_wasmatrix_v1_blob_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_blob_proto_rawDesc = "" +
@@ -1408,7 +1523,7 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"providerId\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\",\n" +
 	"\x14PrepareBlobsResponse\x12\x14\n" +
-	"\x05empty\x18\x01 \x01(\bR\x05empty\"\xde\x03\n" +
+	"\x05empty\x18\x01 \x01(\bR\x05empty\"\x8d\x04\n" +
 	"\x12BlobContentsStatus\x125\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.BlobContentsStateR\x05state\x12\x1a\n" +
 	"\blocation\x18\x02 \x01(\tR\blocation\x12\x16\n" +
@@ -1425,7 +1540,18 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"\x10missing_contents\x18\v \x01(\x03R\x0fmissingContents\x12\x14\n" +
 	"\x05error\x18\f \x01(\tR\x05error\x12%\n" +
 	"\x0eformer_folders\x18\r \x03(\tR\rformerFolders\x12\x14\n" +
-	"\x05moved\x18\x0e \x01(\bR\x05moved*\xb8\x01\n" +
+	"\x05moved\x18\x0e \x01(\bR\x05moved\x12-\n" +
+	"\x03use\x18\x0f \x01(\v2\x1b.wasmatrix.v1.BlobBucketUseR\x03use\"\xf1\x02\n" +
+	"\rBlobBucketUse\x12#\n" +
+	"\rhistory_bytes\x18\x01 \x01(\x03R\fhistoryBytes\x12.\n" +
+	"\x13history_limit_bytes\x18\x02 \x01(\x03R\x11historyLimitBytes\x12!\n" +
+	"\fweekly_bytes\x18\x03 \x01(\x03R\vweeklyBytes\x12\x1f\n" +
+	"\vlargest_app\x18\x04 \x01(\tR\n" +
+	"largestApp\x12A\n" +
+	"\x0ecomplete_since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\rcompleteSince\x12\x1a\n" +
+	"\brequests\x18\x06 \x01(\x03R\brequests\x12A\n" +
+	"\x0erequests_since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\rrequestsSince\x12%\n" +
+	"\x0ekeeps_versions\x18\b \x01(\bR\rkeepsVersions*\xb8\x01\n" +
 	"\x11BlobContentsState\x12#\n" +
 	"\x1fBLOB_CONTENTS_STATE_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19BLOB_CONTENTS_STATE_DISKS\x10\x01\x12\x1a\n" +
@@ -1458,7 +1584,7 @@ func file_wasmatrix_v1_blob_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_blob_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wasmatrix_v1_blob_proto_goTypes = []any{
 	(BlobContentsState)(0),          // 0: wasmatrix.v1.BlobContentsState
 	(*BlobTarget)(nil),              // 1: wasmatrix.v1.BlobTarget
@@ -1480,15 +1606,16 @@ var file_wasmatrix_v1_blob_proto_goTypes = []any{
 	(*PrepareBlobsRequest)(nil),     // 17: wasmatrix.v1.PrepareBlobsRequest
 	(*PrepareBlobsResponse)(nil),    // 18: wasmatrix.v1.PrepareBlobsResponse
 	(*BlobContentsStatus)(nil),      // 19: wasmatrix.v1.BlobContentsStatus
-	nil,                             // 20: wasmatrix.v1.BlobInfo.MetadataEntry
-	nil,                             // 21: wasmatrix.v1.PutBlobRequest.MetadataEntry
-	(*CapabilityCaller)(nil),        // 22: wasmatrix.v1.CapabilityCaller
-	(*timestamppb.Timestamp)(nil),   // 23: google.protobuf.Timestamp
+	(*BlobBucketUse)(nil),           // 20: wasmatrix.v1.BlobBucketUse
+	nil,                             // 21: wasmatrix.v1.BlobInfo.MetadataEntry
+	nil,                             // 22: wasmatrix.v1.PutBlobRequest.MetadataEntry
+	(*CapabilityCaller)(nil),        // 23: wasmatrix.v1.CapabilityCaller
+	(*timestamppb.Timestamp)(nil),   // 24: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_blob_proto_depIdxs = []int32{
-	22, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	20, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
-	23, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
+	23, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	21, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
+	24, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
 	2,  // 3: wasmatrix.v1.SavedBlob.blob:type_name -> wasmatrix.v1.BlobInfo
 	4,  // 4: wasmatrix.v1.SavedBlob.same_as:type_name -> wasmatrix.v1.SavedBlob
 	3,  // 5: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
@@ -1499,30 +1626,33 @@ var file_wasmatrix_v1_blob_proto_depIdxs = []int32{
 	1,  // 10: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
 	2,  // 11: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
 	1,  // 12: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	21, // 13: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
-	23, // 14: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
+	22, // 13: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
+	24, // 14: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
 	2,  // 15: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
 	1,  // 16: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
 	0,  // 17: wasmatrix.v1.BlobContentsStatus.state:type_name -> wasmatrix.v1.BlobContentsState
-	5,  // 18: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
-	7,  // 19: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
-	9,  // 20: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
-	11, // 21: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
-	13, // 22: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
-	15, // 23: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
-	17, // 24: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
-	6,  // 25: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
-	8,  // 26: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
-	10, // 27: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
-	12, // 28: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
-	14, // 29: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
-	16, // 30: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
-	18, // 31: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
-	25, // [25:32] is the sub-list for method output_type
-	18, // [18:25] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	20, // 18: wasmatrix.v1.BlobContentsStatus.use:type_name -> wasmatrix.v1.BlobBucketUse
+	24, // 19: wasmatrix.v1.BlobBucketUse.complete_since:type_name -> google.protobuf.Timestamp
+	24, // 20: wasmatrix.v1.BlobBucketUse.requests_since:type_name -> google.protobuf.Timestamp
+	5,  // 21: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
+	7,  // 22: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
+	9,  // 23: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
+	11, // 24: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
+	13, // 25: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
+	15, // 26: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
+	17, // 27: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
+	6,  // 28: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
+	8,  // 29: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
+	10, // 30: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
+	12, // 31: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
+	14, // 32: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
+	16, // 33: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
+	18, // 34: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
+	28, // [28:35] is the sub-list for method output_type
+	21, // [21:28] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blob_proto_init() }
@@ -1539,7 +1669,7 @@ func file_wasmatrix_v1_blob_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_blob_proto_rawDesc), len(file_wasmatrix_v1_blob_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,9 +27,12 @@ type BlobStorageSettings struct {
 	// The location that should have the contents; empty for the disks of the voters.
 	Wanted string `protobuf:"bytes,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
 	// How to reach that location, and the earlier ones until they are no longer used.
-	Locations     map[string]*BackupStorage `protobuf:"bytes,2,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Locations map[string]*BackupStorage `protobuf:"bytes,2,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// As in BlobBucketUse.
+	HistoryLimitBytes int64 `protobuf:"varint,3,opt,name=history_limit_bytes,json=historyLimitBytes,proto3" json:"history_limit_bytes,omitempty"`
+	KeepsVersions     bool  `protobuf:"varint,4,opt,name=keeps_versions,json=keepsVersions,proto3" json:"keeps_versions,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *BlobStorageSettings) Reset() {
@@ -76,6 +79,20 @@ func (x *BlobStorageSettings) GetLocations() map[string]*BackupStorage {
 	return nil
 }
 
+func (x *BlobStorageSettings) GetHistoryLimitBytes() int64 {
+	if x != nil {
+		return x.HistoryLimitBytes
+	}
+	return 0
+}
+
+func (x *BlobStorageSettings) GetKeepsVersions() bool {
+	if x != nil {
+		return x.KeepsVersions
+	}
+	return false
+}
+
 // BlobStorage describes where the contents are. Its figures are a few seconds old.
 type BlobStorage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -97,7 +114,8 @@ type BlobStorage struct {
 	// Why contents can't be copied or deleted at the moment.
 	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	// Directories that this cluster has used, and will not delete.
-	FormerDirectories []string `protobuf:"bytes,12,rep,name=former_directories,json=formerDirectories,proto3" json:"former_directories,omitempty"`
+	FormerDirectories []string       `protobuf:"bytes,12,rep,name=former_directories,json=formerDirectories,proto3" json:"former_directories,omitempty"`
+	Use               *BlobBucketUse `protobuf:"bytes,13,opt,name=use,proto3" json:"use,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -216,13 +234,22 @@ func (x *BlobStorage) GetFormerDirectories() []string {
 	return nil
 }
 
+func (x *BlobStorage) GetUse() *BlobBucketUse {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
 type MoveBlobsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set exactly one of these.
-	To            *BackupStorage `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
-	ToDisks       bool           `protobuf:"varint,2,opt,name=to_disks,json=toDisks,proto3" json:"to_disks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	To      *BackupStorage `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	ToDisks bool           `protobuf:"varint,2,opt,name=to_disks,json=toDisks,proto3" json:"to_disks,omitempty"`
+	// How much S3 keeps of deleted and replaced contents; 0 for no limit. If it is missing, the limit stays.
+	HistoryLimitBytes *int64 `protobuf:"varint,3,opt,name=history_limit_bytes,json=historyLimitBytes,proto3,oneof" json:"history_limit_bytes,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *MoveBlobsRequest) Reset() {
@@ -267,6 +294,13 @@ func (x *MoveBlobsRequest) GetToDisks() bool {
 		return x.ToDisks
 	}
 	return false
+}
+
+func (x *MoveBlobsRequest) GetHistoryLimitBytes() int64 {
+	if x != nil && x.HistoryLimitBytes != nil {
+		return *x.HistoryLimitBytes
+	}
+	return 0
 }
 
 type MoveBlobsResponse struct {
@@ -389,13 +423,15 @@ var File_wasmatrix_v1_blobstorage_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_blobstorage_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewasmatrix/v1/blobstorage.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x19wasmatrix/v1/backup.proto\"\xd8\x01\n" +
+	"\x1ewasmatrix/v1/blobstorage.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x19wasmatrix/v1/backup.proto\x1a\x17wasmatrix/v1/blob.proto\"\xaf\x02\n" +
 	"\x13BlobStorageSettings\x12\x16\n" +
 	"\x06wanted\x18\x01 \x01(\tR\x06wanted\x12N\n" +
-	"\tlocations\x18\x02 \x03(\v20.wasmatrix.v1.BlobStorageSettings.LocationsEntryR\tlocations\x1aY\n" +
+	"\tlocations\x18\x02 \x03(\v20.wasmatrix.v1.BlobStorageSettings.LocationsEntryR\tlocations\x12.\n" +
+	"\x13history_limit_bytes\x18\x03 \x01(\x03R\x11historyLimitBytes\x12%\n" +
+	"\x0ekeeps_versions\x18\x04 \x01(\bR\rkeepsVersions\x1aY\n" +
 	"\x0eLocationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\x05value:\x028\x01\"\xf4\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\x05value:\x028\x01\"\xa3\x03\n" +
 	"\vBlobStorage\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x1a\n" +
@@ -410,10 +446,13 @@ const file_wasmatrix_v1_blobstorage_proto_rawDesc = "" +
 	"\x10missing_contents\x18\n" +
 	" \x01(\x03R\x0fmissingContents\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12-\n" +
-	"\x12former_directories\x18\f \x03(\tR\x11formerDirectories\"Z\n" +
+	"\x12former_directories\x18\f \x03(\tR\x11formerDirectories\x12-\n" +
+	"\x03use\x18\r \x01(\v2\x1b.wasmatrix.v1.BlobBucketUseR\x03use\"\xa7\x01\n" +
 	"\x10MoveBlobsRequest\x12+\n" +
 	"\x02to\x18\x01 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\x02to\x12\x19\n" +
-	"\bto_disks\x18\x02 \x01(\bR\atoDisks\"\x13\n" +
+	"\bto_disks\x18\x02 \x01(\bR\atoDisks\x123\n" +
+	"\x13history_limit_bytes\x18\x03 \x01(\x03H\x00R\x11historyLimitBytes\x88\x01\x01B\x16\n" +
+	"\x14_history_limit_bytes\"\x13\n" +
 	"\x11MoveBlobsResponse\"\x17\n" +
 	"\x15GetBlobStorageRequest\"M\n" +
 	"\x16GetBlobStorageResponse\x123\n" +
@@ -444,22 +483,24 @@ var file_wasmatrix_v1_blobstorage_proto_goTypes = []any{
 	(*GetBlobStorageRequest)(nil),  // 4: wasmatrix.v1.GetBlobStorageRequest
 	(*GetBlobStorageResponse)(nil), // 5: wasmatrix.v1.GetBlobStorageResponse
 	nil,                            // 6: wasmatrix.v1.BlobStorageSettings.LocationsEntry
-	(*BackupStorage)(nil),          // 7: wasmatrix.v1.BackupStorage
+	(*BlobBucketUse)(nil),          // 7: wasmatrix.v1.BlobBucketUse
+	(*BackupStorage)(nil),          // 8: wasmatrix.v1.BackupStorage
 }
 var file_wasmatrix_v1_blobstorage_proto_depIdxs = []int32{
 	6, // 0: wasmatrix.v1.BlobStorageSettings.locations:type_name -> wasmatrix.v1.BlobStorageSettings.LocationsEntry
-	7, // 1: wasmatrix.v1.MoveBlobsRequest.to:type_name -> wasmatrix.v1.BackupStorage
-	1, // 2: wasmatrix.v1.GetBlobStorageResponse.storage:type_name -> wasmatrix.v1.BlobStorage
-	7, // 3: wasmatrix.v1.BlobStorageSettings.LocationsEntry.value:type_name -> wasmatrix.v1.BackupStorage
-	2, // 4: wasmatrix.v1.BlobStorageService.MoveBlobs:input_type -> wasmatrix.v1.MoveBlobsRequest
-	4, // 5: wasmatrix.v1.BlobStorageService.GetBlobStorage:input_type -> wasmatrix.v1.GetBlobStorageRequest
-	3, // 6: wasmatrix.v1.BlobStorageService.MoveBlobs:output_type -> wasmatrix.v1.MoveBlobsResponse
-	5, // 7: wasmatrix.v1.BlobStorageService.GetBlobStorage:output_type -> wasmatrix.v1.GetBlobStorageResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 1: wasmatrix.v1.BlobStorage.use:type_name -> wasmatrix.v1.BlobBucketUse
+	8, // 2: wasmatrix.v1.MoveBlobsRequest.to:type_name -> wasmatrix.v1.BackupStorage
+	1, // 3: wasmatrix.v1.GetBlobStorageResponse.storage:type_name -> wasmatrix.v1.BlobStorage
+	8, // 4: wasmatrix.v1.BlobStorageSettings.LocationsEntry.value:type_name -> wasmatrix.v1.BackupStorage
+	2, // 5: wasmatrix.v1.BlobStorageService.MoveBlobs:input_type -> wasmatrix.v1.MoveBlobsRequest
+	4, // 6: wasmatrix.v1.BlobStorageService.GetBlobStorage:input_type -> wasmatrix.v1.GetBlobStorageRequest
+	3, // 7: wasmatrix.v1.BlobStorageService.MoveBlobs:output_type -> wasmatrix.v1.MoveBlobsResponse
+	5, // 8: wasmatrix.v1.BlobStorageService.GetBlobStorage:output_type -> wasmatrix.v1.GetBlobStorageResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blobstorage_proto_init() }
@@ -469,6 +510,8 @@ func file_wasmatrix_v1_blobstorage_proto_init() {
 	}
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_backup_proto_init()
+	file_wasmatrix_v1_blob_proto_init()
+	file_wasmatrix_v1_blobstorage_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
