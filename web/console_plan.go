@@ -120,7 +120,7 @@ func planEffects(plan *pb.RestorePlan) g.Node {
 	for _, b := range plan.GetBuckets().GetBuckets() {
 		dropped += b.GetDroppedBytes()
 	}
-	kept := plan.GetBuckets().GetUndoableBytes()
+	kept := plan.GetBuckets().GetUndoableBytes() / 2
 	changed, undoable := restorer.RowsToUndo(plan.GetDatabases())
 	return g.Group{
 		g.If(changed > undoable, said("bad", "This changes ", size(changed), " of databases, and the history keeps only ",

@@ -35,13 +35,13 @@ func (p *plan) describe() {
 	for _, b := range p.Buckets.GetBuckets() {
 		dropped += b.GetDroppedBytes()
 	}
-	if most := p.Buckets.GetUndoableBytes(); dropped > most {
-		p.tooLarge = true
+	if most := p.Buckets.GetUndoableBytes() / 2; dropped > most {
+		p.risky, p.tooLarge = true, dropped > p.Buckets.GetUndoableBytes()
 		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so undo may fail",
 			output.Size(dropped), output.Size(most)))
 	}
 	if changed, most := restorer.RowsToUndo(p.Databases); changed > most {
-		p.tooLarge = true
+		p.risky, p.tooLarge = true, p.tooLarge || changed/2 > most
 		effects = append(effects, fmt.Sprintf("this changes %s of databases, and the history keeps only %s of one change, so undo may "+
 			"fail; save a snapshot first", output.Size(changed), output.Size(most)))
 	}
@@ -102,12 +102,15 @@ func (p *plan) noteUndo(ctx context.Context, at time.Time, withRelease bool) *ti
 		flags += " --with-release"
 	}
 	_, lacks := database.Compare(ctx, p.c, &pb.CompareDatabasesRequest{App: p.App, At: timestamppb.New(at)})
-	if p.tooLarge || lacks != nil {
+	if p.risky || lacks != nil {
 		p.c.IO.Note("the history may lack some earlier data of %s; if so, undoing this with %s needs --from and a backup",
 			p.App, flags)
+	} else {
+		p.c.IO.Remark("to undo this: wasmatrix app restore %s %s", p.App, flags)
+	}
+	if p.tooLarge || lacks != nil {
 		return nil
 	}
-	p.c.IO.Remark("to undo this: wasmatrix app restore %s %s", p.App, flags)
 	return &at
 }
 

@@ -17,7 +17,8 @@ type plan struct {
 
 	c        *client.Client
 	changes  *changes // once it is described
-	tooLarge bool     // the history may lack room for what is replaced
+	risky    bool     // the history may lack room for what is replaced
+	tooLarge bool     // even an empty history would
 }
 
 func newPlan(c *client.Client, app string) (*plan, error) {

@@ -134,9 +134,9 @@ func (b *Budget) ForUnsaved(used int64) int64 {
 	return max(0, min(quarter, used+s.free-(s.reserve-quarter)))
 }
 
-// Undoable returns how many bytes of deleted blobs the history keeps, whatever other apps
-// have deleted before: half of its room.
-func (b *Budget) Undoable() int64 { return b.look().size / 20 }
+// Undoable returns how many bytes of deleted blobs the history keeps at most. One change gets
+// half of that, whatever other apps have deleted before.
+func (b *Budget) Undoable() int64 { return b.look().size / 10 }
 
 // ForBlobs returns an error unless the disk has room for more blobs. It waits for the histories if
 // they have that room.
