@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"time"
@@ -66,6 +67,8 @@ type Config struct {
 	// Cluster carries the calls of guests, and has the databases of objects. Default: guests can't
 	// call components, apps or objects.
 	Cluster objects.Cluster
+	// SpecsOf returns the specs of an app's components. Default: apps have none.
+	SpecsOf func(ctx context.Context, app string) ([]*pb.InstanceSpec, error)
 	// Foreign reports whether an order comes from the leader of another cluster. Optional.
 	Foreign func(*pb.Fence) bool
 	// OnLeader is called when an order comes from a newer leader than the last one. Optional.

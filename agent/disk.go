@@ -120,6 +120,16 @@ func (d *disk) tidy(ctx context.Context) {
 	}
 }
 
+// sharesDatabase reports whether components without files write to the app's own database.
+func (d *disk) sharesDatabase(ctx context.Context) (bool, error) {
+	app := d.of.rec.Load().GetSpec().GetApp()
+	if app == "" || d.guests.specsOf == nil {
+		return false, nil
+	}
+	all, err := d.guests.specsOf(ctx, app)
+	return slices.ContainsFunc(all, fact.WritesDatabaseByName), err
+}
+
 func (d *disk) open(ctx, life context.Context) (err error) {
 	spec, caller := d.of.rec.Load().GetSpec(), d.own.Caller()
 	if d.Path == "" && d.guest.GrantOf(capability.TypeSQL).GetCapabilityId() != capability.TypeSQL {
@@ -138,7 +148,10 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 			return err
 		}
 	}
-	cfg := volume.CatalogConfig{App: caller.Database(), Connect: d.connect, Guest: d.guest, Explain: d.Explain}
+	cfg := volume.CatalogConfig{
+		App: caller.Database(), OwnFile: spec.GetDatabaseFile(), Shared: d.sharesDatabase, Connect: d.connect, Guest: d.guest,
+		Explain: d.Explain,
+	}
 	if d.writer != 0 {
 		cfg.Process = caller.Name
 	}

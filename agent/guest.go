@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/share"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -40,7 +41,8 @@ type guests struct {
 	providers Providers
 	metrics   *metrics
 	contact   *contact
-	handlers  *handlers // for processes
+	handlers  *handlers                                                         // for processes
+	specsOf   func(ctx context.Context, app string) ([]*pb.InstanceSpec, error) // may be nil
 
 	calls  *calls
 	counts counts
@@ -57,7 +59,7 @@ type gate struct {
 
 func newGuests(a *Agent) *guests {
 	return &guests{
-		engine: a.engine, providers: a.cfg.Providers, metrics: a.metrics, contact: a.contact,
+		engine: a.engine, providers: a.cfg.Providers, metrics: a.metrics, contact: a.contact, specsOf: a.cfg.SpecsOf,
 		calls:  newCalls(a),
 		counts: counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
 

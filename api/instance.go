@@ -45,6 +45,8 @@ type Instance struct {
 	Process     bool   `json:"process"`
 	Volume      string `json:"volume"`
 	VolumeBytes uint64 `json:"volume_bytes"`
+	// The SQLite file that is the app's own database; left out unless it was chosen.
+	DatabaseFile string `json:"database_file,omitempty"`
 	// The classes of Durable Objects that it may call, by binding.
 	Objects map[string]string `json:"objects"`
 	// The HTTP requests that it serves.
@@ -187,6 +189,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Process:           spec.GetProcess(),
 		Volume:            fact.OwnVolume(spec),
 		VolumeBytes:       spec.GetVolumeBytes(),
+		DatabaseFile:      spec.GetDatabaseFile(),
 		Objects:           notNil(spec.GetObjects()),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),

@@ -69,7 +69,51 @@ func validateProcess(s *pb.InstanceSpec) error {
 	case (WritesAlone(s) || PausesProcess(s)) && !StopsOnPartition(s):
 		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
 	}
+	if err := validateDatabaseFile(s); err != nil {
+		return err
+	}
 	return validateVolume(s)
+}
+
+func validateDatabaseFile(s *pb.InstanceSpec) error {
+	switch file := s.GetDatabaseFile(); {
+	case file == "":
+	case !s.GetProcess():
+		return errors.New("--database names a file of a process; other guests get the app's own database without it")
+	case !validMount(file) || file == "/" || file == s.GetVolume():
+		return fmt.Errorf("--database %q: want the absolute path of a file in the guest, such as /data/app.db", file)
+	case strings.HasPrefix(file+"/", "/tmp/"):
+		return fmt.Errorf("--database %q: /tmp never lasts; choose another directory", file)
+	}
+	return nil
+}
+
+// ShareDatabaseFile gives all processes of an app the setting database that one of them has.
+func ShareDatabaseFile(components []*pb.Component) error {
+	var first *pb.InstanceSpec
+	for _, s := range SpecsOf(components) {
+		switch {
+		case s.GetDatabaseFile() == "":
+		case first == nil:
+			first = s
+		case s.GetDatabaseFile() != first.GetDatabaseFile():
+			return fmt.Errorf("%s has the database %s, and %s has %s; an app has one database of its own, so choose one path",
+				first.GetName(), first.GetDatabaseFile(), s.GetName(), s.GetDatabaseFile())
+		}
+	}
+	for _, s := range SpecsOf(components) {
+		if s.GetProcess() {
+			s.DatabaseFile = first.GetDatabaseFile()
+		}
+	}
+	return nil
+}
+
+// WritesDatabaseByName reports whether a guest may write to its app's database without a file.
+func WritesDatabaseByName(s *pb.InstanceSpec) bool {
+	return !s.GetProcess() && (s.GetQueue() != "" || slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
+		return g.GetCapabilityId() == "sql" && slices.Contains(g.GetPermissions(), "sql:write")
+	}))
 }
 
 func validateVolume(s *pb.InstanceSpec) error {

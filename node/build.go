@@ -288,7 +288,7 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),
-		Cluster: objectCluster{n.databases, n},
+		Cluster: objectCluster{n.databases, n}, SpecsOf: n.specsOf,
 	}, n.engine, n.store, n.peers, voters{n.cluster})
 	return err
 }

@@ -116,6 +116,9 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 	if len(problems) > 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
 	}
+	if err := fact.ShareDatabaseFile(r.Components); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
 	if err := fact.ValidateApp(a.App, r.Components); err != nil {
 		at := a.Components[0].Place
 		if wrong, ok := errors.AsType[*fact.ComponentError](err); ok {

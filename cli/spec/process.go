@@ -3,6 +3,7 @@ package spec
 import (
 	"os"
 	"path"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -28,6 +29,10 @@ func processFlags() []cli.Flag {
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
 			Usage: "maximum `SIZE` of the volume"},
+		&cli.StringFlag{
+			Name: "database", DefaultText: "the first one that it opens", EnvVars: flags.Env("database"),
+			Usage: "the `PATH` of a process's SQLite file that is the app's own database",
+		},
 	}
 }
 
@@ -53,6 +58,9 @@ func readProject(c *cli.Context) (string, error) {
 func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	if c.String("volume") != "" {
 		spec.Volume = path.Clean(c.String("volume"))
+	}
+	if file := strings.TrimSpace(c.String("database")); file != "" {
+		spec.DatabaseFile = path.Clean(file)
 	}
 	if c.IsSet("volume-size") {
 		if spec.GetVolume() == "" && c.Command.Name != "update" {

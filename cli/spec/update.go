@@ -28,6 +28,7 @@ var FieldsOf = map[string]string{
 	"objects":      "objects",
 	"volume":       "volume",
 	"volume-size":  "volume_bytes",
+	"database":     "database_file",
 	"http-reuse":   "http_reuse",
 	"http-check":   "http_check",
 	"warm":         "warm",

@@ -16,6 +16,7 @@ var needs = []struct {
 	// every node, because an old leader would ignore the setting.
 	host, all bool
 }{
+	{feature: feature.DatabaseFile, usedBy: hasDatabaseFile, host: true, all: true},
 	{feature: feature.Projects, usedBy: HasProject, host: true, all: true},
 	{feature: feature.Previews, usedBy: func(s *pb.InstanceSpec) bool { return s.GetPreviewOf() != "" }, host: true},
 	{feature: feature.Exec, usedBy: func(s *pb.InstanceSpec) bool { return s.GetActsFor() != "" }, host: true},
@@ -58,3 +59,5 @@ func NeededByAll(specs ...*pb.InstanceSpec) (features []feature.Feature) {
 func HasProject(spec *pb.InstanceSpec) bool {
 	return slices.ContainsFunc(spec.GetFiles(), func(m *pb.FileMount) bool { return m.GetPath() == "/.translations" })
 }
+
+func hasDatabaseFile(s *pb.InstanceSpec) bool { return s.GetDatabaseFile() != "" }

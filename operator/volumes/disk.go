@@ -74,7 +74,7 @@ func specOf(ctx context.Context, c Cluster, name string) (_ *pb.InstanceSpec, ap
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.cluster, capability.VolumeOf(d.spec.GetName())
 	d.catalog, err = volume.OpenCatalog(ctx, volume.CatalogConfig{
-		App: d.app, Explain: c.Remark, Connect: func(name string) (volume.Run, func()) {
+		App: d.app, OwnFile: d.spec.GetDatabaseFile(), Explain: c.Remark, Connect: func(name string) (volume.Run, func()) {
 			ctx, hangUp := context.WithCancel(ctx)
 			return restore.Connect(ctx, c.data(), capability.TypeSQL, name), hangUp
 		},

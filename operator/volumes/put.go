@@ -180,12 +180,15 @@ func (d *disk) contains(name string) bool {
 func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
 	all, err := rpc.Ask(ctx, d.cluster.Timeout, d.cluster.data().ListDatabases, &pb.ListDatabasesRequest{})
 	first := len(d.catalog.Paths()) == 0
+	if own := d.spec.GetDatabaseFile(); own != "" {
+		first = !slices.ContainsFunc(d.catalog.Paths(), func(file string) bool { return file == own || d.catalog.Name(file) == d.app })
+	}
 	for _, it := range items {
 		if !it.isDatabase || err != nil {
 			continue
 		}
 		name := d.catalog.Name("/" + it.to)
-		if first {
+		if own := d.spec.GetDatabaseFile(); first && (own == "" || own == "/"+it.to) {
 			name, first = d.app, false
 		}
 		for _, old := range all.GetDatabases() {

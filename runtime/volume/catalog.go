@@ -25,6 +25,10 @@ type CatalogConfig struct {
 	App string
 	// Process is the name of a process that never runs twice. It is empty for all others.
 	Process string
+	// OwnFile is the path of the app's own database. If it is empty, that is the first file.
+	OwnFile string
+	// Shared reports whether other components write to the app's own database by its name. nil for no.
+	Shared  func(context.Context) (bool, error)
 	Connect Connect
 	// Guest has the program's connections. It is nil for commands, which only find and add files.
 	Guest *capability.Session
@@ -35,8 +39,8 @@ type CatalogConfig struct {
 // Catalog implements [files.Databases] for all processes of an app. So a release step and a server
 // find the same database at a path.
 //
-// The first file is the app's own database, which has its migrations and jobs, and what it stored
-// as a pool. rename.go changes paths, and replace.go moves content between databases.
+// own.go decides which file is the app's own database. rename.go changes paths, and replace.go
+// moves content between databases.
 type Catalog struct {
 	cfg   CatalogConfig
 	life  context.Context //nolint:containedctx // calls for files have none
@@ -75,6 +79,7 @@ type entry struct {
 //     so no new file at another path gets the name.
 //   - applied: the last update of each process.
 //   - lease: the process that may change paths.
+//   - refused: the paths whose files don't replace the app's own database. own.go creates it.
 const catalogSchema = `
 CREATE TABLE IF NOT EXISTS databases (name TEXT NOT NULL UNIQUE COLLATE NOCASE, path TEXT UNIQUE);
 CREATE TABLE IF NOT EXISTS states (ending TEXT PRIMARY KEY, process TEXT NOT NULL, disposable INTEGER NOT NULL,
@@ -239,8 +244,8 @@ func (c *Catalog) add(file string, withPath bool) (name string, _ error) {
 			name = string(rows[0][0].Bytes)
 			return nil
 		}
-		names, err := run.keys(c.life, freeNames, file, c.cfg.App, withPath, fmt.Sprintf("%.53s", c.cfg.App+"."+stem),
-			1e6+rand.IntN(9e6), capability.FileEnding) //nolint:gosec // it is no secret
+		names, err := run.keys(c.life, freeNames, file, c.cfg.App, withPath && c.mayBeOwn(file),
+			fmt.Sprintf("%.53s", c.cfg.App+"."+stem), 1e6+rand.IntN(9e6), capability.FileEnding) //nolint:gosec // it is no secret
 		if err != nil {
 			return err
 		}

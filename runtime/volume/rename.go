@@ -98,7 +98,7 @@ func (c *Catalog) Move(moves []files.Move, change func() error) error {
 				case m.To != "":
 					c.known[m.To] = entry{name: e.name, temporary: files.IsTemporary(m.To)}
 				case e.name == c.cfg.App:
-					c.cfg.Explain("%s was removed; the database %s keeps its rows until the path gets another file", m.From, e.name)
+					c.cfg.Explain("%s was removed; the database %s keeps its rows until another file replaces them", m.From, e.name)
 				case !first.Disposable:
 					c.cfg.Explain("%s was removed; its rows stay until `wasmatrix sql --delete %s`", m.From, e.name)
 				case !e.temporary:

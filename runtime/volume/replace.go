@@ -169,6 +169,7 @@ func (c *Catalog) openFirst(file string) error {
 	if err := c.claim(file); err != nil {
 		return err
 	}
+	c.explainOwn(file)
 	e := c.known[file]
 	e.opened = true
 	c.known[file] = e
@@ -292,6 +293,11 @@ func (c *Catalog) formerName(file string) (string, error) {
 	}
 	if s, err := c.stateOf(e.name); !c.owns(s) {
 		return "", err
+	}
+	if name == c.cfg.App {
+		if may, err := c.mayReplaceOwn(file); !may {
+			return "", err
+		}
 	}
 	for _, database := range []string{name, e.name} {
 		if _, busy := c.cfg.Guest.Uses(database); busy {
