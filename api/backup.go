@@ -24,6 +24,10 @@ type Backup struct {
 	HasData bool `json:"has_data"`
 	// The periods that can't be restored, because objects are missing or damaged.
 	Losses []BackupLoss `json:"losses,omitempty"`
+	// What became of a test object that the cluster tried to destroy: "protected", "locked",
+	// "deletable" or "unversioned". Both fields are missing if that is unknown.
+	Protection          string     `json:"protection,omitempty"`
+	ProtectionCheckedAt *time.Time `json:"protection_checked_at,omitempty"`
 }
 
 // BackupLoss is a period that a backup has lost.
@@ -64,5 +68,6 @@ func FromBackup(b *pb.BackupStatus) Backup {
 	return Backup{
 		URL: b.GetUrl(), OwnURL: b.GetOwnUrl(), Recipient: b.GetRecipient(), GoodAt: at(b.GetGoodAt()), AgeSeconds: b.GetAgeSeconds(),
 		OldestAt: at(b.GetOldestAt()), SizeBytes: b.GetSizeBytes(), Error: b.GetError(), HasData: b.GetHasData(), Losses: losses,
+		Protection: b.GetProtection().GetState(), ProtectionCheckedAt: at(b.GetProtection().GetCheckedAt()),
 	}
 }

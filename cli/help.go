@@ -29,7 +29,7 @@ var commandGroups = []group{
 var instanceFlagGroups = []group{
 	{"Instances", "name count process project env secret capability constraint objects attach instance-id"},
 	{"HTTP", "http* static* redirect header basic-auth rate-limit warm"},
-	{"Files", "files scratch volume*"},
+	{"Files", "files scratch volume* database"},
 	{"Schedules and jobs", "schedule queue on-message concurrency attempts"},
 	{"Limits", "memory cpu* fuel run-timeout"},
 	{"Restarts", "restart max-retries backoff on-partition"},
@@ -50,7 +50,7 @@ var flagGroups = map[string][]group{
 		{"HTTP and HTTPS for apps", "ingress-*"},
 		{"Limits", "max-* bounds-checks"},
 		{"Failure detection and shutdown", "gossip-profile timing-multiplier node-loss-grace drain-timeout"},
-		{"Start from a snapshot or a backup", "bootstrap-* backup-key s3-*"},
+		{"Start from a snapshot or a backup", "bootstrap-* new-identity bucket-at backup-key s3-*"},
 		{"Logs and events", "log-* keep-logs event-*"},
 		{"Mirror in etcd", "etcd-*"},
 		{"General", "*"},

@@ -76,7 +76,7 @@ func sqlCommand() *cli.Command {
 			&cli.StringFlag{
 				Name: "from", Usage: "restore from this snapshot `FILE`, or the backup at a URL, instead of the cluster's history",
 			},
-			snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(),
+			snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(), snapshot.BucketAtFlag(),
 			&cli.BoolFlag{Name: "delete", Usage: "delete the database"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "replace or delete data without asking"},
 		)),
@@ -98,6 +98,8 @@ func sql(ctx context.Context, c *client.Client) error {
 	switch {
 	case c.Bool("spreadsheet") && !sqlshell.WantsCSV(c):
 		return usage.Errorf(c.Context, "--spreadsheet needs --output csv")
+	case c.Bool("restore") && c.IsSet("bucket-at") && !c.IsSet("from"):
+		return usage.Errorf(c.Context, "--bucket-at needs --from")
 	case len(chosen) > 1:
 		return usage.Errorf(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
 	case c.Bool("list"):

@@ -164,13 +164,10 @@ func (v *previewService) create(l *lead, p *pb.Preview) error {
 	return l.putNewPreview(p)
 }
 
-// settingPreviewKey has the random value from which the salts of all previews are derived.
-const settingPreviewKey = "preview.key"
-
 // putNewPreview stores a preview. The caller has the token for updates.
 func (l *lead) putNewPreview(p *pb.Preview) error {
-	if l.fsm.Setting(settingPreviewKey) == "" {
-		if err := l.cluster.Apply(l.ctx, raftfsm.PutSetting(settingPreviewKey, rand.Text())); err != nil {
+	if l.fsm.Setting(raftfsm.SettingPreviewKey) == "" {
+		if err := l.cluster.Apply(l.ctx, raftfsm.PutSetting(raftfsm.SettingPreviewKey, rand.Text())); err != nil {
 			return err
 		}
 	}
@@ -179,7 +176,7 @@ func (l *lead) putNewPreview(p *pb.Preview) error {
 
 // previewSalt returns the [rpc.PreviewSalt] of a preview.
 func previewSalt(fsm *raftfsm.FSM, app string) *pb.Secret {
-	sum := sha256.Sum256([]byte(fsm.Preview(app).GetPreviewId() + fsm.Setting(settingPreviewKey)))
+	sum := sha256.Sum256([]byte(fsm.Preview(app).GetPreviewId() + fsm.Setting(raftfsm.SettingPreviewKey)))
 	return &pb.Secret{Value: hex.EncodeToString(sum[:])}
 }
 

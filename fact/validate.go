@@ -41,6 +41,9 @@ func ValidID(s string) bool {
 	return err == nil && id.String() == s
 }
 
+// CertificateStore is the provider whose keys hold the certificates for HTTPS. It is no valid name.
+const CertificateStore = "/acme"
+
 // ValidName reports whether s is a valid name for an instance or a node: 1 to 64 letters, digits,
 // dots, dashes and underscores, with a letter or digit at both ends. It must not look like an ID.
 func ValidName(s string) bool { return namePattern.MatchString(s) && !ValidID(s) }

@@ -63,6 +63,9 @@ func admit(ctx context.Context, cfg Config, id, ip string) (none access.Admissio
 	}
 	defer stop()
 	saved, err := cfg.snapshotCopy().keep(ctx, secure)
+	if err == nil && !secure {
+		saved, err = cfg.inherited(saved)
+	}
 	if err != nil {
 		return none, err
 	}
@@ -74,7 +77,10 @@ func admit(ctx context.Context, cfg Config, id, ip string) (none access.Admissio
 	if err == nil && !admission.Founder {
 		err = cfg.snapshotCopy().drop()
 	}
-	return admission, err
+	if err != nil {
+		return none, err
+	}
+	return admission, cfg.checkNewIdentity(admission.Identity.Current().Authority.Raw)
 }
 
 // callers returns the rules for calls to this node, or nil without authentication.

@@ -102,7 +102,7 @@ func (n *node) bootstrap(ctx context.Context, joined <-chan struct{}) error {
 	case <-joined:
 		restore.Bootstrap{
 			Path: BootstrapPath(n.cfg.DataDir), NodeID: n.id, Socket: rpc.SocketPath(n.cfg.DataDir), Room: n.budget.ForRecovery,
-			Source: n.cfg.SnapshotContents, Failed: n.operator.BootstrapFailed, Log: n.cfg.Log,
+			Source: n.cfg.SnapshotContents, NewIdentity: n.cfg.hasNewIdentity(), Failed: n.operator.BootstrapFailed, Log: n.cfg.Log,
 		}.Run(ctx)
 		<-ctx.Done()
 	case <-ctx.Done():

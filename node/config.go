@@ -81,6 +81,8 @@ type Config struct {
 	Snapshot io.ReadCloser
 	// The contents of blobs that Snapshot leaves out; nil for none.
 	SnapshotContents snapshotfile.Source
+	// The cluster gets neither the authority nor the tokens of Snapshot.
+	NewIdentity bool
 	// The cluster's name if this node founds it; empty for the default.
 	ClusterName string
 	// How many Raft voters the cluster has while this node leads; an odd number.

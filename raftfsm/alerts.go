@@ -13,8 +13,13 @@ const settingAlerts = "alerts"
 
 // Alerts returns where the cluster reports its problems.
 func (f *FSM) Alerts() *pb.Alerts {
+	return AlertsIn(map[string]string{settingAlerts: f.Setting(settingAlerts)})
+}
+
+// AlertsIn is like [FSM.Alerts], for the settings of a snapshot.
+func AlertsIn(settings map[string]string) *pb.Alerts {
 	all := &pb.Alerts{}
-	if raw, err := base64.StdEncoding.DecodeString(f.Setting(settingAlerts)); err != nil || proto.Unmarshal(raw, all) != nil {
+	if raw, err := base64.StdEncoding.DecodeString(settings[settingAlerts]); err != nil || proto.Unmarshal(raw, all) != nil {
 		return nil // only this file writes it
 	}
 	return all

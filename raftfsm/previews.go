@@ -13,6 +13,9 @@ import (
 
 const previewPrefix, previewRulesPrefix, removedPreviewPrefix = "preview/", "preview.rules/", "preview.removed/"
 
+// SettingPreviewKey has the random value from which the salts of all previews are derived.
+const SettingPreviewKey = "preview.key"
+
 // Preview returns the preview that has this name as an app, or nil.
 func (f *FSM) Preview(app string) *pb.Preview {
 	return decodeSetting[pb.Preview](f.Setting(previewPrefix + app))

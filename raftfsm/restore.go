@@ -41,7 +41,8 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	for key, value := range now.GetSettings() {
 		// A secret may have been changed because it leaked, so a backup only adds those that are
 		// missing.
-		if isMark(key, value) || strings.HasPrefix(key, secretPrefix) || key == settingAlerts || key == settingBlobStorage {
+		if isMark(key, value) || strings.HasPrefix(key, secretPrefix) || key == settingAlerts || key == settingBlobStorage ||
+			key == SettingPreviewKey {
 			if saved.Settings == nil {
 				saved.Settings = map[string]string{}
 			}

@@ -45,6 +45,16 @@ func (f *FSM) Secrets() map[string]*pb.Secret {
 	return all
 }
 
+// SecretNamesIn returns the names of the secrets in the settings of a snapshot.
+func SecretNamesIn(settings map[string]string) (names []string) {
+	for key := range settings {
+		if name, ok := strings.CutPrefix(key, secretPrefix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func readSecret(value string) *pb.Secret {
 	s := &pb.Secret{}
 	raw, err := base64.StdEncoding.DecodeString(value)

@@ -11,7 +11,8 @@ fi
 ip=127.0.0.1
 dir=$(mktemp -d)
 cat >"$dir/s3.json" <<'END'
-{"identities": [{"name": "tests", "credentials": [{"accessKey": "key-id", "secretKey": "very-secret"}], "actions": ["Admin"]}]}
+{"identities": [{"name": "tests", "credentials": [{"accessKey": "key-id", "secretKey": "very-secret"}], "actions": ["Admin"]},
+  {"name": "writer", "credentials": [{"accessKey": "writer-id", "secretKey": "very-secret"}]}]}
 END
 # Each server also takes the port that is 10000 higher.
 weed server -dir "$dir" -ip $ip -master.telemetry=false -master.port 9433 -master.volumeSizeLimitMB 256 -volume.port 9434 \
@@ -33,4 +34,9 @@ until put backups '' || true; put backups/ready ready; do
 	fi
 	sleep 0.5
 done
+put versioned ''
+put 'versioned?versioning=' '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
+# The second identity gets the manual's policy for a protected backup.
+put 'versioned?policy=' "$(sed -n '/^{$/,/^}$/p' "$(dirname "$0")/../docs/break-in.md" |
+	sed 's/BUCKET/versioned/; s|{"Effect"|{"Principal": "arn:aws:iam::*:user/writer", "Effect"|')"
 "$@"

@@ -96,6 +96,7 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 			errs = append(errs, fmt.Errorf("can't determine a data directory (%w): set --data-dir", err))
 		}
 	}
+	cfg.NewIdentity = s.Bool("new-identity")
 	if !node.HasIdentity(cfg.DataDir) { // otherwise it needs neither, and the token's file may be gone
 		errs = append(errs, cfg.CheckJoin())
 		if cfg.JoinToken, err = joinTokenOf(s.String("join-token")); err != nil {
@@ -186,6 +187,13 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 	switch {
 	case from.Name == "" && to != "":
 		return errors.New("--bootstrap-to needs --bootstrap-from with the URL of a backup")
+	case from.Name == "" && (cfg.NewIdentity || from.BucketAt != ""):
+		return errors.New("--new-identity and --bucket-at need --bootstrap-from; a node that joins needs none of them")
+	case cfg.NewIdentity && cfg.BootstrapExpect == 0 && (len(cfg.Join) > 0 || cfg.JoinToken != nil):
+		return errors.New("--new-identity creates a cluster with new tokens; leave out --join and --join-token, " +
+			"which may be those of the old cluster")
+	case isRelative(from.BucketAt):
+		return fmt.Errorf("--bucket-at %q would mean another time after a restart; give the date and the time", from.BucketAt)
 	case from.Name == "" || len(cfg.Join) > 0 && cfg.BootstrapExpect == 0:
 		return nil
 	case cfg.Insecure:
@@ -202,6 +210,13 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 		return fmt.Errorf("--bootstrap-from: %w", err)
 	}
 	return nil
+}
+
+// isRelative reports whether the meaning of a time depends on the day on which it is read.
+func isRelative(text string) bool {
+	today, err := moment.Parse(text, time.Now())
+	later, _ := moment.Parse(text, time.Now().AddDate(0, 0, 2))
+	return err == nil && !today.Equal(later)
 }
 
 // readExternalAccount copies --ingress-acme-eab.

@@ -51,7 +51,11 @@ func Flags() []cli.Flag {
 			Usage: "restore the --bootstrap-from backup as of this `TIME`: a timestamp such as 2006-01-02T15:04:05Z, a duration " +
 				"such as 5m (ago), or the word complete for the latest point with no missing blobs",
 		},
-		snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(),
+		&cli.BoolFlag{
+			Name: "new-identity", EnvVars: flags.Env("new-identity"),
+			Usage: "give the cluster of --bootstrap-from a new authority, new tokens and new signing keys, as after a break-in",
+		},
+		snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(), snapshot.BucketAtFlag(),
 		&cli.StringFlag{
 			Name: "cluster-name", Value: "wasmatrix", EnvVars: flags.Env("cluster-name"),
 			Usage: "`NAME` of the cluster; used only if this node creates it",

@@ -25,6 +25,8 @@ func Restore(ctx context.Context, c *client.Client) error {
 		return err
 	case !c.IsSet("to") && c.String("from") == "":
 		return usage.Errorf(c.Context, "a time is missing, such as --to 5m, or --from with a snapshot or a backup")
+	case c.IsSet("bucket-at") && !c.IsSet("from"):
+		return usage.Errorf(c.Context, "--bucket-at needs --from")
 	case c.IsSet("from") && c.String("from") == "":
 		return usage.Errorf(c.Context, "--from is empty")
 	}

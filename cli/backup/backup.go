@@ -122,7 +122,20 @@ func show(c *client.Client, status *pb.BackupStatus, key string) error {
 		{Name: "url", Value: b.OwnURL}, {Name: "last good", Value: good},
 		{Name: "complete up to", Value: output.ToSecond(b.GoodAt)},
 		{Name: "reaches back to", Value: output.ToSecond(b.OldestAt)}, {Name: "has lost", Value: strings.Join(lost, ", ")},
-		{Name: "size", Value: size},
+		{Name: "size", Value: size}, {Name: "protected", Value: protectionOf(b)},
 		{Name: "recipient", Value: b.Recipient}, {Name: "error", Value: b.Error}, {Name: "key", Value: key},
 	})
+}
+
+func protectionOf(b api.Backup) string {
+	text, known := map[string]string{
+		store.Protected:   "yes, the cluster's credentials can't delete versions",
+		store.Locked:      "only until the lock of each object expires, because the cluster's credentials can delete versions",
+		store.Deletable:   "no, the cluster's credentials can delete versions",
+		store.Unversioned: "no, the storage keeps no versions, so each voter could destroy the backup",
+	}[b.Protection]
+	if !known {
+		return "unknown; `wasmatrix backup start` with the same URL tests that"
+	}
+	return text + " (tested " + output.ToSecond(b.ProtectionCheckedAt) + ")"
 }

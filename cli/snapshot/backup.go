@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -40,9 +41,17 @@ func RegionFlag() cli.Flag {
 	}
 }
 
+// BucketAtFlag returns the flag for [Source.BucketAt].
+func BucketAtFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "bucket-at", DefaultText: "its present state", EnvVars: flags.Env("bucket-at"),
+		Usage: "read the backup's versioned bucket as it was at this `TIME`, before objects were deleted or overwritten",
+	}
+}
+
 // SourceFlags returns the flags that open a snapshot or a backup, followed by others.
 func SourceFlags(others ...cli.Flag) []cli.Flag {
-	return append([]cli.Flag{KeyFlag(), EndpointFlag(), RegionFlag()}, others...)
+	return append([]cli.Flag{KeyFlag(), EndpointFlag(), RegionFlag(), BucketAtFlag()}, others...)
 }
 
 // TimeFlag returns the flag for [Source.At].
@@ -85,11 +94,18 @@ func (s Source) query() (q backup.Query, err error) {
 	if _, err := store.Open(q.Storage); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	if s.BucketAt != "" {
+		if q.BucketAt, err = moment.Parse(s.BucketAt, s.given); err != nil {
+			return q, rpc.Errorf(rpc.InvalidRequest, "--bucket-at %q: %w", s.BucketAt, err)
+		}
+	}
 	if q.Keys, err = s.identities(); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "open %s: %w", s.Name, err)
 	}
-	if time.Until(s.At) > time.Minute { // clocks differ a little
-		return q, rpc.Errorf(rpc.InvalidRequest, "%s is in the future; check the time and its zone", s.At.Format(time.RFC3339))
+	for _, at := range []time.Time{s.At, q.BucketAt} {
+		if time.Until(at) > time.Minute { // clocks differ a little
+			return q, rpc.Errorf(rpc.InvalidRequest, "%s is in the future; check the time and its zone", at.Format(time.RFC3339))
+		}
 	}
 	return q, nil
 }

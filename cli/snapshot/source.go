@@ -32,6 +32,9 @@ type Source struct {
 	Key string
 	// At is the moment to return to; zero for the newest one.
 	At time.Time
+	// BucketAt is the text of [BucketAtFlag], and given is when the user gave it.
+	BucketAt string
+	given    time.Time
 	// Complete and Blobs are those of [backup.Query].
 	Complete bool
 	Blobs    func(providerID, bucket string) bool
@@ -63,7 +66,7 @@ func SourceOf(c *cli.Context, name string) Source {
 	at, _ := c.Value("to").(time.Time)
 	return Source{
 		Name: name, Key: c.String("backup-key"), At: at, Complete: c.Bool("complete"), Endpoint: c.String("s3-endpoint"),
-		Region: c.String("s3-region"), Incomplete: func(advice string) error {
+		BucketAt: c.String("bucket-at"), given: time.Now(), Region: c.String("s3-region"), Incomplete: func(advice string) error {
 			_, err := fmt.Fprintln(c.App.ErrWriter, "note:", advice)
 			return err
 		},
@@ -78,7 +81,7 @@ func Open(ctx context.Context, s Source) (io.ReadCloser, error) {
 	if s.isBackup() {
 		return streamBackup(ctx, s)
 	}
-	if !s.At.IsZero() {
+	if !s.At.IsZero() || s.BucketAt != "" {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s has only the moment at which it was saved; leave out the time", s.Name)
 	}
 	file, size, err := localfile.Open(s.Name)

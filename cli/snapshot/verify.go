@@ -99,7 +99,7 @@ func (v *verification) prepare(ctx context.Context, s *Source) error {
 	}
 	s.Name = running.GetOwnUrl()
 	s.Endpoint, s.Region = cmp.Or(s.Endpoint, running.GetEndpoint()), cmp.Or(s.Region, running.GetRegion())
-	if _, err := s.query(); err != nil || !s.At.IsZero() {
+	if _, err := s.query(); err != nil || !s.At.IsZero() || s.BucketAt != "" {
 		return err
 	}
 	before, err := v.databases(ctx)

@@ -19,7 +19,7 @@ const LetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
 // Provider owns the replicated keys of this package. Users can't create a provider with such an id,
 // so no guest can be granted it.
-const Provider = "/acme"
+const Provider = fact.CertificateStore
 
 // Settings are what operators choose. They should be the same on all nodes.
 type Settings struct {

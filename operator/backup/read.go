@@ -30,6 +30,8 @@ type Query struct {
 	// At is the time to go back to; zero for the newest state. The metadata is as it was at the last
 	// increment before it.
 	At time.Time
+	// BucketAt hides all later writes and deletions in a bucket with versions; zero for none.
+	BucketAt time.Time
 	// Complete goes further back if the backup lacks keys or blobs of that time.
 	Complete bool
 	// If Blobs is set, Read returns only the buckets of blobs that it reports.
@@ -48,6 +50,9 @@ type Query struct {
 // source finds the backup that the keys open.
 func (q Query) source(ctx context.Context) (source, error) {
 	top, err := store.Open(q.Storage)
+	if err == nil && !q.BucketAt.IsZero() {
+		top, err = store.At(top, q.BucketAt)
+	}
 	if err != nil {
 		return source{}, err
 	}

@@ -186,6 +186,7 @@ func (s *Service) remember(ctx context.Context, j job, good time.Time) {
 // That ends the job.
 func (s *Service) move(ctx context.Context, j job, id string) error {
 	next := s.newSettings(id, j.settings.GetStorage(), j.settings.GetRecipient())
+	next.Protection = s.settings().GetProtection()
 	top, err := store.Open(next.GetStorage())
 	if err == nil {
 		err = writeAbout(ctx, top, next, s.cfg.Metadata.ClusterName())

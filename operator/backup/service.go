@@ -209,7 +209,8 @@ func (s *Service) newSettings(id string, storage *pb.BackupStorage, recipient st
 	}
 }
 
-// probe creates the backup's own directory, and returns the URLs of the other backups beside it.
+// probe creates the backup's own directory, and notes its protection in the settings. It returns
+// the URLs of the other backups beside it.
 func (s *Service) probe(ctx context.Context, top store.Store, b *pb.BackupSettings) (others []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -230,6 +231,12 @@ func (s *Service) probe(ctx context.Context, top store.Store, b *pb.BackupSettin
 	}
 	if err != nil { // not wrapped: a timeout of the storage is no reason to repeat the call
 		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s can't use the storage: %s", s.cfg.NodeName, err.Error())
+	}
+	b.Protection = nil
+	if state, err := store.Protection(ctx, own); err == nil {
+		b.Protection = &pb.BackupProtection{State: state, CheckedAt: timestamppb.Now()}
+	} else {
+		s.cfg.Log.WarnContext(ctx, "can't tell whether the backup is protected; run `wasmatrix backup start` again", "err", err)
 	}
 	return others, nil
 }

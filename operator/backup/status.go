@@ -60,7 +60,7 @@ func (s *Service) Status() *pb.BackupStatus {
 	}
 	at := b.GetStorage()
 	status.Url, status.OwnUrl = at.GetUrl(), strings.TrimSuffix(at.GetUrl(), "/")+"/"+b.GetId()
-	status.Endpoint, status.Region = at.GetEndpoint(), at.GetRegion()
+	status.Endpoint, status.Region, status.Protection = at.GetEndpoint(), at.GetRegion(), b.GetProtection()
 	status.Recipient, status.StartedAt, status.Losses = b.GetRecipient(), b.GetStartedAt(), b.GetReach().GetLosses()
 	p, _ := s.current()
 	if p.id != b.GetId() {

@@ -26,6 +26,8 @@ type Bootstrap struct {
 	Socket string // the path of the node's socket
 	// Source has the contents that the copy has left out; nil without --bootstrap-from.
 	Source snapshotfile.Source
+	// NewIdentity is set if the cluster has another authority than the snapshot, on purpose.
+	NewIdentity bool
 	// Room returns an error unless the disk has room for so many more bytes.
 	Room func(bytes int64) error
 	// Failed is called with the error of each attempt that has failed.
@@ -94,7 +96,13 @@ func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Ph
 	}
 	r.file.Source = b.Source
 	b.Log.InfoContext(ctx, "restoring the snapshot", "taken_at", r.TakenAt)
-	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: r.file.ID}}
+	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: r.file.ID}, Force: b.NewIdentity}
+	if b.NewIdentity {
+		// The restore may wait for new credentials, so this can't wait for its end.
+		for _, advice := range dropIdentity(r.file) {
+			b.Log.WarnContext(ctx, "the cluster has a new identity, and the rest is up to you", "reason", advice)
+		}
+	}
 	if err := r.restoreMetadata(ctx, req); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (r *restoration) putBlob(
 	}
 	if r.file.Source == nil {
 		return rpc.Errorf(rpc.InvalidRequest, "the contents of the blobs are still in the snapshot or the backup; "+
-			"start the node with the same --bootstrap-from and --backup-key again")
+			"start the node with the same --bootstrap-from and --backup-key again, and with --bucket-at if it had that")
 	}
 	reading, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -49,7 +49,9 @@ func openS3(name, prefix string, at *pb.BackupStorage) (Store, error) {
 	return bucket{client, name, prefix}, nil
 }
 
-func (b bucket) In(dir string) Store { return bucket{b.client, b.name, b.key(dir)} }
+func (b bucket) In(dir string) Store { return b.in(dir) }
+
+func (b bucket) in(dir string) bucket { return bucket{b.client, b.name, b.key(dir)} }
 
 func (b bucket) URL() string {
 	return strings.TrimSuffix((&url.URL{Scheme: "s3", Host: b.name, Path: "/" + b.prefix}).String(), "/")
@@ -70,11 +72,14 @@ func (b bucket) Put(ctx context.Context, name string, content []byte) error {
 	}))
 }
 
-func (b bucket) Get(ctx context.Context, name string) (content []byte, err error) {
+func (b bucket) Get(ctx context.Context, name string) ([]byte, error) { return b.get(ctx, name, "") }
+
+// get returns a version of an object, or the current one for "".
+func (b bucket) get(ctx context.Context, name, versionID string) (content []byte, err error) {
 	for range s3client.Attempts { // the client doesn't repeat a response that breaks off
 		var began bool
 		err = b.call(ctx, MaxObject, func(ctx context.Context) error {
-			body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
+			body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{VersionID: versionID})
 			if began = err == nil; began {
 				defer body.Close()
 				content, err = readObject(body, info.Size)

@@ -2,14 +2,17 @@ package storetest
 
 import (
 	"crypto/rand"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
@@ -48,7 +51,18 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-const bucket = "backups"
+// StartVersioned is like [Start], with a bucket that has versioning.
+func StartVersioned(t testing.TB) *Server {
+	t.Helper()
+	s := Start(t)
+	s.Storage.Url = "s3://" + versioned + "/" + rand.Text()
+	return s
+}
+
+const bucket, versioned = "backups", "versioned"
+
+// WriterKey is an access key with the usual secret, and with the manual's policy for that bucket.
+const WriterKey = "writer-id"
 
 func backend(t testing.TB) http.Handler {
 	t.Helper()
@@ -63,10 +77,19 @@ func backend(t testing.TB) http.Handler {
 		}}
 	}
 	memory := s3mem.New()
-	if err := memory.CreateBucket(bucket); err != nil {
+	err := errors.Join(memory.CreateBucket(bucket), memory.CreateBucket(versioned),
+		memory.SetVersioningConfiguration(versioned, gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled}))
+	if err != nil {
 		t.Fatal(err)
 	}
-	return gofakes3.New(memory).Server()
+	server := gofakes3.New(memory).Server()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("versionId") && strings.Contains(r.Header.Get("Authorization"), "="+WriterKey+"/") {
+			Refuse(w, r, server)
+		} else {
+			server.ServeHTTP(w, r)
+		}
+	})
 }
 
 // Break gives all further requests to a fault.
@@ -102,3 +125,6 @@ func Hang(w http.ResponseWriter, r *http.Request, server http.Handler) {
 	<-r.Context().Done()
 	HangUp(w, r, server)
 }
+
+// NextSecond waits until new versions get a later time, also on servers that count whole seconds.
+func NextSecond() { <-time.After(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) }
