@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -36,6 +37,41 @@ type BlobStorage struct {
 	Error           string `json:"error"`
 	// Directories that this cluster has used, and will not delete.
 	FormerDirectories []string `json:"former_directories"`
+	// Missing without a bucket, and while an earlier version leads.
+	Use *BlobBucketUse `json:"use,omitempty"`
+}
+
+// BlobBucketUse describes what the contents in S3 cost besides the current ones.
+type BlobBucketUse struct {
+	// The size of the deleted and replaced contents that S3 keeps for undo, and its limit; 0 for none.
+	HistoryBytes      uint64 `json:"history_bytes"`
+	HistoryLimitBytes uint64 `json:"history_limit_bytes"`
+	// What the steady changes of the last ten minutes would add in a week.
+	WeeklyBytes uint64 `json:"weekly_bytes"`
+	// The app that has deleted or replaced most.
+	LargestApp string `json:"largest_app"`
+	// Null unless the history lacks contents.
+	CompleteSince *time.Time `json:"complete_since"`
+	// The requests of the node that leads the keys, since it has started.
+	Requests      int64     `json:"requests"`
+	RequestsSince time.Time `json:"requests_since"`
+	// Whether the bucket keeps deleted objects as versions that the cluster can't delete.
+	KeepsVersions bool `json:"keeps_versions"`
+}
+
+func fromBucketUse(u *pb.BlobBucketUse) *BlobBucketUse {
+	if u == nil {
+		return nil
+	}
+	use := &BlobBucketUse{
+		HistoryBytes: uint64(u.GetHistoryBytes()), HistoryLimitBytes: uint64(u.GetHistoryLimitBytes()),
+		WeeklyBytes: uint64(u.GetWeeklyBytes()), LargestApp: u.GetLargestApp(), Requests: u.GetRequests(),
+		RequestsSince: u.GetRequestsSince().AsTime(), KeepsVersions: u.GetKeepsVersions(),
+	}
+	if u.GetCompleteSince() != nil {
+		use.CompleteSince = new(u.GetCompleteSince().AsTime())
+	}
+	return use
 }
 
 // FromBlobStorage converts that status, which may be nil.
@@ -47,7 +83,7 @@ func FromBlobStorage(s *pb.BlobStorage) *BlobStorage {
 		State: s.GetState(), URL: s.GetUrl(), OwnURL: s.GetOwnUrl(), Endpoint: s.GetEndpoint(), Region: s.GetRegion(),
 		SizeBytes: uint64(s.GetSizeBytes()), PendingBytes: uint64(s.GetPendingBytes()), S3Bytes: uint64(s.GetS3Bytes()),
 		CachedBytes: uint64(s.GetCachedBytes()), MissingContents: s.GetMissingContents(), Error: s.GetError(),
-		FormerDirectories: append([]string{}, s.GetFormerDirectories()...),
+		FormerDirectories: append([]string{}, s.GetFormerDirectories()...), Use: fromBucketUse(s.GetUse()),
 	}
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -34,6 +36,10 @@ func blobMoveCommand() *cli.Command {
 			"    wasmatrix blob move s3://my-bucket/contents --s3-endpoint fsn1.your-objectstorage.com\n" +
 			"    wasmatrix blob move disks",
 		Flags: client.Flags(snapshot.EndpointFlag(), snapshot.RegionFlag(),
+			&cli.StringFlag{
+				Name: "history-size", DefaultText: "unchanged; at first unlimited", EnvVars: flags.Env("history-size"),
+				Usage: "keep at most this `SIZE` of deleted and replaced contents in S3, or the word unlimited",
+			},
 			&cli.BoolFlag{Name: "detach", EnvVars: flags.Env("detach"), Usage: "don't wait for the end of the move"}),
 		Action: client.Action(client.Interruptible(moveBlobs)),
 	}
@@ -54,6 +60,9 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 			return usage.Errorf(c.Context, "%s; want s3://BUCKET/PREFIX with the server in --s3-endpoint, or the word disks", err)
 		}
 	}
+	if err := readHistorySize(ctx, c, req); err != nil {
+		return err
+	}
 	if req.GetToDisks() {
 		resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
 		if err != nil {
@@ -70,6 +79,9 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 	if req.GetTo().GetSessionToken() != "" {
 		c.IO.Remark("these credentials are temporary: when they expire, blobs that aren't cached can't be read")
 	}
+	if !req.GetToDisks() {
+		noteBackup(ctx, c, req.GetTo())
+	}
 	if !c.IsSet("timeout") { // the cluster counts all blobs before it answers
 		c.Timeout = 2 * time.Minute
 	}
@@ -81,6 +93,42 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 		c.IO.Remark("the cluster goes on without this command; see `wasmatrix blob status`")
 	}
 	return err
+}
+
+func readHistorySize(ctx context.Context, c *client.Client, req *pb.MoveBlobsRequest) error {
+	switch given := strings.TrimSpace(c.String("history-size")); {
+	case given == "":
+		return nil
+	case req.GetToDisks():
+		return usage.Errorf(c.Context, "--history-size is for S3; on the disks, the history takes at most a tenth of each")
+	case strings.EqualFold(given, "unlimited"):
+		req.HistoryLimitBytes = new(int64)
+	default:
+		size, err := flags.ParseSize(given)
+		if err != nil || size == 0 {
+			return usage.Errorf(c.Context, "--history-size %q: want a size such as 50GiB, or the word unlimited", given)
+		}
+		req.HistoryLimitBytes = new(int64(min(size, math.MaxInt64)))
+	}
+	return c.Require(ctx, feature.S3HistoryLimit)
+}
+
+// noteBackup says so if losing a bucket would lose its contents for good.
+func noteBackup(ctx context.Context, c *client.Client, to *pb.BackupStorage) {
+	bucketOf := func(url string) string {
+		name, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
+		return name
+	}
+	switch resp, err := client.Ask(ctx, c, c.Backups.GetBackupStatus, &pb.GetBackupStatusRequest{}); {
+	case err != nil:
+		c.IO.Remark("can't tell whether the contents have a backup: %s", err)
+	case resp.GetStatus().GetUrl() == "":
+		c.IO.Remark("the cluster has no backup, so the bucket will have the only copy of most contents; " +
+			"run `wasmatrix backup start` with another bucket")
+	case bucketOf(resp.GetStatus().GetUrl()) == bucketOf(to.GetUrl()):
+		c.IO.Remark("the backup's bucket has the same name; if it is the same bucket, one mistake can lose both copies of the " +
+			"contents, so keep the backup in another one")
+	}
 }
 
 // followMove shows the progress of a move, and then its result.
@@ -132,9 +180,31 @@ func printBlobStorage(c *client.Client, s *api.BlobStorage) error {
 	if s.MissingContents > 0 {
 		missing = fmt.Sprintf("%s; run `wasmatrix operator verify`", output.Count(int(s.MissingContents), "content"))
 	}
-	return output.Fields(c.IO.Out, []output.Field{
+	return output.Fields(c.IO.Out, append([]output.Field{
 		{Name: "contents", Value: s.Text()}, {Name: "directory", Value: s.OwnURL}, {Name: "endpoint", Value: s.Endpoint},
 		{Name: "with history", Value: stored}, {Name: "cached", Value: cached}, {Name: "missing", Value: missing},
 		{Name: "former directories", Value: strings.Join(s.FormerDirectories, ", ")}, {Name: "error", Value: s.Error},
-	})
+	}, describeBucketUse(s.Use)...))
+}
+
+func describeBucketUse(u *api.BlobBucketUse) []output.Field {
+	if u == nil {
+		return nil
+	}
+	limit, growth, versions := "none; set one with --history-size of `wasmatrix blob move`", "", ""
+	if u.HistoryLimitBytes > 0 {
+		limit = output.Size(u.HistoryLimitBytes)
+	}
+	if u.WeeklyBytes > 0 {
+		growth = output.Size(u.WeeklyBytes) + " a week, at the pace of the last ten minutes"
+	}
+	if u.KeepsVersions {
+		versions = "the bucket keeps deleted and erased contents; give it a lifecycle rule that expires noncurrent versions"
+	}
+	return []output.Field{
+		{Name: "history", Value: output.Size(u.HistoryBytes)}, {Name: "history limit", Value: limit},
+		{Name: "complete since", Value: output.ToSecond(u.CompleteSince)}, {Name: "growth", Value: growth},
+		{Name: "most history", Value: u.LargestApp}, {Name: "versions", Value: versions},
+		{Name: "requests", Value: fmt.Sprintf("%d by the leader since %s", u.Requests, output.ToSecond(&u.RequestsSince))},
+	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func (n *node) openBlobs() (err error) {
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs), Previews: n.previews,
-		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect,
+		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect, HistoryLimit: n.historyLimitInS3,
 		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs,
 		Event: n.damageEvent, Log: n.cfg.Log,
 	})
@@ -63,10 +64,19 @@ func (n *node) wantedLocation() (location string, known bool) {
 	return n.fsm.BlobStorage().GetWanted(), known
 }
 
+// historyLimitInS3 returns the limit for deleted contents, or 0. A restore has none, because what
+// it replaces must not displace what it still needs.
+func (n *node) historyLimitInS3() int64 {
+	if _, known := n.wantedLocation(); !known || n.budget.Restoring.Load() {
+		return 0
+	}
+	return n.fsm.BlobStorage().GetHistoryLimitBytes()
+}
+
 // undoableBlobs returns how many bytes of deleted blobs the history keeps of one change.
 func (n *node) undoableBlobs() int64 {
 	if n.blobs.InS3() {
-		return math.MaxInt64
+		return cmp.Or(n.fsm.BlobStorage().GetHistoryLimitBytes(), math.MaxInt64)
 	}
 	return n.budget.Undoable()
 }

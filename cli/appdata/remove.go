@@ -127,7 +127,7 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	if !p.deployed() && p.Empty() {
 		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.App)
 	}
-	if err := p.c.Confirm("erase the history of " + p.App + ", so that nothing can be undone"); err != nil {
+	if err := p.c.Confirm("erase the history of " + p.App + " and its previews, so that nothing can be undone"); err != nil {
 		return err
 	}
 	erased, err := client.Ask(ctx, c, c.Apps.EraseHistory, req)
@@ -144,6 +144,18 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("delete the names of its stores: %w", err)
 		}
 	}
+	noteVersions(ctx, c)
 	c.IO.Remark("snapshots and backups keep what they have")
 	return p.report(result{}, "The voters are erasing the history of %s. An offline voter does so when it returns.", p.App)
+}
+
+// noteVersions says so if erased contents stay in S3.
+func noteVersions(ctx context.Context, c *client.Client) {
+	switch resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{}); {
+	case err != nil && !rpc.UnknownMethod(err):
+		c.IO.Remark("if the contents of blobs are in S3, `wasmatrix blob status` shows whether their bucket keeps versions of them")
+	case resp.GetStorage().GetUse().GetKeepsVersions():
+		c.IO.Remark("%s keeps the erased contents as versions that the cluster can't delete; expire them with a lifecycle rule",
+			resp.GetStorage().GetUrl())
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/replica"
+	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -99,7 +100,8 @@ func test(ctx context.Context, at, known *pb.BackupStorage, own directory) (same
 // shareObjects reports whether an object that one client writes appears for an older client. That
 // is not sure if the older client no longer works.
 func shareObjects(ctx context.Context, s, old replica.S3) (shared, sure bool, _ error) {
-	name, options := path.Join(s.Prefix, "probe", rand.Text()), minio.PutObjectOptions{DisableContentSha256: true}
+	name := path.Join(s.Prefix, "probe", rand.Text())
+	options := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true} // Object Lock needs a checksum
 	if _, err := s.Client.Client.PutObject(ctx, s.Bucket, name, strings.NewReader("1"), 1, options); err != nil {
 		return false, false, err
 	}
@@ -128,4 +130,16 @@ func (d directory) isIn(ctx context.Context, s replica.S3) (bool, error) {
 			count, d.objects)
 	}
 	return d.objects == 0, ctx.Err()
+}
+
+// keepsVersions reports whether a bucket keeps what the cluster deletes.
+func keepsVersions(ctx context.Context, at *pb.BackupStorage) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTime/3)
+	defer cancel()
+	bucket, err := store.Open(at)
+	if err != nil {
+		return false, err
+	}
+	state, err := store.Protection(ctx, bucket.In("probe"))
+	return state == store.Protected || state == store.Locked, err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -33,6 +34,8 @@ const (
 	// forgetAfter is how long unused credentials stay after the last change. The engine may yet begin
 	// a move that was called off at once.
 	forgetAfter = time.Minute
+	// leastHistory catches a limit whose unit was forgotten, in bytes.
+	leastHistory = 1 << 20
 )
 
 // Config configures the service.
@@ -76,7 +79,16 @@ func (s *Service) MoveBlobs(ctx context.Context, req *pb.MoveBlobsRequest) (*pb.
 	if req.GetToDisks() == (req.GetTo() != nil) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "set either to or to_disks")
 	}
+	if limit := req.GetHistoryLimitBytes(); limit != 0 && limit < leastHistory {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "a history of %d bytes could undo nothing; give at least 1MiB, with its unit", limit)
+	}
 	return &pb.MoveBlobsResponse{}, s.change(ctx, func(setting *pb.BlobStorageSettings) (err error) {
+		if req.HistoryLimitBytes != nil {
+			if err := feature.S3HistoryLimit.Require(s.cfg.Metadata.Nodes()...); err != nil {
+				return err
+			}
+			setting.HistoryLimitBytes = req.GetHistoryLimitBytes()
+		}
 		if !req.GetToDisks() {
 			return s.chooseBucket(ctx, setting, req.GetTo())
 		}
@@ -149,6 +161,11 @@ func (s *Service) chooseBucket(ctx context.Context, setting *pb.BlobStorageSetti
 		if err := s.cfg.Engine.CheckMove(ctx, location); err != nil {
 			return blob.ToWire(err)
 		}
+	}
+	if keeps, err := keepsVersions(ctx, at); err == nil {
+		setting.KeepsVersions = keeps
+	} else {
+		s.cfg.Log.WarnContext(ctx, "can't tell whether the bucket keeps deleted contents; the first deletion shows that", "err", err)
 	}
 	proto.Merge(setting, &pb.BlobStorageSettings{Wanted: location, Locations: map[string]*pb.BackupStorage{location: at}})
 	return nil

@@ -3,11 +3,14 @@ package blobstorage
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -54,6 +57,10 @@ func describe(setting *pb.BlobStorageSettings, now *pb.BlobContentsStatus) *pb.B
 		SizeBytes: now.GetBytes(), PendingBytes: now.GetPendingBytes(), S3Bytes: now.GetS3Bytes(), CachedBytes: now.GetCachedBytes(),
 		MissingContents: now.GetMissingContents(), Error: now.GetError(), FormerDirectories: now.GetFormerFolders(),
 	}
+	if use := proto.CloneOf(now.GetUse()); use != nil && location != "" {
+		use.HistoryLimitBytes, use.KeepsVersions = setting.GetHistoryLimitBytes(), use.GetKeepsVersions() || setting.GetKeepsVersions()
+		d.Use = use
+	}
 	if location != "" && location == now.GetLocation() {
 		d.OwnUrl = d.GetUrl() + "/" + now.GetFolder()
 	}
@@ -83,8 +90,8 @@ func (s *Service) Status() *pb.BlobStorage {
 	return nil
 }
 
-// Problems returns a problem if uploads are about to fail because S3 does. The engine reports the
-// failure itself.
+// Problems returns a problem if uploads are about to fail because S3 does, or if the history is too
+// large or too short. The engine reports the failure itself.
 func (s *Service) Problems() (all problem.List) {
 	d := s.Status()
 	uploads := d.GetState() == api.InS3 || d.GetState() == api.Moving
@@ -92,7 +99,34 @@ func (s *Service) Problems() (all problem.List) {
 		all.Add(problem.Critical, problem.Disk, "s3", "/blobs", "The disks are filling with blobs that %s doesn't accept, "+
 			"and writes fail when the disks are full: `wasmatrix blob status` says why", d.GetUrl())
 	}
+	if trouble := historyTrouble(d, time.Now()); uploads && trouble != "" {
+		all.Add(problem.Warning, problem.History, "s3", "/blobs", "The history of the blobs in S3 %s: `wasmatrix blob status` names "+
+			"the app with most. Change fewer files, or choose a limit with `wasmatrix blob move %s --history-size SIZE`",
+			trouble, d.GetUrl())
+	}
 	return all
+}
+
+// A history without a limit is large if it exceeds both largeHistory bytes, and largeFactor times
+// the current contents. A history is short below shortHistory.
+const (
+	largeHistory = 20 << 30
+	largeFactor  = 4
+	shortHistory = 2 * calendar.Day
+)
+
+// historyTrouble says what is wrong with the size of the history, or returns "".
+func historyTrouble(d *pb.BlobStorage, now time.Time) string {
+	switch use, large := d.GetUse(), max(largeHistory, largeFactor*d.GetSizeBytes()); {
+	case now.Sub(use.GetCompleteSince().AsTime()) < shortHistory:
+		return "covers less than two days"
+	case use.GetHistoryLimitBytes() > 0:
+	case use.GetHistoryBytes() > large:
+		return "is much larger than the current contents"
+	case use.GetWeeklyBytes() > large:
+		return "grows fast, and has no limit"
+	}
+	return ""
 }
 
 var (

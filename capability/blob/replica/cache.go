@@ -43,10 +43,9 @@ type cache struct {
 	bytes   atomic.Int64  // that can be evicted
 	unsent  atomic.Int64  // that can't
 
-	silent  atomic.Pointer[time.Time] // when S3 last gave an eviction no answer
-	denied  atomic.Bool               // its last answer was a refusal, or that an object is missing
-	refused time.Time                 // when it last refused an eviction; guarded by turn
-	probed  atomic.Pointer[time.Time] // when the last probe began
+	silent      atomic.Pointer[time.Time] // when S3 last gave an eviction no answer
+	firstSilent atomic.Pointer[time.Time] // when that began; nil after a confirmation
+	refused     time.Time                 // when an eviction last failed for lack of its word; guarded by turn
 }
 
 // cached is a file that can be evicted.
@@ -63,9 +62,6 @@ func (c *cache) run(ctx context.Context) {
 				c.slack()
 			}
 			continue
-		}
-		if err := c.probe(ctx); err != nil && ctx.Err() == nil {
-			c.cfg.Log.DebugContext(ctx, "S3 still doesn't confirm contents of blobs", "err", err)
 		}
 		began := time.Now()
 		if rest = cacheLook; began.Before(next) && c.slack() >= c.margin()/2 {
@@ -101,7 +97,7 @@ func (c *cache) mayGrow() bool {
 }
 
 // makeRoom evicts files for a write. If that isn't enough, it waits while contents are being copied
-// to S3. Only then may the write take the room of the histories, or fail.
+// to S3, or for an answer from it. Only then may the write take the room of the histories, or fail.
 func (c *cache) makeRoom(ctx context.Context, bytes int64) {
 	if c.slack() >= bytes || !c.InS3() {
 		return
@@ -116,7 +112,8 @@ func (c *cache) makeRoom(ctx context.Context, bytes int64) {
 			return
 		}
 		resp, err := c.ask(ctx, capability.DefaultTimeout, &request{Operation: opHurry})
-		if worthwhile = resp.GetWaiting() || err != nil && c.checkVersions() == nil; worthwhile && !retry.Pause(ctx, roomLook) {
+		worthwhile = resp.GetWaiting() || err != nil && c.checkVersions() == nil || c.mayAnswerSoon()
+		if worthwhile && !retry.Pause(ctx, roomLook) {
 			return
 		}
 	}
@@ -143,7 +140,7 @@ func (c *cache) evict(ctx context.Context, bytes int64) error {
 		defer view.Close()
 		err = c.evictIn(ctx, view, sweep, bytes)
 	}
-	if errors.Is(err, errRefused) { // the files may be the last copies, so their room is not to be had
+	if errors.Is(err, errRefused) || errors.Is(err, errSilent) { // the files may be the last copies, so their room is not to be had
 		c.refused = time.Now()
 		c.unsent.Add(c.bytes.Swap(0))
 	}
@@ -176,20 +173,46 @@ func (c *cache) evictIn(ctx context.Context, view *keys.View, sweep *content.Swe
 		if en, err = readEntry(view.Find, f.hash); err == nil {
 			lacks -= f.size
 			err = work.start(ctx, 0, func() error {
-				ok, err := c.confirm(ctx, at, en)
-				if ok {
-					ok, err = sweep.Delete(f.hash)
+				if ok, err := c.confirm(ctx, at, en); !ok {
+					return err
 				}
-				if ok {
-					c.bytes.Add(-f.size)
-					c.keeper.forget(f.hash)
-					c.metrics.evicted.Inc()
-				}
-				return err
+				return c.remove(sweep, f)
 			})
 		}
 	}
-	return cmp.Or(work.wait(), err)
+	if err = cmp.Or(work.wait(), err); errors.Is(err, errSilent) {
+		return c.evictCopies(ctx, sweep, oldest, bytes)
+	}
+	return err
+}
+
+// evictCopies evicts files that aren't the last copies. It returns errSilent unless that makes room
+// for so many bytes.
+func (c *cache) evictCopies(ctx context.Context, sweep *content.Sweep, oldest []cached, bytes int64) error {
+	kept, lacks, margin := c.keptElsewhere(ctx, oldest), bytes-c.slack(), c.margin()
+	for _, f := range oldest {
+		if lacks <= -margin || !kept[f.hash] || !c.contents.Has(f.hash) {
+			continue
+		}
+		if err := c.remove(sweep, f); err != nil {
+			return err
+		}
+		lacks -= f.size
+	}
+	if lacks > 0 {
+		return errSilent
+	}
+	return nil
+}
+
+func (c *cache) remove(sweep *content.Sweep, f cached) error {
+	gone, err := sweep.Delete(f.hash)
+	if gone {
+		c.bytes.Add(-f.size)
+		c.keeper.forget(f.hash)
+		c.metrics.evicted.Inc()
+	}
+	return err
 }
 
 // count adds up the files, and returns the least recently used of those that can be evicted.

@@ -8,7 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 )
 
-// mark stands for a content in memory: a fingerprint of its hash, and flags in the lowest byte.
+// mark stands for a content in memory: a fingerprint of its hash, and flags in the lowest bits.
 //
 // Two contents very rarely share a fingerprint, and then their flags. That can keep a file or leave
 // out one node's copy, but never deletes one. Each process has other fingerprints.
@@ -24,7 +24,9 @@ const (
 	wanted        // the history needs it, and this node should fetch it
 	tried         // this node has deleted it, or has looked for it
 
-	flags mark = 0xff
+	surplus // the history names it, but S3 has no room for it
+
+	flags mark = 0x1ff
 )
 
 var markSeed = maphash.MakeSeed()

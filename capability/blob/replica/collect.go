@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -14,17 +13,12 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const (
-	// askedAtOnce is about how many contents the voters are asked in one call.
-	askedAtOnce = 1024
-	// A leader lists its folder after firstAudit, and then every auditEvery.
-	firstAudit = 10 * time.Minute
-	auditEvery = 6 * time.Hour
-)
+// askedAtOnce is about how many contents the voters are asked in one call.
+const askedAtOnce = 1024
 
 // needs reports whether S3 should keep a content for a name, or for this node's history.
 func (r *round) needs(hash content.Hash) bool {
-	return r.catalog.GetState() == stateS3 && (r.all.of(hash).is(used) || r.former.names(hash))
+	return r.catalog.GetState() == stateS3 && (r.all.of(hash).is(used) || r.former.names(hash, r.limited))
 }
 
 // collect marks the entries that nothing needs as unused, and deletes the objects of those that
@@ -126,13 +120,7 @@ func (r *round) empty(ctx context.Context, en entry) error {
 		if !r.catalog.owns(object) || r.abandoned.Load() == r.catalog.revision {
 			continue
 		}
-		store, err := r.connect(ctx, r.catalog.GetLocation(), s3Patience)
-		if err != nil {
-			return err
-		}
-		folder, key := en.place(object)
-		r.metrics.requests.Inc()
-		if _, err := store.Delete(ctx, folder, key, ""); err != nil {
+		if err := r.purge(ctx, en, object); err != nil {
 			return fmt.Errorf("delete from S3: %w", err)
 		}
 	}
@@ -142,67 +130,20 @@ func (r *round) empty(ctx context.Context, en entry) error {
 	return err
 }
 
-func (e *Engine) runAudits(ctx context.Context) {
-	for next := time.Now().Add(e.scaled(firstAudit)); e.rest(ctx, time.Minute, nil); {
-		select {
-		case <-e.mover.doubted: // objects seldom vanish alone
-			next = time.Time{}
-		default:
-		}
-		if !e.leads() || time.Now().Before(next) {
-			continue
-		}
-		if err := e.audit(ctx); err == nil {
-			next = time.Now().Add(e.scaled(auditEvery))
-		} else if next = time.Now().Add(e.scaled(firstAudit)); ctx.Err() == nil {
-			e.cfg.Log.WarnContext(ctx, "can't check the contents of blobs in S3; retrying", "err", err)
-		}
-	}
-}
-
-// audit lists the cluster's folder if this node leads, and doubts the objects that are missing or
-// have another size.
-func (e *Engine) audit(ctx context.Context) error {
-	if !e.leads() || !e.InS3() {
-		return nil
-	}
-	view, err := e.cfg.Keys.View(ctx)
+func (r *round) purge(ctx context.Context, en entry, object string) error {
+	at, err := r.cfg.Connect(ctx, r.catalog.GetLocation())
 	if err != nil {
 		return err
 	}
-	defer view.Close()
-	c, err := readCatalog(view.Find)
-	if err != nil || c.GetState() != stateS3 {
-		return err
-	}
-	store, err := e.connect(ctx, c.GetLocation(), s3Patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*s3Patience)
+	defer cancel()
+	r.requests.Add(2) // HEAD and DELETE
+	kept, err := at.Client.Purge(ctx, at.Bucket, at.nameOf(en.place(object)))
 	if err != nil {
-		return err
+		return at.Client.Explain(at.Bucket, err)
 	}
-	var page []capability.BlobInfo
-	more := true
-	return eachEntry(ctx, view, func(en entry) (err error) { // in the order of the objects
-		if !c.owns(en.GetObject()) || en.GetDoubted() {
-			return nil
-		}
-		folder, key := en.place(en.GetObject())
-		if more && (len(page) == 0 || page[len(page)-1].Key < key) {
-			e.metrics.requests.Inc()
-			if page, more, err = store.List(ctx, folder, "", en.hash.String(), capability.MaxList-1); err != nil {
-				return fmt.Errorf("list the objects in S3: %w", err)
-			}
-		}
-		size := content.FileSize(en.GetSizeBytes())
-		n, listed := slices.BinarySearchFunc(page, key,
-			func(o capability.BlobInfo, key string) int { return strings.Compare(o.Key, key) })
-		if listed && page[n].Size == size {
-			return nil
-		}
-		e.metrics.requests.Inc()
-		o, err := store.Head(ctx, folder, key) // some servers list new objects late
-		if blob.Is(err, capability.NotFound) || err == nil && o.Size != size {
-			return e.doubt(ctx, en.hash, en.GetObject())
-		}
-		return err
-	})
+	if kept {
+		r.keepsVersionsIn.Store(r.catalog.GetLocation())
+	}
+	return nil
 }

@@ -3,12 +3,11 @@ package replica
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"net/http"
-	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,10 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -27,81 +29,115 @@ const (
 	sampled = 128
 )
 
-// errRefused is wrapped if S3 works, but not for this cluster. The bucket may be gone for good.
-var errRefused = errors.New("the request was refused")
+var (
+	// errRefused is wrapped if S3 works, but not for this cluster. The bucket may be gone for good.
+	errRefused = errors.New("the request was refused")
+	// errSilent is returned if S3 has not answered an eviction lately. That may be for good, too.
+	errSilent = errors.New("there is no answer from S3")
+)
 
-// exists reports whether a place has the object of an entry, with the right size.
-func (e *Engine) exists(ctx context.Context, at S3, en entry) (bool, error) {
-	folder, key := en.place(en.GetObject())
-	e.metrics.requests.Inc()
-	o, err := at.Client.StatObject(ctx, at.Bucket, path.Join(strings.Trim(at.Prefix, "/"), folder, key), minio.StatObjectOptions{})
-	switch status := minio.ToErrorResponse(err).StatusCode; {
-	case err == nil, status == http.StatusNotFound:
-		return err == nil && o.Size == content.FileSize(en.GetSizeBytes()), nil
-	case status/100 == 4 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout:
-		return false, fmt.Errorf("%w: %w", errRefused, at.Client.Explain(at.Bucket, err))
-	}
-	return false, at.Client.Explain(at.Bucket, err)
+// objectState is what S3 says about an object.
+type objectState int
+
+const (
+	missing objectState = iota // or it has another size
+	archived
+	present
+)
+
+func isArchive(storageClass string) bool {
+	return storageClass == "GLACIER" || storageClass == "DEEP_ARCHIVE"
 }
 
-// confirm reports whether the file of an entry may be evicted. While S3 is silent, the catalog's
-// word must do, or an outage would fill the disks. Silence after a denial proves nothing.
+// inspect asks a place about the object of an entry.
+func (e *Engine) inspect(ctx context.Context, at S3, en entry) (objectState, error) {
+	folder, key := en.place(en.GetObject())
+	e.requests.Add(1)
+	o, err := at.Client.StatObject(ctx, at.Bucket, at.nameOf(folder, key), minio.StatObjectOptions{})
+	switch {
+	case minio.ToErrorResponse(err).StatusCode == http.StatusNotFound, err == nil && o.Size != content.FileSize(en.GetSizeBytes()):
+		return missing, nil
+	case s3client.Refused(err):
+		return missing, fmt.Errorf("%w: %w", errRefused, at.Client.Explain(at.Bucket, err))
+	case err != nil:
+		return missing, at.Client.Explain(at.Bucket, err)
+	case o.Restore != nil, o.Headers.Get("X-Amz-Archive-Status") != "": // a restored copy expires
+		return archived, nil
+	case o.Size == 0, !isArchive(o.Headers.Get("X-Amz-Storage-Class")):
+		return present, nil
+	}
+	e.requests.Add(1) // some services have such a class, and still serve its objects
+	body, err := at.folders(s3Patience, e.cfg.Log).Range(ctx, folder, key, 0, 1)
+	if blob.Is(err, capability.NotFound) {
+		return archived, nil
+	} else if err != nil {
+		return missing, err
+	}
+	return present, body.Close()
+}
+
+// confirm reports whether S3 has the object of an entry, so that its file may be evicted.
 func (c *cache) confirm(ctx context.Context, at S3, en entry) (bool, error) {
-	if silent := c.silent.Load(); silent != nil && time.Since(*silent) < awayAfter && !c.denied.Load() {
-		return true, nil
+	if silent := c.silent.Load(); silent != nil && time.Since(*silent) < awayAfter && !c.mayAnswerSoon() {
+		return false, errSilent
 	}
 	asking, cancel := context.WithTimeout(ctx, max(confirmTime, c.scaled(confirmTime)))
 	defer cancel()
-	switch ok, err := c.exists(asking, at, en); {
+	switch state, err := c.inspect(asking, at, en); {
 	case ctx.Err() != nil:
 		return false, ctx.Err()
 	case errors.Is(err, errRefused):
-		c.denied.Store(true)
 		return false, err
-	case err != nil && c.denied.Load():
-		return false, fmt.Errorf("%w, and then: %w", errRefused, err)
 	case err != nil:
 		c.silent.Store(new(time.Now()))
-	case !ok:
-		c.denied.Store(true)
+		c.firstSilent.CompareAndSwap(nil, new(time.Now()))
+		return false, fmt.Errorf("%w: %w", errSilent, err)
+	case state != present:
 		return false, c.reportDoubt(ctx, en)
-	default:
-		c.denied.Store(false)
 	}
+	c.firstSilent.Store(nil)
 	return true, nil
 }
 
-// probe asks S3 for an object now and then after a denial. A denial that outlasted its cause
-// would stop the evictions in the next outage.
-func (c *cache) probe(ctx context.Context) error {
-	if last := c.probed.Load(); !c.denied.Load() || last != nil && time.Since(*last) < awayAfter {
-		return nil
+// mayAnswerSoon reports whether S3 has been silent only for a moment.
+func (c *cache) mayAnswerSoon() bool {
+	first := c.firstSilent.Load()
+	return first != nil && time.Since(*first) < 3*awayAfter
+}
+
+// keptElsewhere returns the files that another voter keeps while S3 is silent. Each content puts
+// the nodes in an order of its own, and a node relies only on those before it. So the first node
+// that has a file never evicts it.
+func (c *cache) keptElsewhere(ctx context.Context, files []cached) map[content.Hash]bool {
+	rank := func(of content.Hash, nodeID string) string {
+		sum := sha256.Sum256(append(of[:], nodeID...))
+		return string(sum[:])
 	}
-	c.probed.Store(new(time.Now()))
-	view, err := c.cfg.Keys.View(ctx)
-	if err != nil {
-		return err
-	}
-	defer view.Close()
-	cat, err := readCatalog(view.Find)
-	if err != nil {
-		return err
-	}
-	var first entry
-	err = eachEntry(ctx, view, func(en entry) error {
-		if first = en; cat.secures(en) {
-			return fs.SkipAll
+	kept := map[content.Hash]bool{}
+	for _, h := range c.holders() {
+		if !h.votes || h.BadDisk || !feature.KeepsLastCopy.In(h.Features) {
+			continue
 		}
-		return nil
-	})
-	if !errors.Is(err, fs.SkipAll) {
-		return err
+		req := &pb.KeepBlobContentsRequest{OnlyAsk: true}
+		for _, f := range files {
+			if rank(f.hash, h.ID) < rank(f.hash, c.cfg.NodeID) {
+				req.Contents = append(req.Contents, &pb.BlobVersion{Sha256: f.hash[:]})
+			}
+		}
+		asking, cancel := context.WithTimeout(ctx, max(confirmTime, c.scaled(confirmTime)))
+		resp, err := c.keepOn(asking, h.Node, req)
+		cancel()
+		if len(resp.GetKept()) != len(req.GetContents()) {
+			c.cfg.Log.DebugContext(ctx, "can't learn which contents a voter keeps", "node", h.Name, "err", err)
+			continue
+		}
+		for n, has := range resp.GetKept() {
+			if has {
+				kept[content.Hash(req.GetContents()[n].GetSha256())] = true
+			}
+		}
 	}
-	at, err := c.cfg.Connect(ctx, cat.GetLocation())
-	if err == nil {
-		_, err = c.confirm(ctx, at, first)
-	}
-	return err
+	return kept
 }
 
 func (e *Engine) reportDoubt(ctx context.Context, en entry) error {
@@ -121,7 +157,7 @@ func (e *Engine) CheckFolder(ctx context.Context, at S3, folder string) error {
 	var (
 		sample  []entry
 		seen    int
-		missing atomic.Int64
+		lacking atomic.Int64
 	)
 	err = eachEntry(ctx, view, func(en entry) error {
 		if !strings.HasPrefix(en.GetObject(), folder+"/") || en.GetDoubted() || en.GetUnused() {
@@ -137,16 +173,16 @@ func (e *Engine) CheckFolder(ctx context.Context, at S3, folder string) error {
 	work := newJobs()
 	for _, en := range sample {
 		err = cmp.Or(err, work.start(ctx, 0, func() error {
-			ok, err := e.exists(ctx, at, en)
-			if !ok {
-				missing.Add(1)
+			state, err := e.inspect(ctx, at, en)
+			if state != present {
+				lacking.Add(1)
 			}
 			return err
 		}))
 	}
-	if err = cmp.Or(work.wait(), err); err != nil || missing.Load() == 0 {
+	if err = cmp.Or(work.wait(), err); err != nil || lacking.Load() == 0 {
 		return err
 	}
 	return fmt.Errorf("it lacks %d of %d objects that were looked for; if it is a copy, complete it, or choose another prefix",
-		missing.Load(), len(sample))
+		lacking.Load(), len(sample))
 }

@@ -10,11 +10,10 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
-	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
-func TestEvictionStopsIfS3DeniesAnObjectButNotIfItIsSilent(t *testing.T) {
+func TestEvictionStopsIfS3DeniesAnObject(t *testing.T) {
 	t.Parallel()
 	b := newBucket(t)
 	c, nodes := evictedIn(t, b, 1, 0, photo)
@@ -33,26 +32,43 @@ func TestEvictionStopsIfS3DeniesAnObjectButNotIfItIsSilent(t *testing.T) {
 	if err := n.cache.evict(t.Context(), 1<<40); !errors.Is(err, errRefused) || !n.has(photo) || n.cache.bytes.Load() != 0 {
 		t.Fatalf("with a closed account, %d bytes are cached: %v", n.cache.bytes.Load(), err)
 	}
-	b.Break(storetest.HangUp)
-	n.cache.refused = time.Time{}
-	if err := n.cache.evict(t.Context(), 1<<40); !errors.Is(err, errRefused) || !n.has(photo) {
-		t.Fatalf("silence after a refusal allows an eviction: %v", err)
+}
+
+func TestVotersKeepOneCopyWhileS3IsSilent(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	c, nodes := evictedIn(t, b, 3, 0, photo)
+	for _, n := range nodes {
+		blobtest.Want(t, n.blobs(), "b", "a", photo)
 	}
-	b.Break(storetest.Refuse)
-	if err := n.cache.probe(t.Context()); !n.cache.denied.Load() {
-		t.Fatalf("a refused probe ends the denial: %v", err)
+	b.Break(storetest.HangUp)
+	left := func() (copies int) {
+		for _, n := range nodes {
+			n.cache.refused = time.Time{}
+			if err := n.cache.evict(t.Context(), 1<<40); n.has(photo) && errors.Is(err, errSilent) {
+				copies++
+			}
+		}
+		return copies
+	}
+	for _, old := range []bool{true, false} { // which would evict their copies all the same
+		for _, n := range nodes {
+			n.outdated.Store(old)
+		}
+		if got, want := left(), map[bool]int{true: 3, false: 1}[old]; got != want {
+			t.Fatalf("%d copies are left, want %d", got, want)
+		}
+	}
+	for _, n := range nodes {
+		blobtest.Want(t, n.blobs(), "b", "a", photo)
 	}
 	b.Mend()
-	c.await("the end of the denial", func() bool {
-		n.cache.probed.Store(nil)
-		wake.Up(n.cache.short)
-		return !n.cache.denied.Load()
-	})
-	b.Break(storetest.HangUp)
-	c.must(n.cache.turn.take(t.Context()))
-	n.cache.refused = time.Time{}
-	if n.cache.turn.give(); c.evict(n) != 0 {
-		t.Error("an outage keeps the cache from giving way")
+	for _, n := range nodes {
+		n.cache.silent.Store(nil)
+		n.cache.refused = time.Time{}
+	}
+	if c.evict(nodes...) != 0 {
+		t.Error("the copy outlasts the outage")
 	}
 }
 

@@ -137,7 +137,7 @@ func (r *round) copyFiles(ctx context.Context, start func(content.Hash, int64) e
 		return err
 	}
 	return r.contents.Each(func(hash content.Hash) error {
-		if c, ok := r.former.set(hash, 0); ok {
+		if c, ok := r.former.set(hash, 0); ok && !c.is(surplus) {
 			return start(hash, c.size)
 		}
 		return nil
@@ -221,12 +221,12 @@ func (r *round) write(ctx context.Context, en entry, body *content.Sealed) error
 		return err
 	}
 	folder, key := en.place(en.GetNext())
-	r.metrics.requests.Inc()
+	r.requests.Add(1)
 	sent, err := store.Put(ctx, folder, key, body, capability.PutOptions{})
 	if err != nil {
 		return fmt.Errorf("write to S3: %w", err)
 	}
-	r.metrics.requests.Inc()
+	r.requests.Add(1)
 	if got, err := store.Head(ctx, folder, key); err != nil {
 		return fmt.Errorf("check a new object in S3: %w", err)
 	} else if got.Size != sent.Size {

@@ -36,6 +36,9 @@ type Config struct {
 	Spare func(used int64) int64
 	// Previews returns a function that reports whether an app was a preview at a time. nil for none.
 	Previews func() func(app string, at time.Time) bool
+	// HistoryLimit returns how many bytes the contents that only the history names may have in S3,
+	// or 0 for no limit. nil for no limit.
+	HistoryLimit func() int64
 	// Wish returns the location in S3 where the contents should be, or "" for the disks. It has no
 	// secrets. known is false until this node can tell. nil for the disks, without the next three.
 	Wish func() (location string, known bool)
@@ -74,6 +77,7 @@ type Engine struct {
 	mover    *mover
 	s3Failed atomic.Pointer[time.Time] // when a read from S3 has failed, unless one has worked since
 	verified atomic.Uint64             // the revision of the catalog for whose return all files were read
+	requests atomic.Int64              // to S3
 	metrics  metrics
 	leader   raftgroup.Locator // of the keys
 }
@@ -86,6 +90,9 @@ func New(cfg Config) (*Engine, error) {
 	}
 	if cfg.Previews == nil {
 		cfg.Previews = func() func(string, time.Time) bool { return func(string, time.Time) bool { return false } }
+	}
+	if cfg.HistoryLimit == nil {
+		cfg.HistoryLimit = func() int64 { return 0 }
 	}
 	if cfg.Wish == nil {
 		cfg.Wish = func() (string, bool) { return "", false }

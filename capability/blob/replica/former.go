@@ -31,7 +31,7 @@ type former struct {
 }
 
 type formerContent struct {
-	mark // with wanted and tried
+	mark // with wanted, tried and surplus
 
 	size int64
 	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
@@ -90,12 +90,12 @@ func (f *former) update(ctx context.Context, view *keys.View) error {
 	return nil
 }
 
-// names reports whether the history may name a content.
-func (f *former) names(hash content.Hash) bool {
+// names reports whether the history may name a content. With limited, the surplus doesn't count.
+func (f *former) names(hash content.Hash, limited bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, ok := slices.BinarySearchFunc(f.contents, markOf(hash), formerContent.compare)
-	return ok || f.partial
+	n, ok := slices.BinarySearchFunc(f.contents, markOf(hash), formerContent.compare)
+	return ok && (!limited || !f.contents[n].is(surplus)) || f.partial
 }
 
 // set adds flags to a content, and returns what it was before. ok is false if the history doesn't
@@ -120,6 +120,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	k.limitHistory(stored, r)
 	var (
 		taken  int64
 		newest []*formerContent
@@ -128,6 +129,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		c := &f.contents[n]
 		c.mark &^= wanted
 		switch has := stored.set(c.mark, 0); {
+		case c.is(surplus):
 		case has.is(inS3) && has != inS3|borrowed|onDisk:
 			c.mark &^= tried
 		case has.is(used):

@@ -84,6 +84,7 @@ type report struct {
 	notInS3      int64 // the room of those files that S3 lacks
 	inS3         int64 // the room that those in S3 would take
 	borrows      bool  // this node relies on a former folder
+	caching      bool  // the contents are in S3
 	returning    bool  // the contents return from S3
 	// formerLeft is true if contents of the history remain to be fetched, and formerErr may say why.
 	formerLeft bool
@@ -92,6 +93,8 @@ type report struct {
 	unfound []mark
 	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
 	crowdedOut time.Time
+	// history describes the deleted contents in S3. It is nil until a pass has read the history.
+	history *pb.BlobBucketUse
 	// unsettled is true if there are claims or unused contents, so that another pass has work.
 	unsettled bool
 
@@ -137,6 +140,7 @@ func (k *keeper) run(ctx context.Context) {
 
 func (k *keeper) due(last *report) bool {
 	return last.stamp != k.cfg.Keys.BlobStamp() || last.unsettled || last.unfetched.count+last.lost.count > 0 || k.missed.Load() ||
+		last.history.GetHistoryLimitBytes() != k.cfg.HistoryLimit() ||
 		last.spared > k.cfg.Spare(last.spared) || ((last.stamp != 0 || last.spared > 0) && time.Since(last.began) > k.scaled(mostRest))
 }
 
@@ -197,6 +201,7 @@ func (k *keeper) list(ctx context.Context, view *keys.View, r *report) (stored c
 			k.cache.turn.give()
 		}
 	case c.GetState() == stateS3:
+		r.caching = true
 		own := c.GetFounding() == k.founding()
 		err = eachEntry(ctx, view, func(en entry) error {
 			if own && c.secures(en) {

@@ -33,9 +33,11 @@ func (c *cluster) sweepNow(nodes ...*node) {
 		sweep := n.contents.BeginSweep()
 		view, err := n.cfg.Keys.View(c.t.Context())
 		c.must(err)
-		stored, err := n.keeper.list(c.t.Context(), view, &report{})
+		r := &report{}
+		stored, err := n.keeper.list(c.t.Context(), view, r)
 		c.must(err)
-		_, err = n.keeper.sweep(c.t.Context(), view, sweep, stored, &report{began: time.Now().Add(n.scaled(unusedKept))})
+		r.began = time.Now().Add(n.scaled(unusedKept))
+		_, err = n.keeper.sweep(c.t.Context(), view, sweep, stored, r)
 		view.Close()
 		sweep.End()
 		<-n.keeper.turn
@@ -65,7 +67,7 @@ func (c *cluster) halfway(n *node, key string, content []byte) (commit func() er
 
 func TestContentIsDeletedWithItsLastName(t *testing.T) {
 	t.Parallel()
-	c, nodes := newCluster(t, hasty, 3, 0)
+	c, nodes := newCluster(t, brisk, 3, 0)
 	shared := []byte("shared")
 	for _, key := range []string{"a", "b"} {
 		blobtest.Put(t, nodes[0].blobs(), "b", key, shared)

@@ -71,6 +71,7 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 	if err != nil || c.GetState() != stateS3 && (!dryRun || c.GetState() != stateReturning) {
 		return all, err
 	}
+	reading := make(turn, fetchesAtOnce)
 	var ids []string
 	for _, h := range e.holders() {
 		ids = append(ids, h.ID)
@@ -81,6 +82,13 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 		calls.Go(func() error {
 			en, err := e.editEntry(ctx, content.Hash(req.GetVersion().GetSha256()),
 				func(en entry) { en.Unused = en.GetUnused() && dryRun })
+			if err == nil && en.GetDoubted() && !e.contents.Has(en.hash) {
+				if err := reading.take(ctx); err != nil {
+					return err
+				}
+				defer reading.give()
+				en, err = e.reconsider(ctx, c, en)
+			}
 			if c.readable(en) {
 				req.HolderIds = ids
 			}
@@ -89,6 +97,19 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 	}
 	err = calls.Wait()
 	return slices.DeleteFunc(slices.Clone(all), func(req *request) bool { return req.GetHolderIds() != nil }), err
+}
+
+// reconsider returns a doubted entry after a new look at its object. If the doubt stays, it fetches
+// the content if it can, as from a restored copy of an archived object.
+func (e *Engine) reconsider(ctx context.Context, c catalog, en entry) (entry, error) {
+	if !e.clearDoubt(ctx, c, en) {
+		return en, nil
+	}
+	en, err := readEntry(e.leading(ctx), en.hash)
+	if err == nil && en.GetDoubted() {
+		_ = e.keeper.fetch(ctx, en.hash, en.GetSizeBytes()) // findHolders reports a content that no holder has
+	}
+	return en, err
 }
 
 // findHolders adds to each request which live holders keep its content.
@@ -167,11 +188,12 @@ func (s service) KeepBlobContents(ctx context.Context, req *pb.KeepBlobContentsR
 			return nil, err
 		}
 	}
+	limited := e.cfg.HistoryLimit() > 0
 	for _, v := range req.GetContents() {
 		hash := content.Hash(v.GetSha256())
-		kept := e.contents.Has(hash)
+		kept := e.contents.Has(hash) && e.keeper.faultOf(hash) == nil
 		if req.GetAskHistory() {
-			kept = e.former.names(hash)
+			kept = e.former.names(hash, limited)
 		} else if !req.GetOnlyAsk() {
 			kept = e.contents.Keep(hash) || e.keeper.fetch(ctx, hash, v.GetSizeBytes()) == nil
 		}

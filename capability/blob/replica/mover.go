@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
@@ -40,6 +41,8 @@ type mover struct {
 	again   atomic.Bool   // another round has work, even if the names stay the same
 	// abandoned is the revision of a catalog whose objects stay behind.
 	abandoned atomic.Uint64
+	// keepsVersionsIn has the last location where a deletion has only hidden its object.
+	keepsVersionsIn atomic.Value
 
 	// Only rounds use these. Entries up to the revision ripe have been unused for long enough, and
 	// those up to ripening since ripeningAt.
@@ -103,7 +106,7 @@ func (m *mover) attempt(ctx context.Context, wish string) (time.Duration, error)
 			cancel()
 		}
 	})()
-	r := &round{mover: m}
+	r := &round{mover: m, limited: m.cfg.HistoryLimit() > 0}
 	err := m.follow(ctx, wish)
 	if err == nil {
 		err = r.run(ctx)
@@ -164,6 +167,7 @@ type round struct {
 	borrows  bool // an entry has an object in a former folder
 	pending  bool // a name needs a content that hasn't moved yet
 	claimed  bool // an upload that hasn't ended may rely on an object
+	limited  bool // the history had a limit when the round began
 	counting time.Duration
 }
 
@@ -322,6 +326,13 @@ func (m *mover) answer(ctx context.Context, req *request) (*response, error) {
 		return nil, capability.Errorf(capability.Unavailable, "it is counting the contents")
 	}
 	s.Location, s.FormerFolders, s.CachedBytes = c.GetLocation(), c.GetFormerFolders(), m.cache.bytes.Load()
+	s.Use = &pb.BlobBucketUse{
+		Requests: m.requests.Load(), RequestsSince: timestamppb.New(m.keeper.started),
+		KeepsVersions: m.keepsVersionsIn.Load() == c.GetLocation(),
+	}
+	if last := m.keeper.report(); last != nil {
+		proto.Merge(s.GetUse(), last.history)
+	}
 	if m.failure != nil {
 		s.Error = strings.ToValidUTF8(m.failure.Error(), "?")
 	}
@@ -336,7 +347,7 @@ func (m *mover) warnings() (all []string) {
 	}
 	if m.status.GetMissingContents() > 0 {
 		all = append(all, "contents of blobs are missing or damaged in S3: `wasmatrix operator verify` names those that no disk has, "+
-			"and `wasmatrix operator repair` fetches them from a backup; check that nothing else deletes objects in the bucket")
+			"and `wasmatrix operator repair` fetches them from a backup; check that nothing else deletes or archives objects")
 	}
 	return all
 }

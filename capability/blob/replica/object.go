@@ -93,7 +93,7 @@ func (o *object) readSums(size int64) error {
 func (o *object) request(from, length int64) (err error) {
 	o.hangUp()
 	folder, key := o.entry.place(o.entry.GetObject())
-	o.engine.metrics.requests.Inc()
+	o.engine.requests.Add(1)
 	o.body, err = o.store.Range(o.ctx, folder, key, from, length)
 	return err
 }

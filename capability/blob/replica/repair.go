@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"sync"
 
@@ -19,7 +20,7 @@ func (e *Engine) EachLost(ctx context.Context, each func(*pb.SavedBlob) error) e
 	switch err := e.audit(ctx); {
 	case !e.leads(): // so it may not have looked into S3
 		return capability.Errorf(capability.Unavailable, "the leader of the keys has changed")
-	case err != nil:
+	case err != nil && !errors.Is(err, errArchived):
 		return capability.Errorf(capability.Internal, "%s; if the bucket is gone for good, first choose another one with "+
 			"`wasmatrix blob move`", err.Error())
 	}

@@ -46,6 +46,7 @@ type node struct {
 	id, dir, addr                 string
 	dead, full, outdated, badDisk atomic.Bool
 	disk, spare                   atomic.Int64 // bytes for all contents, and for those of the history
+	historyLimit                  atomic.Int64
 	// hold has a channel on which uploads wait at their beginning, or nil.
 	hold   atomic.Pointer[chan struct{}]
 	events sync.Map // by type
@@ -54,8 +55,7 @@ type node struct {
 
 // Timings of clusters.
 const (
-	hasty = 0.002 // unused contents stay for 60 ms, and claims for 0.6 s
-	brisk = 0.02
+	brisk = 0.02 // unused contents stay for 0.6 s, and claims for 6 s
 	still = 1000 // the keeper makes one pass
 )
 

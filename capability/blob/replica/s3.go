@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"path"
 	"strings"
 	"time"
 
@@ -35,6 +36,11 @@ type S3 struct {
 // folders returns a store whose buckets are the folders below the prefix.
 func (s S3) folders(timeout time.Duration, log *slog.Logger) *s3.Store {
 	return s3.On(s.Client, capability.S3Bucket{Name: s.Bucket, Prefix: strings.Trim(s.Prefix, "/")}, timeout, log)
+}
+
+// nameOf returns the whole name of an object.
+func (s S3) nameOf(folder, key string) string {
+	return path.Join(strings.Trim(s.Prefix, "/"), folder, key)
 }
 
 // Probe returns an error unless an object can be written, read in part, listed and deleted.

@@ -30,7 +30,12 @@ type bucket struct {
 
 func newBucket(t *testing.T) *bucket {
 	t.Helper()
-	b := &bucket{Server: storetest.Start(t), t: t}
+	return bucketOn(t, storetest.Start(t))
+}
+
+func bucketOn(t *testing.T, server *storetest.Server) *bucket {
+	t.Helper()
+	b := &bucket{Server: server, t: t}
 	at := b.Storage
 	client, err := s3client.New(s3client.Config{
 		Endpoint: at.GetEndpoint(), Region: at.GetRegion(), AccessKey: at.GetAccessKeyId(), Secret: at.GetSecretAccessKey(),
@@ -67,6 +72,7 @@ func (c *cluster) withS3(n *node, cfg Config) Config {
 	}
 	cfg.Cache = func(used int64) int64 { return used + n.free() }
 	cfg.Spare = func(int64) int64 { return n.spare.Load() }
+	cfg.HistoryLimit = n.historyLimit.Load
 	cfg.Previews = func() func(string, time.Time) bool {
 		return func(app string, _ time.Time) bool { return strings.Contains(app, "-") }
 	}

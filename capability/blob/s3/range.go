@@ -10,8 +10,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
-// Range opens a part of a blob with one request. It returns NotFound if the blob is missing or too
-// short.
+// Range opens a part of a blob with one request. It returns NotFound if the blob is missing,
+// archived or too short.
 func (s *Store) Range(ctx context.Context, bucket, key string, from, length int64) (io.ReadCloser, error) {
 	name, err := s.object(bucket, key)
 	if err != nil {
@@ -35,6 +35,8 @@ func (s *Store) Range(ctx context.Context, bucket, key string, from, length int6
 		err = capability.Errorf(capability.NotFound, "object %s is cut off", name)
 	case minio.ToErrorResponse(err).Code == minio.NoSuchKey:
 		err = capability.Errorf(capability.NotFound, "object %s is missing", name)
+	case minio.ToErrorResponse(err).Code == "InvalidObjectState":
+		err = capability.Errorf(capability.NotFound, "object %s is archived", name)
 	case err != nil:
 		err = s.explain(err)
 	case o.Size > length:

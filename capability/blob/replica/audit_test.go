@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+)
+
+func TestDeletedContentSurvivesAPassingDenial(t *testing.T) {
+	t.Parallel()
+	for _, moves := range []bool{false, true} {
+		b := newBucket(t)
+		c, nodes := evictedIn(t, b, 1, 0, photo)
+		n := nodes[0]
+		c.delete(n, "a")
+		name := b.want(1)[0]
+		body, _, _, err := b.Client.GetObject(t.Context(), b.Bucket, name, minio.GetObjectOptions{})
+		c.must(err)
+		good, err := io.ReadAll(body)
+		c.must(errors.Join(err, body.Close()))
+		for _, object := range []string{"short", "X" + string(good[1:])} {
+			b.put(name, object)
+			c.must(n.audit(t.Context()))
+			if n.link(t.Context(), photo) == nil {
+				t.Fatalf("a restore relies on the object %q", object)
+			}
+		}
+		b.put(name, string(good))
+		if moves {
+			c.moveTo(newBucket(t))
+			c.rounds(1, n)
+			c.must(n.audit(t.Context()))
+			c.rounds(1, n)
+			b.Break(storetest.Refuse)
+		}
+		c.must(n.link(t.Context(), photo))
+		blobtest.Want(t, n.blobs(), "b", "a", photo)
+	}
+}
+
+func (b *bucket) put(name, content string) {
+	b.t.Helper()
+	_, err := b.Client.Client.PutObject(b.t.Context(), b.Bucket, name, strings.NewReader(content), int64(len(content)),
+		minio.PutObjectOptions{DisableContentSha256: true})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// inGlacier gives all objects that storage class. One of them can't be read.
+func inGlacier(unreadable string) storetest.Fault {
+	return func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		w.Header().Set("X-Amz-Storage-Class", "GLACIER")
+		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, unreadable) {
+			w.WriteHeader(http.StatusForbidden)
+			_, _ = io.WriteString(w, "<Error><Code>InvalidObjectState</Code></Error>")
+			return
+		}
+		got := httptest.NewRecorder()
+		server.ServeHTTP(got, r)
+		maps.Copy(w.Header(), got.Header())
+		w.WriteHeader(got.Code)
+		_, _ = io.WriteString(w,
+			strings.ReplaceAll(got.Body.String(), "</Contents>", "<StorageClass>GLACIER</StorageClass></Contents>"))
+	}
+}
+
+func TestArchivedObjectIsReportedAndReplaced(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	c, nodes := evictedIn(t, b, 1, 0, photo)
+	n := nodes[0]
+	blobtest.Want(t, n.blobs(), "b", "a", photo)
+	b.Break(inGlacier(b.want(1)[0]))
+	if c.evict(n) != 1 {
+		t.Fatal("the only readable copy was evicted")
+	}
+	if _, err := n.Verify(t.Context(), damage.Now); !errors.Is(err, errArchived) {
+		t.Errorf("verify: %v", err)
+	}
+	c.rounds(2, n)
+	if err := n.audit(t.Context()); err != nil || c.evict(n) != 0 {
+		t.Errorf("the new object doesn't count: %v", err)
+	}
+	blobtest.Want(t, n.blobs(), "b", "a", photo)
+}
+
+func TestErasedContentLeavesNoVersionOrIsReported(t *testing.T) {
+	t.Parallel()
+	for _, refused := range []bool{false, true} {
+		server := storetest.StartVersioned(t)
+		if refused {
+			server.Storage.AccessKeyId = storetest.WriterKey
+		}
+		b := bucketOn(t, server)
+		c, nodes := evictedIn(t, b, 1, 0, photo)
+		b.put(b.want(1)[0], "a repeated upload")
+		c.delete(nodes[0], "a")
+		c.eraseHistory(nodes...)
+		c.rounds(enoughRounds, nodes...)
+		b.want(0)
+		kept, all := false, minio.ListObjectsOptions{Prefix: b.Prefix, Recursive: true, WithVersions: true}
+		for o := range b.Client.ListObjectsIter(t.Context(), b.Bucket, all) {
+			c.must(o.Err)
+			kept = true
+		}
+		if use := c.status(nodes[0]).GetUse(); kept != refused || use.GetKeepsVersions() != refused {
+			t.Errorf("refused: %t, kept: %t, status: %v", refused, kept, use)
+		}
+	}
+}
