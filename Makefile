@@ -34,6 +34,8 @@ GOLANGCI ?= $(TOOL) golangci-lint
 VULN     ?= $(TOOL) govulncheck
 
 FUZZ_TIME ?= 10s
+UNDO_ROUNDS ?= 20
+UNDO_SEED ?= 0
 
 # The time limit of storms, simulations and other long runs. 0 is none, because flags can make them take days.
 HANGS_AFTER ?= 0
@@ -58,7 +60,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 nightly chaos storms availability soak sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 nightly chaos storms availability soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -335,6 +337,9 @@ availability: ## check that apps answer while a fault lasts, for each fault and 
 
 soak: setup ## run a month's work on three small hosts in 30 minutes
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)
+
+undo: setup ## compare random deploys, restores and backups with a model; UNDO_SEED repeats a run
+	$(call pick,undo,./e2e) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -undo.rounds $(UNDO_ROUNDS) -undo.seed $(UNDO_SEED)
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(call pick,schedules,./e2e/sim) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)

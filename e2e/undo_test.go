@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -95,4 +96,22 @@ func TestLostContentsAreRepairedAndNothingIsRolledBack(t *testing.T) {
 	tells(t, c.Nodes()[1], 1, "still unreadable.*later.*the snapshot lacks it", "operator", "repair", "--from", saved)
 	tells(t, c.Nodes()[2], 0, "", "operator", "repair", "--from", url, "--backup-key", backup.Key)
 	hasBlob(t, n, "later", later)
+}
+
+func TestUndoOfADeployKeepsTheWritesSinceAnOldFailure(t *testing.T) {
+	t.Parallel()
+	m := &undoModel{t: t, n: product.Form(t, 1).Any()}
+	const undo = `to undo the migrations[^\n]* --to (\S+)`
+	first := tells(t, m.n, 1, undo, "deploy", m.project("shop", "1", "t1m", "?9m"))[1]
+	tells(t, m.n, 1, regexp.QuoteMeta(first), "deploy", m.project("shop", "1", "t1m", "t2m", "?9m"))
+	m.do("deploy", m.project("shop", "hotfix"))
+	query(t, m.n, "shop", "INSERT INTO t1m VALUES ('order')")
+	tells(t, m.n, 0, "a failed deploy.*"+regexp.QuoteMeta(first), "deploy", m.project("shop", "2", "t1m", "t2m", "t3m"))
+	m.do("app", "restore", "shop", "--to", "before release 2", "--with-release", "--yes")
+	wantRows(t, m.n, "shop", "SELECT * FROM t1m", `[["order"]]`)
+
+	query(t, m.n, "shop", "UPDATE wasmatrix_migrations SET unfinished_since = '2020-01-01T00:00:00Z'")
+	if at := tells(t, m.n, 0, undo, "deploy", m.project("shop", "3", "t1m", "t2m", "t3m"))[1]; strings.HasPrefix(at, "2020") {
+		t.Errorf("the undo goes back to %s", at)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -15,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -129,15 +131,8 @@ func (r *Resolved) migrate(ctx context.Context, c *client.Client, all []*migrati
 		}
 	}
 	for _, w := range all {
-		// The cluster finishes the release of a command that has died.
-		finished := w.Began != nil && slices.ContainsFunc(r.deployed().GetReleases(), func(old *pb.Release) bool {
-			return old.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED && proto.Equal(old.GetMigratedAfter(), w.Began)
-		})
-		if finished || w.Began == nil && len(w.Pending) > 0 {
-			w.Began = nil
-			if err := w.Settle(ctx, c); err != nil {
-				return nil, fmt.Errorf("prepare database %s for migrations: %w", w.Database, err)
-			}
+		if err := r.prepare(ctx, c, w); err != nil {
+			return nil, fmt.Errorf("prepare database %s for migrations: %w", w.Database, err)
 		}
 	}
 	if !due {
@@ -152,6 +147,64 @@ func (r *Resolved) migrate(ctx context.Context, c *client.Client, all []*migrati
 		}
 	}
 	return ran, err
+}
+
+// retryTime is how long after its first migration a deploy can be tried again as the same deploy.
+const retryTime = 15 * time.Minute
+
+// prepare ends the last deploy of a database, unless this one is another try of it. The undo of a
+// release must not discard the days since a failed deploy.
+func (r *Resolved) prepare(ctx context.Context, c *client.Client, w *migrations.Work) error {
+	if w.Began == nil && len(w.Pending) == 0 {
+		return nil
+	}
+	if w.Began != nil {
+		if again, err := r.triesAgain(ctx, c, w); again || err != nil {
+			return err
+		}
+	}
+	w.Began = nil
+	return w.Settle(ctx, c)
+}
+
+// triesAgain reports whether this deploy continues the unsettled one of a database.
+func (r *Resolved) triesAgain(ctx context.Context, c *client.Client, w *migrations.Work) (bool, error) {
+	apps, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: r.source.App})
+	if err != nil {
+		return false, err
+	}
+	databases, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Name: w.Database})
+	if err != nil {
+		return false, err
+	}
+	began, deployedSince := w.Began.AsTime(), false
+	for _, app := range apps.GetApps() {
+		for _, old := range app.GetReleases() {
+			switch {
+			case old.GetState() != pb.UpdateState_UPDATE_STATE_SUCCEEDED:
+			case proto.Equal(old.GetMigratedAfter(), w.Began): // the cluster finishes the release of a command that has died
+				return false, nil
+			case old.GetCause() == 0 && old.GetStartedAt().AsTime().After(began):
+				deployedSince = true
+			}
+		}
+	}
+	forgotten := slices.ContainsFunc(databases.GetDatabases(), func(d *pb.Database) bool {
+		return d.GetProviderId() == w.Provider && d.GetName() == w.Database && d.GetHistorySince().AsTime().After(began)
+	})
+	age := databases.GetNow().AsTime().Sub(began)
+	const kept = "a failed deploy ran migrations %s ago, which the undo of this one keeps"
+	switch {
+	case age < retryTime && !deployedSince && !forgotten:
+		return true, nil
+	case r.source.preview != nil, r.source.isDev():
+	case forgotten:
+		c.IO.Remark(kept, output.Lasted(age))
+	default:
+		c.IO.Remark(kept+"; to discard them, and all writes since: %s", output.Lasted(age),
+			database.RestoreCommand(w.Provider, w.Database, began))
+	}
+	return false, nil
 }
 
 // undoOf returns a time before all migrations of a deploy, and the commands that undo them.

@@ -24,6 +24,7 @@ var declared = []string{
 	"s3",        // also runs against a real server for S3
 	"storm",     // runs in `make chaos`
 	"schedules", // runs in `make sim`
+	"undo",      // runs for longer in `make undo`
 }
 
 // These groups follow from the source.
