@@ -110,7 +110,7 @@ func (s *Service) Problems() (all problem.List) {
 // A history without a limit is large if it exceeds both largeHistory bytes, and largeFactor times
 // the current contents. A history is short below shortHistory.
 const (
-	largeHistory = 20 << 30
+	largeHistory = 10 << 30
 	largeFactor  = 4
 	shortHistory = 2 * calendar.Day
 )

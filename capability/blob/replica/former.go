@@ -33,7 +33,8 @@ type former struct {
 type formerContent struct {
 	mark // with wanted, tried and surplus
 
-	size int64
+	size    int64
+	written int64 // in Unix seconds
 	// The entry of the log in which a name last lost it, and its time in Unix nanoseconds.
 	index   uint64
 	dropped int64
@@ -51,7 +52,7 @@ func eachFormer(
 		name, err := decode(key.Value)
 		if v := name.GetCurrent(); v != nil {
 			hash, app := content.Hash(v.GetSha256()), unique.Make(fact.AppOf(key.Bucket))
-			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), at.GetIndex(), at.GetTime(), app})
+			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), v.GetModifiedAt().GetSeconds(), at.GetIndex(), at.GetTime(), app})
 		}
 		return err
 	})

@@ -11,13 +11,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// The growth of the history is measured in the last growthSlots periods of growthSlot. It is steady
-// if steadySlots of them have a change.
-const (
-	growthSlot  = 10 * time.Second
-	growthSlots = 60
-	steadySlots = 6
-)
+// The growth of the history is measured in the last growthSeconds. It is steady if steadySeconds of
+// them have a write.
+const growthSeconds, steadySeconds = 600, 15
 
 // limitHistory marks the deleted contents that exceed the limit for S3, in the order of
 // [sortForSparing], and measures the others. The leader deletes an object once each voter has
@@ -74,18 +70,18 @@ func (k *keeper) limitHistory(stored census, r *report) {
 	r.history = use
 }
 
-// weeklyGrowth returns how many bytes the steady changes of the last minutes would drop in a week.
-// A few large deletions don't count.
+// weeklyGrowth returns how many bytes the steady rewrites of the last minutes would drop in a week.
+// Deletions of older contents don't count, and neither do a few large writes.
 func weeklyGrowth(deleted []*formerContent, now time.Time) (bytes int64) {
-	slots := make([]int64, growthSlots)
+	bySecond := make([]int64, growthSeconds)
 	for _, c := range deleted {
-		if slot := max(0, now.Sub(time.Unix(0, c.dropped))/growthSlot); slot < growthSlots {
-			slots[slot] += c.size
+		if age := max(0, now.Unix()-c.written); age < growthSeconds {
+			bySecond[age] += c.size
 		}
 	}
-	slices.Sort(slots)
-	for _, dropped := range slots {
-		bytes += min(dropped, slots[growthSlots-steadySlots])
+	slices.Sort(bySecond)
+	for _, written := range bySecond {
+		bytes += min(written, bySecond[growthSeconds-steadySeconds])
 	}
-	return bytes * int64(7*calendar.Day/(growthSlots*growthSlot))
+	return bytes * int64(7*calendar.Day/(growthSeconds*time.Second))
 }

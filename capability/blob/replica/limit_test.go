@@ -43,12 +43,12 @@ func TestHistoryInS3KeepsItsLimitAtTheCostOfTheBusiestApp(t *testing.T) {
 
 func TestOnlySteadyChangesCountAsGrowth(t *testing.T) {
 	now := time.Now()
-	deleted := []*formerContent{{size: 1 << 40, dropped: now.Add(time.Hour).UnixNano()}}
+	deleted := []*formerContent{{size: 1 << 40, written: now.Add(time.Hour).Unix()}}
 	if got := weeklyGrowth(deleted, now); got != 0 {
 		t.Errorf("one deletion counts as %d bytes a week", got)
 	}
-	for ago := range 1000 {
-		deleted = append(deleted, &formerContent{size: 1 << 20, dropped: now.Add(-time.Duration(ago) * time.Second).UnixNano()})
+	for ago := range int64(1000) {
+		deleted = append(deleted, &formerContent{size: 1 << 20, written: now.Unix() - ago})
 	}
 	if got := weeklyGrowth(deleted, now) >> 30; got != 590 {
 		t.Errorf("1 MiB a second counts as %d GiB a week", got)
