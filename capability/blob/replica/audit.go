@@ -87,6 +87,50 @@ func (e *Engine) audit(ctx context.Context) (found error) {
 	return found
 }
 
+// auditDeleted doubts the missing objects of the deleted contents that a restore needs. Nobody has
+// read those lately. A clone of current contents costs no request.
+func (e *Engine) auditDeleted(ctx context.Context, c catalog, needed []*request) error {
+	if failed := e.s3Failed.Load(); failed != nil && time.Since(*failed) < awayAfter {
+		return errSilent
+	}
+	view, err := e.cfg.Keys.View(ctx)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	if err := e.former.update(ctx, view); err != nil {
+		return err
+	}
+	work := newJobs()
+	for _, req := range needed {
+		en, err := readEntry(view.Find, content.Hash(req.GetVersion().GetSha256()))
+		if err == nil && c.readable(en) && e.former.names(en.hash, false) {
+			err = work.start(ctx, 0, func() error { return e.auditOne(ctx, c, en) })
+		}
+		if err != nil {
+			return errors.Join(err, work.wait())
+		}
+	}
+	return work.wait()
+}
+
+func (e *Engine) auditOne(ctx context.Context, c catalog, en entry) error {
+	at, err := e.cfg.Connect(ctx, c.locationOf(en.GetObject()))
+	if err != nil {
+		return err
+	}
+	asking, cancel := context.WithTimeout(ctx, max(confirmTime, e.scaled(confirmTime)))
+	defer cancel()
+	switch state, err := e.inspect(asking, at, en); {
+	case err != nil:
+		e.s3Failed.Store(new(time.Now()))
+		return err
+	case state != present:
+		return e.reportDoubt(ctx, en)
+	}
+	return nil
+}
+
 // listing looks up many objects of a folder with few requests.
 type listing struct {
 	engine *Engine

@@ -30,7 +30,9 @@ func TestDeletedContentSurvivesAPassingDenial(t *testing.T) {
 		c.must(errors.Join(err, body.Close()))
 		for _, object := range []string{"short", "X" + string(good[1:])} {
 			b.put(name, object)
-			c.must(n.audit(t.Context()))
+			if moves { // without that, the restore must find the damage by itself
+				c.must(n.audit(t.Context()))
+			}
 			if n.link(t.Context(), photo) == nil {
 				t.Fatalf("a restore relies on the object %q", object)
 			}

@@ -52,7 +52,9 @@ func eachFormer(
 		name, err := decode(key.Value)
 		if v := name.GetCurrent(); v != nil {
 			hash, app := content.Hash(v.GetSha256()), unique.Make(fact.AppOf(key.Bucket))
-			return each(hash, formerContent{markOf(hash), v.GetSizeBytes(), v.GetModifiedAt().GetSeconds(), at.GetIndex(), at.GetTime(), app})
+			return each(hash, formerContent{
+				markOf(hash), v.GetSizeBytes(), v.GetModifiedAt().GetSeconds(), at.GetIndex(), at.GetTime(), app,
+			})
 		}
 		return err
 	})

@@ -71,6 +71,11 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 	if err != nil || c.GetState() != stateS3 && (!dryRun || c.GetState() != stateReturning) {
 		return all, err
 	}
+	if dryRun {
+		if err := e.auditDeleted(ctx, c, all); err != nil {
+			e.cfg.Log.WarnContext(ctx, "can't check that S3 has the contents for a restore; relying on the catalog", "err", err)
+		}
+	}
 	reading := make(turn, fetchesAtOnce)
 	var ids []string
 	for _, h := range e.holders() {
@@ -138,7 +143,8 @@ func (e *Engine) findHolders(ctx context.Context, all []*request, dryRun bool) e
 	for _, req := range all {
 		if len(req.GetHolderIds()) == 0 {
 			return cmp.Or[error](silent, capability.Errorf(capability.InvalidRequest, "the voters had no room to keep what blob %q "+
-				"in bucket %s was then; choose a later time, or use --from with a backup", req.GetKey(), req.GetBucket()))
+				"in bucket %s was then, or it is lost; choose a later time, or use --from with a backup",
+				req.GetKey(), req.GetBucket()))
 		}
 	}
 	return nil
