@@ -41,7 +41,12 @@ func TestRuinedBackupRestoresAClusterThatLocksTheOldOneOut(t *testing.T) {
 	tells(t, n, 0, "", "secret", "set", "payments", "known")
 	deployWithPage(t, n, "shop", "first")
 	storeBlob(t, n, "photo", photo)
+	revoked := storetest.StartVersioned(t)
+	move := []string{"blob", "move", revoked.Storage.GetUrl(), "--s3-endpoint", revoked.Storage.GetEndpoint()}
+	tells(t, n, 0, "has no backup", move...)
+	tells(t, n, 0, "keeps the erased contents as versions", "app", "erase-history", "other", "--yes")
 	_, key := startBackup(n, url)
+	tells(t, n, 0, "has the same name", move...)
 	waitGood(t, n, time.Now())
 	query(t, n, "shop", "CREATE TABLE orders AS SELECT 1")
 	if b := waitGood(t, n, time.Now()); b.Protection != storage.Protected {
@@ -59,6 +64,7 @@ func TestRuinedBackupRestoresAClusterThatLocksTheOldOneOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	ruin(t, stolen, "")
+	revoked.Break(storetest.Refuse)
 
 	n = c.Node("new")
 	restore := []string{"--bootstrap-from", url, "--backup-key", key, "--bucket-at", before, "--new-identity", "--join-token"}
@@ -75,6 +81,7 @@ func TestRuinedBackupRestoresAClusterThatLocksTheOldOneOut(t *testing.T) {
 	n.Start(append(restore, "")...)
 	waitServes(t, n, "/shop/page", "first")
 	waitLogged(t, n, "secret set`: payments")
+	tells(t, n, 0, "", "blob", "move", url+"-contents")
 	n.Kill()
 	n.Restart()
 	waitServes(t, n, "/shop/page", "first")

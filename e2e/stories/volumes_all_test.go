@@ -96,3 +96,30 @@ func TestVolumeOnAFullDiskKeepsWhatItAccepted(t *testing.T) {
 		return p.command("wasmatrix sql album.web.volume \"SELECT 'left=' || count(*) FROM files\" | grep left=0").Run()
 	})
 }
+
+func TestResetOfACacheKeepsTheTablesOfAnotherComponent(t *testing.T) {
+	p := newProject(t)
+	const app = `app: shop
+components:
+  api: {module: api.js, http: /api, capability: {sql: [sql:read, sql:write]}}
+  web: {module: web.js, http: /, capability: {sql: [sql:read, sql:write]}, process: true, volume: /data`
+	p.has("wasmatrix.yaml", app+"}", "api.js", "export default { fetch: () => new Response() };", "web.js", `
+import fs from 'node:fs'; import http from 'node:http'; import { DatabaseSync } from 'node:sqlite';
+http.createServer((req, res) => {
+  fs.rmSync('/data/cache.db', { force: true });
+  const db = new DatabaseSync('/data/cache.db');
+  db.exec('CREATE TABLE cache (k)');
+  db.close();
+  res.end('reset');
+}).listen(8080);`)
+	p.types("wasmatrix deploy", 0, "")
+	serves(t, p.node, "/", "200 reset")
+	p.types("wasmatrix sql shop 'CREATE TABLE orders AS SELECT 42'", 0, "")
+	serves(t, p.node, "/", "200 reset")
+	p.types("wasmatrix sql shop 'SELECT * FROM orders'", 0, "42")
+
+	p.has("wasmatrix.yaml", app+", database: /data/cache.db}")
+	p.types("wasmatrix deploy", 0, "")
+	serves(t, p.node, "/", "200 reset")
+	p.types("wasmatrix sql shop 'SELECT * FROM cache; SELECT * FROM orders'", 1, "no such table: orders")
+}
