@@ -45,8 +45,8 @@ type Instance struct {
 	Process     bool   `json:"process"`
 	Volume      string `json:"volume"`
 	VolumeBytes uint64 `json:"volume_bytes"`
-	// The SQLite file that is the app's own database; left out unless it was chosen.
-	DatabaseFile string `json:"database_file,omitempty"`
+	// The SQLite file that is the app's own database; empty unless it was chosen.
+	DatabaseFile string `json:"database_file"`
 	// The classes of Durable Objects that it may call, by binding.
 	Objects map[string]string `json:"objects"`
 	// The HTTP requests that it serves.

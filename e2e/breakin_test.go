@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	storage "github.com/wasmatrix/wasmatrix/operator/backup/store"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
@@ -36,15 +37,20 @@ func TestRuinedBackupRestoresAClusterThatLocksTheOldOneOut(t *testing.T) {
 	useStorage(old, server)
 	n, url, photo := old.Any(), server.Storage.GetUrl(), blobtest.Content(1, 600<<10)
 	var join, user struct{ Token string }
-	n.JSON(&join, "join-token")
-	n.JSON(&user, "token", "create", "--role", "admin", "--name", "deployer")
+	n.JSON(&join, "join-token", "--timeout", "1m")
+	n.JSON(&user, "token", "create", "--timeout", "1m", "--role", "admin", "--name", "deployer")
 	tells(t, n, 0, "", "secret", "set", "payments", "known")
 	deployWithPage(t, n, "shop", "first")
 	storeBlob(t, n, "photo", photo)
 	revoked := storetest.StartVersioned(t)
 	move := []string{"blob", "move", revoked.Storage.GetUrl(), "--s3-endpoint", revoked.Storage.GetEndpoint()}
 	tells(t, n, 0, "has no backup", move...)
-	tells(t, n, 0, "keeps the erased contents as versions", "app", "erase-history", "other", "--yes")
+	rig.Wait(t, "a test of the bucket that ends within its two seconds", time.Minute, func() error {
+		if strings.Contains(tells(t, n, 0, ".*", "app", "erase-history", "other", "--yes")[0], "contents as versions") {
+			return nil
+		}
+		return errors.Join(errors.New("the erasure doesn't mention versions"), n.CLI(move...).Err())
+	})
 	_, key := startBackup(n, url)
 	tells(t, n, 0, "has the same name", move...)
 	waitGood(t, n, time.Now())

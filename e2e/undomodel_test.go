@@ -55,6 +55,7 @@ type undoModel struct {
 	moments []modelMoment // by step
 
 	bucket, backup, backupKey string
+	fromBackup                int // how many restores
 	inS3                      bool
 	previews                  map[string]bool
 }
@@ -97,6 +98,10 @@ func TestUndoAndBackupsAgreeWithAModel(t *testing.T) {
 		m.checkBackup(m.anyApp())
 		m.check(modelApps...)
 	}
+	if m.fromBackup == 0 {
+		t.Error("no backup has claimed a moment")
+	}
+	t.Logf("%d restores from backups", m.fromBackup)
 }
 
 func (m *undoModel) step() int { return len(m.moments) }
@@ -320,7 +325,7 @@ func (m *undoModel) restoreTo(app string, then modelMoment, flags ...string) rig
 
 func (m *undoModel) historySince(app string) time.Time {
 	var all []api.Database
-	m.n.JSON(&all, "sql", "--list")
+	m.n.JSON(&all, "sql", "--list", "--timeout", "1m")
 	return *all[slices.IndexFunc(all, func(d api.Database) bool { return d.Name == app })].HistorySince
 }
 
@@ -358,7 +363,7 @@ func (m *undoModel) checkHistory(app string) {
 }
 
 func (m *undoModel) checkBackup(app string) {
-	b, before := waitGood(m.t, m.n, time.Time{}), m.apps[app]
+	b, before := waitGood(m.t, m.n, m.moments[m.step()-1].at), m.apps[app]
 	if len(b.Losses) > 0 {
 		m.t.Fatalf("the backup is %+v", b)
 	}
@@ -366,6 +371,7 @@ func (m *undoModel) checkBackup(app string) {
 	if !ok {
 		return
 	}
+	m.fromBackup++
 	if r := m.restoreTo(app, then, "--from", m.backup, "--backup-key", m.backupKey); r.Code != 0 {
 		m.t.Fatal(r.Err())
 	} else if m.apps[app] != before {

@@ -40,7 +40,7 @@ func (n *node) openBlobs() (err error) {
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs), Previews: n.previews,
 		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect, HistoryLimit: n.historyLimitInS3,
-		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs,
+		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs, Restoring: n.budget.Restoring.Load,
 		Event: n.damageEvent, Log: n.cfg.Log,
 	})
 	if err != nil {

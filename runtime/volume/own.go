@@ -1,6 +1,9 @@
 package volume
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // One file is the app's own database, which also has its migrations and jobs, and the tables of its
 // other components. Without the setting database, that is the first file, which may be a mere
@@ -17,13 +20,7 @@ func (c *Catalog) mayReplaceOwn(file string) (bool, error) {
 	if c.cfg.OwnFile != "" {
 		return c.cfg.OwnFile == file, nil
 	}
-	// A refusal lasts, because the program may create tables with the same names afterwards.
-	refused, err := c.wasRefused(file)
-	if err == nil && !refused {
-		if refused, err = c.dropsSharedTables(file); refused && err == nil {
-			_, err = c.query("CREATE TABLE IF NOT EXISTS refused (path TEXT PRIMARY KEY); REPLACE INTO refused VALUES (?)", file)
-		}
-	}
+	refused, err := c.refuses(file)
 	if err != nil {
 		return false, err
 	}
@@ -34,31 +31,41 @@ func (c *Catalog) mayReplaceOwn(file string) (bool, error) {
 	return !refused, nil
 }
 
-func (c *Catalog) wasRefused(file string) (bool, error) {
-	rows, err := c.query("SELECT 1 FROM sqlite_schema WHERE name = 'refused'")
-	if len(rows) > 0 {
-		rows, err = c.query("SELECT 1 FROM refused WHERE path = ?", file)
+// refuses reports whether a file lacks tables of the app's own database that others may have made.
+// It stores that, because the program may create tables with the same names afterwards.
+func (c *Catalog) refuses(file string) (bool, error) {
+	next, err := c.tables(c.Name(file))
+	if isBackup := slices.Contains(next, migrationsTable); isBackup || err != nil {
+		return false, err
 	}
-	return len(rows) > 0, err
-}
-
-// dropsSharedTables reports whether a file lacks tables of the app's own database that others may
-// have made. A file with the record of migrations is a backup of all of them.
-func (c *Catalog) dropsSharedTables(file string) (bool, error) {
 	old, err := c.tables(c.cfg.App)
 	if err != nil {
 		return false, err
 	}
-	next, err := c.tables(c.Name(file))
-	switch dropped := slices.DeleteFunc(old, func(table any) bool { return slices.Contains(next, table) }); {
-	case err != nil, len(dropped) == 0, slices.Contains(next, migrationsTable):
-		return false, err
-	case slices.Contains(dropped, migrationsTable):
-		return true, nil
-	case c.cfg.Shared == nil:
-		return false, nil
+	lacked, shared, err := c.earlierRefusal(file)
+	lacks := slices.ContainsFunc(old, func(table any) bool { return !slices.Contains(next, table) })
+	if shared || err != nil || !lacked && !lacks {
+		return shared, err
 	}
-	return c.cfg.Shared(c.life)
+	var unknown error
+	if shared = slices.Contains(old, migrationsTable); !shared && c.cfg.Shared != nil {
+		shared, unknown = c.cfg.Shared(c.life)
+	}
+	if shared || unknown != nil {
+		_, err = c.query("CREATE TABLE IF NOT EXISTS refused (path TEXT PRIMARY KEY, shared INTEGER NOT NULL); "+
+			"REPLACE INTO refused VALUES (?, ?)", file, shared)
+	}
+	return shared, errors.Join(unknown, err)
+}
+
+// earlierRefusal reports whether a file at a path has lacked tables, and whether the database was
+// known to be shared then.
+func (c *Catalog) earlierRefusal(file string) (lacked, shared bool, _ error) {
+	rows, err := c.query("SELECT 1 FROM sqlite_schema WHERE name = 'refused'")
+	if len(rows) > 0 {
+		rows, err = c.query("SELECT shared FROM refused WHERE path = ?", file)
+	}
+	return len(rows) > 0, len(rows) > 0 && rows[0][0].Int != 0, err
 }
 
 func (c *Catalog) tables(database string) ([]any, error) {

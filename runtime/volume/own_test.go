@@ -31,12 +31,15 @@ func TestNewFirstFileKeepsTheTablesOfOthers(t *testing.T) {
 		for range 2 {
 			restart()
 			r.must(p.Remove("data/a.db"))
-			if run := p.create("data/a.db", "new"); c.unknown == nil {
-				p.exec(run, "CREATE TABLE "+c.table+" (n)")
-			}
+			p.exec(p.create("data/a.db", "new"), "CREATE TABLE orders (n)")
 			restart()
 			r.equal(p.describe("data"), "a.db=new")
 			r.equal(app+" "+r.command(app, words), app+" "+c.want)
+		}
+		if c.ownFile == "" {
+			backup, _ := r.sqliteFile(newRows + "; CREATE TABLE " + migrationsTable + " (n)")
+			r.must(p.overwrite("data/a.db", backup))
+			r.equal(p.describe("data")+" "+r.command(app, words), "a.db=new new")
 		}
 	}
 }

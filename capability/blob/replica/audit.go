@@ -87,10 +87,16 @@ func (e *Engine) audit(ctx context.Context) (found error) {
 	return found
 }
 
+// s3IsAway reports whether a read has just failed.
+func (e *Engine) s3IsAway() bool {
+	failed := e.s3Failed.Load()
+	return failed != nil && time.Since(*failed) < awayAfter
+}
+
 // auditDeleted doubts the missing objects of the deleted contents that a restore needs. Nobody has
 // read those lately. A clone of current contents costs no request.
 func (e *Engine) auditDeleted(ctx context.Context, c catalog, needed []*request) error {
-	if failed := e.s3Failed.Load(); failed != nil && time.Since(*failed) < awayAfter {
+	if e.s3IsAway() {
 		return errSilent
 	}
 	view, err := e.cfg.Keys.View(ctx)

@@ -102,7 +102,7 @@ func (c *cache) confirm(ctx context.Context, at S3, en entry) (bool, error) {
 // mayAnswerSoon reports whether S3 has been silent only for a moment.
 func (c *cache) mayAnswerSoon() bool {
 	first := c.firstSilent.Load()
-	return first != nil && time.Since(*first) < 3*awayAfter
+	return first != nil && time.Since(*first) < awayAfter
 }
 
 // keptElsewhere returns the files that another voter keeps while S3 is silent. Each content puts

@@ -16,8 +16,8 @@ func TestHistoryInS3KeepsItsLimitAtTheCostOfTheBusiestApp(t *testing.T) {
 	blobtest.Put(t, nodes[0].blobs(), "busy", "kept", first)
 	for more := range 8 {
 		blobtest.Put(t, nodes[0].blobs(), "busy", "file", blobtest.Content(1, size+more))
+		c.must(nodes[0].Gather(t.Context())) // a write needs only two voters
 	}
-	c.must(nodes[0].Gather(t.Context()))
 	for number, n := range nodes {
 		c.rounds(enoughRounds, nodes...)
 		b.want(9) // until all voters know the limit

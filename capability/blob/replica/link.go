@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -71,7 +72,7 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 	if err != nil || c.GetState() != stateS3 && (!dryRun || c.GetState() != stateReturning) {
 		return all, err
 	}
-	if dryRun {
+	if dryRun && !e.cfg.Restoring() { // the plan has checked them before its app was stopped
 		if err := e.auditDeleted(ctx, c, all); err != nil {
 			e.cfg.Log.WarnContext(ctx, "can't check that S3 has the contents for a restore; relying on the catalog", "err", err)
 		}
@@ -107,7 +108,11 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 // reconsider returns a doubted entry after a new look at its object. If the doubt stays, it fetches
 // the content if it can, as from a restored copy of an archived object.
 func (e *Engine) reconsider(ctx context.Context, c catalog, en entry) (entry, error) {
+	if e.s3IsAway() {
+		return en, nil
+	}
 	if !e.clearDoubt(ctx, c, en) {
+		e.s3Failed.Store(new(time.Now()))
 		return en, nil
 	}
 	en, err := readEntry(e.leading(ctx), en.hash)
