@@ -66,7 +66,11 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 func (s *Server) pausedApps() (all problem.List) {
 	for _, r := range s.fsm.NewestReleases() {
 		if app := r.GetApp(); release.Pauses(r) && s.fsm.ActiveRestore(app) == nil {
-			all.Add(problem.Warning, problem.App, app+" paused", "/apps/"+app, "%s", pausedAdvice(r)).App = app
+			text := pausedAdvice(r)
+			if s.fsm.BlobStorage().GetHistoryLimitBytes() > 0 {
+				text += ". Until then, the history of all apps may exceed its limit in S3"
+			}
+			all.Add(problem.Warning, problem.App, app+" paused", "/apps/"+app, "%s", text).App = app
 		}
 	}
 	return all

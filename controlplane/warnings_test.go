@@ -2,9 +2,12 @@ package controlplane
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func TestWarningsNameWhatToChange(t *testing.T) {
@@ -58,4 +61,16 @@ func ids(names []string) (all []string) {
 		all = append(all, "id-"+name)
 	}
 	return all
+}
+
+func TestAbandonedRestoreWarnsThatTheLimitInS3IsLifted(t *testing.T) {
+	r, pause := servesShop(t), releaseOf(specOf("shop"))
+	pause.Number, pause.Cause = 2, release.Pause
+	r.put(raftfsm.PutRelease(pause))
+	for _, limit := range []int64{0, 1 << 30} {
+		r.put(raftfsm.PutBlobStorage(&pb.BlobStorageSettings{HistoryLimitBytes: limit}))
+		if got := r.s.pausedApps().Texts(); len(got) != 1 || strings.Contains(got[0], "limit in S3") != (limit > 0) {
+			t.Errorf("with a limit of %d: %q", limit, got)
+		}
+	}
 }

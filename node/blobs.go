@@ -14,6 +14,7 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -40,8 +41,8 @@ func (n *node) openBlobs() (err error) {
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs), Previews: n.previews,
 		Wish: n.wantedLocation, Connect: blobstorage.NewLocations(n.fsm).Connect, HistoryLimit: n.historyLimitInS3,
-		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs, Restoring: n.budget.Restoring.Load,
-		Event: n.damageEvent, Log: n.cfg.Log,
+		Cache: n.budget.Spare(disk.Cache), Fits: n.budget.FitsBlobs, Event: n.damageEvent, Log: n.cfg.Log,
+		Restoring: func(app string) bool { return release.History(n.fsm.Releases(app)).Paused() },
 	})
 	if err != nil {
 		return err

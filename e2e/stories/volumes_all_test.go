@@ -112,7 +112,7 @@ http.createServer((req, res) => {
   db.close();
   res.end('reset');
 }).listen(8080);`)
-	p.types("wasmatrix deploy", 0, "")
+	p.types("wasmatrix deploy", 0, "name the shared file")
 	serves(t, p.node, "/", "200 reset")
 	p.types("wasmatrix sql shop 'CREATE TABLE orders AS SELECT 42'", 0, "")
 	serves(t, p.node, "/", "200 reset")

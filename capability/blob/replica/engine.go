@@ -40,7 +40,7 @@ type Config struct {
 	// or 0 for no limit. nil for no limit.
 	HistoryLimit func() int64
 	// Restoring reports whether an app is stopped for a restore. nil for never.
-	Restoring func() bool
+	Restoring func(app string) bool
 	// Wish returns the location in S3 where the contents should be, or "" for the disks. It has no
 	// secrets. known is false until this node can tell. nil for the disks, without the next three.
 	Wish func() (location string, known bool)
@@ -97,7 +97,7 @@ func New(cfg Config) (*Engine, error) {
 		cfg.HistoryLimit = func() int64 { return 0 }
 	}
 	if cfg.Restoring == nil {
-		cfg.Restoring = func() bool { return false }
+		cfg.Restoring = func(string) bool { return false }
 	}
 	if cfg.Wish == nil {
 		cfg.Wish = func() (string, bool) { return "", false }

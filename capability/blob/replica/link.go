@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -72,7 +73,8 @@ func (e *Engine) findInS3(ctx context.Context, all []*request, dryRun bool) (res
 	if err != nil || c.GetState() != stateS3 && (!dryRun || c.GetState() != stateReturning) {
 		return all, err
 	}
-	if dryRun && !e.cfg.Restoring() { // the plan has checked them before its app was stopped
+	// A restore's plan has checked the contents before the app was stopped. All names are of one app.
+	if dryRun && len(all) > 0 && !e.cfg.Restoring(fact.AppOf(all[0].GetBucket())) {
 		if err := e.auditDeleted(ctx, c, all); err != nil {
 			e.cfg.Log.WarnContext(ctx, "can't check that S3 has the contents for a restore; relying on the catalog", "err", err)
 		}

@@ -73,6 +73,7 @@ func (c *cluster) withS3(n *node, cfg Config) Config {
 	cfg.Cache = func(used int64) int64 { return used + n.free() }
 	cfg.Spare = func(int64) int64 { return n.spare.Load() }
 	cfg.HistoryLimit = n.historyLimit.Load
+	cfg.Restoring = func(app string) bool { return app != "b" } // the tests restore the bucket b
 	cfg.Previews = func() func(string, time.Time) bool {
 		return func(app string, _ time.Time) bool { return strings.Contains(app, "-") }
 	}
