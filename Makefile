@@ -220,6 +220,11 @@ pick = tests=$$(CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TEST_TAGS)' go run ./s
 # TESTED=1 says that `make test` runs, too. `make test-all RACE=1` then omits what it would run in the same way.
 UNTESTED = $(if $(TESTED),&& all)
 
+# SHORT=1 leaves two things to `make nightly`, so that CI takes less than 35 minutes: the group nightly, and the race
+# detector for unit tests outside of the group core.
+NOT_NIGHTLY = $(if $(SHORT),&& !nightly)
+RACED = !norace && !pure $(if $(SHORT),&& core)
+
 # These take the longest, so they run first.
 SLOWEST := ./runtime ./cluster ./capability/sql/replica ./runtime/js ./web ./internal/guest
 
@@ -235,8 +240,8 @@ STORIES := ./e2e/stories ./e2e/rig
 
 # Many tests mostly wait, so more packages run in parallel than there are cores.
 ifdef RACE
-UNIT_TESTS = $(call pick,(norace || pure || warmup) $(UNTESTED),$(SIMS) $(UNITS)) $(TESTS_PLAIN) $$tests && \
-	$(call pick,!norace && !pure,$(SLOWEST) $(UNITS)) $(TESTS_RACE) -p 5 $$tests
+UNIT_TESTS = $(call pick,(!($(RACED)) || warmup) $(UNTESTED),$(SLOWEST) $(SIMS) $(UNITS)) $(TESTS_PLAIN) -p 4 $$tests && \
+	$(call pick,$(RACED),$(SLOWEST) $(UNITS)) $(TESTS_RACE) -p 5 $$tests
 else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
@@ -266,9 +271,9 @@ TESTS_E2E = $(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS)
 # the race detector, ./e2e takes half as long again. In these targets, a failure doesn't keep the other packages from running.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	@code=0; \
-	$(call pick,!alone && !long,$$(go list ./e2e/... | grep -vxF "$$(go list $(SIMS) $(STORIES) ./e2e/chaos ./e2e/site)")) \
+	$(call pick,!alone && !long $(NOT_NIGHTLY),$$(go list ./e2e/... | grep -vxF "$$(go list $(SIMS) $(STORIES) ./e2e/chaos ./e2e/site)")) \
 		$(TESTS_E2E) $$tests || code=1; \
-	$(call pick,!alone && !long $(UNTESTED),$(STORIES)) $(TESTS_E2E) $$tests && exit $$code
+	$(call pick,!alone && !long $(NOT_NIGHTLY) $(UNTESTED),$(STORIES)) $(TESTS_E2E) $$tests && exit $$code
 
 test-slow: ## run the next two targets
 	$(MAKE) -j1 -k test-long test-alone
@@ -276,13 +281,13 @@ test-slow: ## run the next two targets
 # CI runs these beside test-e2e, so they must not use fixed ports of 127.0.0.1. ./e2e/pages runs the commands of the manual one
 # after another.
 test-long: setup ## run the end-to-end tests that wait for minutes
-	@$(call pick,long,./e2e/...) $(TESTS_E2E) $$tests
+	@$(call pick,long $(NOT_NIGHTLY),./e2e/...) $(TESTS_E2E) $$tests
 
 # The storms in ./e2e/chaos find races between nodes. They would use up the CPU time of any other test.
 test-alone: setup ## run the end-to-end tests that need a quiet machine, and two short storms; RACE=1 as above
 	@code=0; \
-	$(call pick,alone,./e2e/...) $(TESTS_E2E) $$tests || code=1; \
-	$(call pick,!storm,./e2e/chaos) $(NICE) $(TESTS_MOST) -count=1 $$tests && exit $$code
+	$(call pick,alone $(NOT_NIGHTLY),./e2e/...) $(TESTS_E2E) $$tests || code=1; \
+	$(call pick,!storm $(NOT_NIGHTLY),./e2e/chaos) $(NICE) $(TESTS_MOST) -count=1 $$tests && exit $$code
 
 test-stock: setup ## test the sandbox with the compiler that `go install` uses
 	$(call pick,sandbox,./runtime/...) CGO_ENABLED=0 $(TESTS) $$tests

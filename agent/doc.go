@@ -1,3 +1,5 @@
+//test:core
+
 // Package agent runs WebAssembly instances on one node. It supervises them, applies their restart
 // policies and reports every change to the voters.
 //

@@ -1,3 +1,5 @@
+//test:core
+
 // Package capability checks what a guest may do outside its own memory, and calls the provider that
 // does it.
 //

@@ -1,3 +1,5 @@
+//test:core
+
 // Package cluster tracks which nodes exist, which are alive, and which one leads.
 //
 // Gossip (memberlist) finds nodes and detects dead ones. Raft elects the leader among a few voters

@@ -1,3 +1,5 @@
+//test:core
+
 // Package controlplane does the leader's work: it places, stops, recovers and relocates instances.
 //
 // Every node runs a [Server]. On voters it collects the reports of all agents in a ledger (package

@@ -111,6 +111,8 @@ func TestAppStaysStoppedAfterAnInterruptedRestore(t *testing.T) {
 }
 
 // The worker of the host that stayed away was forgotten, and its jobs waited for ever.
+//
+//test:nightly
 func TestReleaseIsCompletedAfterABlackoutInWhichAHostDies(t *testing.T) {
 	t.Parallel()
 	c := product.WithJavaScript(t).Form(t, 3)
@@ -147,6 +149,8 @@ func TestReleaseIsCompletedAfterABlackoutInWhichAHostDies(t *testing.T) {
 }
 
 // The node's copy of the backup took the room that the data needed.
+//
+//test:nightly
 func TestBackupIsRestoredOnADiskWithoutRoomForASecondCopy(t *testing.T) {
 	t.Parallel()
 	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 220<<20)

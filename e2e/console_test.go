@@ -114,6 +114,7 @@ func waitPrints(t *testing.T, n *rig.Node, pattern string, args ...string) {
 }
 
 //test:long
+//test:nightly
 func TestFaultsOfYesterdayAreFoundAndMendedInTheBrowser(t *testing.T) {
 	t.Parallel()
 	c := product.WithJavaScript(t).Form(t, 3)

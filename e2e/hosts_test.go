@@ -13,6 +13,7 @@ import (
 // hosts` starts a hundred.
 //
 //test:alone
+//test:nightly
 func TestThirtyNodesSurviveTheLossOfFour(t *testing.T) {
 	c := product.WithoutRace().Form(t, 30)
 	waitVoters(t, c, 3)

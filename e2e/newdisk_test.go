@@ -73,6 +73,7 @@ func TestFirstHostWithANewDiskIsNotReady(t *testing.T) {
 }
 
 //test:long
+//test:nightly
 func TestEmptyClusterIsReadyWhenTheCallsEnd(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 2)

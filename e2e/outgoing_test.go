@@ -19,6 +19,7 @@ import (
 // A guest passes on a stream of events, as for a language model. Its client uses another node.
 //
 //test:long
+//test:nightly
 func TestEventStreamsLastThroughTwoNodes(t *testing.T) {
 	t.Parallel()
 	const events, every = 61, time.Second

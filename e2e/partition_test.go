@@ -27,6 +27,7 @@ const (
 // Once, the majority had no leader until the partition ended: see minorityThatLeads.
 //
 //test:long
+//test:nightly
 func TestClusterReunitesAfterALongPartition(t *testing.T) {
 	t.Parallel()
 	network, err := rig.NewNetwork(t, 5)

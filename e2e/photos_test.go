@@ -32,6 +32,7 @@ const redThumbnails = `[...document.images].filter((image) => {
 	return red > 240 && green < 15;
 }).length`
 
+//test:nightly
 func TestPhotoBoardWorksThroughTheLossOfAHost(t *testing.T) {
 	t.Parallel()
 	root, err := rig.Root()

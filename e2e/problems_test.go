@@ -17,6 +17,7 @@ import (
 )
 
 //test:long
+//test:nightly
 func TestLostQuorumReachesPeopleOnceAndSoDoesItsEnd(t *testing.T) {
 	t.Parallel()
 	for _, hosts := range []int{2, 3} {

@@ -64,6 +64,7 @@ func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.R
 }
 
 //test:long
+//test:nightly
 func TestStepOutlastsItsLeaderButNotItsHost(t *testing.T) {
 	t.Parallel()
 	c := formLabeled(t)

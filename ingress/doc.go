@@ -1,3 +1,5 @@
+//test:core
+
 // Package ingress receives HTTP requests for guests.
 //
 // Every node has the routes of the whole cluster, so any node can take a request. It passes the

@@ -1,3 +1,5 @@
+//test:core
+
 // Package raftfsm holds the replicated metadata and its snapshots.
 //
 // The metadata consists of the cluster's nodes, providers and settings. Instances, modules and logs

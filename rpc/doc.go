@@ -1,3 +1,5 @@
+//test:core
+
 // Package rpc connects nodes and clients. It has gRPC servers and clients, a TCP port that gRPC
 // shares with Raft, forwarding to the leader, and errors with codes.
 //

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(vuln portable engines sim fuzz arm64 wazero availability soak undo large s3)
+all=(vuln race portable engines sim fuzz arm64 wazero availability soak undo large s3)
 # Together, the storms take hours.
 for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\([A-Za-z0-9]*\).*/\1/p'); do
 	all+=("storms/$storm")
@@ -24,6 +24,7 @@ run() {
 		curl --fail --silent --show-error --max-time 30 --output /dev/null "${GOVULNDB:-https://vuln.go.dev}/index/db.json" || return "$cannot_run"
 		make vuln
 		;;
+	race) make -k test-all RACE=1 ;;
 	portable) make demo test PORTABLE=1 ;;
 	engines | arm64 | wazero | large | s3) make "test-$1" ;;
 	storms/*) make storms CHAOS_FLAGS="-run '^Test${1#*/}\\b'" ;;

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # one job may take six hours at most
-        steps: [vuln portable engines sim fuzz arm64 wazero, storms, availability soak, undo large s3]
+        steps: [vuln portable engines sim fuzz arm64 wazero, storms, availability soak, race undo large s3]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -1,3 +1,5 @@
+//test:core
+
 // Package journal keeps an agent's instance records on disk. It writes them with group commit, and
 // it recovers everything intact from a damaged file.
 //

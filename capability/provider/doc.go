@@ -1,3 +1,5 @@
+//test:core
+
 // Package provider runs capability providers on a node, and calls those on other nodes.
 //
 // The leader sends each node the table of providers: their configuration, and which nodes run them

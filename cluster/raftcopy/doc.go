@@ -1,3 +1,5 @@
+//test:core
+
 // Package raftcopy runs Raft on one node's copy of a group. The metadata, the keys and the
 // databases each have one, so they all behave alike towards operators.
 //

@@ -1,3 +1,5 @@
+//test:core
+
 // Package raftgroup runs a Raft group for the data of guests, beside that of the cluster's
 // metadata.
 //

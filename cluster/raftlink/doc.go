@@ -1,3 +1,5 @@
+//test:core
+
 // Package raftlink guards the connections between the members of a Raft group.
 //
 // A [Gate] accepts connections only from nodes of the same [Founding] of the group. It also answers

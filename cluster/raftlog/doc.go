@@ -1,3 +1,5 @@
+//test:core
+
 // Package raftlog stores Raft's log in files to which entries are only appended.
 //
 // A write takes one sync. In bbolt, it takes two syncs and about ten pages. The log consists of

@@ -164,6 +164,8 @@ func TestStormOfOverlappingFaults(t *testing.T) {
 }
 
 // The short storm has one round. Without time for snapshots, it damages only other files.
+//
+//test:nightly
 func TestShortStormOfOverlappingFaults(t *testing.T) {
 	if *rounds > 0 {
 		t.Skip("-chaos.rounds selects the long storm")

@@ -35,6 +35,7 @@ type processStory struct {
 	waits   chan struct{}
 }
 
+//test:nightly
 func TestGoServerIsAProcess(t *testing.T) {
 	t.Parallel()
 	source, err := filepath.Abs("../testdata/process")

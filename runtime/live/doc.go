@@ -1,3 +1,5 @@
+//test:core
+
 // Package live connects a node with a guest that runs all the time, and never blocks on the node.
 //
 // The node tells the guest what has happened through one queue of events: a new connection, bytes

@@ -1,3 +1,5 @@
+//test:core
+
 // Package volume stores the files of a process in a replicated database and a bucket of blobs. So
 // they are copied, healed and backed up like all other data.
 //

@@ -16,8 +16,10 @@ import (
 var declared = []string{
 	"alone",     // needs the machine for itself, because it asserts timing or that there is no election
 	"long",      // waits for a minute or more, or builds a released version
+	"nightly",   // is in e2e/, and too slow for CI
 	"large",     // runs in `make large`
 	"norace",    // has hardly any concurrency or has short timeouts, and is slow with the race detector
+	"core",      // has the race detector in CI, too; other unit tests have it in `make nightly`
 	"warmup",    // also runs without the detector first, which leaves its large guests in the cache
 	"sandbox",   // also runs with the compiler that `go install` uses
 	"native",    // can't run in QEMU, which starts no compilers, hides written pages, and is too slow

@@ -1,3 +1,5 @@
+//test:core
+
 // Package replica stores blobs on the voters: the backend raft:.
 //
 // The name of a blob is a key in the replicated keys, which says what the blob's hash, size and

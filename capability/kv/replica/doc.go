@@ -1,3 +1,5 @@
+//test:core
+
 // Package replica replicates keys and values across several nodes, with a Raft group of their own.
 //
 // A [Group] is this node's membership in that group. Only Raft's log and snapshots are durable. The

@@ -1,3 +1,5 @@
+//test:core
+
 // Package replica replicates SQLite databases across the voters, with a Raft group of their own.
 //
 // A [Group] is this node's membership in that group. Statements run on its leader, through a
