@@ -53,7 +53,7 @@ func (s *Seat) Ready(ctx context.Context) error {
 	})
 }
 
-// hasLog returns an error unless this node has the entries that the leader had at the call.
+// hasLog returns an error unless this node has the entries that the leader had synced at the call.
 func (s *Seat) hasLog(ctx context.Context) error {
 	leader := s.leader()
 	switch {
@@ -107,7 +107,7 @@ func (s *Seat) catchUp(ctx context.Context) {
 		return
 	}
 	led := s.observe(func(data any) bool { _, is := data.(raft.LeaderObservation); return is })
-	for s.hasLog(ctx) != nil {
+	for !s.hasRegainedLog(ctx) {
 		var again <-chan time.Time
 		if s.leader() != "" {
 			again = time.After(askAgain)
@@ -122,4 +122,13 @@ func (s *Seat) catchUp(ctx context.Context) {
 	if err := s.guard.caughtUp(s.Founding); err != nil {
 		s.guard.cfg.Log.WarnContext(ctx, "could not tidy up after a copy was replaced", "err", err)
 	}
+}
+
+// hasRegainedLog checks the log twice. At the first question, the leader may still be syncing an
+// entry for which it will count this node's lost copy. It sends nothing until that sync has ended.
+func (s *Seat) hasRegainedLog(ctx context.Context) bool {
+	if s.hasLog(ctx) != nil {
+		return false
+	}
+	return s.hasLog(ctx) == nil
 }

@@ -255,7 +255,8 @@ func (g *Guard) Describe(s *Seat) *pb.DataCopy {
 		return c
 	}
 	c.Generation, c.FounderId, c.LeaderId = s.Founding.Generation, s.Founding.Founder, s.Leader()
-	c.LastIndex, c.LastTerm = s.lastEntry()
+	index, term := s.lastEntry()
+	c.LastIndex, c.LastTerm = s.overlapped.syncedUpTo(index), term
 	c.CommittedIndex = max(c.GetCommittedIndex(), s.Raft.CommitIndex())
 	if voters := raftlink.Voters(s.Raft); len(voters) > 0 && !m.Abstains { // an old log has old voters
 		c.VoterIds, c.StandbyIds = voters, raftlink.Standbys(s.Raft)

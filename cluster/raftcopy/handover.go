@@ -39,7 +39,7 @@ func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error
 		if !keepsUp(others[id], ours) || fit != nil && !fit(id) {
 			continue
 		}
-		transfer := s.Raft.LeadershipTransferToServer(raft.ServerID(id), raftlink.Address(id, s.Addr(id)))
+		transfer := s.TransferTo(raft.ServerID(id), raftlink.Address(id, s.Addr(id)))
 		err = raftlink.Wait(ctx, transfer, s.done)
 		if err == nil || ctx.Err() != nil || s.Raft.State() != raft.Leader {
 			break
@@ -47,6 +47,23 @@ func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error
 	}
 	return err
 }
+
+// TransferTo returns a future that transfers the leadership when the caller waits for it. The queue
+// is emptied first, because a slow disk would use up the time that Raft allows for a transfer.
+func (s *Seat) TransferTo(id raft.ServerID, addr raft.ServerAddress) raft.Future {
+	return futureFunc(func() error {
+		s.overlapped.transfers.Add(1)
+		defer s.overlapped.transfers.Add(-1)
+		if err := s.overlapped.flush(); err != nil {
+			return err
+		}
+		return raftlink.Wait(context.Background(), s.Raft.LeadershipTransferToServer(id, addr), s.done)
+	})
+}
+
+type futureFunc func() error
+
+func (f futureFunc) Error() error { return f() }
 
 // StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
 func (s *Seat) StepDownIf(faulty func(nodeID string) bool) { s.transport.StepDownIf(faulty) }

@@ -1,10 +1,6 @@
 package raftcopy
 
-import (
-	"github.com/hashicorp/raft"
-
-	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
-)
+import "github.com/hashicorp/raft"
 
 // Promiser is a state that has given promises to other nodes, for which Raft must wait. Its methods
 // report false if stop was closed first.
@@ -15,13 +11,13 @@ type Promiser interface {
 	BeforeCommit(stop <-chan struct{}, index uint64) bool
 }
 
-// keepingPromises returns the log and the transport for Raft.
-func (s *Seat) keepingPromises(log raft.LogStore, transport *raftlink.Transport) (raft.LogStore, raft.Transport) {
+// keepingPromises returns the log for Raft.
+func (s *Seat) keepingPromises(log raft.LogStore) raft.LogStore {
 	p, ok := s.State.(Promiser)
 	if !ok {
-		return log, transport
+		return log
 	}
-	return withoutGaps{promisingLog{log, p, s.done}}, promisingTransport{transport, p, s.done}
+	return withoutGaps{promisingLog{log, p, s.done}}
 }
 
 type promisingLog struct {
@@ -38,29 +34,6 @@ func (l promisingLog) StoreLogs(entries []*raft.Log) error {
 		return raft.ErrRaftShutdown
 	}
 	return l.LogStore.StoreLogs(entries)
-}
-
-type promisingTransport struct {
-	*raftlink.Transport
-
-	state Promiser
-	stop  <-chan struct{}
-}
-
-// AppendEntries holds the follower's answer back. Heartbeats pass, so the leader stays.
-func (t promisingTransport) AppendEntries(
-	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
-) error {
-	err := t.Transport.AppendEntries(id, target, req, resp)
-	if n := len(req.Entries); err == nil && resp.Success && n > 0 && !t.state.BeforeCommit(t.stop, req.Entries[n-1].Index) {
-		return raft.ErrRaftShutdown
-	}
-	return err
-}
-
-// AppendEntriesPipeline refuses, because the answers of a pipeline wouldn't wait.
-func (promisingTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
-	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // LastTerm returns the term of the log's last entry. It reports whether this node has a log, or has

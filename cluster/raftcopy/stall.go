@@ -8,7 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
-// While a write to the log hangs or fails, Raft's loop stays inside of that write. It still names
+// While a write to the log hangs or fails, Raft's loop may wait for that write. It then still names
 // the old leader, which may be this node, and completes no future. If the other voters can continue
 // without this node, the seat is stalled: it answers in Raft's place, as if the leadership were
 // lost.

@@ -47,11 +47,13 @@ func (w watched) isOldestAndApplied(index uint64) bool {
 
 func (w watched) StoreLogs(entries []*raft.Log) error {
 	err := w.check(w.Store.StoreLogs(entries))
-	if slices.ContainsFunc(entries, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
+	if slices.ContainsFunc(entries, isConfiguration) {
 		w.seat.configured.Store(new(time.Now()))
 	}
 	return err
 }
+
+func isConfiguration(l *raft.Log) bool { return l.Type == raft.LogConfiguration }
 
 func (w watched) StoreLog(l *raft.Log) error        { return w.StoreLogs([]*raft.Log{l}) }
 func (w watched) DeleteRange(from, to uint64) error { return w.check(w.Store.DeleteRange(from, to)) }

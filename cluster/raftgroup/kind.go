@@ -60,6 +60,7 @@ type Kind[S State] struct {
 // Opening holds the arguments of [Kind.Open].
 type Opening struct {
 	Dir string // of this founding; it contains the log
+	// Log has all entries that this node has committed, but may lack the newest ones of a leader.
 	Log raft.LogStore
 	// Snapshots is a store in Dir that keeps the given number of snapshots.
 	Snapshots func(keep int) (raft.SnapshotStore, error)

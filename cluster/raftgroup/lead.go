@@ -211,7 +211,7 @@ func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error 
 	case step.HandOver != "":
 		g.cfg.Log.InfoContext(ctx, "transferring leadership of the group", "peer_id", step.HandOver)
 		g.beforeHandOver(ctx, s)
-		return s.Wait(ctx, s.Raft.LeadershipTransferToServer(raft.ServerID(step.HandOver), addr(step.HandOver)))
+		return s.TransferTo(ctx, raft.ServerID(step.HandOver), addr(step.HandOver))
 	}
 	return nil
 }

@@ -17,8 +17,15 @@ type Standing struct {
 	Leads           bool // in that term
 }
 
+// StandingSource is the part of [raft.Raft] that knows a node's standing.
+type StandingSource interface {
+	CurrentTerm() uint64
+	LastIndex() uint64
+	State() raft.RaftState
+}
+
 // standingOf returns the current standing of r.
-func standingOf(r *raft.Raft) Standing {
+func standingOf(r StandingSource) Standing {
 	s := Standing{Term: r.CurrentTerm(), LastIndex: r.LastIndex(), Leads: r.State() == raft.Leader}
 	s.Leads = s.Leads && r.CurrentTerm() == s.Term
 	return s
@@ -70,7 +77,7 @@ func (g *Gate) serve(conn net.Conn) {
 		if r == nil {
 			return
 		}
-		if _, err := conn.Write(standingOf(r).answer()); err != nil {
+		if _, err := conn.Write(standingOf(*r).answer()); err != nil {
 			return
 		}
 	}

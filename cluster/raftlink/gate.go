@@ -63,9 +63,9 @@ type Gate struct {
 	StreamLayer
 
 	founding Founding
-	raft     atomic.Pointer[raft.Raft]   // answers questions; nil until Raft runs
-	handler  atomic.Pointer[Handler]     // answers calls; nil for none
-	lines    atomic.Pointer[LineHandler] // nil for none
+	raft     atomic.Pointer[StandingSource] // answers questions; nil until Raft runs
+	handler  atomic.Pointer[Handler]        // answers calls; nil for none
+	lines    atomic.Pointer[LineHandler]    // nil for none
 	log      *slog.Logger
 
 	conns    chan net.Conn // unbuffered: Raft's
@@ -90,7 +90,7 @@ func NewGate(stream StreamLayer, founding Founding, log *slog.Logger) *Gate {
 }
 
 // Answer makes the gate answer questions with the standing of r.
-func (g *Gate) Answer(r *raft.Raft) { g.raft.Store(r) }
+func (g *Gate) Answer(r StandingSource) { g.raft.Store(&r) }
 
 // Dial connects to a peer's Raft.
 func (g *Gate) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {

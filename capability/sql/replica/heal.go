@@ -172,7 +172,7 @@ func (h *healer) handOver(ctx context.Context) error {
 			h.handedOver = time.Now()
 			h.seat.State.log.WarnContext(ctx, "a database is damaged here; transferring leadership to a voter of an earlier version",
 				"peer_id", r.from.ID)
-			return h.seat.Wait(ctx, h.seat.Raft.LeadershipTransferToServer(r.from.ID, r.from.Address))
+			return h.seat.TransferTo(ctx, r.from.ID, r.from.Address)
 		}
 	}
 	return nil

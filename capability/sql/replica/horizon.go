@@ -104,8 +104,7 @@ func await(ctx context.Context, s *seat, index uint64) bool {
 
 // publish makes a leader tell the others at once what is committed. The next entry does that.
 func publish(s *seat) {
-	var l raft.Log
-	if s.Leads() && s.State.snapshots.log.GetLog(s.Raft.LastIndex(), &l) == nil && l.Type == raft.LogCommand {
+	if s.Leads() && s.EndsWithCommand() {
 		s.Raft.Barrier(time.Second)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-// Raft's loop stays inside of a write that fails. The node once took itself for the leader for as
+// A write that fails is repeated until it works. The node once took itself for the leader for as
 // long as that lasted, and its guests waited.
 func TestLeaderWithABadDiskSendsItsGuestsToTheNextOne(t *testing.T) {
 	c := founded(t, 3)
