@@ -118,6 +118,8 @@ type Spec struct {
 	restored bool
 	// uninitialized says that the guest will be closed without a request.
 	uninitialized bool
+	// padding is how many bytes more than its arguments need the guest is told to allocate.
+	padding int
 	// kept has the handles that a warm guest remembers. It may be nil.
 	kept *kept
 }

@@ -35,13 +35,22 @@ type Pool struct {
 	closed bool
 }
 
-// NewPool returns a pool for a module. It instantiates one guest, which must not see a request. So
+// NewPool returns a pool for a module. It instantiates a guest, which must not see a request. So
 // its errors are those of [Engine.Instantiate]. All requests must have the same Spec, except for
 // the request itself, the outputs and the session.
 func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) {
 	if s.Reuse && m.SpeaksCGI() {
 		return nil, invalid("a command answers one request and ends, so its guests can't be reused: run it without --http-reuse")
 	}
+	p, err := e.startPool(ctx, m, s)
+	if err == nil && p.mayLackRoom(s) {
+		p = p.withRoom(ctx, s)
+	}
+	return p, err
+}
+
+// startPool instantiates a guest, and takes its snapshot if that suits all requests.
+func (e *Engine) startPool(ctx context.Context, m *Module, s Spec) (*Pool, error) {
 	start := &startup{cgi: m.SpeaksCGI() || s.Request == nil}
 	if m.entry != scriptEntry { // scripts get no secret random numbers while they load
 		s.starting = start.note

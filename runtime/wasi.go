@@ -64,7 +64,7 @@ func (h *host) preview1Config() preview1.Config {
 	}
 	cfg := preview1.Config{
 		Args: s.Args, Env: env, Files: h.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
-		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting,
+		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting, ArgsPadding: s.padding,
 	}
 	if s.Process != nil {
 		cfg.Restart, cfg.MemoryLimit = s.Process.Restart, s.MemoryLimit

@@ -53,9 +53,9 @@ type function struct {
 func functions() map[string]function {
 	return map[string]function{
 		"args_get":          {"ii", func(c *call) error { return c.putStrings(c.Args) }},
-		"args_sizes_get":    {"ii", func(c *call) error { return c.putSizes(c.Args) }},
+		"args_sizes_get":    {"ii", func(c *call) error { return c.putSizes(c.Args, c.ArgsPadding) }},
 		"environ_get":       {"ii", func(c *call) error { return c.putStrings(c.Env) }},
-		"environ_sizes_get": {"ii", func(c *call) error { return c.putSizes(c.Env) }},
+		"environ_sizes_get": {"ii", func(c *call) error { return c.putSizes(c.Env, 0) }},
 
 		"clock_res_get":  {"ii", clockResolution},
 		"clock_time_get": {"iIi", clockTime},
@@ -148,9 +148,10 @@ func (c *call) putLong(arg int, value uint64) error {
 	return err
 }
 
-// putSizes writes the number of strings and their total size, including a zero byte after each.
-func (c *call) putSizes(all []string) error {
-	size := 0
+// putSizes writes the number of strings and the size of a buffer for them: with a zero byte after
+// each, and the padding.
+func (c *call) putSizes(all []string, padding int) error {
+	size := padding
 	for _, s := range all {
 		size += len(s) + 1
 	}

@@ -13,6 +13,8 @@ import (
 type Config struct {
 	Args []string
 	Env  []string // such as K=V
+	// ArgsPadding is added to the size of the buffer that the guest needs for Args, in bytes.
+	ArgsPadding int
 	// Files is the guest's file system. It may be nil.
 	Files *files.FS
 	// Stdin is the guest's input. It may be nil, and its Read may block.
