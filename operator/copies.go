@@ -34,7 +34,8 @@ func (s states) copyOf(nodeID string, g group) *pb.DataCopy {
 }
 
 // newest returns the node with the newest copy of a group, of whichever founding, and that copy.
-// Among equal ones, it prefers a leader and then a copy without damage.
+// A leader has all entries of its term, although it reports only those that it has synced. Among
+// equal copies, newest prefers one without damage.
 func (s states) newest(name string) (nodeID string, best *pb.DataCopy) {
 	for _, id := range slices.Sorted(maps.Keys(s)) {
 		for _, c := range s[id].GetCopies() {
@@ -57,8 +58,8 @@ func compareCopies(a *pb.DataCopy, aID string, b *pb.DataCopy, bID string) int {
 		cmp.Compare(count(a.GetLastIndex() > 0), count(b.GetLastIndex() > 0)),
 		cmp.Compare(a.GetGeneration(), b.GetGeneration()),
 		cmp.Compare(a.GetLastTerm(), b.GetLastTerm()),
-		cmp.Compare(a.GetLastIndex(), b.GetLastIndex()),
 		cmp.Compare(count(a.GetLeaderId() == aID), count(b.GetLeaderId() == bID)),
+		cmp.Compare(a.GetLastIndex(), b.GetLastIndex()),
 		cmp.Compare(len(b.GetDamage()), len(a.GetDamage())),
 	)
 }

@@ -66,6 +66,20 @@ func TestOnlyGoodCurrentCopiesCount(t *testing.T) {
 	}
 }
 
+// The followers are ahead of a leader while it syncs its log.
+func TestLeaderWithASlowDiskIsCurrentAndHoldsUpNoRemoval(t *testing.T) {
+	tl := tally{Groups: []group{keys}}
+	tl.Holders, tl.Now = threeCopies()
+	tl.Now.copyOf("a", keys).LastIndex--
+	tl.Before = tl.Now
+	if lacking := tl.count()[0].GetLacking(); len(lacking) > 0 {
+		t.Errorf("these copies don't count: %v", lacking)
+	}
+	if waiting := tl.needs("d"); waiting != "" {
+		t.Errorf("the removal of a former voter waits for the %s", waiting)
+	}
+}
+
 func TestSpareNodesAreThoseThatNoQuorumNeeds(t *testing.T) {
 	vote := func(t *tally, ids ...string) { t.Now.copyOf("a", keys).VoterIds = ids }
 	for _, test := range []struct {
