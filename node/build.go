@@ -270,8 +270,12 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
 		Stuck: n.cluster.Disk().Report, Unfit: n.disks().bad, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
+		MayOverlap: n.mayOverlap,
 	}
 }
+
+// mayOverlap reports whether all nodes can follow a leader that syncs its log while they do.
+func (n *node) mayOverlap() bool { return feature.OneSync.Require(n.fsm.Nodes()...) == nil }
 
 func (n *node) openAgent(ctx context.Context) (err error) {
 	limits := n.limits(&n.cfg.Tunable)

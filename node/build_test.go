@@ -1,0 +1,29 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+func TestSyncsOverlapOnlyWhileAllNodesAreUpgraded(t *testing.T) {
+	n := &node{fsm: raftfsm.New()}
+	for _, features := range [][]string{nil, feature.Names(), nil} {
+		put := &pb.PutNode{Node: &pb.Node{NodeId: "n", Name: "n", Capabilities: features}}
+		raw, err := proto.Marshal(&pb.Command{Op: &pb.Command_PutNode{PutNode: put}})
+		if err == nil {
+			err, _ = n.fsm.Apply(&raft.Log{Data: raw}).(error)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := n.mayOverlap(); got != (features != nil) {
+			t.Errorf("got %t with %d features", got, len(features))
+		}
+	}
+}
