@@ -31,12 +31,13 @@ function isPlain(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && [null, Object.prototype].includes(Object.getPrototypeOf(value));
 }
 
-function valuesOf({ parameters }: Query, args: unknown[]): unknown[] {
+function valuesOf({ parameters, anonymous }: Query, args: unknown[]): unknown[] {
   const named = args.find(isPlain);
   const ordered = args.filter((one) => named === undefined || one !== named).flat();
   let taken = 0;
   const values = parameters.map((name, at) => {
-    if (name === '' && named && Object.hasOwn(named, at + 1)) return named[at + 1] ?? null; // ?2 has the name 2
+    // ?2 has the name 2.
+    if (name === '' && named && !anonymous.has(at + 1) && Object.hasOwn(named, at + 1)) return named[at + 1] ?? null;
     if (name === '') return ordered[taken++] ?? null;
     if (!named) throw new TypeError('Missing named parameters');
     if (!Object.hasOwn(named, name.slice(1))) throw new RangeError(`Missing named parameter "${name.slice(1)}"`);

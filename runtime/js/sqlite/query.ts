@@ -14,6 +14,8 @@ export class Query {
   readonly hasMore: boolean;
   /** The names by their numbers, with their prefixes. That of a question mark is empty. */
   readonly parameters: string[] = [];
+  /** The numbers of the parameters that are only written as a question mark without a number. */
+  readonly anonymous = new Set<number>();
   /** The first word, or the one after WITH. It is empty without a statement. */
   readonly verb: string;
   readonly returnsRows: boolean;
@@ -52,10 +54,12 @@ export class Query {
 
   #addParameter(name: string): void {
     const { parameters } = this;
-    if (name === '?') parameters.push('');
-    else if (name[0] === '?')
-      for (const n = Math.min(+name.slice(1), mostParameters); parameters.length < n; ) parameters.push('');
-    else if (!parameters.includes(name)) parameters.push(name);
+    if (name === '?') this.anonymous.add(parameters.push(''));
+    else if (name[0] === '?') {
+      const number = Math.min(+name.slice(1), mostParameters);
+      while (parameters.length < number) parameters.push('');
+      this.anonymous.delete(number);
+    } else if (!parameters.includes(name)) parameters.push(name);
   }
 
   get isAboutRows(): boolean {

@@ -19,6 +19,8 @@ test('node:sqlite keeps the types of values', () => {
 test('numbers after a prefix are names', () => {
   assert.equal(early.prepare('SELECT $2 || $1').pluck().get({ 1: 'a', 2: 'b' }), 'ba');
   assert.equal(early.prepare('SELECT ?2 || ?1').pluck().get({ 1: 'a', 2: 'b' }), 'ba');
+  assert.equal(early.prepare('SELECT ? || $1').pluck().get('a', { 1: 'b' }), 'ab');
+  assert.equal(early.prepare('SELECT ? || ?1').pluck().get({ 1: 'a' }), 'aa');
   assert.equal(new DatabaseSync('a.db').prepare('SELECT $2 || $1 AS v').get({ $1: 'a', $2: 'b' }).v, 'ba');
 });
 
