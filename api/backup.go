@@ -22,7 +22,7 @@ type Backup struct {
 	Error      string     `json:"error"`
 	// Whether the cluster has keys, databases, secrets or apps.
 	HasData bool `json:"has_data"`
-	// The periods that can't be restored, because objects are missing or damaged.
+	// The periods that can't be restored.
 	Losses []BackupLoss `json:"losses,omitempty"`
 	// What became of a test object that the cluster tried to destroy: "protected", "locked",
 	// "deletable" or "unversioned". Both fields are missing if that is unknown.
@@ -34,6 +34,8 @@ type Backup struct {
 type BackupLoss struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
+	// Whether its changes were never written. Otherwise, objects are missing or damaged.
+	Unwritten bool `json:"unwritten"`
 }
 
 // Text returns the age of the last good backup for people, or "" if there is nothing to back up.
@@ -63,7 +65,7 @@ func FromBackup(b *pb.BackupStatus) Backup {
 	}
 	var losses []BackupLoss
 	for _, l := range b.GetLosses() {
-		losses = append(losses, BackupLoss{l.GetFrom().AsTime(), l.GetTo().AsTime()})
+		losses = append(losses, BackupLoss{l.GetFrom().AsTime(), l.GetTo().AsTime(), l.GetUnwritten()})
 	}
 	return Backup{
 		URL: b.GetUrl(), OwnURL: b.GetOwnUrl(), Recipient: b.GetRecipient(), GoodAt: at(b.GetGoodAt()), AgeSeconds: b.GetAgeSeconds(),

@@ -53,9 +53,13 @@ type undoModel struct {
 	random  *rand.Rand
 	apps    map[string]modelApp
 	moments []modelMoment // by step
+	// released has the steps whose migrations a release has included. A restore can make such a step
+	// unsettled again, but no later deploy may undo it.
+	released map[int]bool
 
 	bucket, backup, backupKey string
-	fromBackup                int // how many restores
+	goodAt                    time.Time // of the backup, after the last step
+	fromBackup                int       // how many restores
 	inS3                      bool
 	previews                  map[string]bool
 }
@@ -74,7 +78,7 @@ func TestUndoAndBackupsAgreeWithAModel(t *testing.T) {
 	t.Logf("repeat this with: make undo UNDO_SEED=%d UNDO_ROUNDS=%d", seed, *undoRounds)
 	m := &undoModel{
 		t: t, n: c.NodeOn("n1", rig.Host{DataDir: disk.Path()}), random: rand.New(rand.NewPCG(seed, 0)),
-		apps: map[string]modelApp{}, previews: map[string]bool{}, bucket: server.Storage.GetUrl(),
+		apps: map[string]modelApp{}, released: map[int]bool{}, previews: map[string]bool{}, bucket: server.Storage.GetUrl(),
 	}
 	m.n.Start()
 	rig.Wait(t, "the node", time.Minute, m.n.Ready)
@@ -225,6 +229,7 @@ func (m *undoModel) project(app, page string, more ...string) string {
 // start deploys an app that the cluster lacks.
 func (m *undoModel) start(app string) {
 	m.do("deploy", m.project(app, "first"))
+	m.released[m.apps[app].unsettled] = true
 	m.change(app, func(a *modelApp) { a.page, a.unsettled = "first", 0 })
 }
 
@@ -238,10 +243,10 @@ func (m *undoModel) migrate(app string, fails bool) (notes string, before modelA
 	}
 	notes = tells(m.t, m.n, code, ".*", "deploy", m.project(app, table, more...))[0]
 	first := cmp.Or(m.apps[app].unsettled, m.step())
-	// Without that note, the last try was moments ago, or its release has ended it.
-	if strings.Contains(notes, "a failed deploy ran migrations") {
+	if m.released[first] || strings.Contains(notes, "a failed deploy ran migrations") {
 		first = m.step()
 	}
+	m.released[first] = !fails
 	before = m.moments[first-1].apps[app]
 	m.change(app, func(a *modelApp) {
 		a.tables, a.unsettled = a.tables+" "+table, first
@@ -364,11 +369,14 @@ func (m *undoModel) checkHistory(app string) {
 
 func (m *undoModel) checkBackup(app string) {
 	b, before := waitGood(m.t, m.n, m.moments[m.step()-1].at), m.apps[app]
-	if len(b.Losses) > 0 {
+	if slices.ContainsFunc(b.Losses, func(l api.BackupLoss) bool { return !l.Unwritten }) {
 		m.t.Fatalf("the backup is %+v", b)
 	}
-	then, ok := m.pick(*cmp.Or(b.OldestAt, b.GoodAt), *b.GoodAt)
-	if !ok {
+	// The leader looks for losses only after it has written a base, so the last claim is checked.
+	then, ok := m.pick(*cmp.Or(b.OldestAt, b.GoodAt), m.goodAt)
+	m.goodAt = *b.GoodAt
+	if !ok || slices.ContainsFunc(b.Losses, func(l api.BackupLoss) bool { return then.at.After(l.From) && then.at.Before(l.To) }) {
+		m.t.Logf("no moment to restore from the backup, which has lost %v", b.Losses)
 		return
 	}
 	m.fromBackup++

@@ -116,7 +116,11 @@ func show(c *client.Client, status *pb.BackupStatus, key string) error {
 	}
 	var lost []string
 	for _, l := range b.Losses {
-		lost = append(lost, output.ToSecond(&l.From)+" to "+output.ToSecond(&l.To))
+		period := output.ToSecond(&l.From) + " to " + output.ToSecond(&l.To)
+		if l.Unwritten {
+			period += " (never written)"
+		}
+		lost = append(lost, period)
 	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "url", Value: b.OwnURL}, {Name: "last good", Value: good},

@@ -25,7 +25,19 @@ type reach struct {
 	losses []period // after oldest
 }
 
-type period struct{ from, to int64 }
+type period struct {
+	from, to  int64
+	unwritten bool // see [pb.BackupLoss]
+}
+
+// add appends a loss. A backup that writes one base after another has only one.
+func (r *reach) add(p period) {
+	if n := len(r.losses) - 1; n >= 0 && p.unwritten && r.losses[n].unwritten && r.losses[n].to == p.from {
+		r.losses[n].to = p.to
+		return
+	}
+	r.losses = append(r.losses, p)
+}
 
 // reach looks at the checkpoints, and at the increments of the last days. The newest chain must be
 // whole. listed holds when those before each checkpoint were last found whole: once a day will do.
@@ -51,14 +63,18 @@ func (c *catalog) reach(ctx context.Context, now time.Time, listed map[string]ti
 		case !good:
 			lostFrom = lastGood
 		case listed[e.id].IsZero() && now.Sub(time.Unix(0, e.ended)) < keepAll:
-			if lostFrom, err = c.brokenSince(ctx, c.bases[n-1], e); err != nil {
+			switch lost, err := c.lossBetween(ctx, c.bases[n-1], e); {
+			case err != nil:
 				return r, err
-			} else if lostFrom == 0 {
+			case lost == nil:
 				listed[e.id] = now
+			default:
+				r.add(*lost)
 			}
 		}
 		if good && lostFrom != 0 {
-			r.losses, lostFrom = append(r.losses, period{lostFrom, e.ended}), 0
+			r.add(period{from: lostFrom, to: e.ended})
+			lostFrom = 0
 		}
 		if good {
 			lastGood = e.ended
@@ -81,11 +97,24 @@ func (c *catalog) restores(ctx context.Context, checkpoints []*entry, whole map[
 	return err == nil, err
 }
 
-// brokenSince returns the last time that the increments after a checkpoint reach, or 0 if they
-// reach the next one.
-func (c *catalog) brokenSince(ctx context.Context, checkpoint, next *entry) (int64, error) {
+// lossBetween returns the period before a checkpoint that the increments after the previous one
+// don't reach, or nil.
+func (c *catalog) lossBetween(ctx context.Context, previous, next *entry) (*period, error) {
+	last, err := c.lastReached(ctx, previous, next)
+	if err != nil {
+		return nil, err
+	}
+	missing, beginsChain := last.number+1 < next.number, next.parent == 0
+	if missing || beginsChain && next.newest > last.began {
+		return &period{from: max(previous.ended, last.began), to: next.ended, unwritten: !missing}, nil
+	}
+	return nil, nil
+}
+
+// lastReached returns the last entry before the next checkpoint that follows from a checkpoint.
+func (c *catalog) lastReached(ctx context.Context, checkpoint, next *entry) (*entry, error) {
 	if checkpoint.number+1 >= next.number {
-		return 0, nil
+		return checkpoint, nil
 	}
 	log, err := (&catalog{in: c.in, spoiled: c.spoiled}).listBetween(ctx, checkpoint.number+1, next.number-1)
 	last, reached := checkpoint, map[string]bool{}
@@ -94,10 +123,7 @@ func (c *catalog) brokenSince(ctx context.Context, checkpoint, next *entry) (int
 			last, reached[e.id] = e, true
 		}
 	}
-	if err != nil || last.number+1 >= next.number {
-		return 0, err
-	}
-	return max(checkpoint.ended, last.began), nil
+	return last, err
 }
 
 // record returns the record that follows an earlier one, which may be nil, and its new losses. A
@@ -107,11 +133,11 @@ func (r reach) record(before *pb.BackupReach, now time.Time) (next *pb.BackupRea
 	promised, losses := r.oldest, r.losses
 	if since := before.GetPromisedSince(); since != nil && !r.pruned && since.AsTime().UnixNano() < r.oldest {
 		promised = since.AsTime().UnixNano()
-		losses = append([]period{{promised, r.oldest}}, losses...)
+		losses = append([]period{{from: promised, to: r.oldest}}, losses...)
 	}
 	next = &pb.BackupReach{PromisedSince: stamp(promised)}
 	for _, p := range losses {
-		loss := &pb.BackupLoss{From: stamp(p.from), To: stamp(p.to), FoundAt: timestamppb.New(now)}
+		loss := &pb.BackupLoss{From: stamp(p.from), To: stamp(p.to), FoundAt: timestamppb.New(now), Unwritten: p.unwritten}
 		same := func(known *pb.BackupLoss) bool {
 			to := known.GetTo().AsTime()
 			thinned := now.Sub(to) > keepAll && time.Unix(0, p.to).Sub(to).Abs() < 2*day // to one checkpoint a day
@@ -127,8 +153,11 @@ func (r reach) record(before *pb.BackupReach, now time.Time) (next *pb.BackupRea
 	return next, found
 }
 
+// hasNewLoss reports whether objects have recently gone missing.
 func hasNewLoss(losses []*pb.BackupLoss, now time.Time) bool {
-	return slices.ContainsFunc(losses, func(l *pb.BackupLoss) bool { return now.Sub(l.GetFoundAt().AsTime()) < lossIsNew })
+	return slices.ContainsFunc(losses, func(l *pb.BackupLoss) bool {
+		return !l.GetUnwritten() && now.Sub(l.GetFoundAt().AsTime()) < lossIsNew
+	})
 }
 
 // recordReach stores the result of a check, and reports its new losses.

@@ -80,6 +80,36 @@ func TestLostObjectsAreReportedUntilTheyAreBack(t *testing.T) {
 	}
 }
 
+// The model of undo asked for such a moment, and got an earlier one, although the status claimed it.
+func TestChangesThatTheHistoryHasForgottenAreListedAsLost(t *testing.T) {
+	c, states := newArchive(t), map[time.Time]string{}
+	commit := func(saved bool) {
+		c.commits++
+		*c.clock = c.now().Add(time.Minute)
+		states[c.now()], c.committed = fmt.Sprint(c.commits), c.now()
+		if !saved {
+			c.forgotten = c.commits
+			*c.clock = c.now().Add(time.Minute)
+		}
+		c.must(c.round(0))
+	}
+	commit(true)
+	from := c.now()
+	commit(false)
+	commit(false)
+	to := c.now()
+	commit(true)
+	c.wantClaims(states, 1)
+	for _, l := range c.reach.GetLosses() {
+		if !l.GetFrom().AsTime().Equal(from) || !l.GetTo().AsTime().Equal(to) {
+			t.Errorf("the loss is %v, want it from %s to %s", l, from, to)
+		}
+	}
+	if hasNewLoss(c.reach.GetLosses(), c.now()) {
+		t.Error("it causes a warning about missing objects, and keeps old entries from being pruned")
+	}
+}
+
 func TestPruningIsNoLossAndEndsOne(t *testing.T) {
 	c := newWorld(t)
 	c.commit(slices.Repeat([]time.Duration{10 * day}, 5)...)

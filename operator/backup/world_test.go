@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -48,8 +49,9 @@ type world struct {
 	rotten    string // the database that can't be read
 	forgotten uint64 // the history begins after this commit
 	erased    time.Time
-	archive   int // random bytes in a further database, which never changes
-	reads     int // how often that was tried
+	committed time.Time // the last commit of a database, if a test needs its time
+	archive   int       // random bytes in a further database, which never changes
+	reads     int       // how often that was tried
 }
 
 var start = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -155,7 +157,7 @@ func (c counter) Close()                             {}
 
 func (c counter) Mark() kv.Mark     { return kv.Mark{Founding: 1, Index: c.Digest()} }
 func (c counter) Newest() time.Time { return start }
-func (c *world) Newest() time.Time  { return start }
+func (c *world) Newest() time.Time  { return cmp.Or(c.committed, start) }
 
 func (c counter) Changes(_ context.Context, after kv.Mark, each func(kv.Key) error) error {
 	if after == c.Mark() {

@@ -331,12 +331,15 @@ func (x *BackupReach) GetLosses() []*BackupLoss {
 	return nil
 }
 
-// BackupLoss is a period that can't be restored, because objects are missing or damaged.
+// BackupLoss is a period that can't be restored.
 type BackupLoss struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	FoundAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	From    *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	FoundAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
+	// Set if the changes of the period were never written, because a new base took their place.
+	// Otherwise, objects are missing or damaged.
+	Unwritten     bool `protobuf:"varint,4,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +393,13 @@ func (x *BackupLoss) GetFoundAt() *timestamppb.Timestamp {
 		return x.FoundAt
 	}
 	return nil
+}
+
+func (x *BackupLoss) GetUnwritten() bool {
+	if x != nil {
+		return x.Unwritten
+	}
+	return false
 }
 
 // BackupClaims names the newest entries that a cluster has written, or tried to. A copy of the
@@ -1000,12 +1010,13 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"checked_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tcheckedAt\"\x82\x01\n" +
 	"\vBackupReach\x12A\n" +
 	"\x0epromised_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\rpromisedSince\x120\n" +
-	"\x06losses\x18\x02 \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"\x9f\x01\n" +
+	"\x06losses\x18\x02 \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\"\xbd\x01\n" +
 	"\n" +
 	"BackupLoss\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x125\n" +
-	"\bfound_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\afoundAt\"<\n" +
+	"\bfound_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\afoundAt\x12\x1c\n" +
+	"\tunwritten\x18\x04 \x01(\bR\tunwritten\"<\n" +
 	"\fBackupClaims\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05began\x18\x02 \x03(\x03R\x05began\"\xd2\x04\n" +
