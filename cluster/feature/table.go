@@ -38,7 +38,7 @@ var (
 	DatabaseFile    = declare("database-file", "the setting database")
 	S3HistoryLimit  = declare("s3-history-limit", "a limit for the history in S3")
 	KeepsLastCopy   = declare("s3-history-limit", "keeping the last copy of a content while S3 is silent")
-	OneSync         = declare("one-sync", "a leader that syncs its log while its followers do")
+	OneSync         = guardingData(declare("one-sync", "a leader that syncs its log while its followers do"))
 )
 
 var declared []string
