@@ -372,7 +372,7 @@ func (m *undoModel) checkBackup(app string) {
 	if slices.ContainsFunc(b.Losses, func(l api.BackupLoss) bool { return !l.Unwritten }) {
 		m.t.Fatalf("the backup is %+v", b)
 	}
-	// The leader looks for losses only after it has written a base, so the last claim is checked.
+	// The leader lists a loss a moment after writing a base, so check the previous step's claim.
 	then, ok := m.pick(*cmp.Or(b.OldestAt, b.GoodAt), m.goodAt)
 	m.goodAt = *b.GoodAt
 	if !ok || slices.ContainsFunc(b.Losses, func(l api.BackupLoss) bool { return then.at.After(l.From) && then.at.Before(l.To) }) {

@@ -17,6 +17,9 @@ import (
 // come back.
 const lossIsNew = day
 
+// mostLosses keeps the record in the cluster's metadata small.
+const mostLosses = 50
+
 // reach is what the names of the objects say about the times that can be restored. Each check
 // derives it anew, so a loss ends when its objects are back.
 type reach struct {
@@ -30,11 +33,14 @@ type period struct {
 	unwritten bool // see [pb.BackupLoss]
 }
 
-// add appends a loss. A backup that writes one base after another has only one.
+// add appends a loss. An unwritten period extends the previous one if it follows at once, or if
+// there are too many.
 func (r *reach) add(p period) {
-	if n := len(r.losses) - 1; n >= 0 && p.unwritten && r.losses[n].unwritten && r.losses[n].to == p.from {
-		r.losses[n].to = p.to
-		return
+	if count := len(r.losses); count > 0 && p.unwritten {
+		if last := &r.losses[count-1]; last.unwritten && (last.to == p.from || count >= mostLosses) {
+			last.to = p.to
+			return
+		}
 	}
 	r.losses = append(r.losses, p)
 }
@@ -105,8 +111,8 @@ func (c *catalog) lossBetween(ctx context.Context, previous, next *entry) (*peri
 		return nil, err
 	}
 	missing, beginsChain := last.number+1 < next.number, next.parent == 0
-	if missing || beginsChain && next.newest > last.began {
-		return &period{from: max(previous.ended, last.began), to: next.ended, unwritten: !missing}, nil
+	if missing || beginsChain && next.newest > last.caughtUp {
+		return &period{from: max(previous.ended, last.caughtUp), to: next.ended, unwritten: !missing}, nil
 	}
 	return nil, nil
 }
@@ -141,7 +147,8 @@ func (r reach) record(before *pb.BackupReach, now time.Time) (next *pb.BackupRea
 		same := func(known *pb.BackupLoss) bool {
 			to := known.GetTo().AsTime()
 			thinned := now.Sub(to) > keepAll && time.Unix(0, p.to).Sub(to).Abs() < 2*day // to one checkpoint a day
-			return to.UnixNano() == p.to || thinned && known.GetFrom().AsTime().UnixNano() == p.from
+			return known.GetUnwritten() == p.unwritten &&
+				(to.UnixNano() == p.to || thinned && known.GetFrom().AsTime().UnixNano() == p.from)
 		}
 		if n := slices.IndexFunc(before.GetLosses(), same); n >= 0 {
 			loss.FoundAt = before.GetLosses()[n].GetFoundAt()

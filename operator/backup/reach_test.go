@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,7 +81,7 @@ func TestLostObjectsAreReportedUntilTheyAreBack(t *testing.T) {
 	}
 }
 
-// The model of undo asked for such a moment, and got an earlier one, although the status claimed it.
+// The status once claimed such moments, but a restore got an earlier one.
 func TestChangesThatTheHistoryHasForgottenAreListedAsLost(t *testing.T) {
 	c, states := newArchive(t), map[time.Time]string{}
 	commit := func(saved bool) {
@@ -107,6 +108,45 @@ func TestChangesThatTheHistoryHasForgottenAreListedAsLost(t *testing.T) {
 	}
 	if hasNewLoss(c.reach.GetLosses(), c.now()) {
 		t.Error("it causes a warning about missing objects, and keeps old entries from being pruned")
+	}
+}
+
+func TestMissingIncrementIsNewsAlsoBeforeAnUnwrittenPeriod(t *testing.T) {
+	c := newArchive(t)
+	c.commit(interval, interval)
+	c.forgotten, c.committed = c.commits+1, c.now().Add(interval)
+	c.commit(interval, 2*day)
+	c.wantClaims(nil, 1)
+	c.hide(c.streams(logDir)[0])
+	c.wantClaims(nil, 1)
+	if !hasNewLoss(c.reach.GetLosses(), c.now()) {
+		t.Errorf("there is no warning for %v", c.reach)
+	}
+}
+
+func TestUnwrittenPeriodBeginsWhenTheDatabasesWereLastSaved(t *testing.T) {
+	c := newArchive(t)
+	c.commit(interval)
+	from := c.now()
+	c.behind, c.committed = errors.New("no current copy"), from.Add(time.Second)
+	c.fails("databases left out")
+	c.behind, c.forgotten = nil, c.commits
+	c.must(c.round(interval))
+	c.wantClaims(nil, 1)
+	for _, l := range c.reach.GetLosses() {
+		if !l.GetFrom().AsTime().Equal(from) {
+			t.Errorf("the loss is %v, want it from %s", l, from)
+		}
+	}
+}
+
+func TestManyUnwrittenPeriodsAreMerged(t *testing.T) {
+	var r reach
+	for n := range int64(2 * mostLosses) {
+		r.add(period{from: 2 * n, to: 2*n + 1, unwritten: true})
+	}
+	if len(r.losses) != mostLosses || r.losses[mostLosses-1].to != 4*mostLosses-1 {
+		t.Errorf("got %v", r.losses)
 	}
 }
 
