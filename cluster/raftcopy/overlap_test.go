@@ -1,6 +1,7 @@
 package raftcopy
 
 import (
+	"context"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -19,14 +20,14 @@ import (
 const slowSync = 100 * time.Millisecond
 
 // withHosts runs a test with a new group, and gives it the leader.
-func withHosts(t *testing.T, count int, test func(t *testing.T, g *hosts, leader *host)) {
+func withHosts(t *testing.T, count int, test func(g *hosts, leader *host)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		g := startHosts(t, count)
 		defer g.stop()
 		leader := g.leader()
 		synctest.Wait()
-		test(t, g, leader)
+		test(g, leader)
 	})
 }
 
@@ -35,7 +36,8 @@ func TestCommitTakesOneSync(t *testing.T) {
 		voters            int
 		leader, followers time.Duration
 	}{{1, slowSync, 0}, {2, slowSync, slowSync}, {3, slowSync, slowSync}, {3, slowSync, 0}, {3, 0, slowSync}} {
-		withHosts(t, c.voters, func(t *testing.T, g *hosts, leader *host) {
+		withHosts(t, c.voters, func(g *hosts, leader *host) {
+			t := g.t
 			for _, h := range g.all {
 				h.syncTime.Store(int64(c.followers))
 			}
@@ -51,7 +53,8 @@ func TestCommitTakesOneSync(t *testing.T) {
 
 // A voter of 0.5 that has lost its log asks the leader only once how much it must regain.
 func TestLeaderSyncsFirstWhileAHostIsOutdated(t *testing.T) {
-	withHosts(t, 3, func(t *testing.T, g *hosts, leader *host) {
+	withHosts(t, 3, func(g *hosts, leader *host) {
+		t := g.t
 		g.outdated.Store(true)
 		leader.syncTime.Store(int64(slowSync))
 		index := leader.seat.Raft.LastIndex() + 1
@@ -65,7 +68,8 @@ func TestLeaderSyncsFirstWhileAHostIsOutdated(t *testing.T) {
 }
 
 func TestLeaderThatBecomesTheOnlyVoterCommitsOnlyWhatItHasSynced(t *testing.T) {
-	withHosts(t, 2, func(t *testing.T, _ *hosts, leader *host) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
 		leader.syncTime.Store(int64(slowSync))
 		written := leader.seat.Raft.Apply(nil, 0)
 		synctest.Wait()
@@ -76,7 +80,8 @@ func TestLeaderThatBecomesTheOnlyVoterCommitsOnlyWhatItHasSynced(t *testing.T) {
 }
 
 func TestFormerLeaderAnswersTheNextOneOnlyWhenItsQueueIsSynced(t *testing.T) {
-	withHosts(t, 3, func(t *testing.T, g *hosts, leader *host) {
+	withHosts(t, 3, func(g *hosts, leader *host) {
+		t := g.t
 		leader.syncTime.Store(int64(time.Minute))
 		leader.seat.Raft.Apply(nil, 0)
 		synctest.Wait()
@@ -94,7 +99,8 @@ func TestFormerLeaderAnswersTheNextOneOnlyWhenItsQueueIsSynced(t *testing.T) {
 }
 
 func TestSlowDiskOfTheLeaderKeepsFollowersReadyAndAllowsATransfer(t *testing.T) {
-	withHosts(t, 2, func(t *testing.T, g *hosts, leader *host) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
 		leader.syncTime.Store(int64(4 * time.Second))
 		synced := leader.seat.Raft.LastIndex()
 		for range 2 {
@@ -120,7 +126,8 @@ type syncing struct {
 func (s *syncing) LastIndex() uint64 { return s.Raft.LastIndex() + s.asked.Add(1) - 1 }
 
 func TestLostLogIsNotRegainedWithoutTheEntryThatTheLeaderWasSyncing(t *testing.T) {
-	withHosts(t, 2, func(t *testing.T, g *hosts, leader *host) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
 		follower := g.all[1].seat
 		before := follower.hasRegainedLog(t.Context())
 		leader.seat.Gate.Answer(&syncing{Raft: leader.seat.Raft})
@@ -131,7 +138,8 @@ func TestLostLogIsNotRegainedWithoutTheEntryThatTheLeaderWasSyncing(t *testing.T
 }
 
 func TestRaftWaitsForAFullQueue(t *testing.T) {
-	withHosts(t, 2, func(t *testing.T, _ *hosts, leader *host) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
 		leader.syncTime.Store(int64(slowSync))
 		before := leader.seat.Raft.LastIndex()
 		for range mostQueued + 1 {
@@ -145,7 +153,8 @@ func TestRaftWaitsForAFullQueue(t *testing.T) {
 }
 
 func TestLogEndsWithACommandBeforeAndAfterItsSync(t *testing.T) {
-	withHosts(t, 2, func(t *testing.T, _ *hosts, leader *host) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
 		leader.syncTime.Store(int64(slowSync))
 		check := func(written raft.Future, want bool) {
 			synctest.Wait()
@@ -162,7 +171,8 @@ func TestLogEndsWithACommandBeforeAndAfterItsSync(t *testing.T) {
 
 func TestPowerFailuresLoseNoCommittedEntry(t *testing.T) {
 	for _, count := range []int{2, 3, 5} {
-		withHosts(t, count, func(t *testing.T, g *hosts, leader *host) {
+		withHosts(t, count, func(g *hosts, leader *host) {
+			t := g.t
 			for round := 0; round < 30 && !t.Failed(); round++ {
 				for _, h := range g.all {
 					h.syncTime.Store(int64(rand.N(slowSync)))
@@ -170,7 +180,7 @@ func TestPowerFailuresLoseNoCommittedEntry(t *testing.T) {
 				var calls sync.WaitGroup
 				for range rand.N(30) {
 					seat, other := leader.seat, g.all[rand.N(count)].id
-					calls.Go(func() { callAtRandom(t, seat, other) })
+					calls.Go(func() { callAtRandom(t.Context(), seat, other) })
 					time.Sleep(rand.N(slowSync / 2))
 				}
 				g.cutPower(func(h *host) bool { return h == leader || rand.N(2) == 0 })
@@ -182,10 +192,10 @@ func TestPowerFailuresLoseNoCommittedEntry(t *testing.T) {
 }
 
 // callAtRandom begins a change. Any result is right, because the power may fail meanwhile.
-func callAtRandom(t *testing.T, s *Seat, other string) {
+func callAtRandom(ctx context.Context, s *Seat, other string) {
 	switch id, addr := raft.ServerID(other), raft.ServerAddress(other); rand.N(25) {
 	case 0, 1:
-		_ = s.Snapshot(t.Context(), rand.Uint64N(3))
+		_ = s.Snapshot(ctx, rand.Uint64N(3))
 	case 2, 3:
 		s.Raft.AddVoter(id, addr, 0, 0)
 	case 4:
@@ -193,7 +203,7 @@ func callAtRandom(t *testing.T, s *Seat, other string) {
 			s.Raft.DemoteVoter(id, 0, 0)
 		}
 	case 5:
-		_ = s.HandOver(t.Context(), nil)
+		_ = s.HandOver(ctx, nil)
 	default:
 		s.Raft.Apply(make([]byte, 700), 0)
 	}
