@@ -259,7 +259,8 @@ func FuzzRewrite(f *testing.F) {
 		if err != nil {
 			return // compiling it might take all memory
 		}
-		_, before := r.CompileModule(t.Context(), wasm)
+		// wazero rejects a valid module that ends with an empty custom section, so add one with content.
+		_, before := r.CompileModule(t.Context(), wasmbin.AppendSection(slices.Clip(wasm), secCustom, []byte{0, 0}))
 		out, err := Rewrite(wasm)
 		if errors.Is(err, errEncoding) {
 			return // wazero accepts it
