@@ -152,6 +152,8 @@ func TestPausesOfCertificatesSurviveRestarts(t *testing.T) {
 }
 
 // Port 80 is closed, so the authority asks on the port for HTTPS.
+//
+//test:nightly
 func TestSlowOrRefusingAuthorityAffectsOnlyThatName(t *testing.T) {
 	t.Parallel()
 	c := formACME(t, product, 1, pebble.Config{}, "--ingress-redirect-port", "5003")

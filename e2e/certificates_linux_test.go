@@ -17,6 +17,8 @@ const day = 24 * time.Hour
 
 // Certificates are valid for 30 days and renewed after 10. Here, 11 days pass, and then another 60
 // at once, as if all hosts had been suspended.
+//
+//test:nightly
 func TestCertificatesRenewWhileTheClusterServes(t *testing.T) {
 	t.Parallel()
 	if err := rig.CanStepClocks(t); err != nil {

@@ -480,6 +480,7 @@ func TestKeysAndDirectoriesOfBlobsFromTheCommandLine(t *testing.T) {
 	waitPrints(t, n, "MODIFIED\nsrc2 [^\n]*\n$", "blob", "ls", "shop")
 }
 
+//test:nightly
 func TestConsoleLeadsToTheTablesOfObjects(t *testing.T) {
 	t.Parallel()
 	n, dir := product.WithJavaScript(t).Form(t, 1).Any(), t.TempDir()

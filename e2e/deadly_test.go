@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
+//test:nightly
 func TestGuestThatEndsNodesStopsMoving(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 1, "--voters", "5")
@@ -54,6 +55,7 @@ const suspected, untilBack = "its guest may be what ended the nodes ", "doesn't 
 // After its second loss, an instance waited for a minute, although three healthy voters were left.
 //
 //test:long
+//test:nightly
 func TestSuspectedInstanceMovesWhenANodeIsSpareBackOrRemoved(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 5)

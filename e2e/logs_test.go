@@ -175,6 +175,8 @@ func TestFollowedLogsIncludeNewAndMovedInstances(t *testing.T) {
 }
 
 // While the node is away, the output is gone, and users must learn that.
+//
+//test:nightly
 func TestOutputOfALostNodeReturnsWithIt(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)

@@ -126,6 +126,7 @@ func TestInstanceWaitsForANodeDuringARestartOfTheOnlyVoter(t *testing.T) {
 // Compiling the module takes longer than the cluster needs to go back to one voter.
 //
 //test:long
+//test:nightly
 func TestSlowRelocationIsConfirmed(t *testing.T) {
 	t.Parallel()
 	c := product.WithoutRace().Form(t, 3)

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
+//test:nightly
 func TestRequestsShareTheMemoryThatTheyUse(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
@@ -70,6 +71,8 @@ func TestRequestsShareTheMemoryThatTheyUse(t *testing.T) {
 }
 
 // The component echoes the body of a request for as long as that stays open.
+//
+//test:nightly
 func TestComponentHoldsMoreStreamsThanGuestsMayCompute(t *testing.T) {
 	t.Parallel()
 	module := guest.ComponentC(t, filepath.Join("..", "runtime", "testdata", "components", "handler.c"))

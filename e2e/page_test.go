@@ -16,6 +16,8 @@ import (
 )
 
 // The page stays open in a real browser while its cluster changes.
+//
+//test:nightly
 func TestOpenPageSurvivesLossOfLeaderAndNode(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)

@@ -14,6 +14,7 @@ import (
 // Compiling a large module takes seconds, which its users would wait if its host is lost.
 //
 //test:alone
+//test:nightly
 func TestOtherNodesCompileModulesInAdvance(t *testing.T) {
 	// It runs alone, because compilers in the background only get CPU time that nothing else wants.
 	c := product.Form(t, 3)

@@ -49,6 +49,8 @@ func TestNodesAreRemovedDownToOne(t *testing.T) {
 }
 
 // The leader dies when the node has lost its vote, and its data may be on the way to another one.
+//
+//test:nightly
 func TestRemovalIsFinishedAfterTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	c := addData(t, product.Insecure().Form(t, 4))

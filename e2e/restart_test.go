@@ -98,6 +98,8 @@ func TestWholeClusterReturnsWithNewAddresses(t *testing.T) {
 }
 
 // Clouds name hosts after their addresses, and DHCP deals these out anew after a power failure.
+//
+//test:nightly
 func TestNodesKeepTheirIdentityWhenHostsSwapNamesAndAddresses(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)

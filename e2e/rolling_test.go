@@ -23,6 +23,7 @@ import (
 // minute: see raftLeader in package cluster.
 //
 //test:alone
+//test:nightly
 func TestRollingRestartRejectsNoStartAndKeepsInstancesRunning(t *testing.T) {
 	const running = 10
 	c := product.Form(t, 5)

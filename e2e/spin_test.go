@@ -13,6 +13,7 @@ import (
 // Each of the three nodes runs eight busy guests per core, and all nodes share the cores.
 //
 //test:alone
+//test:nightly
 func TestSpinningGuestsDontDelayOthers(t *testing.T) {
 	c := product.Form(t, 3)
 	waitVoters(t, c, 3)

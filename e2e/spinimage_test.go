@@ -174,6 +174,7 @@ func TestSpinAppsDeployFromARegistry(t *testing.T) {
 	}
 }
 
+//test:nightly
 func TestImagesThatDeployRefusesChangeNothing(t *testing.T) {
 	t.Parallel()
 	u, shop := newRegistryUser(t, 1), newSpinShop(t)

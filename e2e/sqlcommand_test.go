@@ -101,6 +101,7 @@ func moveAllLeaders(t *testing.T, c *rig.Cluster) {
 	}
 }
 
+//test:nightly
 func TestSQLCommandWorksWithOtherServers(t *testing.T) {
 	t.Parallel()
 	n := product.Form(t, 1).Any()
@@ -217,6 +218,7 @@ func TestSQLWaitsForTheProviderOfANewCluster(t *testing.T) {
 	mustRefuse(t, n, "no provider has the id", "sql", "--timeout", "1h", "--provider", "other", "--list")
 }
 
+//test:nightly
 func TestCSVIsImportedCompletelyOrNotAtAll(t *testing.T) {
 	t.Parallel()
 	n := product.Form(t, 1).Any()

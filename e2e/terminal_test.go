@@ -32,6 +32,7 @@ func need(t *testing.T, program string) string {
 	return path
 }
 
+//test:nightly
 func TestTabCompletesCommandsAndClusterNames(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 1, "--label", "zone=north")

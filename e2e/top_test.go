@@ -11,6 +11,8 @@ import (
 )
 
 // The leader fails while top is open, then the node that top is connected to restarts.
+//
+//test:nightly
 func TestTopShowsEventsAndReconnects(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)

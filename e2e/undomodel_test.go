@@ -67,6 +67,7 @@ type undoModel struct {
 var modelApps = []string{"blog", "shop", "wiki"}
 
 //test:undo
+//test:nightly
 func TestUndoAndBackupsAgreeWithAModel(t *testing.T) {
 	t.Parallel()
 	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 400<<20) // each history gets 40 MiB

@@ -170,6 +170,8 @@ func TestUpdateThatCannotStartChangesNothing(t *testing.T) {
 }
 
 // A long response keeps the first version running while the second and the third one start.
+//
+//test:nightly
 func TestUpdateBeforeThePreviousOneHasFinished(t *testing.T) {
 	t.Parallel()
 	n := product.Form(t, 1).Any()

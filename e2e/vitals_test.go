@@ -15,6 +15,8 @@ import (
 )
 
 // A new leader has the history from before its election, because all voters collect it.
+//
+//test:nightly
 func TestNewLeaderHasTheHistoryOfVitals(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)

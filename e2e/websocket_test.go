@@ -115,6 +115,7 @@ func hostAndOther(c *rig.Cluster, i rig.Instance) (host, other *rig.Node) {
 	return c.Get(i.NodeName), nodes[slices.IndexFunc(nodes, func(n *rig.Node) bool { return n.Name != i.NodeName })]
 }
 
+//test:nightly
 func TestWebSocketsOfGoLibrariesWorkThroughAnyNodeWithTLS(t *testing.T) {
 	t.Parallel()
 	dir, client := certificate(t) // the client also speaks HTTP/2
@@ -168,6 +169,7 @@ func TestWebSocketsOfGoLibrariesWorkThroughAnyNodeWithTLS(t *testing.T) {
 	awaitOutput(t, host, "ordinary", "gorilla has ended: websocket: close 4000: done")
 }
 
+//test:nightly
 func TestWebSocketChatAcrossHostsOutlivesASlowClientAndIsClosedByADeploy(t *testing.T) {
 	t.Parallel()
 	c := serving(t, webSocketGuest(t)).Form(t, 2)
@@ -277,6 +279,7 @@ func TestWebSocketsEndWithTheCodeOfTheirCause(t *testing.T) {
 	lasting.endsWith(websocket.StatusInternalError)
 }
 
+//test:nightly
 func TestDrainSendsClientsBehindAProxyToTheNextInstance(t *testing.T) {
 	t.Parallel()
 	c := serving(t, webSocketGuest(t)).Form(t, 2)
@@ -296,6 +299,7 @@ func TestDrainSendsClientsBehindAProxyToTheNextInstance(t *testing.T) {
 	dialSocket(t, proxy.URL+"/coder", nil).echoes("after")
 }
 
+//test:nightly
 func TestHandshakesThatCannotWorkGetTheReason(t *testing.T) {
 	t.Parallel()
 	c := serving(t, webSocketGuest(t)).Form(t, 2)
@@ -382,6 +386,7 @@ export default {
 	}
 }
 
+//test:nightly
 func TestIdleWebSocketsLeaveMemoryForRequests(t *testing.T) {
 	t.Parallel()
 	n := serving(t, webSocketGuest(t)).Form(t, 1, "--max-memory", "128MiB").Any()
