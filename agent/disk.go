@@ -31,6 +31,8 @@ type disk struct {
 	writer volume.Writer       // 0 unless the process writes alone
 	volume *volume.Volume      // may be nil
 
+	commits earlyCommits // nil unless the process commits early
+
 	catalog    *volume.Catalog     // may be nil
 	forCatalog *capability.Session // like own, but a replaced process can't write
 	connected  uint32              // how many connections the catalog has; it closes the last one first
@@ -57,8 +59,9 @@ const (
 const loaders = 8
 
 // openDisk takes over the data of a process. It retries while the data can't be reached, until ctx
-// ends. Calls of the guest end with life. lost is called if the process must give its data up.
-func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.CancelCauseFunc) (*disk, error) {
+// ends. Calls of the guest end with life. lost is called if the process must give its data up, and
+// kill if it must not go on at all.
+func (g *guests) openDisk(ctx, life context.Context, i *instance, lost, kill context.CancelCauseFunc) (*disk, error) {
 	spec := i.rec.Load().GetSpec()
 	d, caller := &disk{guests: g, of: i}, capability.CallerOf(i.id, spec)
 	d.Path, d.Explain = spec.GetVolume(), i.out.remarkOnce
@@ -66,6 +69,9 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	if dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); (fact.WritesAlone(spec) || fact.PausesProcess(spec)) &&
 		(err != nil || dialect == capability.SQLite) {
 		d.writer = volume.NewWriter()
+	}
+	if d.writer != 0 && fact.CommitsEarly(spec) {
+		d.commits = newEarlyCommits(i.out, kill)
 	}
 	d.guest = g.openSessionFor(i, uint32(d.writer))
 	caller.Writer = uint32(d.writer)
@@ -107,6 +113,9 @@ func (d *disk) putBehind(gate *capability.Gate) {
 	d.guest.Gate, d.forCatalog.Gate = gate, gate
 	if d.volume != nil {
 		gate.Changes = d.volume
+	}
+	if d.commits != nil {
+		gate.Commits, d.guest.CommitsEarly = d.commits, true
 	}
 }
 
@@ -168,7 +177,7 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 		forLoads = append(forLoads, d.tables(loading-n))
 	}
 	d.volume, err = volume.Open(life, volume.Config{
-		Read: d.tables(reading), Write: d.tables(writing), Loaders: forLoads, Blobs: d.own.Blobs(capability.TypeBlob),
+		Read: d.tables(reading), Write: d.afterCommits(d.tables(writing)), Loaders: forLoads, Blobs: d.own.Blobs(capability.TypeBlob),
 		Bucket: capability.VolumeOf(caller.Name), Writer: d.writer, Quota: int64(spec.GetVolumeBytes()), Explain: d.Explain,
 		Memory: d.guests.engine.Memory(), App: d.of.owner(), Catalog: catalog,
 	})
@@ -246,7 +255,7 @@ func (d *disk) close() {
 	defer d.own.Close()
 	defer d.forCatalog.Close()
 	if d.Volume != nil {
-		if err := d.volume.Flush(context.Background(), d.tables(checking)); err != nil {
+		if err := d.flush(); err != nil {
 			d.unsaved = true
 			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
 		}
@@ -263,4 +272,12 @@ func (d *disk) close() {
 		defer cancel()
 		_ = d.writer.Leave(ctx, d.tables(checking)) // it only shortens the wait of `volume put`
 	}
+}
+
+// flush stores the volume, unless its files may tell of a lost commit.
+func (d *disk) flush() error {
+	if err := d.endCommits(); err != nil {
+		return err
+	}
+	return d.volume.Flush(context.Background(), d.tables(checking))
 }

@@ -77,7 +77,7 @@ func (g *guests) runProgram(
 	p.kill, p.guest.Gate = kill, gate
 	var d *disk
 	if err := g.contact.take(p.asked, i, func(ctx context.Context) (err error) {
-		d, err = g.openDisk(ctx, life, i, p.ask)
+		d, err = g.openDisk(ctx, life, i, p.ask, kill)
 		return err
 	}, func() { d.close() }); err != nil {
 		return i.notBegun(causeOr(ctx, err))
@@ -127,9 +127,8 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 	began := time.Now()
 	g.begin(p.instance, p.running)
 	parts.Go(func() {
-		e = g.run(retry.WithGate(life, p.guest.Gate.Pass), p.instance, p.running)
-		withheld := p.guest.Gate.Pass(life) // the exit code leaves the process, too
-		interrupted = cmp.Or(context.Cause(p.asked), withheld)
+		e = g.run(retry.WithGate(life, p.guest.Gate.AwaitLease), p.instance, p.running)
+		interrupted = p.passEnd(life)
 		p.ask(errClosed)
 		close(p.ended)
 		p.guest.Close()
@@ -164,6 +163,18 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 			rpc.Errorf(rpc.InvalidRequest, "the server doesn't start: %s", cmp.Or(e.why, "main has returned")))
 	}
 	return e
+}
+
+// passEnd takes the end of the guest through the gate, because its exit code and the arguments of
+// its Exec leave the process, too. It returns why the guest was interrupted, or nil.
+func (p *process) passEnd(life context.Context) error {
+	withheld := p.guest.Gate.Pass(life)
+	lost := p.disk.endCommits()
+	asked := context.Cause(p.asked)
+	if lost != nil && errors.As(asked, new(*selfRestart)) {
+		return lost
+	}
+	return cmp.Or(asked, lost, withheld)
 }
 
 // awaitServer waits until a process with routes accepts connections, and passes its check.

@@ -47,6 +47,8 @@ type Instance struct {
 	VolumeBytes uint64 `json:"volume_bytes"`
 	// The SQLite file that is the app's own database; empty unless it was chosen.
 	DatabaseFile string `json:"database_file"`
+	// Whether the process continues while its commits are stored.
+	EarlyCommits bool `json:"early_commits"`
 	// The classes of Durable Objects that it may call, by binding.
 	Objects map[string]string `json:"objects"`
 	// The HTTP requests that it serves.
@@ -190,6 +192,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Volume:            fact.OwnVolume(spec),
 		VolumeBytes:       spec.GetVolumeBytes(),
 		DatabaseFile:      spec.GetDatabaseFile(),
+		EarlyCommits:      spec.GetEarlyCommits(),
 		Objects:           notNil(spec.GetObjects()),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),

@@ -37,7 +37,8 @@ const usual = "work/go,work/scripts,process,binary,start,deploy,failover,loss,ca
 const neighbors = "neighbours" //nolint:misspell // the name for -only
 
 var figures = []figure{
-	{"rented", rentedHosts},
+	{"rented/pocketbase", rentedHosts},
+	{"rented/commits", oneConnection},
 	{"outages/lasting", outages},
 	{"outages/short", interruptions},
 	{"work/go", workInGo},
@@ -154,7 +155,7 @@ func main() {
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figures sql/tenants and objects/many")
 	versions := flag.Int("versions", 20, "`number` of versions that the figure pocketbase deploys")
 	blobMiB := flag.Int("blob", 5120, "size of the data in the figures blobs/memory and blobs/s3/large, in `MiB`")
-	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against, backup, logs")
+	against := flag.String("against", "", "`binary` of another version, for rented, work, streams, sql/against, backup and logs")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")

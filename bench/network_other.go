@@ -11,3 +11,5 @@ func rentedHosts(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 func outages(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func interruptions(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
+func oneConnection(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }

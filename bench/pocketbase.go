@@ -50,7 +50,7 @@ func pocketBase(b *bench) {
 	reportMemory(b, fmt.Sprintf("the idle node after %d versions", versions), last, 0)
 	report(b, "the same, compared to one", float64(last.Anonymous)/float64(one.Anonymous), 1.2, "times")
 
-	native := nativePocketBase(b, source, n, (*exec.Cmd).Start)
+	native := nativePocketBase(b, source, n, ":3000", (*exec.Cmd).Start)
 	reportMemory(b, "the idle native program", idleMemory(b, native.pid), 0)
 	native.cpuFor(b, 30, pocketClient.create)
 	compare := func(what string, ask func(pocketClient) error, most float64) {
@@ -131,8 +131,8 @@ func reportMemory(b *bench, what string, m rig.Memory, mostMiB int) {
 }
 
 // nativePocketBase runs the native build beside a node, on whose host start starts it.
-func nativePocketBase(b *bench, source string, beside *rig.Node, start func(*exec.Cmd) error) pocketClient {
-	dir, address := b.TempDir(), beside.IP+":3000"
+func nativePocketBase(b *bench, source string, beside *rig.Node, port string, start func(*exec.Cmd) error) pocketClient {
+	dir, address := b.TempDir(), beside.IP+port
 	runIn(b, source, "go", "build", "-o", filepath.Join(dir, "native"), ".")
 	cmd := exec.Command(filepath.Join(dir, "native"), "serve", "--dev=false", "--dir", dir, "--http", address)
 	runNative(b, cmd, start)
@@ -148,7 +148,7 @@ type pocketClient struct {
 
 // signInToPocketBase waits for a server, and returns a client on the host of a node.
 func signInToPocketBase(b *bench, from *rig.Node, address string, pid int) pocketClient {
-	c := pocketClient{address: address, pid: pid, client: clientOn(b, from, pocketClients)}
+	c := pocketClient{address: address, pid: pid, client: clientOn(b, from, 8*pocketClients)}
 	var answer struct{ Token string }
 	rig.Wait(b, "PocketBase", time.Minute, func() error {
 		text, err := c.call(http.MethodPost, "_superusers/auth-with-password",

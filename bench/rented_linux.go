@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -24,12 +26,14 @@ func rentedHosts(b *bench) {
 	deployVersion(b, c.Any(), source, 1, nil)
 	home, other := hostOfApp(b, c)
 	near, far := signInToPocketBase(b, home, home.Ingress(), home.PID()), signInToPocketBase(b, other, other.Ingress(), home.PID())
-	native := nativePocketBase(b, source, home, network.Hosts()[slices.Index(c.Nodes(), home)].Start)
+	host := network.Hosts()[slices.Index(c.Nodes(), home)]
+	native := nativePocketBase(b, source, home, ":3000", host.Start)
 	near.cpuFor(b, 30, pocketClient.create) // one page
 	native.cpuFor(b, 30, pocketClient.create)
 	servers := []namedPocket{{"at the app's host", near}, {"at another host", far}, {"native", native}}
 	compareRequests(b, "lists of 30 records", pocketClient.list, servers)
 	compareRequests(b, "creates", pocketClient.create, servers)
+	compareDurableCreates(b, near, home, host)
 	redeployWhileWriting(b, home, source, far)
 	undoRecords(b, other, far)
 	killHostOfApp(b, c)
@@ -76,6 +80,58 @@ func compareRequests(b *bench, what string, ask func(pocketClient) error, server
 		report(b, fmt.Sprintf("%s by one client, %s, p50", what, s.name), quantile(requests[s.name], 0.5), 0, "")
 		report(b, fmt.Sprintf("%s by one client, %s, p99", what, s.name), quantile(requests[s.name], 0.99), 0, "")
 	}
+}
+
+// syncingEachCommit makes the native PocketBase durable. It sets synchronous=NORMAL by itself.
+const syncingEachCommit = `package main
+
+import (
+	"context"
+
+	"modernc.org/sqlite"
+)
+
+func init() {
+	sqlite.RegisterConnectionHook(func(conn sqlite.ExecQuerierContext, _ string) error {
+		_, err := conn.ExecContext(context.Background(), "PRAGMA synchronous = FULL", nil)
+		return err
+	})
+}
+`
+
+// compareDurableCreates compares our rate with that of the version of -against, and with that of a
+// native build that syncs each commit to the same disk.
+func compareDurableCreates(b *bench, ours pocketClient, home *rig.Node, host rig.Host) {
+	source := copyPocketBase(b)
+	if err := os.WriteFile(filepath.Join(source, "sync.go"), []byte(syncingEachCommit), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	servers := []pocketClient{nativePocketBase(b, source, home, ":3001", host.Start), ours}
+	if b.against != "" {
+		servers = append(servers, earlierPocketBase(b))
+	}
+	for _, load := range []struct {
+		clients int
+		least   float64 // compared to version 0.5
+	}{{4, 2.5}, {manyClients, 5}} {
+		rates := inTurns(commitTurns, servers, func(c pocketClient) float64 { return rateOf(b, load.clients, c.create) })
+		reportBeside(b, fmt.Sprintf("creates per second with %d clients", load.clients), load.least, rates[1:])
+		b.reportLeast("the same, beside the native build with synchronous=FULL as the target", rates[1], rates[0])
+	}
+}
+
+// earlierPocketBase runs PocketBase on the version of -against, which doesn't know early-commits.
+func earlierPocketBase(b *bench) pocketClient {
+	c, _, err := rig.NewProduct(b.against).FormRented(b, 3)
+	if err != nil {
+		b.Fatalf("simulate rented hosts: %v", err)
+	}
+	b.threeVoters(c)
+	source := copyPocketBase(b)
+	runIn(b, source, "sed", "-i", "/early-commits/d", "wasmatrix.yaml")
+	deployVersion(b, c.Any(), source, 1, nil)
+	home, _ := hostOfApp(b, c)
+	return signInToPocketBase(b, home, home.Ingress(), home.PID())
 }
 
 func redeployWhileWriting(b *bench, home *rig.Node, source string, client pocketClient) {

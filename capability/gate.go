@@ -15,13 +15,14 @@ import (
 var ErrWithheld = Errorf(Interrupted, "the process was stopped while its node had no contact with the leader")
 
 // Gate holds back what leaves one run of a process. All output waits while the process has no
-// lease. Responses also wait until the changes before them are stored. runtime/DESIGN.md lists the
-// exits.
+// lease, and until the early commits before it are stored. Responses also wait for files.
+// runtime/DESIGN.md lists the exits.
 //
 // An open gate takes no lock, and allocates nothing. A nil gate is always open.
 type Gate struct {
-	// Changes may be nil. It is set before the guest runs.
+	// Changes and Commits may be nil. They are set before the guest runs.
 	Changes Changes
+	Commits Commits
 
 	life    context.Context //nolint:containedctx // ends with the process
 	created time.Time
@@ -43,6 +44,26 @@ type Changes interface {
 	AwaitStored(ctx context.Context, upTo uint64) error
 }
 
+// Commits are the commits of a process that have returned early, before they were stored. Their
+// numbers increase.
+type Commits interface {
+	// Unstored returns the number of the last one, or 0 if it is stored. It must not wait.
+	Unstored() uint64
+	// AwaitStored waits until all up to a number are stored, and returns an error if one is lost. If
+	// a stream has to wait, the next commits aren't early, so that it keeps its speed.
+	AwaitStored(ctx context.Context, upTo uint64, stream bool) error
+}
+
+// Mark names what some output may tell of. Its numbers are 0 if all is stored.
+type Mark struct {
+	Change, Commit uint64
+	// Stream is set if much more output is waiting behind it.
+	Stream bool
+}
+
+// streamBytes is the size from which one write counts as a part of a stream.
+const streamBytes = 16 << 10
+
 // NewGate returns an open gate for a process that ends with life.
 func NewGate(life context.Context) *Gate {
 	g := &Gate{life: life, created: time.Now(), renewed: make(chan struct{})}
@@ -62,8 +83,9 @@ func (g *Gate) OpenUntil(end time.Time) {
 // IsOpen reports whether the process may run and send.
 func (g *Gate) IsOpen() bool { return g == nil || int64(time.Since(g.created)) < g.openFor.Load() }
 
-// Pass waits until the gate is open. It returns an error if ctx or the process ends first.
-func (g *Gate) Pass(ctx context.Context) error {
+// AwaitLease waits until the gate is open. It returns an error if ctx or the process ends first. It
+// isn't enough for new output.
+func (g *Gate) AwaitLease(ctx context.Context) error {
 	for !g.IsOpen() {
 		g.mu.Lock()
 		renewed := g.renewed
@@ -82,29 +104,50 @@ func (g *Gate) Pass(ctx context.Context) error {
 	return nil
 }
 
-// Mark returns the number of the last change that output of this moment may tell of, or 0 if all
-// are stored.
-func (g *Gate) Mark(withLogs bool) uint64 {
-	if g == nil || g.Changes == nil {
-		return 0
-	}
-	return g.Changes.Unstored(withLogs)
+// Pass waits until output of this moment may leave. It returns an error if it never may.
+func (g *Gate) Pass(ctx context.Context) error { return g.PassBytes(ctx, 0) }
+
+// PassBytes is like Pass, for the next part of a body or a connection.
+func (g *Gate) PassBytes(ctx context.Context, size int) error {
+	return g.PassAfter(ctx, Mark{Commit: g.lastCommit(), Stream: size >= streamBytes})
 }
 
-// PassAfter is like Pass, but first waits until the changes up to a [Gate.Mark] are stored.
-func (g *Gate) PassAfter(ctx context.Context, mark uint64) error {
-	if mark == 0 {
-		return g.Pass(ctx)
+func (g *Gate) lastCommit() uint64 {
+	if g == nil || g.Commits == nil {
+		return 0
+	}
+	return g.Commits.Unstored()
+}
+
+// Mark returns the mark for a response that is written at this moment.
+func (g *Gate) Mark(withLogs bool) Mark {
+	m := Mark{Commit: g.lastCommit()}
+	if g != nil && g.Changes != nil {
+		m.Change = g.Changes.Unstored(withLogs)
+	}
+	return m
+}
+
+// PassAfter is like Pass, for output with a mark.
+func (g *Gate) PassAfter(ctx context.Context, m Mark) error {
+	if m.Change == 0 && m.Commit == 0 {
+		return g.AwaitLease(ctx)
 	}
 	storing, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(g.life, func() {
-		if !g.IsOpen() { // a process that ends with its lease still stores its files, and its clients get their responses
+		if !g.IsOpen() { // a process that ends with its lease still stores its data, and its clients get their responses
 			stop()
 		}
 	})()
-	unstored := g.Changes.AwaitStored(storing, mark)
-	if err := g.Pass(ctx); err != nil {
+	var unstored error
+	if m.Commit != 0 {
+		unstored = g.Commits.AwaitStored(storing, m.Commit, m.Stream)
+	}
+	if m.Change != 0 && unstored == nil {
+		unstored = g.Changes.AwaitStored(storing, m.Change)
+	}
+	if err := g.AwaitLease(ctx); err != nil {
 		return err
 	}
 	return unstored
@@ -120,18 +163,18 @@ func (g *Gate) Body(ctx context.Context, body io.Reader) io.Reader {
 	if g == nil {
 		return body
 	}
-	return gatedBody{body, func() error { return g.Pass(ctx) }}
+	return gatedBody{body, func(size int) error { return g.PassBytes(ctx, size) }}
 }
 
 type gatedBody struct {
 	from io.Reader
-	pass func() error
+	pass func(size int) error
 }
 
 // Read implements [io.Reader].
 func (b gatedBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
-	if err := b.pass(); err != nil {
+	if err := b.pass(n); err != nil {
 		return 0, err
 	}
 	return n, err //nolint:wrapcheck // io.Reader

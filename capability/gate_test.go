@@ -52,10 +52,36 @@ func endedSession(t *testing.T, d Directory, grants ...*Grant) *Session {
 	return s
 }
 
+// lostCommit is an early commit that is never stored.
+type lostCommit struct{ streams int }
+
+var errLostCommit = Errorf(Interrupted, "the commit is lost")
+
+func (*lostCommit) Unstored() uint64 { return 1 }
+
+func (c *lostCommit) AwaitStored(_ context.Context, _ uint64, stream bool) error {
+	if stream {
+		c.streams++
+	}
+	return errLostCommit
+}
+
 // A new method fails this test until it waits at the gate, or is listed as sending nothing.
 func TestEveryExitOfASessionWaitsAtTheGate(t *testing.T) {
-	s := endedSession(t, newEngines())
-	s.Gate.OpenUntil(time.Now())
+	t.Run("lease", func(t *testing.T) {
+		s := endedSession(t, newEngines())
+		s.Gate.OpenUntil(time.Now())
+		wantAllExitsToFail(t, s, ErrWithheld)
+	})
+	t.Run("early commit", func(t *testing.T) {
+		s := endedSession(t, newEngines())
+		s.Gate.Commits = &lostCommit{}
+		wantAllExitsToFail(t, s, errLostCommit)
+	})
+}
+
+func wantAllExitsToFail(t *testing.T, s *Session, withheld error) {
+	t.Helper()
 	for _, of := range []struct {
 		value          any
 		exits, noExits string
@@ -77,7 +103,7 @@ func TestEveryExitOfASessionWaitsAtTheGate(t *testing.T) {
 				t.Errorf("%T.%s is not listed", of.value, m.Name)
 			default:
 				err := callWith(method, t.Context(), "name.invalid", &HTTPRequest{Method: stepDial})
-				if !errors.Is(err, ErrWithheld) {
+				if !errors.Is(err, withheld) {
 					t.Errorf("%T.%s got past the gate: %v", of.value, m.Name, err)
 				}
 			}
@@ -134,5 +160,16 @@ func TestStreamedBodiesWaitAtTheGate(t *testing.T) {
 	_, blob := s.Blobs(TypeBlob).Put(t.Context(), "", "key", io.MultiReader(), PutOptions{})
 	if !errors.Is(request, ErrWithheld) || !errors.Is(blob, ErrWithheld) {
 		t.Errorf("the request got %v, and the blob %v", request, blob)
+	}
+}
+
+func TestBodiesWaitForEarlyCommitsAndOnlyLargePartsAreStreams(t *testing.T) {
+	for size, streams := range map[int]int{100: 0, 32 << 10: 1} {
+		g, commit := NewGate(t.Context()), &lostCommit{}
+		g.Commits = commit
+		n, err := g.Body(t.Context(), io.MultiReader(strings.NewReader(strings.Repeat("x", size)))).Read(make([]byte, size))
+		if n != 0 || !errors.Is(err, errLostCommit) || commit.streams != streams {
+			t.Errorf("a part of %d bytes gives %d bytes and %v, as %d streams", size, n, err, commit.streams)
+		}
 	}
 }

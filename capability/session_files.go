@@ -10,6 +10,10 @@ import (
 // ends the file, and an empty file deletes the database. Version 0.4 reports a syntax error.
 const LoadFile = "WASMATRIX LOAD ?, ?"
 
+// RedoCommits is the statement with which the node of a process sends early commits to the leader
+// again. Its arguments are their ids and their blocks. No session runs it.
+const RedoCommits = "WASMATRIX REDO ?, ?"
+
 var errDetached = Errorf(Conflict, "the file of the database is being replaced; try again, or open the file again")
 
 // detached replaces a connection while its file has no database.

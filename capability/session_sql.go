@@ -62,10 +62,14 @@ func (s *Session) CheckDatabase(ctx context.Context, capabilityID, database stri
 // If MySQL commits a transaction by itself, the statements go on, and it counts as open until then,
 // too.
 func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Result, err error) {
-	ctx, began, err := s.begin(ctx, TypeSQL, "statement")
-	if err != nil {
+	pass := s.Gate.Pass
+	if st.Gate = nil; s.CommitsEarly {
+		st.Gate, pass = s.Gate, s.Gate.AwaitLease
+	}
+	if err := pass(ctx); err != nil {
 		return Result{InTransaction: s.inTransaction(id.Number)}, err
 	}
+	ctx, began := s.beginLocal(ctx, TypeSQL, "statement")
 	var c *connection
 	if err = st.Validate(); err == nil {
 		c, err = s.connection(id, &st)
@@ -149,6 +153,8 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	switch {
 	case st.Text == LoadFile && !st.OfNode:
 		return nil, Errorf(InvalidRequest, "only nodes use this statement; load a file with wasmatrix sql --load")
+	case st.Text == RedoCommits:
+		return nil, Errorf(InvalidRequest, "only nodes use this statement")
 	case c == nil && len(s.connections) >= most:
 		return nil, Errorf(Exhausted, "the guest has %d open connections to databases, which is the limit; close some", most)
 	case c != nil && c.Connection != id:

@@ -168,7 +168,7 @@ func (l *Link) Dial() (*net.TCPConn, error) {
 }
 
 // Pass waits at the gate of a process before bytes are sent, or until the link ends.
-func (l *Link) Pass() error { return l.session.Gate.Pass(l.life) }
+func (l *Link) Pass(size int) error { return l.session.Gate.PassBytes(l.life, size) }
 
 // Done returns a channel that is closed when the link has ended.
 func (l *Link) Done() <-chan struct{} { return l.life.Done() }

@@ -86,6 +86,9 @@ type Statement struct {
 	Urgent bool
 	// OfNode allows [LoadFile]. Guests can't set it.
 	OfNode bool
+	// Gate is nil unless the process commits early. The statement has not waited for these commits yet:
+	// the provider lets it pass the gate, unless it runs on the copy that has them. The session sets it.
+	Gate *Gate
 	// Grant is the one that allows the statement. The session sets it.
 	Grant *Grant
 	// State belongs to the connection, and the statement updates it. The caller keeps it for as long

@@ -35,6 +35,9 @@ func WritesAlone(s *pb.InstanceSpec) bool {
 	}))
 }
 
+// CommitsEarly reports whether the commits of a process may return before they are stored.
+func CommitsEarly(s *pb.InstanceSpec) bool { return s.GetEarlyCommits() && WritesAlone(s) }
+
 // ValidateCopies returns an error if so many instances of a spec must not run at once.
 func ValidateCopies(s *pb.InstanceSpec, count int) error {
 	if count > 1 && WritesAlone(s) {
@@ -58,6 +61,8 @@ func withProcessDefaults(s *pb.InstanceSpec) {
 
 func validateProcess(s *pb.InstanceSpec) error {
 	switch {
+	case !s.GetProcess() && s.GetEarlyCommits():
+		return errors.New("only a process has --early-commits, because other guests don't share a connection: add --process")
 	case !s.GetProcess():
 	case !TraitsOf(s).Guests || IsWorker(s):
 		return errors.New("--process runs a program from its start, so it can't have --static, --redirect, --queue or --on-message")

@@ -242,6 +242,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.databases.Memory = n.memory
 	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
+	n.databases.MayCommitEarly = func() bool { return feature.EarlyCommits.Require(n.fsm.Nodes()...) == nil }
 	if err := n.openBlobs(); err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (w *work) giveWay(ctx context.Context, computed time.Duration) error {
 		return nil
 	case !w.gate.IsOpen():
 		w.turn.leave()
-		if err := w.gate.Pass(ctx); err != nil {
+		if err := w.gate.AwaitLease(ctx); err != nil {
 			return err
 		}
 		return w.turn.enter(ctx)
@@ -207,7 +207,7 @@ func (w *work) resume(ctx context.Context) {
 		}
 		w.turn.leave()
 	}
-	if w.gate.Pass(ctx) != nil || !w.spending.wake() || w.turn.enter(ctx) != nil {
+	if w.gate.AwaitLease(ctx) != nil || !w.spending.wake() || w.turn.enter(ctx) != nil {
 		interrupt()
 	}
 }

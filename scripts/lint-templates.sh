@@ -29,7 +29,7 @@ tsc --noUnusedLocals --project "$templates/js"
 
 (
 	cd bench/testdata
-	biome lint --error-on-warnings javascript/*.js
+	biome lint --error-on-warnings javascript/*.js javascript/commits.mjs
 	ruff check --quiet --no-cache run_in_wasmtime.py python/timed.py
 	ruff format --quiet --no-cache --line-length 130 --diff run_in_wasmtime.py python/timed.py
 	mypy --strict --no-error-summary --cache-dir "$tools/mypy" run_in_wasmtime.py python/timed.py

@@ -33,6 +33,10 @@ func processFlags() []cli.Flag {
 			Name: "database", DefaultText: "the first one that it opens", EnvVars: flags.Env("database"),
 			Usage: "the `PATH` of a process's SQLite file that is the app's own database",
 		},
+		&cli.BoolFlag{
+			Name: "early-commits", EnvVars: flags.Env("early-commits"),
+			Usage: "let a process continue while its SQLite commits are stored; its output waits for them",
+		},
 	}
 }
 
@@ -62,6 +66,7 @@ func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	if file := strings.TrimSpace(c.String("database")); file != "" {
 		spec.DatabaseFile = path.Clean(file)
 	}
+	spec.EarlyCommits = c.Bool("early-commits")
 	if c.IsSet("volume-size") {
 		if spec.GetVolume() == "" && c.Command.Name != "update" {
 			return usage.Errorf(c, "--volume-size needs a --volume")

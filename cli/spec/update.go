@@ -44,6 +44,7 @@ var FieldsOf = map[string]string{
 	"basic-auth": "basic_auth",
 	"rate-limit": "rate_limit",
 
+	"early-commits":   "early_commits",
 	"static":          "static",
 	"static-fallback": "static_fallback",
 }

@@ -39,6 +39,7 @@ var (
 	S3HistoryLimit  = declare("s3-history-limit", "a limit for the history in S3")
 	KeepsLastCopy   = declare("s3-history-limit", "keeping the last copy of a content while S3 is silent")
 	OneSync         = guardingData(declare("one-sync", "a leader that syncs its log while its followers do"))
+	EarlyCommits    = declare("early-commits", "the setting early-commits")
 )
 
 var declared []string

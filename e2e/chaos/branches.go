@@ -15,7 +15,7 @@ const branchShift = 4 * time.Second
 
 func branchOf(n *rig.Node) string { return "branch-" + n.Name }
 
-// openBranches starts a process on each node, if the bank has branches. It returns an error unless
+// openBranches starts a process with early commits on each node, if the bank has branches. It returns an error unless
 // a follower commits with a loan of the writer's turn.
 func (b *bank) openBranches(ctx context.Context, within time.Duration) error {
 	if b.branch == "" {
@@ -26,26 +26,30 @@ func (b *bank) openBranches(ctx context.Context, within time.Duration) error {
 			break
 		}
 		if _, err := n.TryRun("--name", branchOf(n), "--process", "--http", "/"+branchOf(n), "--constraint", "host="+n.Name,
-			"--memory", "128MiB", "--env", "VERSION=0", "--timeout", "5m",
+			"--memory", "128MiB", "--env", "VERSION=0", "--timeout", "5m", "--early-commits",
 			"--capability", "sql=sql:read,sql:write,sql:database:"+bankName, b.branch); err != nil {
 			return err
 		}
 		b.field.history.Add(Event{What: Grouped, Instance: branchOf(n), Size: 1})
 	}
-	before, random := b.borrowed(ctx), rand.New(rand.NewPCG(b.seed, uint64(b.ids.Load())))
-	b.field.logf("  the running nodes have accepted %d transactions from holders of loans", before)
+	before, random := b.sum(ctx, borrowedMetric), rand.New(rand.NewPCG(b.seed, uint64(b.ids.Load())))
+	b.field.logf("  the running nodes have accepted %d transactions from holders of loans, and made %d early commits",
+		before, b.sum(ctx, "wasmatrix_sql_early_commits_total"))
 	return poll(ctx, within, func() error {
 		orders, err := b.order(ctx, b.field.nodes[0], random, immediate)
-		if b.borrowed(ctx) <= before {
+		if b.sum(ctx, borrowedMetric) <= before {
 			return errors.Join(fmt.Errorf("no branch commits with a loan: %v", orders), err)
 		}
 		return nil
 	})
 }
 
-func (b *bank) borrowed(ctx context.Context) (transactions int) {
+const borrowedMetric = "wasmatrix_sql_loan_transactions_total"
+
+// sum adds up a counter of the running nodes.
+func (b *bank) sum(ctx context.Context, metric string) (transactions int) {
 	for _, n := range b.field.nodes {
-		if count, err := b.field.gauge(ctx, n, "wasmatrix_sql_loan_transactions_total"); err == nil {
+		if count, err := b.field.gauge(ctx, n, metric); err == nil {
 			transactions += count
 		}
 	}

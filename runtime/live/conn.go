@@ -3,6 +3,8 @@ package live
 import (
 	"io"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/capability"
 )
 
 // window is how many bytes may wait in each direction of a connection.
@@ -20,12 +22,13 @@ type Conn struct {
 	in, out  []byte // for the guest, and from it
 	received int64  // by the guest, in all
 	written  int64  // by the guest, for the current request
-	mark     uint64 // of the gate, at the guest's last write
-	withLogs bool   // mark includes the entries of logs
 	waits    bool   // the guest wants the event Ready
 	closed   bool   // by the node
 	shut     bool   // the guest writes no more
 	deaf     bool   // nor does it read
+
+	mark     capability.Mark // of the gate, at the guest's last write
+	withLogs bool            // mark includes the entries of logs
 }
 
 // Write waits for room, and then takes all bytes.

@@ -3,20 +3,21 @@ package live
 import (
 	"context"
 	"io"
-	"math"
 	"net/http"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
-// output takes one response through the gate. Each part needs the lease. The node can't tell which
-// request has written a file, so a response waits for all files that were closed before it. Some
-// exceptions keep readers fast beside uploads; see outputFor and Read.
+// output takes one response through the gate. Each part needs the lease, and waits for the early
+// commits before it. The node can't tell which request has written a file, so a response also waits
+// for all files that were closed before it. Some exceptions keep readers fast beside uploads; see
+// outputFor and Read.
 type output struct {
 	conn   *Conn
 	ctx    context.Context //nolint:containedctx // of the request
+	check  bool            // the request is a health check, whose response no client sees
 	reads  bool            // the request is a GET, a HEAD or an OPTIONS
-	passed uint64          // the mark up to which the response needn't wait
+	passed uint64          // the change of the volume up to which the response needn't wait
 
 	response *http.Response
 	events   bool
@@ -40,7 +41,7 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 	o := &output{conn: c, ctx: ctx}
 	switch {
 	case ctx.Value(checkKey{}) != nil:
-		o.passed = math.MaxUint64
+		o.check = true
 	case r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions:
 		o.reads, o.passed = true, c.guest.awaited
 	}
@@ -48,18 +49,23 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 }
 
 // pass waits until all that the guest has written so far may leave.
-func (o *output) pass() error {
-	g := o.conn.guest
+func (o *output) pass() error { return o.passWith(true) }
+
+// passWith is like pass, and waits for files only if files is set.
+func (o *output) passWith(files bool) error {
+	c, g := o.conn, o.conn.guest
+	if o.check {
+		return g.Gate.AwaitLease(o.ctx)
+	}
 	g.mu.Lock()
-	mark := o.conn.mark
-	if mark > o.passed {
-		g.awaited = max(g.awaited, mark)
+	mark := c.mark
+	mark.Stream = c.written >= window && len(c.out) >= window/4
+	if files && mark.Change > o.passed {
+		o.passed, g.awaited = mark.Change, max(g.awaited, mark.Change)
+	} else {
+		mark.Change = 0
 	}
 	g.mu.Unlock()
-	if mark <= o.passed {
-		return g.Gate.Pass(o.ctx)
-	}
-	o.passed = mark
 	return g.Gate.PassAfter(o.ctx, mark)
 }
 
@@ -70,18 +76,12 @@ func (o *output) bodyOf(resp *http.Response) io.Reader {
 }
 
 // Read implements [io.Reader]. If each part of a download waited for files, it would move one
-// window for each batch of the volume. So only the end of a long body waits, and not even that
-// if the head has announced the length of a download.
+// window for each batch of the volume. So only the end of a long body waits for them, and not
+// even that if the head has announced the length of a download.
 func (o *output) Read(b []byte) (int, error) {
 	n, err := o.response.Body.Read(b) // the last bytes of a known length come with io.EOF
 	download := o.reads && o.response.ContentLength > window
-	var withheld error
-	if o.events || !download && (err != nil || o.isShort()) {
-		withheld = o.pass()
-	} else {
-		withheld = o.conn.guest.Gate.Pass(o.ctx)
-	}
-	if withheld != nil {
+	if withheld := o.passWith(o.events || !download && (err != nil || o.isShort())); withheld != nil {
 		return 0, withheld
 	}
 	return n, err //nolint:wrapcheck // io.Reader

@@ -33,6 +33,22 @@ func (v *slowVolume) AwaitStored(ctx context.Context, _ uint64) error {
 	}
 }
 
+// slowCommits take a second for each wait.
+type slowCommits struct {
+	slowVolume
+
+	streams atomic.Int64
+}
+
+func (c *slowCommits) Unstored() uint64 { return c.closed.Load() }
+
+func (c *slowCommits) AwaitStored(ctx context.Context, upTo uint64, stream bool) error {
+	if stream {
+		c.streams.Add(1)
+	}
+	return c.slowVolume.AwaitStored(ctx, upTo)
+}
+
 // watcher is a client that counts all that it is told.
 type watcher struct {
 	*io.PipeReader
@@ -102,24 +118,29 @@ func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
 		{"middle of a long body", "POST", ok + long, "x", false},
 		{"end of a download", "GET", sized, "x", false},
 	} {
-		for _, cause := range []string{"lease", "file"} {
+		for _, cause := range []string{"lease", "file", "commit"} {
 			t.Run(exit.name+"/"+cause, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g, v := gated(t.Context())
+					commits := &slowCommits{}
+					g.Gate.Commits = commits
 					w, c := watch(t, g, exit.method)
 					send(t, c, exit.before)
 					before := w.told.Load()
-					if cause == "lease" {
+					switch cause {
+					case "lease":
 						g.Gate.OpenUntil(time.Now())
-					} else {
+					case "file":
 						v.closed.Add(1)
+					default:
+						commits.closed.Add(1)
 					}
 					send(t, c, exit.next)
 					if exit.next == "" {
 						c.Shut(true)
 					}
 					synctest.Wait()
-					if waits := w.told.Load() == before; waits != (cause == "lease" || exit.awaitsFiles) {
+					if waits := w.told.Load() == before; waits != (cause != "file" || exit.awaitsFiles) {
 						t.Errorf("it waits: %t", waits)
 					}
 					g.Gate.OpenUntil(time.Now().Add(time.Hour))
@@ -131,6 +152,40 @@ func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestOnlyLongBodiesCountAsStreams(t *testing.T) {
+	for size, want := range map[int]bool{window / 2: false, window: true} {
+		synctest.Test(t, func(t *testing.T) {
+			g, _ := gated(t.Context())
+			commits := &slowCommits{}
+			g.Gate.Commits = commits
+			_, c := watch(t, g, "GET")
+			send(t, c, "HTTP/1.1 200 OK\r\n\r\n")
+			commits.closed.Add(1)
+			send(t, c, strings.Repeat("x", size))
+			time.Sleep(time.Minute)
+			if got := commits.streams.Load() > 0; got != want {
+				t.Errorf("a body of %d bytes is a stream: %t", size, got)
+			}
+		})
+	}
+}
+
+func TestHealthCheckWaitsForNoCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := gated(t.Context())
+		commits := &slowCommits{}
+		commits.failure = errors.New("as ordered")
+		commits.closed.Add(1)
+		g.Gate.Commits = commits
+		ended := make(chan error)
+		go func() { ended <- g.Serve(AsCheck(t.Context()), &watcher{}, httptest.NewRequest("GET", "/", nil)) }()
+		answer(t, accept(g), empty)
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestFailedUploadAndItsRetryGetNoSuccessWhileReadersGoOn(t *testing.T) {

@@ -23,7 +23,7 @@ const (
 type link interface {
 	Done() <-chan struct{}
 	Err() error
-	Pass() error
+	Pass(size int) error
 	Close()
 }
 
@@ -96,7 +96,7 @@ func (s *Socket) send(conn stream) {
 		s.mu.Lock()
 		out, shut, closed, err := s.out, s.shut, s.closed, s.outErr
 		s.mu.Unlock()
-		if s.link.Pass() != nil { // the link or the guest has ended
+		if s.link.Pass(len(out)) != nil { // the link or the guest has ended
 			return
 		}
 		if len(out) > 0 && err == nil {

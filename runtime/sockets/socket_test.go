@@ -10,7 +10,7 @@ import (
 
 type suspendedLink struct{ *ownLink }
 
-func (suspendedLink) Pass() error {
+func (suspendedLink) Pass(int) error {
 	time.Sleep(2 * linger)
 	return nil
 }

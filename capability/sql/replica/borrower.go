@@ -59,7 +59,7 @@ func (g *Group) ConnectHere(provider, name string, st capability.Statement, f Fe
 	word, _ := capability.Keyword(st.Text)
 	leader, self := g.Leader()
 	whole := word == "VACUUM" || st.Text == capability.LoadFile // it would send all blocks twice
-	if s == nil || leader == "" || self || whole || !k.isLendable() {
+	if s == nil || leader == "" || self || whole || st.Text == capability.RedoCommits || !k.isLendable() {
 		return nil
 	}
 	use := reading

@@ -9,6 +9,7 @@
 //
 // Followers answer queries with [Group.Read], while they have a lease of the database. With
 // [Group.ConnectHere], they also run transactions, for which they borrow the writer's turn.
+// With [EarlyCommits], a process continues while its commits are stored.
 //
 // Each block has a checksum. A replica serves nothing from a damaged database, and gets the bad
 // blocks from the other replicas.

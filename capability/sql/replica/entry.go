@@ -2,6 +2,8 @@ package replica
 
 import (
 	"encoding/binary"
+	"errors"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/s2"
@@ -49,4 +51,31 @@ func decodeEntry(raw []byte, plain *records) *pb.DatabaseEntry {
 		return nil
 	}
 	return e
+}
+
+var errMalformed = errors.New("the leader has received a malformed transaction")
+
+// receiveEntry adds the blocks of another node's entry to a transaction. It returns the commit if
+// the entry is the last one.
+func receiveEntry(raw []byte, to *pages.Changes) (*pb.DatabaseCommit, error) {
+	plain := spareRecords.Get().(*records) //nolint:forcetypeassert // the pool has nothing else
+	defer spareRecords.Put(plain)
+	e := decodeEntry(raw, plain)
+	if e == nil {
+		return nil, errMalformed
+	}
+	for b := range slices.Chunk(e.GetBlocks(), record) {
+		if _, err := to.WriteAt(b[4:], int64(binary.BigEndian.Uint32(b))*pages.BlockSize); err != nil {
+			return nil, err
+		}
+	}
+	commit := e.GetCommit()
+	if commit == nil {
+		return nil, nil
+	}
+	if commit.GetSize() == 0 || to.Size()-pages.BlockSize >= commit.GetSize() {
+		return nil, errMalformed
+	}
+	to.Truncate(commit.GetSize())
+	return commit, nil
 }

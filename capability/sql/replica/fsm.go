@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -89,6 +90,7 @@ type stored struct {
 	counted bool   // in the census, since it exists
 	owner   string // whose quota it counts against; "" for nobody's
 	alarm   *int64 // of a Durable Object; nil if only the file has it
+	burst   burst
 	// described is the database in the last manifest, or nil. It serves again while the file has the
 	// state describedAt.
 	described   *pb.StoredDatabase
@@ -330,6 +332,7 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	defer f.mu.Unlock()
 	f.retireStagedLocked(s)
 	f.owned.update(s, c.GetOwner())
+	s.burst = burst{c.GetBurst(), e.GetTerm(), time.Now()}
 	if s.isObject() {
 		f.noteAlarmLocked(s, alarm)
 	}

@@ -60,7 +60,7 @@ func (h *holder) awaitRoom(ctx context.Context) error {
 }
 
 // commit sends a transaction at once, and ends the caller's turn. It takes over the changes.
-func (h *holder) commit(changes *pages.Changes, call *pb.CommittedCall, f Fence) *batch {
+func (h *holder) commit(changes *pages.Changes, call *pb.CommittedCall, mark *pb.BurstMark, f Fence) *batch {
 	d := h.db
 	t := &sent{batch: batch{changes: changes, done: make(chan struct{})}, blocks: min(changes.Len(), mostUnacknowledged), users: 1}
 	d.mu.Lock()
@@ -81,7 +81,7 @@ func (h *holder) commit(changes *pages.Changes, call *pb.CommittedCall, f Fence)
 	h.sent = append(h.sent, t)
 	d.group.borrower.work.Go(func() { // the caller may give up while the line is slow
 		defer d.endTurn()
-		err := h.send(l, t, call, f)
+		err := h.send(l, t, &pb.DatabaseCommit{Size: changes.Size(), Calls: []*pb.CommittedCall{call}, Burst: mark}, f)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if t.release(); err != nil {
@@ -91,12 +91,12 @@ func (h *holder) commit(changes *pages.Changes, call *pb.CommittedCall, f Fence)
 	return &t.batch
 }
 
-func (h *holder) send(l *loan, t *sent, call *pb.CommittedCall, f Fence) (err error) {
+func (h *holder) send(l *loan, t *sent, commit *pb.DatabaseCommit, f Fence) (err error) {
 	d := h.db
 	for left, more := t.changes.Written(), true; more; {
 		e, count := &pb.DatabaseEntry{ProviderId: d.provider, Name: d.name}, min(len(left), entryBlocks)
 		if more = count < len(left); !more {
-			e.Commit = &pb.DatabaseCommit{Size: t.changes.Size(), Calls: []*pb.CommittedCall{call}}
+			e.Commit = commit
 		}
 		m := d.loanMessage(pb.LoanMessage_KIND_ENTRY, l.id)
 		m.Commits, m.FenceDatabase, m.FenceWriter = t.number-l.base-1, f.Database, f.Writer

@@ -177,11 +177,13 @@ func (h *holderLine) lend(ctx context.Context, ask *pb.LoanMessage, end context.
 	defer h.group.release(d)
 	c := claim{
 		patience: ask.GetPatience().AsDuration(), busyTimeout: (*time.Duration)(ask.BusyTimeoutNanoseconds), urgent: ask.GetUrgent(),
+		process: fenceOf(ask).process(),
 	}
 	if err := d.takeTurn(ctx, c); err != nil {
 		return err
 	}
-	defer d.endTurn()
+	endTurn := d.endTurn
+	defer func() { endTurn() }()
 	if d.newest().wait(ctx) != nil {
 		return d.gone()
 	}
@@ -200,7 +202,11 @@ func (h *holderLine) lend(ctx context.Context, ask *pb.LoanMessage, end context.
 	if err := l.renew(ctx, grant); err != nil {
 		return err
 	}
-	l.finish(ctx, l.run(ctx))
+	why := l.run(ctx)
+	if !errors.Is(context.Cause(ctx), errReturned) && l.ignored.Load() < mostRecalls { // a silent holder has had its time
+		endTurn = d.keepTurnForRedo
+	}
+	l.finish(ctx, why)
 	return nil
 }
 

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -51,6 +50,7 @@ type arrived struct {
 	changes *pages.Changes
 	follows uint64 // so many commits of the loan
 	call    *pb.CommittedCall
+	mark    *pb.BurstMark
 	fence   Fence
 }
 
@@ -107,30 +107,20 @@ func (l *lent) receive(m *pb.LoanMessage) {
 	}
 }
 
-var errMalformed = errors.New("the leader has received a malformed transaction")
-
 func (l *lent) receiveLocked(m *pb.LoanMessage) error {
-	plain := spareRecords.Get().(*records) //nolint:forcetypeassert // the pool has nothing else
-	defer spareRecords.Put(plain)
-	e := decodeEntry(m.GetEntry(), plain)
-	if e == nil {
-		return errMalformed
+	commit, err := receiveEntry(m.GetEntry(), l.partial)
+	if err != nil {
+		return err
 	}
-	for b := range slices.Chunk(e.GetBlocks(), record) {
-		if _, err := l.partial.WriteAt(b[4:], int64(binary.BigEndian.Uint32(b))*pages.BlockSize); err != nil {
-			return err
-		}
-	}
-	if e.GetCommit() == nil {
+	if commit == nil {
 		return l.db.group.maySpill(int64(l.partial.Len()) * pages.BlockSize)
 	}
-	size, calls := e.GetCommit().GetSize(), e.GetCommit().GetCalls()
-	if size == 0 || l.partial.Size()-pages.BlockSize >= size || len(calls) != 1 || len(calls[0].GetCallId()) != len(Call{}.ID) {
+	calls := commit.GetCalls()
+	if len(calls) != 1 || len(calls[0].GetCallId()) != len(Call{}.ID) {
 		return errMalformed
 	}
-	l.partial.Truncate(size)
 	select {
-	case l.whole <- &arrived{changes: l.partial, follows: m.GetCommits(), call: calls[0], fence: fenceOf(m)}:
+	case l.whole <- &arrived{changes: l.partial, follows: m.GetCommits(), call: calls[0], mark: commit.GetBurst(), fence: fenceOf(m)}:
 		l.partial = pages.NewChanges(nil, l.db.seat.State.dir)
 		return nil
 	default:
@@ -220,7 +210,7 @@ func (l *lent) commit(ctx context.Context, t *arrived) error {
 		return err
 	}
 	d.group.lender.commits.Add(1)
-	if b := d.enqueue(t.changes, t.call, nil, func() {}); b.alone {
+	if b := d.enqueue(t.changes, t.call, t.mark, nil, func() {}); b.alone {
 		<-b.done
 		publish(d.seat) // the holder keeps the blocks until it has applied them
 	}

@@ -16,7 +16,8 @@ type claim struct {
 	// busyTimeout is that of a process, or nil. A long one extends the wait. A short one ends it only
 	// behind one open transaction of a process: programs don't expect to wait for jobs or replication.
 	busyTimeout *time.Duration
-	urgent      bool // as in [capability.Statement]
+	urgent      bool   // as in [capability.Statement]
+	process     string // that of its [Fence]
 }
 
 var (
@@ -86,6 +87,8 @@ func (d *database) waitForTurn(ctx context.Context, c claim) error {
 	}()
 	select {
 	case d.turn <- struct{}{}:
+		return nil
+	case <-d.redoTurnOf(c):
 		return nil
 	case <-d.ended:
 		return d.gone()

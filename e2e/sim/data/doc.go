@@ -17,6 +17,7 @@
 // Schedules with loans have another load (loans.go): a process borrows the writer's turn, while
 // other guests, a queue, dumps and restores use its database. All calls must be linearizable
 // (ledger.go). Links have a delay, lines stall and break (weather.go), and five hosts may vote.
+// Half of the copies of the process commit early (early.go).
 //
 // Schedules with moves have a fourth host (moves.go). A vote moves during the faults, and the
 // former voter deletes its copies before it is chosen again.

@@ -23,6 +23,9 @@ type guest struct {
 	node    *node
 	process bool
 	fence   sql.Fence
+	early   *earlyProcess // nil unless it commits early
+
+	untold []func() error // see tell
 
 	conn     *sql.Conn // nil while it has neither a transaction nor state
 	borrows  bool
@@ -56,6 +59,11 @@ func (g *guest) run(ctx context.Context, s capability.Statement) (r capability.R
 	if s.State, g.borrowed = &g.state, false; !bound {
 		g.connect(s)
 	}
+	if g.early != nil && (g.conn == nil || !g.conn.Sees(g.early.commits)) {
+		if err := g.early.pass(ctx); err != nil {
+			return r, err
+		}
+	}
 	if g.conn == nil {
 		if r, err = group.Read(ctx, capability.TypeSQL, ledgerName, s, limits); !errors.Is(err, sql.ErrElsewhere) {
 			return r, err
@@ -65,11 +73,19 @@ func (g *guest) run(ctx context.Context, s capability.Statement) (r capability.R
 			return r, err
 		}
 		call.Attempt, call.OnlyAsk = 1, bound
+		if g.early.pass(ctx) != nil {
+			return r, capability.Errorf(capability.Timeout, "the call was not repeated")
+		}
 	}
-	err = g.sim.onLeader(ctx, raftgroup.Databases, func(ctx context.Context, n *node) (err error) {
+	return g.sim.runOnLeader(ctx, call, s, limits)
+}
+
+// runOnLeader runs a statement on the ledger, and repeats it until a leader answers.
+func (s *sim) runOnLeader(ctx context.Context, call *sql.Call, st capability.Statement, l sql.Limits) (r capability.Result, err error) {
+	err = s.onLeader(ctx, raftgroup.Databases, func(ctx context.Context, n *node) (err error) {
 		conn := n.databases.Connect(capability.TypeSQL, ledgerName)
 		defer conn.Close()
-		r, _, err = conn.Run(ctx, *call, s, limits)
+		r, _, err = conn.Run(ctx, *call, st, l)
 		call.Attempt++
 		return againIf(ctx, errors.Is(err, sql.ErrAgain), err)
 	})
@@ -91,6 +107,9 @@ func (g *guest) connect(s capability.Statement) {
 func (g *guest) attempt(ctx context.Context, call sql.Call, s capability.Statement, l sql.Limits) (capability.Result, error) {
 	if g.borrows {
 		l.Quota = capability.DefaultDatabaseQuota
+	}
+	if g.early != nil {
+		l.Early, l.Redo = g.early.commits, g.early.redo
 	}
 	r, hasState, err := g.conn.Run(ctx, call, s, l)
 	if g.borrowed = g.borrows && err == nil; !r.InTransaction && !hasState {

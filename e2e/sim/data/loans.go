@@ -94,9 +94,7 @@ func (l *loans) run(ctx context.Context) {
 		l.writer.Store(writer)
 		l.home.Store(h)
 		l.sim.note("%s: copy %d of the process", h.nodeID(), writer)
-		for _, do := range []action{l.write, l.write, l.read, l.read} {
-			clients.Go(func() { l.keepServing(ctx, h, writer, do) })
-		}
+		clients.Go(func() { l.runProcess(ctx, h, writer) })
 		retry.Pause(ctx, rand.N(80*second))
 	}
 }
@@ -118,19 +116,38 @@ type action func(context.Context, *guest) error
 
 func (l *loans) anyHost() *host { return l.sim.hosts[rand.IntN(len(l.sim.hosts))] }
 
+// runProcess runs a copy of the process. Half of the copies commit early.
+func (l *loans) runProcess(ctx context.Context, h *host, writer uint32) {
+	process := guest{sim: l.sim, process: true, fence: sql.Fence{Database: volumeName, Writer: writer}}
+	if rand.IntN(2) == 0 {
+		process.early = newEarlyProcess(l.sim, process.fence)
+		defer func() { _ = process.early.commits.Close(ctx) }() // nobody was told of lost ones
+	}
+	var connections sync.WaitGroup
+	defer connections.Wait()
+	for _, do := range []action{l.write, l.write, l.read, l.read} {
+		connections.Go(func() { l.keepServing(ctx, h, process, do) })
+	}
+}
+
 // keepServing is a connection of the process. It goes on for a moment after it was replaced.
-func (l *loans) keepServing(ctx context.Context, h *host, writer uint32, do action) {
-	for l.writer.Load() == writer && retry.Pause(ctx, second/10) {
+func (l *loans) keepServing(ctx context.Context, h *host, process guest, do action) {
+	writer, pause := process.fence.Writer, second/2
+	if process.early != nil {
+		pause = second / 5
+	}
+	for l.writer.Load() == writer && process.early.lives() && retry.Pause(ctx, second/10) {
 		err := h.use(ctx, func(ctx context.Context, n *node) (err error) {
-			g := &guest{sim: l.sim, node: n, process: true, fence: sql.Fence{Database: volumeName, Writer: writer}}
-			defer g.close()
-			for count := 0; count < 20 && err == nil && retry.Pause(ctx, rand.N(second/2)); count++ {
+			g := new(process)
+			g.node = n
+			for count := 0; count < 20 && err == nil && g.early.lives() && retry.Pause(ctx, rand.N(pause)); count++ {
 				if err = do(ctx, g); err == nil && g.borrowed && rand.IntN(40) == 0 { // binds it to the holder
 					_, err = g.do(ctx, "CREATE TEMP TABLE IF NOT EXISTS notes (text)")
 					err = unexpected(ctx, err)
 				}
 			}
-			return err
+			g.close()
+			return cmp.Or(err, g.tellAll(ctx))
 		})
 		if err != nil && !errors.Is(err, errDown) {
 			l.sim.violate("copy %d of the process on %s: %w", writer, h.nodeID(), err)
@@ -149,7 +166,7 @@ func (l *loans) visit(ctx context.Context, do action) error {
 
 // write appends an entry. A few take several entries of the log, or exceed the quota.
 func (l *loans) write(ctx context.Context, g *guest) error {
-	began, id, padding := l.ledger.now(), l.ledger.newID(), rand.Int64N(9000)
+	began, id, padding := g.early.knowing(l.ledger.now()), l.ledger.newID(), rand.Int64N(9000)
 	switch rand.IntN(150) {
 	case 0, 1:
 		padding = 300 << 10
@@ -171,21 +188,26 @@ func (l *loans) write(ctx context.Context, g *guest) error {
 		writer = l.writer.Load()
 		_, err = g.do(ctx, "COMMIT")
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		if g.close(); ctx.Err() == nil && !hasStatus(err, capability.Timeout) {
 			l.ledger.failed(id, err)
 		}
 		return unexpected(ctx, err)
-	case g.fence.Writer != 0 && g.fence.Writer < writer:
-		return fmt.Errorf("it has committed after copy %d had taken over", writer)
-	case padding > leaderQuota:
-		return errors.New("it has exceeded the quota")
-	case g.borrowed:
-		l.borrowed.Add(1)
 	}
+	g.early.wrote(began, numbersOf(r)[0])
 	began.newest++
-	return l.judge(began, r)
+	borrowed := g.borrowed
+	return g.tell(ctx, func() error {
+		switch {
+		case g.fence.Writer != 0 && g.fence.Writer < writer:
+			return fmt.Errorf("it has committed after copy %d had taken over", writer)
+		case padding > leaderQuota:
+			return errors.New("it has exceeded the quota")
+		case borrowed:
+			l.borrowed.Add(1)
+		}
+		return l.judge(began, r)
+	})
 }
 
 // prepare makes a transaction up to its commit. Some send a job, and some take their time.
@@ -221,7 +243,7 @@ func (l *loans) read(ctx context.Context, g *guest) error {
 	case n < 3 && g.fence.Writer != 0:
 		texts = []string{"BEGIN IMMEDIATE", lastEntry, "COMMIT"}
 	}
-	began, last := l.ledger.now(), capability.Result{}
+	began, last := g.early.knowing(l.ledger.now()), capability.Result{}
 	for _, text := range texts {
 		r, err := g.do(ctx, text)
 		if err != nil {
@@ -232,7 +254,7 @@ func (l *loans) read(ctx context.Context, g *guest) error {
 			last = r
 		}
 	}
-	return l.judge(began, last)
+	return g.tell(ctx, func() error { return l.judge(began, last) })
 }
 
 // judge checks a row with a position, an id and the position of the head.

@@ -126,15 +126,20 @@ func (s *script) frozenHolder() {
 
 func (s *script) brokenLine() {
 	s.t.Cleanup(s.net.cut(linesOf(s.holder.name)))
+	s.breakLines()
+	s.write(s.guestOn(s.leader))
+	s.look(s.process, lastEntry)
+}
+
+// breakLines closes the leader's ends of all lines.
+func (s *script) breakLines() {
 	s.net.mu.Lock()
+	defer s.net.mu.Unlock()
 	for c := range s.net.streams[port{s.leader.name, raftgroup.Databases}].conns {
 		if c.route.isLine.Load() {
 			_ = c.Conn.Close()
 		}
 	}
-	s.net.mu.Unlock()
-	s.write(s.guestOn(s.leader))
-	s.look(s.process, lastEntry)
 }
 
 func (s *script) otherFollower() {

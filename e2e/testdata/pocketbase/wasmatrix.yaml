@@ -5,5 +5,6 @@ components:
     args: [serve, --dir, /data]
     process: true
     volume: /data
+    early-commits: true
     http: /
     capability: {sql: [sql:read, sql:write]}

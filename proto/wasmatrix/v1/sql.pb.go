@@ -96,7 +96,7 @@ func (x CopyRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CopyRequest_Kind.Descriptor instead.
 func (CopyRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14, 0}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // What the message says.
@@ -161,7 +161,7 @@ func (x LeaseMessage_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseMessage_Kind.Descriptor instead.
 func (LeaseMessage_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17, 0}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // What the message says.
@@ -243,7 +243,7 @@ func (x LoanMessage_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoanMessage_Kind.Descriptor instead.
 func (LoanMessage_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18, 0}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{19, 0}
 }
 
 // A stream of these is one connection of a guest to a database.
@@ -1124,7 +1124,9 @@ type DatabaseCommit struct {
 	Replaces bool             `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	Calls    []*CommittedCall `protobuf:"bytes,4,rep,name=calls,proto3" json:"calls,omitempty"`
 	// As in StoredDatabase. Only set if the commit creates the database.
-	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Set if the last transaction is part of a burst.
+	Burst         *BurstMark `protobuf:"bytes,6,opt,name=burst,proto3" json:"burst,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1194,6 +1196,68 @@ func (x *DatabaseCommit) GetOwner() string {
 	return ""
 }
 
+func (x *DatabaseCommit) GetBurst() *BurstMark {
+	if x != nil {
+		return x.Burst
+	}
+	return nil
+}
+
+// BurstMark identifies a transaction of a process whose next commits may have returned before they were stored.
+type BurstMark struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The database that has the fence of the process.
+	Process string `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
+	// Random.
+	Id            []byte `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BurstMark) Reset() {
+	*x = BurstMark{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BurstMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BurstMark) ProtoMessage() {}
+
+func (x *BurstMark) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BurstMark.ProtoReflect.Descriptor instead.
+func (*BurstMark) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BurstMark) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *BurstMark) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
 // CommittedCall remembers a call that has committed a transaction.
 type CommittedCall struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1208,7 +1272,7 @@ type CommittedCall struct {
 
 func (x *CommittedCall) Reset() {
 	*x = CommittedCall{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1284,7 @@ func (x *CommittedCall) String() string {
 func (*CommittedCall) ProtoMessage() {}
 
 func (x *CommittedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1297,7 @@ func (x *CommittedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedCall.ProtoReflect.Descriptor instead.
 func (*CommittedCall) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CommittedCall) GetCallId() []byte {
@@ -1284,7 +1348,7 @@ type DatabaseManifest struct {
 
 func (x *DatabaseManifest) Reset() {
 	*x = DatabaseManifest{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1360,7 @@ func (x *DatabaseManifest) String() string {
 func (*DatabaseManifest) ProtoMessage() {}
 
 func (x *DatabaseManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1373,7 @@ func (x *DatabaseManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseManifest.ProtoReflect.Descriptor instead.
 func (*DatabaseManifest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DatabaseManifest) GetIndex() uint64 {
@@ -1416,7 +1480,7 @@ type StoredDatabase struct {
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1492,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1505,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoredDatabase) GetProviderId() string {
@@ -1532,7 +1596,7 @@ type StoredFile struct {
 
 func (x *StoredFile) Reset() {
 	*x = StoredFile{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1544,7 +1608,7 @@ func (x *StoredFile) String() string {
 func (*StoredFile) ProtoMessage() {}
 
 func (x *StoredFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1557,7 +1621,7 @@ func (x *StoredFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredFile.ProtoReflect.Descriptor instead.
 func (*StoredFile) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredFile) GetName() string {
@@ -1605,7 +1669,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1681,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1694,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CopyRequest) GetKind() CopyRequest_Kind {
@@ -1701,7 +1765,7 @@ type CopyResponse struct {
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1777,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1790,7 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CopyResponse) GetFailure() string {
@@ -1813,7 +1877,7 @@ type DatabaseSum struct {
 
 func (x *DatabaseSum) Reset() {
 	*x = DatabaseSum{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +1889,7 @@ func (x *DatabaseSum) String() string {
 func (*DatabaseSum) ProtoMessage() {}
 
 func (x *DatabaseSum) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +1902,7 @@ func (x *DatabaseSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseSum.ProtoReflect.Descriptor instead.
 func (*DatabaseSum) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DatabaseSum) GetProviderId() string {
@@ -1890,7 +1954,7 @@ type LeaseMessage struct {
 
 func (x *LeaseMessage) Reset() {
 	*x = LeaseMessage{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1966,7 @@ func (x *LeaseMessage) String() string {
 func (*LeaseMessage) ProtoMessage() {}
 
 func (x *LeaseMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1979,7 @@ func (x *LeaseMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseMessage.ProtoReflect.Descriptor instead.
 func (*LeaseMessage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LeaseMessage) GetKind() LeaseMessage_Kind {
@@ -2019,7 +2083,7 @@ type LoanMessage struct {
 
 func (x *LoanMessage) Reset() {
 	*x = LoanMessage{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2095,7 @@ func (x *LoanMessage) String() string {
 func (*LoanMessage) ProtoMessage() {}
 
 func (x *LoanMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2108,7 @@ func (x *LoanMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoanMessage.ProtoReflect.Descriptor instead.
 func (*LoanMessage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LoanMessage) GetKind() LoanMessage_Kind {
@@ -2256,13 +2320,17 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x06blocks\x18\x04 \x01(\fR\x06blocks\x12\x16\n" +
 	"\x06staged\x18\x05 \x01(\x03R\x06staged\x124\n" +
 	"\x06commit\x18\x06 \x01(\v2\x1c.wasmatrix.v1.DatabaseCommitR\x06commit\x124\n" +
-	"\ahistory\x18\a \x01(\v2\x1a.wasmatrix.v1.EntryHistoryR\ahistory\"\xad\x01\n" +
+	"\ahistory\x18\a \x01(\v2\x1a.wasmatrix.v1.EntryHistoryR\ahistory\"\xdc\x01\n" +
 	"\x0eDatabaseCommit\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\ftransactions\x18\x02 \x01(\x04R\ftransactions\x12\x1a\n" +
 	"\breplaces\x18\x03 \x01(\bR\breplaces\x121\n" +
 	"\x05calls\x18\x04 \x03(\v2\x1b.wasmatrix.v1.CommittedCallR\x05calls\x12\x14\n" +
-	"\x05owner\x18\x05 \x01(\tR\x05owner\"b\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\x12-\n" +
+	"\x05burst\x18\x06 \x01(\v2\x17.wasmatrix.v1.BurstMarkR\x05burst\"5\n" +
+	"\tBurstMark\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\"b\n" +
 	"\rCommittedCall\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\fR\x06callId\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\fR\aoutcome\x12\x1e\n" +
@@ -2417,7 +2485,7 @@ func file_wasmatrix_v1_sql_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wasmatrix_v1_sql_proto_goTypes = []any{
 	(CopyRequest_Kind)(0),       // 0: wasmatrix.v1.CopyRequest.Kind
 	(LeaseMessage_Kind)(0),      // 1: wasmatrix.v1.LeaseMessage.Kind
@@ -2432,55 +2500,57 @@ var file_wasmatrix_v1_sql_proto_goTypes = []any{
 	(*SQLFailure)(nil),          // 10: wasmatrix.v1.SQLFailure
 	(*DatabaseEntry)(nil),       // 11: wasmatrix.v1.DatabaseEntry
 	(*DatabaseCommit)(nil),      // 12: wasmatrix.v1.DatabaseCommit
-	(*CommittedCall)(nil),       // 13: wasmatrix.v1.CommittedCall
-	(*DatabaseManifest)(nil),    // 14: wasmatrix.v1.DatabaseManifest
-	(*StoredDatabase)(nil),      // 15: wasmatrix.v1.StoredDatabase
-	(*StoredFile)(nil),          // 16: wasmatrix.v1.StoredFile
-	(*CopyRequest)(nil),         // 17: wasmatrix.v1.CopyRequest
-	(*CopyResponse)(nil),        // 18: wasmatrix.v1.CopyResponse
-	(*DatabaseSum)(nil),         // 19: wasmatrix.v1.DatabaseSum
-	(*LeaseMessage)(nil),        // 20: wasmatrix.v1.LeaseMessage
-	(*LoanMessage)(nil),         // 21: wasmatrix.v1.LoanMessage
-	nil,                         // 22: wasmatrix.v1.CopyRequest.BlocksEntry
-	nil,                         // 23: wasmatrix.v1.CopyResponse.BlocksEntry
-	(*CapabilityCaller)(nil),    // 24: wasmatrix.v1.CapabilityCaller
-	(*durationpb.Duration)(nil), // 25: google.protobuf.Duration
-	(*EntryHistory)(nil),        // 26: wasmatrix.v1.EntryHistory
+	(*BurstMark)(nil),           // 13: wasmatrix.v1.BurstMark
+	(*CommittedCall)(nil),       // 14: wasmatrix.v1.CommittedCall
+	(*DatabaseManifest)(nil),    // 15: wasmatrix.v1.DatabaseManifest
+	(*StoredDatabase)(nil),      // 16: wasmatrix.v1.StoredDatabase
+	(*StoredFile)(nil),          // 17: wasmatrix.v1.StoredFile
+	(*CopyRequest)(nil),         // 18: wasmatrix.v1.CopyRequest
+	(*CopyResponse)(nil),        // 19: wasmatrix.v1.CopyResponse
+	(*DatabaseSum)(nil),         // 20: wasmatrix.v1.DatabaseSum
+	(*LeaseMessage)(nil),        // 21: wasmatrix.v1.LeaseMessage
+	(*LoanMessage)(nil),         // 22: wasmatrix.v1.LoanMessage
+	nil,                         // 23: wasmatrix.v1.CopyRequest.BlocksEntry
+	nil,                         // 24: wasmatrix.v1.CopyResponse.BlocksEntry
+	(*CapabilityCaller)(nil),    // 25: wasmatrix.v1.CapabilityCaller
+	(*durationpb.Duration)(nil), // 26: google.protobuf.Duration
+	(*EntryHistory)(nil),        // 27: wasmatrix.v1.EntryHistory
 }
 var file_wasmatrix_v1_sql_proto_depIdxs = []int32{
-	24, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	25, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
+	25, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	26, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
 	7,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
 	5,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
 	9,  // 4: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
 	9,  // 5: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
 	10, // 6: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
 	7,  // 7: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
-	25, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
+	26, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
 	6,  // 9: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
 	12, // 10: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
-	26, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
-	13, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
-	15, // 13: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
-	13, // 14: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
-	16, // 15: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
-	16, // 16: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
-	0,  // 17: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
-	22, // 18: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
-	19, // 19: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
-	23, // 20: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
-	1,  // 21: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
-	25, // 22: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
-	21, // 23: wasmatrix.v1.LeaseMessage.loan:type_name -> wasmatrix.v1.LoanMessage
-	2,  // 24: wasmatrix.v1.LoanMessage.kind:type_name -> wasmatrix.v1.LoanMessage.Kind
-	25, // 25: wasmatrix.v1.LoanMessage.lease:type_name -> google.protobuf.Duration
-	25, // 26: wasmatrix.v1.LoanMessage.patience:type_name -> google.protobuf.Duration
-	10, // 27: wasmatrix.v1.LoanMessage.failure:type_name -> wasmatrix.v1.SQLFailure
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	27, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
+	14, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
+	13, // 13: wasmatrix.v1.DatabaseCommit.burst:type_name -> wasmatrix.v1.BurstMark
+	16, // 14: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
+	14, // 15: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
+	17, // 16: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
+	17, // 17: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
+	0,  // 18: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
+	23, // 19: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
+	20, // 20: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
+	24, // 21: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
+	1,  // 22: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
+	26, // 23: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
+	22, // 24: wasmatrix.v1.LeaseMessage.loan:type_name -> wasmatrix.v1.LoanMessage
+	2,  // 25: wasmatrix.v1.LoanMessage.kind:type_name -> wasmatrix.v1.LoanMessage.Kind
+	26, // 26: wasmatrix.v1.LoanMessage.lease:type_name -> google.protobuf.Duration
+	26, // 27: wasmatrix.v1.LoanMessage.patience:type_name -> google.protobuf.Duration
+	10, // 28: wasmatrix.v1.LoanMessage.failure:type_name -> wasmatrix.v1.SQLFailure
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_sql_proto_init() }
@@ -2491,15 +2561,15 @@ func file_wasmatrix_v1_sql_proto_init() {
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_history_proto_init()
 	file_wasmatrix_v1_sql_proto_msgTypes[4].OneofWrappers = []any{}
-	file_wasmatrix_v1_sql_proto_msgTypes[12].OneofWrappers = []any{}
-	file_wasmatrix_v1_sql_proto_msgTypes[18].OneofWrappers = []any{}
+	file_wasmatrix_v1_sql_proto_msgTypes[13].OneofWrappers = []any{}
+	file_wasmatrix_v1_sql_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_sql_proto_rawDesc), len(file_wasmatrix_v1_sql_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

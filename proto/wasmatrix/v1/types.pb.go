@@ -663,7 +663,9 @@ type InstanceSpec struct {
 	// The app in production, if the instance belongs to a preview.
 	PreviewOf string `protobuf:"bytes,59,opt,name=preview_of,json=previewOf,proto3" json:"preview_of,omitempty"`
 	// The path of the SQLite file that is the app's own database; empty for the first one that a process opens.
-	DatabaseFile  string `protobuf:"bytes,60,opt,name=database_file,json=databaseFile,proto3" json:"database_file,omitempty"`
+	DatabaseFile string `protobuf:"bytes,60,opt,name=database_file,json=databaseFile,proto3" json:"database_file,omitempty"`
+	// The process continues while its commits are stored, and its output waits for them.
+	EarlyCommits  bool `protobuf:"varint,61,opt,name=early_commits,json=earlyCommits,proto3" json:"early_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1053,6 +1055,13 @@ func (x *InstanceSpec) GetDatabaseFile() string {
 		return x.DatabaseFile
 	}
 	return ""
+}
+
+func (x *InstanceSpec) GetEarlyCommits() bool {
+	if x != nil {
+		return x.EarlyCommits
+	}
+	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3596,7 +3605,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xce\x11\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xf3\x11\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3657,7 +3666,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x06beside\x18: \x03(\tR\x06beside\x12\x1d\n" +
 	"\n" +
 	"preview_of\x18; \x01(\tR\tpreviewOf\x12#\n" +
-	"\rdatabase_file\x18< \x01(\tR\fdatabaseFile\x1a6\n" +
+	"\rdatabase_file\x18< \x01(\tR\fdatabaseFile\x12#\n" +
+	"\rearly_commits\x18= \x01(\bR\fearlyCommits\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

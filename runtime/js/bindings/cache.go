@@ -85,6 +85,7 @@ func cachePut(c *native.Call) (any, error) {
 		cache.remove(key, time.Now()) // likewise
 		return nil, nil
 	}
+	gate := c.Session.Gate
 	return withBody(c, 5, func(ctx context.Context, body io.Reader) (any, error) {
 		charged := &ram.Buffering{Ctx: ctx, From: body, Most: maxCached}
 		defer charged.Release()
@@ -94,6 +95,9 @@ func cachePut(c *native.Call) (any, error) {
 		case len(data) > maxCached:
 			cache.remove(key, time.Now())
 		default:
+			if err := gate.Pass(ctx); err != nil { // other guests read the cache
+				return nil, err
+			}
 			e.body = bytes.Clone(data) // without spare room
 			cache.put(e)
 		}

@@ -1,7 +1,9 @@
 package bindings_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -27,4 +29,25 @@ func TestCacheOutlastsGuestsAndBelongsToOneApp(t *testing.T) {
 	}
 	p.Caller = capability.Caller{App: app}
 	want(t, run("const body = new ReadableStream({ pull: (c) => c.enqueue(new Uint8Array(1 << 20)) });"+put+match), "null")
+}
+
+func TestCacheTakesNothingBehindAClosedGate(t *testing.T) {
+	p := newProviders(t, false)
+	life, kill := context.WithCancel(t.Context())
+	kill() // so a closed gate refuses at once
+	gate := capability.NewGate(life)
+	gate.OpenUntil(time.Now())
+	server := jstest.Serve(t, jstest.App{
+		Session: func() *capability.Session {
+			s := p.Session()
+			s.Gate = gate
+			return s
+		},
+		Source: `export default { async fetch() {
+			const page = new Response('early', { headers: { 'cache-control': 'max-age=600' } });
+			await caches.default.put('https://gate.example/', page).catch(() => {});
+			return await caches.default.match('https://gate.example/') ?? new Response('nothing');
+		} }`,
+	})
+	want(t, get(t, server.URL), "nothing")
 }

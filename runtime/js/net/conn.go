@@ -154,7 +154,7 @@ type gatedStream struct {
 // Write implements [io.Writer].
 func (s gatedStream) Write(b []byte) (written int, _ error) {
 	for piece := range slices.Chunk(b, writeBytes) {
-		if err := s.link.Pass(); err != nil {
+		if err := s.link.Pass(len(piece)); err != nil {
 			return written, err
 		}
 		n, err := s.TCPConn.Write(piece)
