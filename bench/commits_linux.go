@@ -73,12 +73,24 @@ func startWriters(b *bench, p rig.Product, flags ...string) (w writerApps) {
 	c, hosts := p.New(b), network.Hosts()
 	w.cluster = startLabeled(b, c, c.NodeOn("n1", hosts[0]), c.NodeOn("n2", hosts[1]), c.NodeOn("n3", hosts[2]))
 	rig.WaitReady(b, c.Nodes()...)
-	_, w.home = databaseLeader(b, c)
+	w.home = c.Get("n2")
 	flags = append(flags, "--process", "--volume", "/data", "--timeout", "10m")
 	w.inGo = pin(b, w.home, "go", "insert", slices.Concat(flags, writesSQL, []string{commitsInGo(b)})...)
 	script := filepath.Join(b.root, "bench", "testdata", "javascript", "commits.mjs")
 	w.inNode = pin(b, w.home, "node", "insert", slices.Concat(flags, writesSQL, []string{script})...)
+	w.leaderElsewhere(b)
 	return w
+}
+
+// leaderElsewhere returns the leader of the databases, after it has made sure that the servers run
+// on a follower.
+func (w writerApps) leaderElsewhere(b *bench) *rig.Node {
+	leader, other := databaseLeader(b, w.cluster)
+	if leader != w.home {
+		return leader
+	}
+	w.home.JSON(new(any), "operator", "raft", "transfer", "--to", other.Name)
+	return other
 }
 
 var writesSQL = []string{"--capability", "sql=sql:read,sql:write"}
@@ -136,7 +148,7 @@ func rateOf(b *bench, clients int, call func() error) float64 {
 	return float64(calls.Load()) / time.Since(began).Seconds()
 }
 
-// keepCalling has clients call an operation after each pause. stop returns how many calls have failed.
+// keepCalling has clients call an operation after each pause. stop returns the number of failures.
 func (p pinned) keepCalling(clients int, pause time.Duration, operation string) (stop func() int64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var failed atomic.Int64
@@ -195,8 +207,8 @@ func (w writerApps) readRate(b *bench) float64 {
 	})
 }
 
-// electAgain kills the leader of the databases again and again, while a process writes at full speed
-// and its queue gets five jobs a second. It returns the restarts of that process.
+// electAgain kills the leader of the databases again and again, while a process writes at full
+// speed and its queue gets five jobs a second. It returns the restarts of that process.
 func (w writerApps) electAgain(b *bench) float64 {
 	c, name := w.cluster, "queued-"+w.home.Name
 	queued := pin(b, w.home, "queued", "insert", slices.Concat(writesSQL, []string{
@@ -207,11 +219,7 @@ func (w writerApps) electAgain(b *bench) float64 {
 	w.home.Run("--name", "worker", "--count", "3", "--queue", name+"/jobs", "--memory", "1MiB", worker)
 	stopWrites, stopJobs := queued.keepCalling(8, 0, "insert"), queued.keepCalling(1, 200*time.Millisecond, "job")
 	for range elections {
-		leader, other := databaseLeader(b, c)
-		if leader == w.home {
-			w.home.JSON(new(any), "operator", "raft", "transfer", "--to", other.Name)
-			leader = other
-		}
+		leader := w.leaderElsewhere(b)
 		settle(2 * time.Second)
 		leader.Kill()
 		databaseLeader(b, c)

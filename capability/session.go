@@ -33,7 +33,7 @@ type Session struct {
 	CallApp AppCaller
 	// Gate holds the calls of a process back. It may be nil, and is set before the first call.
 	Gate *Gate
-	// CommitsEarly lets statements add to the [Commits] of the gate, and see them. It is set with Gate.
+	// CommitsEarly lets statements add to the gate's [Commits], and see them. It is set with Gate.
 	CommitsEarly bool
 
 	caller    Caller

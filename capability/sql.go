@@ -86,8 +86,8 @@ type Statement struct {
 	Urgent bool
 	// OfNode allows [LoadFile]. Guests can't set it.
 	OfNode bool
-	// Gate is nil unless the process commits early. The statement has not waited for these commits yet:
-	// the provider lets it pass the gate, unless it runs on the copy that has them. The session sets it.
+	// Gate is nil unless the process commits early. The session sets it, and then leaves the wait for
+	// these commits to the provider. A statement needn't wait on the copy that has them.
 	Gate *Gate
 	// Grant is the one that allows the statement. The session sets it.
 	Grant *Grant

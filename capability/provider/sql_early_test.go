@@ -3,6 +3,7 @@ package provider
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -79,10 +80,13 @@ func TestEarlyCommitsOutlastTheirLeader(t *testing.T) {
 	t.Parallel()
 	c := newSQLCluster(t)
 	leader, follower := c.leader()
-	commits := replica.NewEarlyCommits(func(err error) { t.Error(err) }, func(int) {})
+	commits := replica.NewEarlyCommits(func(err error) { t.Error(err) }, func(n int) { t.Logf("sent %d commits again", n) })
+	t.Cleanup(func() { _ = commits.Close(t.Context()) }) // the test has checked that, unless it has failed
 	g, rows := follower.earlyGuest(commits), int64(0)
 	g.run("CREATE TABLE t(v)", capability.OK)
-	g.run(capability.RedoCommits, capability.InvalidRequest)
+	if _, why := g.run(capability.RedoCommits, capability.InvalidRequest); !strings.Contains(why, "only nodes") {
+		t.Errorf("a guest that sends commits again gets %s", why)
+	}
 	insert := func() {
 		g.run("INSERT INTO t VALUES (1)", capability.OK)
 		rows++

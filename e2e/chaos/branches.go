@@ -15,8 +15,8 @@ const branchShift = 4 * time.Second
 
 func branchOf(n *rig.Node) string { return "branch-" + n.Name }
 
-// openBranches starts a process with early commits on each node, if the bank has branches. It returns an error unless
-// a follower commits with a loan of the writer's turn.
+// openBranches starts a process with early commits on each node, if the bank has branches. It
+// returns an error unless a follower commits with a loan of the writer's turn.
 func (b *bank) openBranches(ctx context.Context, within time.Duration) error {
 	if b.branch == "" {
 		return nil

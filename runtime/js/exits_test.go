@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// exits says how each function of scripts passes the gate of a process. An entry that ends with * is
-// a prefix.
+// exits says how each function of scripts passes the gate of a process. An entry that ends with *
+// is a prefix.
 var exits = map[string]string{
 	"its work is a promise, which loop.gated delays": `httpPipeWrite httpSend netOpen netWrite netShutdown netStartTLS netLookup
 		netRecords netUpgrade netSend netGoodbye objectCall linkSend`,

@@ -176,7 +176,8 @@ func (e *EarlyCommits) note(next *burstCommit, allowed func() bool) bool {
 func (e *EarlyCommits) enqueue(next *burstCommit, changes *pages.Changes, redo Redo) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed || !e.inBurstLocked() || time.Now().Before(e.pausedUntil) || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) {
+	wanted := !e.closed && e.inBurstLocked() && !time.Now().Before(e.pausedUntil)
+	if !wanted || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) {
 		return false
 	}
 	next.own = batch{changes: pages.NewChanges(nil, ""), done: make(chan struct{})}

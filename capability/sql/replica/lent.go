@@ -119,8 +119,9 @@ func (l *lent) receiveLocked(m *pb.LoanMessage) error {
 	if len(calls) != 1 || len(calls[0].GetCallId()) != len(Call{}.ID) {
 		return errMalformed
 	}
+	t := &arrived{changes: l.partial, follows: m.GetCommits(), call: calls[0], mark: commit.GetBurst(), fence: fenceOf(m)}
 	select {
-	case l.whole <- &arrived{changes: l.partial, follows: m.GetCommits(), call: calls[0], mark: commit.GetBurst(), fence: fenceOf(m)}:
+	case l.whole <- t:
 		l.partial = pages.NewChanges(nil, l.db.seat.State.dir)
 		return nil
 	default:

@@ -75,8 +75,8 @@ var (
 	errOverwritten = capability.Errorf(capability.InvalidRequest, "another writer has changed the database meanwhile")
 )
 
-// redo runs [capability.RedoCommits]. The database may have any number of the commits already, since
-// the blocks of all of them replace those of the first ones.
+// redo runs [capability.RedoCommits]. The database may have any number of the commits already,
+// because the blocks of all of them replace those of the first ones.
 func (c *Conn) redo(ctx context.Context, s capability.Statement) error {
 	d, process, args := c.db, c.txn.limits.Fence.process(), slices.Collect(s.Args.All())
 	if len(args) != 2 || c.sql.Conn != nil || d.holder != nil || process == "" {
@@ -102,7 +102,7 @@ func (c *Conn) redo(ctx context.Context, s capability.Statement) error {
 	if mark.GetProcess() != process || !slices.ContainsFunc(ids, func(id []byte) bool { return bytes.Equal(id, mark.GetId()) }) {
 		return errOverwritten
 	}
-	// The commits have returned, so neither the quota nor a full disk refuses them. They are one entry.
+	// The commits have returned, so no quota or full disk refuses them. They fit into one entry.
 	return c.commit(changes, &pb.CommittedCall{CallId: last, Incomplete: true}, &pb.BurstMark{Process: process, Id: last}).wait(ctx)
 }
 

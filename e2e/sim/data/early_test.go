@@ -14,7 +14,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// burstScript is a script whose process has made two commits in a row, so the next one may be early.
+// burstScript is a script whose process has made two commits in a row. The next one may be early.
 type burstScript struct {
 	*script
 

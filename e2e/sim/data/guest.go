@@ -81,7 +81,9 @@ func (g *guest) run(ctx context.Context, s capability.Statement) (r capability.R
 }
 
 // runOnLeader runs a statement on the ledger, and repeats it until a leader answers.
-func (s *sim) runOnLeader(ctx context.Context, call *sql.Call, st capability.Statement, l sql.Limits) (r capability.Result, err error) {
+func (s *sim) runOnLeader(
+	ctx context.Context, call *sql.Call, st capability.Statement, l sql.Limits,
+) (r capability.Result, err error) {
 	err = s.onLeader(ctx, raftgroup.Databases, func(ctx context.Context, n *node) (err error) {
 		conn := n.databases.Connect(capability.TypeSQL, ledgerName)
 		defer conn.Close()
