@@ -236,6 +236,7 @@ func (c costly) Run(ctx context.Context, s capability.Statement) (capability.Res
 	return r, err
 }
 
+//test:native
 func TestStatementsCountAsTheTimeOfTheirGuest(t *testing.T) {
 	s := newScenarios(t, costly{SQL: sqltest.Open(t)}, false)
 	s.want("guest", mayWrite, "/setting?1", "-2000")
