@@ -180,7 +180,7 @@ func TestHealthCheckWaitsForNoCommit(t *testing.T) {
 		commits.closed.Add(1)
 		g.Gate.Commits = commits
 		ended := make(chan error)
-		go func() { ended <- g.Serve(AsCheck(t.Context()), &watcher{}, httptest.NewRequest("GET", "/", nil)) }()
+		go func() { ended <- g.Serve(AsCheck(t.Context()), &watcher{}, httptest.NewRequest(http.MethodGet, "/", nil)) }()
 		answer(t, accept(g), empty)
 		if err := <-ended; err != nil {
 			t.Error(err)
