@@ -179,8 +179,8 @@ func TestHealthCheckWaitsForNoCommit(t *testing.T) {
 		commits.failure = errors.New("as ordered")
 		commits.closed.Add(1)
 		g.Gate.Commits = commits
-		ended := make(chan error)
-		go func() { ended <- g.Serve(AsCheck(t.Context()), &watcher{}, httptest.NewRequest(http.MethodGet, "/", nil)) }()
+		ended, check := make(chan error), httptest.NewRequest(http.MethodGet, "/", nil)
+		go func() { ended <- g.Serve(AsCheck(t.Context()), &watcher{}, check) }()
 		answer(t, accept(g), empty)
 		if err := <-ended; err != nil {
 			t.Error(err)
