@@ -166,6 +166,8 @@ func (mv *mover) move(
 		return nil, nil
 	}
 	i, reserved := call.From, call.Reserved()
+	mv.leaving.Store(copyIDOf(i), nil)
+	defer mv.leaving.Delete(copyIDOf(i))
 	if fact.StopsOnPartition(i.GetSpec()) { // start there, then stop here would run it twice
 		if fact.TakesOver(i.GetSpec()) {
 			mv.compileOn(ctx, reserved.GetNodeId(), i)

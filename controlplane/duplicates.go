@@ -47,6 +47,9 @@ func (mv *mover) sureDuplicates(ripe []ledger.Duplicate) (sure []*pb.Instance) {
 		copies  = map[*pb.Instance][]*pb.Instance{}
 	)
 	for _, d := range ripe {
+		if _, is := mv.leaving.Load(copyIDOf(d.Copy)); is {
+			continue // its move gives its jobs and requests time to finish
+		}
 		if d.Sure {
 			sure = append(sure, d.Copy)
 			continue

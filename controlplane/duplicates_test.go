@@ -87,3 +87,17 @@ func TestDuplicateIsStoppedOnceTheNewerCopyIsConfirmed(t *testing.T) {
 		t.Fatal("it was stopped, but would be stopped again")
 	}
 }
+
+// During a drain, the old copy of a worker was sometimes stopped as a duplicate before its move
+// could stop it. That interrupted its job after five seconds.
+func TestCopyThatAMoveWillStopIsNoDuplicate(t *testing.T) {
+	s, l, n1, n2 := leadsTwo(t)
+	id, module := uuid.Must(uuid.NewV7()).String(), actor(t)
+	old := n1.runs(l, id, n1.put(module), 1)
+	s.ledger.Heard(old, n2.runs(l, id, n2.put(module), 2))
+	l.mover.leaving.Store(copyIDOf(old), nil)
+	ripe, _, _ := s.ledger.Duplicates()
+	if sure := l.mover.sureDuplicates(ripe); len(ripe) != 1 || len(sure) > 0 {
+		t.Fatalf("of %d duplicates, %v would be stopped", len(ripe), sure)
+	}
+}

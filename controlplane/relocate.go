@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -79,7 +80,14 @@ type mover struct {
 	router   *router
 
 	spareNodes func() (nodeIDs []string)
+	// leaving has a [copyID] as its key for each copy that a move in progress will stop.
+	leaving sync.Map
 }
+
+// copyID identifies the copy of an instance on one node.
+type copyID struct{ instanceID, nodeID string }
+
+func copyIDOf(i *pb.Instance) copyID { return copyID{i.GetInstanceId(), i.GetNodeId()} }
 
 // relocate starts the instances of lost nodes on other nodes, while this node leads. Instances that
 // no node can take wait, with the reason in their record. Previews get what production leaves.
