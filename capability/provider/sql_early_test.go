@@ -94,7 +94,8 @@ func TestEarlyCommitsOutlastTheirLeader(t *testing.T) {
 	}
 	within(t, time.Minute, "an early commit", func() error {
 		for range 10 {
-			if insert(); commits.Unstored() != 0 {
+			insert()
+			if commits.Unstored() != 0 {
 				return nil
 			}
 		}

@@ -80,7 +80,7 @@ func (s *burstScript) moveToLeader() {
 	s.begin(s.guestOn(s.leader))
 }
 
-// commits writes once for each argument, which says whether that must be early.
+// commits makes one commit for each argument, and checks that it is early if the argument is true.
 func (s *burstScript) commits(early ...bool) {
 	s.t.Helper()
 	for n, want := range early {
