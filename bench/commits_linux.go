@@ -10,16 +10,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
-	// The versions take commitTurns turns of commitTurn each, and the median counts.
-	commitTurns, commitTurn = 5, time.Second
+	// The versions take commitTurns turns of commitTurn each, and the median counts. The speed of a
+	// shared machine changes every few seconds.
+	commitTurns, commitTurn = 15, time.Second
 	manyClients             = 32
 	downloadMB              = 8 << 20 / 1e6
 	elections               = 20
@@ -41,7 +40,7 @@ func oneConnection(b *bench) {
 		versions = append(versions, startWriters(b, rig.NewProduct(b.against)))
 	}
 	inserts := func(p pinned, clients int) float64 {
-		return rateOf(b, clients, func() error { return p.call("insert") })
+		return rateOf(b, clients, commitTurn, func() error { return p.call("insert") })
 	}
 	for _, load := range []struct {
 		what    string
@@ -97,22 +96,6 @@ var writesSQL = []string{"--capability", "sql=sql:read,sql:write"}
 
 func commitsInGo(b *bench) string { return filepath.Join(b.root, "bench", "testdata", "commits") }
 
-// inTurns returns the median result of each subject.
-func inTurns[T any](turns int, subjects []T, measure func(T) float64) []float64 {
-	results := make([][]float64, len(subjects))
-	for range turns {
-		for n, s := range subjects {
-			results[n] = append(results[n], measure(s))
-		}
-	}
-	var medians []float64
-	for _, all := range results {
-		slices.Sort(all)
-		medians = append(medians, all[turns/2])
-	}
-	return medians
-}
-
 // reportBeside adds our rate, and compares it with the second one if there is one. least may be 0.
 func reportBeside(b *bench, what string, least float64, rates []float64) {
 	r := row{what: what, result: fmt.Sprintf("%.0f", rates[0])}
@@ -124,28 +107,6 @@ func reportBeside(b *bench, what string, least float64, rates []float64) {
 		}
 	}
 	b.add(r)
-}
-
-// rateOf returns how many calls per second some clients make in one turn.
-func rateOf(b *bench, clients int, call func() error) float64 {
-	var calls atomic.Int64
-	var all errgroup.Group
-	began := time.Now()
-	for range clients {
-		all.Go(func() error {
-			for time.Since(began) < commitTurn {
-				if err := call(); err != nil {
-					return err
-				}
-				calls.Add(1)
-			}
-			return nil
-		})
-	}
-	if err := all.Wait(); err != nil {
-		b.Fatal(err)
-	}
-	return float64(calls.Load()) / time.Since(began).Seconds()
 }
 
 // keepCalling has clients call an operation after each pause. stop returns the number of failures.
@@ -190,14 +151,14 @@ func (w writerApps) importRate(b *bench) float64 {
 
 func (w writerApps) downloadRate(b *bench) float64 {
 	return w.besideWrites(b, 4, 0, func() float64 {
-		return downloadMB * rateOf(b, 1, func() error { return w.inGo.call("download") })
+		return downloadMB * rateOf(b, 1, commitTurn, func() error { return w.inGo.call("download") })
 	})
 }
 
 func (w writerApps) readRate(b *bench) float64 {
 	return w.besideWrites(b, 1, 100*time.Millisecond, func() float64 {
 		var took []time.Duration
-		rateOf(b, 1, func() error {
+		rateOf(b, 1, commitTurn, func() error {
 			began := time.Now()
 			err := w.inGo.call("read")
 			took = append(took, time.Since(began))

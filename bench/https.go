@@ -8,12 +8,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
@@ -64,41 +60,12 @@ func httpsCost(b *bench) {
 		if !reuse {
 			what = "handshakes per second"
 		}
-		rates := clientRates(b, client(withFile, reuse), client(automatic, reuse))
+		rates := inTurns(httpRounds, []*http.Client{client(withFile, reuse), client(automatic, reuse)}, func(c *http.Client) float64 {
+			return rateOf(b, httpConns, httpTurn, func() error { return getInHTTP2(c) })
+		})
 		report(b, what+", --ingress-tls", rates[0], 0, "")
 		b.reportLeast(what+", --ingress-acme", rates[1], rates[0]*0.9)
 	}
-}
-
-// clientRates returns how many requests per second each client gets answered. They take turns.
-func clientRates(b *bench, clients ...*http.Client) (medians []float64) {
-	measured := make([][]float64, len(clients))
-	for range httpRounds {
-		for n, client := range clients {
-			var all errgroup.Group
-			var answered atomic.Int64
-			began := time.Now()
-			for range httpConns {
-				all.Go(func() error {
-					for time.Since(began) < httpTurn {
-						if err := getInHTTP2(client); err != nil {
-							return err
-						}
-						answered.Add(1)
-					}
-					return nil
-				})
-			}
-			if err := all.Wait(); err != nil {
-				b.Fatal(err)
-			}
-			measured[n] = append(measured[n], float64(answered.Load())/time.Since(began).Seconds())
-		}
-	}
-	for _, all := range measured {
-		medians = append(medians, slices.Sorted(slices.Values(all))[len(all)/2])
-	}
-	return medians
 }
 
 func getInHTTP2(client *http.Client) error {

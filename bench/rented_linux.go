@@ -114,7 +114,7 @@ func compareDurableCreates(b *bench, ours pocketClient, home *rig.Node, host rig
 		clients int
 		least   float64 // compared to version 0.5
 	}{{4, 2.5}, {manyClients, 5}} {
-		rates := inTurns(commitTurns, servers, func(c pocketClient) float64 { return rateOf(b, load.clients, c.create) })
+		rates := inTurns(commitTurns, servers, func(c pocketClient) float64 { return rateOf(b, load.clients, commitTurn, c.create) })
 		reportBeside(b, fmt.Sprintf("creates per second with %d clients", load.clients), load.least, rates[1:])
 		b.reportLeast("the same, beside the native build with synchronous=FULL as the target", rates[1], rates[0])
 	}
