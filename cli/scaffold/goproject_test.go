@@ -85,6 +85,7 @@ func TestAppFileHasTheSettingsOfTheDockerfile(t *testing.T) {
     files: # the files that the program reads; the module contains only code
       - "config.yml:/app/c.yml"
     process: true # one long-running process handles all requests
+    early-commits: true # it continues while commits are stored, and its responses wait for them
     volume: /d #`,
 		copied + "EXPOSE 1025 8025\nCMD /app/x":                  `PORT: "8025"`,
 		copied + "VOLUME /a /b\nCMD /app/x":                      "mkdir: [/a, /b]",

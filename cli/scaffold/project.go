@@ -179,7 +179,8 @@ func (p *project) settings(of program, role string) string {
 	}
 	text += list("mkdir", p.mkdir) + "    process: true"
 	if strings.HasPrefix(role, "http") {
-		text += " # one long-running process handles all requests"
+		text += " # one long-running process handles all requests\n"
+		text += "    early-commits: true # it continues while commits are stored, and its responses wait for them"
 	}
 	text += "\n"
 	if p.volume == "" {
