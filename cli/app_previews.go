@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -38,6 +39,7 @@ func previewsCommand() *cli.Command {
 			&cli.BoolFlag{Name: "public", Usage: "serve previews without a password"},
 			&cli.StringFlag{Name: "basic-auth", Usage: "use the USER:PASSWORD lines of the secret `NAME` instead of a random password"},
 			&cli.StringSliceFlag{Name: "secret", Usage: "give previews a secret, as `VARIABLE=NAME`; repeatable"},
+			&cli.StringSliceFlag{Name: "plain", Usage: "let previews keep a `VARIABLE` of app-secrets that isn't secret; repeatable"},
 			&cli.StringSliceFlag{Name: "allow", Usage: "let previews have a `PERMISSION`, such as http:domain:example.com; repeatable"},
 			&cli.StringSliceFlag{Name: "provider", Usage: "let previews use the provider `ID`, whose data isn't copied; repeatable"},
 			&cli.BoolFlag{Name: "schedules", Usage: "run cron jobs in previews"},
@@ -55,6 +57,7 @@ type previewList struct {
 	Public     bool              `json:"public"`
 	BasicAuth  string            `json:"basic_auth"`
 	Secrets    map[string]string `json:"secrets,omitempty"`
+	Plain      []string          `json:"plain,omitempty"`
 	Allow      []string          `json:"allow,omitempty"`
 	Providers  []string          `json:"providers,omitempty"`
 	Schedules  bool              `json:"schedules"`
@@ -80,6 +83,11 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 	if !proto.Equal(rules, before) {
 		if domain := preview.Domain(rules); domain != before.GetDomain() && domain != preview.DefaultDomain {
 			if err := noteTakenHosts(ctx, c, preview.Hosts(args[0], rules)); err != nil {
+				return err
+			}
+		}
+		if c.IsSet("plain") && len(rules.GetPlain()) > 0 {
+			if err := c.Require(ctx, feature.PlainVariables); err != nil {
 				return err
 			}
 		}
@@ -118,6 +126,7 @@ func editPreviewRules(c *cli.Context, rules *pb.PreviewRules) (err error) {
 		"public":     func(f string) { rules.Public = c.Bool(f) },
 		"basic-auth": func(f string) { rules.BasicAuth = c.String(f) },
 		"secret":     func(f string) { rules.Secrets, err = flags.Pairs(c, f, list(f)) },
+		"plain":      func(f string) { rules.Plain = list(f) },
 		"allow":      func(f string) { rules.Permissions = list(f) },
 		"provider":   func(f string) { rules.Providers = list(f) },
 		"schedules":  func(f string) { rules.Schedules = c.Bool(f) },
@@ -134,7 +143,8 @@ func editPreviewRules(c *cli.Context, rules *pb.PreviewRules) (err error) {
 func printPreviews(c *client.Client, rules *pb.PreviewRules, all []*pb.Preview) error {
 	l := previewList{
 		preview.Domain(rules), preview.TTL(rules).Seconds(), rules.GetPublic(), rules.GetBasicAuth(), rules.GetSecrets(),
-		rules.GetPermissions(), rules.GetProviders(), rules.GetSchedules(), rules.GetOldJobs(), rules.GetOldAlarms(), []*api.Preview{},
+		rules.GetPlain(), rules.GetPermissions(), rules.GetProviders(), rules.GetSchedules(), rules.GetOldJobs(), rules.GetOldAlarms(),
+		[]*api.Preview{},
 	}
 	var rows [][]string
 	for _, one := range all {
@@ -151,7 +161,8 @@ func printPreviews(c *client.Client, rules *pb.PreviewRules, all []*pb.Preview) 
 	if err := output.Fields(c.IO.Out, []output.Field{
 		{Name: "domain", Value: l.Domain}, {Name: "ttl", Value: output.Lasted(preview.TTL(rules))},
 		{Name: "public", Value: fmt.Sprint(l.Public)}, {Name: "basic-auth", Value: l.BasicAuth},
-		{Name: "secret", Value: strings.Join(secrets, ",")}, {Name: "allow", Value: strings.Join(l.Allow, ",")},
+		{Name: "secret", Value: strings.Join(secrets, ",")}, {Name: "plain", Value: strings.Join(l.Plain, ",")},
+		{Name: "allow", Value: strings.Join(l.Allow, ",")},
 		{Name: "provider", Value: strings.Join(l.Providers, ",")}, {Name: "schedules", Value: fmt.Sprint(l.Schedules)},
 		{Name: "old-jobs", Value: fmt.Sprint(l.OldJobs)}, {Name: "old-alarms", Value: fmt.Sprint(l.OldAlarms)},
 	}); err != nil {

@@ -79,6 +79,9 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 			fmt.Fprintf(stderr, "run `%s --help` for usage\n", mistake.Command)
 		}
 	}
+	if ended, ok := errors.AsType[*agent.Failure](err); ok && ended.Final {
+		return exit.Removed
+	}
 	return exitCodeOf(e, wrong || inFile)
 }
 

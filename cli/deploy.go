@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -82,9 +81,7 @@ func deployApp(ctx context.Context, c *client.Client) error {
 		}
 	} else {
 		a.NoteStale(c.IO)
-		if len(a.Unused) > 0 {
-			c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.Unused, ", "))
-		}
+		a.NoteUnused(c.IO)
 	}
 	resolved, err := deploy.Resolve(ctx, c, a)
 	if err != nil {

@@ -137,7 +137,7 @@ func removeNodeCommand() *cli.Command {
 		Description: "Returns when other nodes have taken over the node's instances, voter role and data. If no other node can\n" +
 			"become a voter, the cluster continues with fewer voters: in a cluster of two hosts, one is the voter and\n" +
 			"the other keeps a replica. If the removed node is still running, it exits. To add its host again, empty\n" +
-			"the data directory.\n\n" +
+			"the data directory. `wasmatrix cluster remove HOST` does all that over SSH, and uninstalls the node.\n\n" +
 			"The command needs a leader, so remove one host of three before you stop a second one. Without --timeout, it\n" +
 			"waits for up to an hour. If it is interrupted, run it again.",
 		Flags:  client.Flags(),
@@ -155,7 +155,11 @@ func removeNode(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	c.AllowForData()
-	resp, err := client.Ask(ctx, c, c.Operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
+	var resp *pb.RemoveNodeResponse
+	err = c.WithFailover(ctx, func(ctx context.Context, c *client.Client) (err error) { // its node may be the one that ends
+		resp, err = client.Ask(ctx, c, c.Operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
+		return err
+	})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		return rpc.Errorf(rpc.Timeout,
 			"node %s is not fully removed yet; see wasmatrix status, and run the command again: %w", args[0], err)

@@ -31,7 +31,7 @@ func flagOnly(command, flag string) bool {
 	if slices.Contains(strings.Fields(map[string]string{
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
 		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin run-timeout", "dns set": "adopt",
-		"app previews": "domain ttl public basic-auth secret allow provider schedules old-jobs old-alarms",
+		"app previews": "domain ttl public basic-auth secret plain allow provider schedules old-jobs old-alarms",
 	}[command]), flag) {
 		return true
 	}

@@ -290,7 +290,7 @@ func (v *previewService) SetPreviewRules(
 	if err := preview.ValidateRules(of, rules); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	needs := &pb.InstanceSpec{Name: "a preview of " + of, Secrets: rules.GetSecrets(), BasicAuth: rules.GetBasicAuth()}
+	needs := &pb.InstanceSpec{Name: "a preview of " + of, Secrets: preview.Secrets(of, rules), BasicAuth: rules.GetBasicAuth()}
 	if err := cmp.Or(checkSecrets(s.fsm, needs), s.apps.checkPreviewHosts(preview.Limits{Of: of, Rules: rules})); err != nil {
 		return nil, err
 	}

@@ -180,6 +180,7 @@ func (s *Server) members() []*pb.Member {
 		}
 		if n, ok := s.fsm.Node(m.NodeID); ok {
 			member.Labels, member.Limits, member.IngressUrl = n.GetLabels(), n.GetLimits(), n.GetIngressUrl()
+			member.PlainUrl = n.GetPlainUrl()
 			member.Capabilities = n.GetCapabilities()
 			s.ledger.Look(func(now ledger.Now) { member.CommittedMemoryBytes = s.usages.planned(now, n) })
 			switch {

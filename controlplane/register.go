@@ -20,6 +20,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
+// ErrRemoved is the end of the error for a node that returns after `node remove`.
+var ErrRemoved = errors.New("was removed from the cluster; to add the host again, empty its data directory")
+
 // RegisterNode adds a node to the metadata, or returns why it can't.
 func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) (*pb.RegisterNodeResponse, error) {
 	l, err := s.leading()
@@ -46,8 +49,7 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 				"to let it join this one, start it with an empty data directory", node.GetName(), theirs, ours)
 	}
 	if s.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed {
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"node %q was removed from the cluster; to add the host again, empty its data directory", node.GetName())
+		return nil, rpc.Errorf(rpc.InvalidRequest, "node %q %w", node.GetName(), ErrRemoved)
 	}
 	known, _ := s.fsm.Node(node.GetNodeId())
 	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.NameAt(ctx, node.GetNodeId(), at) != "" {

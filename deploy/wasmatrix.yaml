@@ -42,8 +42,10 @@
 #ingress-acme-allow: [shop.example.com] # names below wildcard routes that get certificates
 #ingress-acme-ask: /allowed # or let their guest decide
 #ingress-redirect-port: 80 # redirects to HTTPS; closed without ingress-acme
+#ingress-former-port: 8080 # a second such port, for URLs from before HTTPS
 #ingress-tls: /etc/wasmatrix/tls # HTTPS with NAME.crt and NAME.key
 #ingress-trusted-proxy: [10.0.0.9] # keep the X-Forwarded-* headers of these proxies
+#ingress-trust-forwarded-host: false # true if they rewrite Host to the name of a route
 #ingress-log: off # access log on stdout: common or json
 
 # Limits for the instances on this node.

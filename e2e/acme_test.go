@@ -219,7 +219,7 @@ func TestStrangersCauseNoOrdersForCertificates(t *testing.T) {
 	}
 	c.waitServed("listed.apps.test")
 	c.waitListed("listed.apps.test", "", "valid")
-	for host, want := range map[string]int{"good.apps.test": http.StatusNotFound, "example.com": http.StatusPermanentRedirect} {
+	for host, want := range map[string]int{"good.apps.test": http.StatusNotFound, "other.apps.test": http.StatusPermanentRedirect} {
 		r := request(t, http.MethodGet, fmt.Sprintf("http://%s:%d/.well-known/acme-challenge/guess", agent.IP, pebble.HTTPPort), nil)
 		r.Host, r.Close = host, true
 		resp, err := new(http.Transport).RoundTrip(r)

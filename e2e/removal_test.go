@@ -77,3 +77,21 @@ func TestRemovalIsFinishedAfterTheLeaderDies(t *testing.T) {
 	leader.Kill()
 	waitRows(t, staying, "first")
 }
+
+// Of two nodes, only one votes, and the other can't check tokens. It refused the calls on the
+// command's open connection for an hour.
+func TestRemovalReturnsAlthoughTheCommandsNodeLosesItsVote(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 3)
+	gone, via := c.Followers()[0], c.Followers()[1]
+	token, err := via.Token("admin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := via.CLIAs(token.Reveal(), "node", "remove", gone.Name, "--timeout", "2m"); !strings.HasPrefix(r.Stdout, "removed node") {
+		t.Errorf("node remove: %+v", r)
+	}
+	if conn, err := gone.Dial(t.Context(), gone.Ingress()); err == nil {
+		t.Errorf("the removed node takes requests, which it can't pass on (%v)", conn.Close())
+	}
+}

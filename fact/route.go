@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"path"
 	"regexp"
@@ -43,6 +44,13 @@ func RouteText(r *pb.HTTPRoute) string { return r.GetHost() + r.GetPath() }
 
 // ValidHost reports whether a text can be the host of a route.
 func ValidHost(host string) bool { return len(host) <= 253 && hostNamePattern.MatchString(host) }
+
+// GetsCertificate reports whether an ACME authority could issue certificates for the host of a
+// route, which may be empty or a wildcard.
+func GetsCertificate(host string) bool {
+	_, notIP := netip.ParseAddr(host)
+	return ValidHost(host) && notIP != nil && !strings.HasSuffix("."+host, ".localhost")
+}
 
 func validateRoute(r *pb.HTTPRoute) error {
 	if r.GetHost() != "" && !ValidHost(r.GetHost()) && !IsInternal(r) {

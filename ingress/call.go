@@ -24,7 +24,7 @@ import (
 // The request takes the way of those that nodes pass on, also to an instance on this node. Call
 // owns the request's header. The caller must close the response's body.
 func (s *Server) Call(c fact.Call, r *http.Request) (*http.Response, error) {
-	t := s.firstTable(r.Context())
+	t := s.routes(r.Context())
 	if t == nil {
 		return nil, errors.New("this node does not know the routes yet")
 	}

@@ -52,9 +52,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	delete(r.Header, shownHeader)
 	path := strings.Join(append(r.Header["X-Forwarded-For"], clientOf(r)), ", ")
 	r.Header.Set("X-Forwarded-For", path)
-	if r.Header.Get("X-Forwarded-Host") == "" {
-		r.Header.Set("X-Forwarded-Host", r.Host)
-	}
+	r.Header.Set("X-Forwarded-Host", s.forwardedHost(r))
 	if r.Header.Get("X-Forwarded-Proto") == "" {
 		r.Header.Set("X-Forwarded-Proto", protocol(r))
 	}
@@ -64,6 +62,34 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 		r.RemoteAddr = netip.AddrPortFrom(s.sender(path), 0).String() // its port is unknown
 	}
 	return trusted
+}
+
+// forwardedHost returns the value of X-Forwarded-Host for guests. Many proxies pass on what their
+// client has sent there, and apps make links from it, such as one that resets a password. So it can
+// only add a port to a Host that a route names.
+func (s *Server) forwardedHost(r *http.Request) string {
+	said, name := r.Header.Get("X-Forwarded-Host"), hostName(r.Host)
+	if said == "" || s.cfg.TrustForwardedHost {
+		return cmp.Or(said, r.Host)
+	}
+	first, _, _ := strings.Cut(said, ",")
+	other, port, hasPort := strings.Cut(strings.TrimSpace(first), ":")
+	same := hostName(other) == name
+	if s.table.Load().hostOf(name) == "" { // the proxy may have rewritten Host
+		if !same && strings.Contains(name, ".") && fact.GetsCertificate(name) && !s.warnedOfAnyHost.Swap(true) {
+			s.cfg.Log.WarnContext(r.Context(), "a request has replaced its host with X-Forwarded-Host; "+
+				"unless your proxy sets that header itself, prevent this by naming the host in the route", "host", name)
+		}
+		return said
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); same && (err == nil || !hasPort) {
+		return strings.TrimSuffix(name+":"+port, ":")
+	}
+	if !s.warnedOfHost.Swap(true) {
+		s.cfg.Log.WarnContext(r.Context(), "ignored an X-Forwarded-Host that differs from the host of the route; "+
+			"if your proxy sets that header itself, add --ingress-trust-forwarded-host", "host", name, "addr", r.RemoteAddr)
+	}
+	return r.Host
 }
 
 // isOfNodes reports whether only nodes may set a header.

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"crypto/tls"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -12,7 +13,7 @@ import (
 )
 
 func TestOnlyTrustedProxiesSayWhoTheirClientIs(t *testing.T) {
-	s := &Server{cfg: Config{TrustedProxies: []netip.Prefix{
+	s := &Server{cfg: Config{Log: slog.New(slog.DiscardHandler), TrustedProxies: []netip.Prefix{
 		netip.MustParsePrefix("10.0.0.0/24"), netip.MustParsePrefix("fd00::/8"),
 	}}}
 	for _, test := range []struct {
@@ -58,7 +59,7 @@ func TestOnlyTrustedProxiesSayWhoTheirClientIs(t *testing.T) {
 }
 
 func TestGuestsSeeWhatTheClientUsed(t *testing.T) {
-	s := &Server{cfg: Config{TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}}
+	s := &Server{cfg: Config{Log: slog.New(slog.DiscardHandler), TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}}
 	for _, test := range []struct {
 		peer, protocol, host, port string
 		secure                     bool
@@ -85,6 +86,35 @@ func TestGuestsSeeWhatTheClientUsed(t *testing.T) {
 		s.identify(r)
 		if got := r.URL.Scheme + "://" + r.URL.Host; got != test.want {
 			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}
+
+// Cloudflare and most load balancers pass a visitor's X-Forwarded-Host on.
+func TestVisitorCannotReplaceTheHostOfARoute(t *testing.T) {
+	s := withRoutes("shop.test", "*.apps.test", "")
+	s.cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+	for _, test := range []struct {
+		host, forwarded string
+		trusted         bool
+		want            string
+	}{
+		{"shop.test", "other.test", false, "shop.test"},
+		{"SHOP.test.:80", "other.test, shop.test", false, "SHOP.test.:80"},
+		{"a.apps.test", "b.apps.test", false, "a.apps.test"},
+		{".apps.test", "other.test", false, ".apps.test"},
+		{"shop.test", "shop.test, other.test", false, "shop.test"},
+		{"shop.test", "shop.test:1@other.test", false, "shop.test"},
+		{"shop.test", "shop.test:8443", false, "shop.test:8443"},
+		{"10.0.0.5:8080", "public.test", false, "public.test"}, // the proxy has rewritten Host
+		{"shop.test", "public.test", true, "public.test"},
+	} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+test.host+"/", nil)
+		r.Header.Set("X-Forwarded-Host", test.forwarded)
+		s.cfg.TrustForwardedHost = test.trusted
+		s.identify(r)
+		if header := r.Header.Get("X-Forwarded-Host"); r.URL.Host != test.want || header != test.want {
+			t.Errorf("%+v: the URL has %s, and the header %s", test, r.URL.Host, header)
 		}
 	}
 }

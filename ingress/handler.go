@@ -46,8 +46,8 @@ const (
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, answer := time.Now(), s.newResponse(w, r)
 	asked, other, peer := websocket.Asked(r), websocket.AskedOpaque(r), r.RemoteAddr // identify changes them
-	trusted := s.identify(r)
 	to, err := s.route(r)
+	trusted := s.identify(r)
 	answer.upgrade = upgrade{asked: asked, app: to.app, route: to, began: began}
 	answer.id, answer.rules, answer.hides = tag(r), to.headers, to.secrets
 	completed := false
@@ -92,19 +92,19 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // asBrowsers escapes the characters of a query that make the libraries of Rust fail.
 var asBrowsers = strings.NewReplacer(`"`, "%22", "<", "%3C", ">", "%3E")
 
-var errNoRoute = &statusError{http.StatusNotFound, "no route matches this host and path"}
+var (
+	errNoRoute = &statusError{http.StatusNotFound, "no route matches this host and path"}
+	errNoTable = &statusError{http.StatusServiceUnavailable, "this node does not know the routes yet"}
+)
 
 // noRoute is the route of requests that have none.
 var noRoute = &route{}
 
 // route returns the route of a request, or noRoute and an error.
 func (s *Server) route(r *http.Request) (*route, error) {
-	t := s.table.Load()
+	t := s.routes(r.Context())
 	if t == nil {
-		t = s.firstTable(r.Context())
-	}
-	if t == nil {
-		return noRoute, &statusError{http.StatusServiceUnavailable, "this node does not know the routes yet"}
+		return noRoute, errNoTable
 	}
 	if to := t.find(r.Host, r.URL.Path); to != nil {
 		return to, nil
@@ -112,9 +112,12 @@ func (s *Server) route(r *http.Request) (*route, error) {
 	return noRoute, errNoRoute
 }
 
-// firstTable waits for the routes on a node that has just started. It returns nil if they don't
-// arrive in time.
-func (s *Server) firstTable(ctx context.Context) *table {
+// routes waits for the routes on a node that has just started. It returns nil if they don't arrive
+// in time.
+func (s *Server) routes(ctx context.Context) *table {
+	if t := s.table.Load(); t != nil {
+		return t
+	}
 	ctx, cancel := context.WithTimeout(ctx, routesWithin)
 	defer cancel()
 	select {

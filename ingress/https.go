@@ -1,14 +1,12 @@
 package ingress
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -64,40 +62,72 @@ func (s *Server) HasFile(name string) bool {
 	return s.secure != nil && s.secure.covers(name)
 }
 
-// RunRedirects answers plain HTTP until ctx ends: challenges, and everything else with a redirect
-// to the port for HTTPS.
-func (s *Server) RunRedirects(ctx context.Context, ln net.Listener, port int) error {
-	server := &http.Server{
-		Handler:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.redirect(w, r, port) }),
-		ReadTimeout: headTime, WriteTimeout: headTime, IdleTimeout: time.Second, MaxHeaderBytes: maxHead, ErrorLog: s.debugLog(),
-	}
-	return run(ctx, server, func() error { return server.Serve(ln) })
+// overHTTPS returns the handler of the port for HTTPS. A challenge arrives there if a proxy in
+// front of the nodes uses only HTTPS.
+func (s *Server) overHTTPS(apps http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if answer, _ := s.challenge(r); answer != "" {
+			prove(w, answer)
+			return
+		}
+		apps.ServeHTTP(w, r)
+	})
 }
 
-func (s *Server) redirect(w http.ResponseWriter, r *http.Request, port int) {
-	host, _, err := net.SplitHostPort(r.Host)
-	if err != nil {
-		host = strings.Trim(r.Host, "[]")
-		if s.automatic != nil { // the client came to port 80, so a proxy that passes that on also has 443
-			port = 443
-		}
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	if token, ok := strings.CutPrefix(r.URL.Path, challengePath); ok && s.automatic != nil {
-		if answer, ours := s.automatic.ProveByHTTP(host, token); answer != "" {
-			w.Header().Set("Content-Type", "text/plain")
-			fmt.Fprint(w, answer) //nolint:gosec // plain text from the issuer
-			return
-		} else if ours {
+// overHTTP returns the handler of a port for plain HTTP. It answers challenges, and redirects to
+// the port for HTTPS. Hosts that get no certificate are served where they are.
+func (s *Server) overHTTP(apps http.Handler, port string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch answer, ours := s.challenge(r); {
+		case answer != "":
+			prove(w, answer)
+		case ours:
+			closeAfter(w)
 			http.Error(w, "there is no such challenge", http.StatusNotFound)
-			return
+		case s.automatic == nil || s.HasFile(hostName(r.Host)):
+			s.redirect(w, r, port)
+		case s.routes(r.Context()) == nil: // browsers would remember a wrong redirect
+			closeAfter(w)
+			http.Error(w, errNoTable.text, errNoTable.status)
+		case fact.GetsCertificate(s.table.Load().hostOf(hostName(r.Host))):
+			s.redirect(w, r, port)
+		default:
+			apps.ServeHTTP(w, r)
 		}
+	})
+}
+
+// challenge is [Automatic.ProveByHTTP] for any request.
+func (s *Server) challenge(r *http.Request) (answer string, ours bool) {
+	token, ok := strings.CutPrefix(r.URL.Path, challengePath)
+	if !ok || s.automatic == nil {
+		return "", false
 	}
-	path := r.URL.RequestURI()
+	return s.automatic.ProveByHTTP(hostName(r.Host), token)
+}
+
+func prove(w http.ResponseWriter, answer string) {
+	closeAfter(w)
+	w.Header().Set("Content-Type", "text/plain")
+	fmt.Fprint(w, answer) //nolint:gosec // plain text from the issuer
+}
+
+// closeAfter frees the connection of a client that has no reason to send a second request.
+func closeAfter(w http.ResponseWriter) {
+	w.Header().Set("Connection", "close")
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(headTime)) // it fails only for a closed connection
+}
+
+func (s *Server) redirect(w http.ResponseWriter, r *http.Request, port string) {
+	closeAfter(w)
+	if _, _, err := net.SplitHostPort(r.Host); err != nil && s.automatic != nil {
+		port = "443" // the client came to port 80, so a proxy that passes that on also has 443
+	}
+	host, path := hostName(r.Host), r.URL.RequestURI()
 	if _, notIP := netip.ParseAddr(host); notIP != nil && !fact.ValidHost(host) || !strings.HasPrefix(path, "/") {
 		http.Error(w, "this port only redirects to HTTPS, which needs a host name and a path", http.StatusBadRequest)
 		return
 	}
-	w.Header().Set("Location", "https://"+strings.TrimSuffix(net.JoinHostPort(host, strconv.Itoa(port)), ":443")+path)
+	w.Header().Set("Location", "https://"+strings.TrimSuffix(net.JoinHostPort(host, port), ":443")+path)
 	w.WriteHeader(http.StatusPermanentRedirect)
 }

@@ -2,10 +2,27 @@ package ingress
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"testing"
+	"testing/synctest"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
+
+var anApp = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "app") })
+
+// withRoutes returns a server that has a route for each host.
+func withRoutes(hosts ...string) *Server {
+	s, req := &Server{cfg: Config{Log: slog.New(slog.DiscardHandler)}}, &pb.SetRoutesRequest{}
+	for _, host := range hosts {
+		req.Routes = append(req.Routes, &pb.Route{Route: &pb.HTTPRoute{Host: host, Path: "/"}})
+	}
+	s.table.Store(newTable(req, nil, nil))
+	return s
+}
 
 // oneChallenge knows the token "t" of example.com.
 type oneChallenge struct{ Automatic }
@@ -18,7 +35,8 @@ func (oneChallenge) ProveByHTTP(host, token string) (answer string, ours bool) {
 }
 
 func TestPlainHTTPRedirectsAndAnswersChallenges(t *testing.T) {
-	withFiles, withACME := &Server{}, &Server{automatic: oneChallenge{}}
+	withFiles, withACME := &Server{}, withRoutes("example.com", "other.test", "*.apps.test", "", "192.0.2.1", "a.localhost")
+	withACME.automatic = oneChallenge{}
 	for _, c := range []struct {
 		server             *Server
 		port               int
@@ -37,16 +55,44 @@ func TestPlainHTTPRedirectsAndAnswersChallenges(t *testing.T) {
 		{withACME, 443, "EXAMPLE.com:80", challengePath + "t", "200 proof"},
 		{withACME, 443, "example.com", challengePath + "u", "404 "},
 		{withACME, 443, "other.test", challengePath + "t", "308 https://other.test" + challengePath + "t"},
+		{withACME, 443, "a.apps.test", "/", "308 https://a.apps.test/"},
+		{withACME, 443, ".apps.test", "/", "400 "},
+		// These hosts get no certificate, so a redirect would take their apps offline.
+		{withACME, 443, "203.0.113.5:8080", "/", "200 app"},
+		{withACME, 443, "unnamed.test", "/", "200 app"},
+		{withACME, 443, "192.0.2.1", "/", "200 app"},
+		{withACME, 443, "a.localhost", "/", "200 app"},
 	} {
 		r, w := httptest.NewRequest(http.MethodGet, c.target, nil), httptest.NewRecorder()
 		r.Host = c.host
-		c.server.redirect(w, r, c.port)
+		c.server.overHTTP(anApp, strconv.Itoa(c.port)).ServeHTTP(w, r)
 		got := fmt.Sprint(w.Code, " ", w.Header().Get("Location"))
 		if w.Code == http.StatusOK {
 			got += w.Body.String()
 		}
 		if got != c.want {
 			t.Errorf("%s %s: %q, want %q", c.host, c.target, got, c.want)
+		}
+	}
+}
+
+func TestNodeWithoutRoutesNeitherRedirectsNorServesPlainHTTP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, s := httptest.NewRecorder(), &Server{automatic: oneChallenge{}}
+		s.overHTTP(anApp, "443").ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		if w.Code != http.StatusServiceUnavailable {
+			t.Errorf("status %d", w.Code)
+		}
+	})
+}
+
+// A CDN that redirects to HTTPS passes the authority's request on to port 443.
+func TestHTTPSAnswersOpenChallenges(t *testing.T) {
+	for token, want := range map[string]string{"t": "proof", "of-the-app": "app"} {
+		w, s := httptest.NewRecorder(), &Server{automatic: oneChallenge{}}
+		s.overHTTPS(anApp).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "https://example.com"+challengePath+token, nil))
+		if w.Body.String() != want {
+			t.Errorf("%s: got %q", token, w.Body)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -79,6 +80,8 @@ type Config struct {
 	Certificates string
 	// TrustedProxies may say in X-Forwarded-* headers who their client is.
 	TrustedProxies []netip.Prefix
+	// TrustForwardedHost lets their X-Forwarded-Host replace even a Host that a route names.
+	TrustForwardedHost bool
 	// Wrap puts a handler in front of the one for clients; nil for none.
 	Wrap func(http.Handler) http.Handler
 	// AccessLog gets a line for each request. Its format is "off", "common" or "json".
@@ -111,6 +114,12 @@ type Server struct {
 	automatic      Automatic // nil without ACME
 	webSockets     webSockets
 	warnedOfAccess atomic.Bool
+	// These say whether the log has told of an X-Forwarded-Host for a route with a host, and without.
+	warnedOfHost, warnedOfAnyHost atomic.Bool
+
+	open      context.Context // ends with CloseIngress
+	close     func()
+	receiving sync.RWMutex // read-locked while the ports are open
 
 	mu sync.Mutex // held while the table is replaced
 }
@@ -118,6 +127,7 @@ type Server struct {
 // New returns a server without routes.
 func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, shares: newShares(), known: make(chan struct{})}
+	s.open, s.close = context.WithCancel(context.Background())
 	s.peers = peers{
 		requests: newNodeLimit(nodeConns, cfg.OtherVersion), calls: newNodeLimit(callConns, cfg.OtherVersion), all: map[Node]*peer{},
 	}
@@ -168,18 +178,37 @@ func (s *Server) SetRoutes(ctx context.Context, req *pb.SetRoutesRequest) (*pb.S
 	return &pb.SetRoutesResponse{}, nil
 }
 
-// Run receives requests until ctx ends. Then it lets running requests finish.
-func (s *Server) Run(ctx context.Context, ln net.Listener) error {
-	protocols := new(http.Protocols)
-	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
-	protocols.SetUnencryptedHTTP2(true)
-	server := &http.Server{
-		Handler: s, Protocols: protocols, ReadHeaderTimeout: headTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHead,
-		ErrorLog: s.debugLog(),
+// CloseIngress implements the RPC of that name. Clients then try another node, instead of waiting
+// for one that the others no longer answer.
+func (s *Server) CloseIngress(_ context.Context, req *pb.CloseIngressRequest) (*pb.CloseIngressResponse, error) {
+	if req.GetNodeId() != s.cfg.NodeID {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "this is not node %.40q", req.GetNodeId())
 	}
+	s.close()
+	s.receiving.Lock()
+	defer s.receiving.Unlock()
+	return &pb.CloseIngressResponse{}, nil
+}
+
+// Run receives requests until ctx ends. Then it lets running requests finish. If the server speaks
+// HTTPS, plain has the listeners for plain HTTP beside it.
+func (s *Server) Run(ctx context.Context, ln net.Listener, plain ...net.Listener) error {
+	if err := s.listen(ctx, ln, plain); err != nil {
+		return err
+	}
+	<-ctx.Done() // the node outlives CloseIngress
+	return nil
+}
+
+func (s *Server) listen(ctx context.Context, ln net.Listener, plain []net.Listener) error {
+	s.receiving.RLock()
+	defer s.receiving.RUnlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.open, cancel)()
+	var apps http.Handler = s
 	if s.cfg.Wrap != nil {
-		server.Handler = s.cfg.Wrap(s)
+		apps = s.cfg.Wrap(s)
 	}
 	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // lasts until the last request
 	var parts sync.WaitGroup
@@ -190,13 +219,33 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 		parts.Go(func() { s.access.run(background) })
 	}
 	if s.secure == nil && s.automatic == nil {
+		server := s.serverFor(apps)
 		return run(ctx, server, func() error { return server.Serve(ln) })
 	}
 	if s.secure != nil {
 		parts.Go(func() { s.secure.watch(background) })
 	}
+	servers, ctx := errgroup.WithContext(ctx)
+	_, port, _ := net.SplitHostPort(ln.Addr().String()) // it comes from a listener
+	for _, one := range plain {
+		server := s.serverFor(s.overHTTP(apps, port))
+		servers.Go(func() error { return run(ctx, server, func() error { return server.Serve(one) }) })
+	}
+	server := s.serverFor(s.overHTTPS(apps))
 	server.TLSConfig = s.tlsConfig()
-	return run(ctx, server, func() error { return server.ServeTLS(ln, "", "") })
+	servers.Go(func() error { return run(ctx, server, func() error { return server.ServeTLS(ln, "", "") }) })
+	return servers.Wait()
+}
+
+func (s *Server) serverFor(h http.Handler) *http.Server {
+	protocols := new(http.Protocols)
+	protocols.SetHTTP1(true)
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true)
+	return &http.Server{
+		Handler: h, Protocols: protocols, ReadHeaderTimeout: headTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHead,
+		ErrorLog: s.debugLog(),
+	}
 }
 
 // debugLog returns the log for errors that clients cause.

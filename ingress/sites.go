@@ -52,19 +52,10 @@ func (s *Server) PublicNames() (names []string, ok bool) {
 // Match returns the host of the routes that a name belongs to: the name itself, the nearest
 // wildcard such as *.example.com, or "".
 func (s *Server) Match(name string) string {
-	t := s.table.Load()
-	if t == nil || len(name) > maxHost || strings.HasPrefix(name, ".") {
+	if len(name) > maxHost || strings.HasPrefix(name, ".") {
 		return ""
 	}
-	if t.hosts[name] != nil {
-		return name
-	}
-	for n := range len(name) {
-		if name[n] == '.' && t.hosts[name[n:]] != nil {
-			return "*" + name[n:]
-		}
-	}
-	return ""
+	return s.table.Load().hostOf(name)
 }
 
 // Get sends a request of this node to a guest, and returns the status and the start of the body.

@@ -167,10 +167,7 @@ func (t *table) target(instanceID string) *target {
 // find returns the route for a request, or nil. An exact host comes before *.example.com, and that
 // before routes for all hosts. For the same host, the longest path wins.
 func (t *table) find(host, urlPath string) *route {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	host = hostName(host)
 	if !strings.HasPrefix(urlPath, "/") {
 		urlPath = "/" + urlPath
 	}
@@ -187,6 +184,30 @@ func (t *table) find(host, urlPath string) *route {
 		}
 	}
 	return below(t.hosts[""], urlPath)
+}
+
+// hostOf is [Server.Match] for all names that find leads to a route with a host. t may be nil.
+func (t *table) hostOf(name string) string {
+	if t == nil {
+		return ""
+	}
+	if t.hosts[name] != nil && !strings.HasPrefix(name, ".") {
+		return name
+	}
+	for n := max(0, len(name)-maxHost); n < len(name); n++ {
+		if name[n] == '.' && t.hosts[name[n:]] != nil {
+			return "*" + name[n:]
+		}
+	}
+	return ""
+}
+
+// hostName returns the value of a header such as Host in the form that routes have.
+func hostName(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return strings.TrimSuffix(strings.ToLower(strings.Trim(host, "[]")), ".")
 }
 
 // below returns the route of a host that fits a path best.

@@ -15,6 +15,8 @@ type Config struct {
 	Level  slog.Level // initial minimum level
 	Format string     // "text" or "json"
 	Out    io.Writer
+	// Journal begins each line with its [Priority].
+	Journal bool
 }
 
 // Log holds a node's logger, with its level and most recent lines.
@@ -39,9 +41,15 @@ func New(cfg Config) (*Log, error) {
 	default:
 		return nil, fmt.Errorf("%q: must be text or json", cfg.Format)
 	}
-	out := formatted(cfg.Out)
+	written := func(w io.Writer) slog.Handler {
+		if cfg.Journal {
+			w = prioritized{w}
+		}
+		return formatted(w)
+	}
+	out := written(cfg.Out)
 	if file, ok := cfg.Out.(*os.File); ok {
-		out = formatted(newOutput(file, formatted(file)))
+		out = written(newOutput(file, written(file)))
 	}
 	kept := slog.NewTextHandler(l.recent, &slog.HandlerOptions{Level: atMostInfo{l.Level}})
 	l.logger = slog.New(tracing.LogHandler(slog.NewMultiHandler(out, kept)))

@@ -185,3 +185,24 @@ func TestStoppedReaderLosesLinesButStopsNobody(t *testing.T) {
 		t.Errorf("%d lines arrived before the gap, and then %q", before, after)
 	}
 }
+
+func TestLinesForTheJournalBeginWithTheirPriority(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		var out bytes.Buffer
+		l, err := New(Config{Level: slog.LevelDebug, Format: format, Out: &out, Journal: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
+			l.Logger().Log(t.Context(), level, "level=ERROR\n<0>")
+		}
+		l.Level.Close()
+		got := ""
+		for line := range strings.Lines(out.String()) {
+			got += line[:3]
+		}
+		if got != "<7><6><4><3>" || strings.HasPrefix(kept(t, l), "<") {
+			t.Errorf("%s:\n%s", format, &out)
+		}
+	}
+}

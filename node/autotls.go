@@ -87,6 +87,8 @@ func (c Config) validateHTTPS() error {
 	acme := c.ACME
 	check(c.RedirectPort == 0 || c.IngressPort != 0 && (acme.Email != "" || c.IngressTLS != ""),
 		"--ingress-redirect-port redirects to HTTPS, so it needs an --ingress-port with --ingress-acme or --ingress-tls")
+	check(c.FormerPort == 0 || c.IngressPort != 0 && (acme.Email != "" || c.IngressTLS != ""),
+		"--ingress-former-port is for nodes with HTTPS, so it needs an --ingress-port with --ingress-acme or --ingress-tls")
 	if acme.Email == "" {
 		check(len(acme.Allow) == 0 && acme.Ask == "" && (acme.Authority == "" || acme.Authority == LetsEncrypt),
 			"--ingress-acme-ca, --ingress-acme-allow and --ingress-acme-ask need --ingress-acme EMAIL")

@@ -56,10 +56,14 @@ type Config struct {
 	// and the port can't be opened, the node starts anyway.
 	RedirectPort     int
 	RedirectOptional bool
+	// A second such port; 0 for none.
+	FormerPort int
 	// IngressWrap puts a handler in front of the ingress; nil for none.
 	IngressWrap func(http.Handler) http.Handler
 	// The proxies whose X-Forwarded-* headers are kept.
 	IngressTrustedProxies []netip.Prefix
+	// Their X-Forwarded-Host also replaces a Host that a route names.
+	IngressTrustForwardedHost bool
 	// The format of its access log, "off", "common" or "json", and where that is written.
 	IngressLog string
 	AccessLog  io.Writer
@@ -174,7 +178,7 @@ func (c Config) Validate() error {
 	}{
 		{"--gossip-port", c.GossipPort}, {"--rpc-port", c.RPCPort}, {"--http-port", c.HTTPPort},
 		{"--nats-port", c.NATSPort}, {"--nats-route-port", c.NATSRoutePort}, {"--ingress-port", c.IngressPort},
-		{"--ingress-redirect-port", c.RedirectPort},
+		{"--ingress-redirect-port", c.RedirectPort}, {"--ingress-former-port", c.FormerPort},
 	} {
 		if p.port == 0 && (p.flag == "--nats-port" || strings.HasPrefix(p.flag, "--ingress-")) {
 			continue

@@ -12,6 +12,7 @@ import (
 func (n *node) openDNS(context.Context) error {
 	n.dns = autodns.New(autodns.Config{
 		Cluster: n.cluster, Metadata: n.fsm, Names: n.ingress.PublicNames, Leader: pb.NewDNSServiceClient(n.conn), Log: n.cfg.Log,
+		Node: func(id, addr string) pb.DNSServiceClient { return pb.NewDNSServiceClient(n.peers.Conn(id, addr)) },
 	})
 	if host, _, _ := net.SplitHostPort(n.ingressAddr()); net.ParseIP(host).IsUnspecified() {
 		n.registration.Capabilities = append(n.registration.Capabilities, autodns.AllAddresses)

@@ -17,12 +17,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Limits of open connections to the port for plain HTTP. All clients of a proxy have its address.
-const (
-	maxRedirectsPerAddr = 1024
-	maxRedirects        = 4096
-)
-
 // openIngress creates the ingress, and opens its port unless that is turned off.
 func (n *node) openIngress(ctx context.Context) (err error) {
 	n.passed = n.port.RequestStream(n.addr(n.cfg.RPCPort))
@@ -48,7 +42,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 				return err == nil && known.Addr() == addr
 			})
 		},
-		TrustedProxies: n.cfg.IngressTrustedProxies, Wrap: n.cfg.IngressWrap,
+		TrustedProxies: n.cfg.IngressTrustedProxies, TrustForwardedHost: n.cfg.IngressTrustForwardedHost, Wrap: n.cfg.IngressWrap,
 		Certificates: n.cfg.IngressTLS, AccessLog: n.cfg.AccessLog, AccessFormat: n.cfg.IngressLog, Registerer: n.metrics,
 		Tracer: n.traces.Tracer(), Logbook: n.logbook, AppOf: n.agent.AppOf,
 	})
@@ -59,9 +53,10 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	switch {
 	case err == nil:
-		n.public = rpc.LimitConns(ln, ingress.ConnLimit(), n.cfg.Log)
+		limit := ingress.ConnLimit()
+		n.public = rpc.LimitConns(ln, limit, n.cfg.Log)
 		n.registration.IngressUrl = n.ingressURL()
-		return n.openRedirects(ctx)
+		return n.openPlain(ctx, limit)
 	case n.cfg.IngressOptional && errors.Is(err, syscall.EADDRINUSE):
 		n.cfg.Log.WarnContext(ctx, "the port for HTTP requests to guests is taken, so this node receives none; "+
 			"choose another --ingress-port", "addr", addr)
@@ -70,21 +65,30 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	return portError("--ingress-port", err)
 }
 
-// openRedirects opens the port for plain HTTP next to one for HTTPS, unless that is turned off.
-func (n *node) openRedirects(ctx context.Context) error {
-	if n.cfg.RedirectPort == 0 {
-		return nil
+// openPlain opens the ports for plain HTTP next to one for HTTPS, unless they are turned off.
+func (n *node) openPlain(ctx context.Context, limit *rpc.Limit) error {
+	for _, p := range []struct {
+		flag     string
+		port     int
+		optional bool
+	}{{"--ingress-redirect-port", n.cfg.RedirectPort, n.cfg.RedirectOptional}, {"--ingress-former-port", n.cfg.FormerPort, true}} {
+		if p.port == 0 {
+			continue
+		}
+		addr := net.JoinHostPort(cmp.Or(n.cfg.IngressBind, n.cfg.Bind), strconv.Itoa(p.port))
+		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+		switch {
+		case err == nil:
+			n.plain = append(n.plain, rpc.LimitConns(ln, limit, n.cfg.Log))
+		case p.optional:
+			n.cfg.Log.WarnContext(ctx, "a port for plain HTTP can't be opened, so this node doesn't redirect to HTTPS there; "+
+				"free it, or choose another one", "flag", p.flag, "addr", addr, "err", err)
+		default:
+			return portError(p.flag, err)
+		}
 	}
-	addr := net.JoinHostPort(cmp.Or(n.cfg.IngressBind, n.cfg.Bind), strconv.Itoa(n.cfg.RedirectPort))
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	switch {
-	case err == nil:
-		n.plain = rpc.LimitConns(ln, &rpc.Limit{PerAddr: maxRedirectsPerAddr, Total: maxRedirects}, n.cfg.Log)
-	case n.cfg.RedirectOptional:
-		n.cfg.Log.WarnContext(ctx, "the port for plain HTTP can't be opened, so this node doesn't redirect to HTTPS; "+
-			"free it, or choose another --ingress-redirect-port", "addr", addr, "err", err)
-	default:
-		return portError("--ingress-redirect-port", err)
+	if len(n.plain) > 0 && n.cfg.ACME.Email != "" {
+		n.registration.PlainUrl = n.urlOf("http", n.plain[0])
 	}
 	return nil
 }
@@ -110,11 +114,14 @@ func (n *node) ingressAddr() string {
 
 // ingressURL returns the URL at which others reach the open ingress.
 func (n *node) ingressURL() string {
-	scheme := "http"
 	if n.cfg.IngressTLS != "" || n.cfg.ACME.Email != "" {
-		scheme = "https"
+		return n.urlOf("https", n.public)
 	}
-	host, port, _ := net.SplitHostPort(n.ingressAddr()) // it comes from a listener
+	return n.urlOf("http", n.public)
+}
+
+func (n *node) urlOf(scheme string, ln net.Listener) string {
+	host, port, _ := net.SplitHostPort(ln.Addr().String()) // it comes from a listener
 	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
 		host = n.ip
 	}

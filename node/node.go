@@ -90,7 +90,7 @@ type node struct {
 	public   net.Listener    // for the ingress; nil without one
 	passed   *rpc.RaftStream // HTTP requests from other nodes
 
-	plain        net.Listener    // for redirects to HTTPS; nil without them
+	plain        []net.Listener  // for plain HTTP next to HTTPS
 	certificates *autotls.Keeper // nil without ACME
 	issuer       *autotls.Issuer // nil without ACME
 
@@ -158,10 +158,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("agent", n.agent.Run)
 	parts.start("control plane", n.control.Run)
 	if n.public != nil {
-		parts.start("ingress", func(ctx context.Context) error { return n.ingress.Run(ctx, n.public) })
-	}
-	if n.plain != nil {
-		parts.start("redirects", func(ctx context.Context) error { return n.ingress.RunRedirects(ctx, n.plain, n.cfg.IngressPort) })
+		parts.start("ingress", func(ctx context.Context) error { return n.ingress.Run(ctx, n.public, n.plain...) })
 	}
 	parts.start("DNS records", n.dns.Run)
 	if n.issuer != nil {
@@ -270,8 +267,8 @@ func (n *node) close() error {
 	if n.public != nil {
 		_ = n.public.Close() // usually closed already
 	}
-	if n.plain != nil {
-		_ = n.plain.Close() // usually closed already
+	for _, ln := range n.plain {
+		_ = ln.Close() // usually closed already
 	}
 	if n.peers != nil {
 		errs = append(errs, n.peers.Close())

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -59,6 +63,14 @@ func (n *node) register(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// WasRemoved reports whether [Run] has ended because the node in a data directory was removed or
+// revoked. The error may come from another node, so only its text tells.
+func WasRemoved(dataDir string, err error) bool {
+	id, _ := os.ReadFile(filepath.Join(dataDir, "node-id")) // without it, the node hasn't started
+	revoked := "node " + strings.TrimSpace(string(id)) + ": " + identity.ErrRevoked.Error()
+	return strings.Contains(err.Error(), revoked) || strings.Contains(err.Error(), controlplane.ErrRemoved.Error())
 }
 
 // registrations plans when a node registers.

@@ -144,6 +144,9 @@ func (s *Service) shutOut(ctx context.Context, m cluster.Member) error {
 			return err
 		}
 	}
+	if m.State == "alive" {
+		s.closeIngress(ctx, m)
+	}
 	if caller, _ := rpc.CallerOf(ctx); caller.Node != nil && caller.Node.ID == m.NodeID {
 		select { // the answer must still pass through that node
 		case s.revokeSoon <- m.NodeID:
@@ -158,6 +161,20 @@ func (s *Service) shutOut(ctx context.Context, m cluster.Member) error {
 	}
 	s.cfg.Event(&pb.Event{Type: "node.removed", NodeId: m.NodeID, Name: m.Name})
 	return nil
+}
+
+// closeIngressWithin exceeds the time that a node gives its last requests.
+const closeIngressWithin = 10 * time.Second
+
+// closeIngress ends the requests that a node passes on. It needs some seconds to notice that it is
+// revoked, and would fail them meanwhile. Earlier versions don't know the call.
+func (s *Service) closeIngress(ctx context.Context, m cluster.Member) {
+	ctx, cancel := context.WithTimeout(ctx, closeIngressWithin)
+	defer cancel()
+	ingress := pb.NewIngressServiceClient(s.peers.Conn(m.NodeID, m.RPCAddr))
+	if _, err := ingress.CloseIngress(ctx, &pb.CloseIngressRequest{NodeId: m.NodeID}); err != nil {
+		s.cfg.Log.InfoContext(ctx, "a removed node may take requests until it exits", "peer", m.Name, "err", err)
+	}
 }
 
 func (s *Service) revoke(ctx context.Context, nodeID string) error {

@@ -67,7 +67,7 @@ type Port struct {
 	mu      sync.Mutex            // guards all below
 	streams map[byte]*RaftStream  // by the first byte of their connections
 	conns   map[net.Conn]struct{} // connections that wait for their first byte
-	nodes   map[*nodeConn]struct{}
+	callers map[*trackedConn]struct{}
 	closed  bool
 }
 
@@ -89,7 +89,7 @@ func newPort(ln net.Listener, id *identity.Keeper, log *slog.Logger) *Port {
 		grpc:    newInlet(ln.Addr()),
 		streams: make(map[byte]*RaftStream),
 		conns:   make(map[net.Conn]struct{}),
-		nodes:   make(map[*nodeConn]struct{}),
+		callers: make(map[*trackedConn]struct{}),
 	}
 	if id != nil {
 		id.OnRevoke(p.dropRevoked)
@@ -162,7 +162,12 @@ func (p *Port) Addr() net.Addr { return p.ln.Addr() }
 func (p *Port) Run(ctx context.Context) error {
 	defer p.work.Wait()
 	defer p.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = p.Close() })()
+	if p.identity != nil {
+		p.work.Go(func() { p.dropUsers(ctx) })
+	}
 
 	again := retry.Backoff{First: acceptBackoff, Most: acceptBackoffMax}
 	for {

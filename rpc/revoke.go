@@ -12,26 +12,26 @@ import (
 // Certificates are only checked when a connection opens. So when a node is revoked, the connections
 // that it has already opened, and those to it, are closed.
 
-// nodeConn is a connection that another node has opened.
-type nodeConn struct {
+// trackedConn is a connection that another node or a user has opened.
+type trackedConn struct {
 	*tls.Conn
 
-	nodeID string
+	nodeID string // empty for a user
 	port   *Port
 }
 
 // Close closes the connection.
-func (c *nodeConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.port.mu.Lock()
-	delete(c.port.nodes, c)
+	delete(c.port.callers, c)
 	c.port.mu.Unlock()
 	return c.Conn.Close()
 }
 
 func (p *Port) track(conn *tls.Conn, nodeID string) net.Conn {
-	c := &nodeConn{conn, nodeID, p}
+	c := &trackedConn{conn, nodeID, p}
 	p.mu.Lock()
-	p.nodes[c] = struct{}{}
+	p.callers[c] = struct{}{}
 	p.mu.Unlock()
 	if p.identity.IsRevoked(nodeID) { // since the handshake
 		_ = conn.NetConn().Close()
@@ -41,16 +41,25 @@ func (p *Port) track(conn *tls.Conn, nodeID string) net.Conn {
 
 // dropRevoked closes all connections of the port with revoked nodes.
 func (p *Port) dropRevoked() {
+	hangUp(p.tracked(p.identity.IsRevoked))
 	p.mu.Lock()
-	nodes, streams := slices.Collect(maps.Keys(p.nodes)), slices.Collect(maps.Values(p.streams))
+	streams := slices.Collect(maps.Values(p.streams))
 	p.mu.Unlock()
-	for _, c := range nodes {
-		if p.identity.IsRevoked(c.nodeID) {
-			_ = c.NetConn().Close() // without a farewell, which could block
-		}
-	}
 	for _, s := range streams {
 		s.dropRevoked()
+	}
+}
+
+// tracked returns the open connections of some callers.
+func (p *Port) tracked(of func(nodeID string) bool) []*trackedConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(p.callers)), func(c *trackedConn) bool { return !of(c.nodeID) })
+}
+
+func hangUp(conns []*trackedConn) {
+	for _, c := range conns {
+		_ = c.NetConn().Close() // without a farewell, which could block
 	}
 }
 

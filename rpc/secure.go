@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -71,9 +72,8 @@ func (p *Port) open(conn net.Conn) (*openConn, byte, error) {
 		return nil, 0, err
 	}
 	if secured, ok := open.Conn.(*tls.Conn); ok {
-		if node, ok := identity.PeerOf(*open.state); ok {
-			open.Conn = p.track(secured, node.ID)
-		}
+		node, _ := identity.PeerOf(*open.state) // a user has no id
+		open.Conn = p.track(secured, node.ID)
 	}
 	return open, first, conn.SetDeadline(time.Time{})
 }
@@ -122,6 +122,19 @@ func (p *Port) passOn(user net.Conn, voter string) error {
 	}
 	p.work.Go(func() { Join(user, to) })
 	return nil
+}
+
+// dropUsersEvery is how often a port checks whether it can still serve its users.
+const dropUsersEvery = 500 * time.Millisecond
+
+// dropUsers closes the connections of users while new ones are passed on, until ctx ends. After the
+// node has lost its vote, it would refuse all their calls. They connect again, and reach a voter.
+func (p *Port) dropUsers(ctx context.Context) {
+	for retry.Pause(ctx, dropUsersEvery) {
+		if users := p.tracked(func(nodeID string) bool { return nodeID == "" }); len(users) > 0 && p.voter() != "" {
+			hangUp(users)
+		}
+	}
 }
 
 // Join copies between two connections until one of them ends, and closes both.

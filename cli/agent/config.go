@@ -83,6 +83,7 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 	if cfg.Labels, err = flags.ParsePairs(flags.SplitCommas(s.StringSlice("label"))); err != nil {
 		errs = append(errs, fmt.Errorf("--label: %w", err))
 	}
+	cfg.IngressTrustForwardedHost = s.Bool("ingress-trust-forwarded-host")
 	if cfg.IngressTrustedProxies, err = parsePrefixes(flags.SplitCommas(s.StringSlice("ingress-trusted-proxy"))); err != nil {
 		errs = append(errs, fmt.Errorf("--ingress-trusted-proxy: %w", err))
 	}
@@ -125,7 +126,7 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 func readHTTPS(s *settings, cfg *node.Config) {
 	cfg.ACME.Email, cfg.ACME.Authority = strings.TrimSpace(s.String("ingress-acme")), strings.TrimSpace(s.String("ingress-acme-ca"))
 	cfg.ACME.Allow, cfg.ACME.Ask = flags.SplitCommas(s.StringSlice("ingress-acme-allow")), s.String("ingress-acme-ask")
-	cfg.RedirectPort = s.Int("ingress-redirect-port")
+	cfg.RedirectPort, cfg.FormerPort = s.Int("ingress-redirect-port"), s.Int("ingress-former-port")
 	if cfg.ACME.Email == "" {
 		return
 	}

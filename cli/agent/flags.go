@@ -130,11 +130,19 @@ func Flags() []cli.Flag {
 		&cli.GenericFlag{
 			Name: "ingress-redirect-port", Value: flags.Whole(0), DefaultText: "80 with --ingress-acme, else 0 (closed)",
 			EnvVars: flags.Env("ingress-redirect-port"),
-			Usage:   "answer plain HTTP on this `PORT` with a redirect to HTTPS, and ACME challenges",
+			Usage:   "answer plain HTTP on this `PORT`: ACME challenges, redirects to HTTPS, and hosts that get no certificate",
+		},
+		&cli.GenericFlag{
+			Name: "ingress-former-port", Value: flags.Whole(0), DefaultText: "0 (closed)", EnvVars: flags.Env("ingress-former-port"),
+			Usage: "answer on this `PORT` as on --ingress-redirect-port, so that URLs from before HTTPS keep working",
 		},
 		&cli.StringSliceFlag{
 			Name: "ingress-trusted-proxy", EnvVars: flags.Env("ingress-trusted-proxy"),
 			Usage: "keep the X-Forwarded-* headers of proxies with these `CIDR` addresses; repeatable or comma-separated",
+		},
+		&cli.BoolFlag{
+			Name: "ingress-trust-forwarded-host", EnvVars: flags.Env("ingress-trust-forwarded-host"),
+			Usage: "believe X-Forwarded-Host even if a route names the request's Host; only for proxies that always set it themselves",
 		},
 		&cli.StringFlag{
 			Name: "ingress-log", Value: "off", EnvVars: flags.Env("ingress-log"),

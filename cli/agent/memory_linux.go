@@ -16,14 +16,27 @@ import (
 )
 
 // HostMemory returns the memory that the node may use in bytes: that of the host, or the limit of
-// the node's cgroup.
+// the node's cgroup or container.
 func HostMemory() (uint64, error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
 		return 0, fmt.Errorf("sysinfo: %w", err)
 	}
 	total := uint64(info.Totalram) * uint64(info.Unit) //nolint:unconvert // 32 bits on some platforms
-	return min(total, cgroupLimit(os.DirFS("/"))), nil
+	root := os.DirFS("/")
+	return min(total, cgroupLimit(root), shownMemory(root)), nil
+}
+
+// shownMemory returns the memory according to /proc/meminfo, or MaxUint64. A system container, as
+// of LXC or Proxmox, shows its limit only there: its own cgroup is hidden, and sysinfo describes
+// the whole machine.
+func shownMemory(root fs.FS) uint64 {
+	var kib uint64
+	text, _ := fs.ReadFile(root, "proc/meminfo") // a sandbox may hide it
+	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kib); err != nil || kib == 0 {
+		return math.MaxUint64
+	}
+	return kib << 10
 }
 
 // cgroupLimit returns the lowest memory limit of this process's cgroups and their ancestors, or

@@ -45,3 +45,11 @@ func TestNodeFindsTheLimitOfItsCgroup(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeInASystemContainerReadsMeminfo(t *testing.T) {
+	for text, want := range map[string]uint64{"MemTotal:        1048576 kB\nMemFree: 7 kB\n": 1 << 30, "": math.MaxUint64} {
+		if got := shownMemory(fstest.MapFS{"proc/meminfo": {Data: []byte(text)}}); got != want {
+			t.Errorf("%q: got %d, want %d", text, got, want)
+		}
+	}
+}

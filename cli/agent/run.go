@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
@@ -24,10 +25,15 @@ type Build struct {
 }
 
 // Run runs a node until a signal stops it. With --check-config, it only checks the settings.
-func Run(c *cli.Context, build Build) error {
+func Run(c *cli.Context, build Build) (err error) {
 	if c.Bool("check-config") {
 		return checkConfig(c, build)
 	}
+	defer func() {
+		if err != nil && toJournal(c) { // the caller writes the rest of the line
+			fmt.Fprint(c.App.ErrWriter, logging.Priority(slog.LevelError))
+		}
+	}()
 	node.CreatePrivateFiles()
 	signal.Ignore(syscall.SIGPIPE) // the reader of the log may go away
 	s, err := readSettings(c)
@@ -35,7 +41,7 @@ func Run(c *cli.Context, build Build) error {
 		return err
 	}
 	if err := runNode(c, build, s); err != nil {
-		return &Failure{err, s.String("log-format")}
+		return &Failure{err, s.String("log-format"), errors.Is(err, errDeleteData) && underSystemd()}
 	}
 	return nil
 }
@@ -45,9 +51,14 @@ type Failure struct {
 	error
 
 	LogFormat string
+	// Final means that systemd must not start the node again.
+	Final bool
 }
 
 func (e *Failure) Unwrap() error { return e.error }
+
+// errDeleteData ends the error of a node that was removed or revoked.
+var errDeleteData = errors.New("`wasmatrix cluster remove HOST` deletes it over SSH")
 
 func runNode(c *cli.Context, build Build, s *settings) error {
 	log, err := newLog(s)
@@ -76,9 +87,14 @@ func runNode(c *cli.Context, build Build, s *settings) error {
 	changes, stopReloading := reload.atHangup(ctx)
 	defer stopReloading()
 	cfg.Changes = changes
-	if err = node.Run(ctx, cfg); err != nil {
-		systemd.failed(err)
+	if err = node.Run(ctx, cfg); err == nil {
+		return nil
 	}
+	// Under the unit, the usual path is only a link, and the directory has the cluster's keys.
+	if dir, unknown := filepath.EvalSymlinks(cfg.DataDir); unknown == nil && node.WasRemoved(dir, err) {
+		err = fmt.Errorf("%w. That directory is %s; %w", err, dir, errDeleteData)
+	}
+	systemd.failed(err)
 	return err
 }
 
@@ -88,7 +104,9 @@ func newLog(s *settings) (*logging.Log, error) {
 	if err != nil {
 		err = fmt.Errorf("--log-level %w", err)
 	}
-	log, wrongFormat := logging.New(logging.Config{Level: level, Format: s.String("log-format"), Out: s.App.ErrWriter})
+	log, wrongFormat := logging.New(logging.Config{
+		Level: level, Format: s.String("log-format"), Out: s.App.ErrWriter, Journal: toJournal(s.Context),
+	})
 	if wrongFormat != nil {
 		wrongFormat = fmt.Errorf("--log-format %w", wrongFormat)
 	}

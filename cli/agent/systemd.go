@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/coreos/go-systemd/v22/journal"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/node"
 )
@@ -22,6 +25,14 @@ const (
 	// leaveMargin is added to the drain timeout: stopping the node's components takes time, too.
 	leaveMargin = 15 * time.Second
 )
+
+func underSystemd() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
+
+// toJournal reports whether journald reads the log. If that can't be told, the lines stay plain.
+func toJournal(c *cli.Context) bool {
+	is, _ := journal.StderrIsJournalStream()
+	return is && c.App.ErrWriter == os.Stderr
+}
 
 // supervisor reports the node's state to systemd (see sd_notify(3)). It signals readiness when the
 // node has joined, and pings the watchdog while the node is healthy. Without NOTIFY_SOCKET in the

@@ -59,7 +59,7 @@ func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Cli
 	}
 	moving := *c
 	moving.BlobStorage = pb.NewBlobStorageServiceClient(f)
-	moving.Previews = pb.NewPreviewServiceClient(f)
+	moving.Previews, moving.Operator = pb.NewPreviewServiceClient(f), pb.NewOperatorServiceClient(f)
 	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	moving.Data, moving.Restores = pb.NewDataServiceClient(f), pb.NewRestoreServiceClient(f)
 	ctx, cancel := context.WithCancel(ctx)

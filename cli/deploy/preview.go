@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -83,6 +84,7 @@ func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
 		return a.OwnsSecret(name) ||
 			p.isReady() && slices.ContainsFunc(stored, func(s *pb.SecretStatus) bool { return s.GetName() == name })
 	})
+	r.setPreviewVariables(ctx, c, limits.Host())
 	r.migrations = slices.DeleteFunc(r.migrations, func(d databaseFiles) bool {
 		foreign := !fact.NamedAfter(a.App, d.database) || !limits.MayUse(provider)
 		if foreign {
@@ -90,10 +92,46 @@ func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
 		}
 		return foreign
 	})
+	if slices.ContainsFunc(p.leftOut, func(what string) bool { return strings.HasPrefix(what, "the secret for ") }) {
+		c.IO.Remark("if a variable isn't secret, previews keep it after `wasmatrix app previews %s --plain VARIABLE`", p.of)
+	}
 	if len(p.leftOut) > 0 {
 		c.IO.Remark("the preview runs without %s; `wasmatrix app previews --help` lists the exceptions", strings.Join(p.leftOut, ", "))
 	}
 	return nil
+}
+
+// urlVariable tells the guests of a preview its URL.
+const urlVariable = "WASMATRIX_URL"
+
+// setPreviewVariables applies the values of --set that the app file has no place for, and adds the
+// preview's URL. Such values may contain $WASMATRIX_URL, since CI can't know the URL in advance.
+func (r *Resolved) setPreviewVariables(ctx context.Context, c *client.Client, host string) {
+	a := r.source
+	own := a.Variables[urlVariable] // a proxy may have another scheme or port
+	if own == "" {
+		own = "http://" + host
+		for _, found := range launch.URLsOf(ctx, c, []*pb.HTTPRoute{{Host: host, Path: "/"}}, "") {
+			own = strings.TrimSuffix(found, "/")
+		}
+	}
+	withURL := strings.NewReplacer("${"+urlVariable+"}", own, "$"+urlVariable, own)
+	left := slices.DeleteFunc(slices.Clone(a.Unused), func(name string) bool { return name == urlVariable })
+	for _, s := range fact.SpecsOf(r.Components) {
+		if s.GetStatic() || s.GetRedirect() != "" || s.GetSecrets()[urlVariable] != "" {
+			continue
+		}
+		env := map[string]string{}
+		for name, value := range s.GetEnv() {
+			if slices.Contains(a.Unused, name) {
+				value, left = a.Variables[name], slices.DeleteFunc(left, func(other string) bool { return other == name })
+			}
+			env[name] = withURL.Replace(value)
+		}
+		env[urlVariable] = own
+		s.Env = env
+	}
+	noteUnused(c.IO, left)
 }
 
 // openPreview waits until the preview has its data.

@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/oci"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -138,6 +139,19 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	a.Private = slices.Concat(a.Private, c.StringSlice("env-file"), a.Absolute(a.Migrations.Words))
 	a.Unused = slices.Sorted(maps.Keys(set))
 	return a, nil
+}
+
+// NoteUnused names the variables of --set that have no effect. A preview knows them only later.
+func (a *Source) NoteUnused(out output.IO) {
+	if a.preview == nil {
+		noteUnused(out, a.Unused)
+	}
+}
+
+func noteUnused(out output.IO, names []string) {
+	if len(names) > 0 {
+		out.Remark("--set %s: the app file has no such variable", strings.Join(names, ", "))
+	}
 }
 
 // IsTranslated reports whether the app has the file of another tool: Spin or wrangler.

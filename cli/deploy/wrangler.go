@@ -20,6 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -204,7 +205,7 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 	}
 	r.secrets = map[string]string{}
 	if a.preview != nil {
-		maps.Copy(r.secrets, a.preview.known.GetRules().GetSecrets())
+		maps.Copy(r.secrets, preview.Secrets(a.preview.of, a.preview.known.GetRules()))
 		c.IO.Remark("the secrets %s.* of production don't reach the preview", a.preview.of)
 	}
 	for _, s := range a.secrets {

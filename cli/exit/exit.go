@@ -15,6 +15,8 @@ const (
 	Usage     = 2
 	Different = 3 // deploy --plan --exit-code has found differences
 	Unsettled = 4 // an app may run neither as before nor as requested
+	// Removed tells systemd not to restart a node that is no member any more. It is EX_CONFIG.
+	Removed = 78
 )
 
 // Error ends a command with the exit code of a guest, or by a signal. It is an error, so that

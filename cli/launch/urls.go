@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -49,24 +50,32 @@ func URLsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeI
 		return 2
 	}
 	node := slices.MinFunc(receives, func(a, b *pb.Member) int { return near(a) - near(b) })
+	var urls []string
+	for _, r := range routes {
+		at := node.GetIngressUrl()
+		if !fact.GetsCertificate(r.GetHost()) {
+			at = cmp.Or(node.GetPlainUrl(), at)
+		}
+		urls = append(urls, urlsAt(c, forVisitors(node, at), []*pb.HTTPRoute{r})...)
+	}
 	nameless := slices.IndexFunc(routes, func(r *pb.HTTPRoute) bool { return r.GetHost() == "" })
 	if nameless >= 0 && strings.HasPrefix(node.GetIngressUrl(), "https:") {
 		c.IO.Remark("the route %s has no host name, so no certificate is ordered; to get one, write it as example.com%[1]s",
 			fact.RoutePath(routes[nameless]))
 	}
-	return urlsAt(c, forVisitors(node), routes)
+	return urls
 }
 
-// forVisitors returns the URL of a node's ingress, with its public address if a label names one.
-func forVisitors(node *pb.Member) string {
-	at, err := url.Parse(node.GetIngressUrl())
+// forVisitors returns a URL of a node, with its public address if a label names one.
+func forVisitors(node *pb.Member, own string) string {
+	at, err := url.Parse(own)
 	for _, label := range []string{"public-ipv4", "public-ipv6"} {
 		if ip := node.GetLabels()[label]; err == nil && net.ParseIP(ip) != nil {
 			at.Host = net.JoinHostPort(ip, at.Port())
 			return at.String()
 		}
 	}
-	return node.GetIngressUrl()
+	return own
 }
 
 // NoteRoutes prints the URLs of routes on a node that receives requests at a URL.

@@ -40,6 +40,7 @@ var (
 	KeepsLastCopy   = declare("s3-history-limit", "keeping the last copy of a content while S3 is silent")
 	OneSync         = guardingData(declare("one-sync", "a leader that syncs its log while its followers do"))
 	EarlyCommits    = declare("early-commits", "the setting early-commits")
+	PlainVariables  = declare("plain-variables", "the rule plain")
 )
 
 var declared []string

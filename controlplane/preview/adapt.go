@@ -105,6 +105,7 @@ func (l Limits) addHosts(s *pb.InstanceSpec) {
 
 // chooseSecrets gives each variable a secret of the preview, or else that of the rules, or none.
 func (l Limits) chooseSecrets(s *pb.InstanceSpec, hasSecret func(name string) bool) (leftOut []string) {
+	given := Secrets(l.Of, l.Rules)
 	for variable, name := range s.GetSecrets() {
 		switch name = Renamed(name, l.Of, l.App); {
 		case name == PasswordOf(l.App): // a Worker gets all secrets that are named after it
@@ -113,8 +114,8 @@ func (l Limits) chooseSecrets(s *pb.InstanceSpec, hasSecret func(name string) bo
 			s.Secrets[variable] = name
 		case hasSecret(l.App + "." + variable):
 			s.Secrets[variable] = l.App + "." + variable
-		case l.Rules.GetSecrets()[variable] != "":
-			s.Secrets[variable] = l.Rules.GetSecrets()[variable]
+		case given[variable] != "":
+			s.Secrets[variable] = given[variable]
 		default:
 			delete(s.Secrets, variable)
 			leftOut = append(leftOut, "the secret for "+variable)

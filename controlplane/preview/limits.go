@@ -83,7 +83,7 @@ func (l Limits) Confine(c *pb.Component) (leftOut []string) {
 	s.PreviewOf, s.PrivateSubjects = l.Of, true
 	s.Grants, leftOut = l.confineGrants(s.GetGrants())
 	for _, variable := range slices.Sorted(maps.Keys(s.GetSecrets())) {
-		if name := s.GetSecrets()[variable]; !fact.NamedAfter(l.App, name) && name != l.Rules.GetSecrets()[variable] {
+		if name := s.GetSecrets()[variable]; !fact.NamedAfter(l.App, name) && name != Secrets(l.Of, l.Rules)[variable] {
 			delete(s.Secrets, variable)
 			leftOut = append(leftOut, "the secret for "+variable)
 		}

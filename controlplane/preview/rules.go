@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -27,6 +28,16 @@ const (
 // TTL returns how long a preview lasts after a deploy.
 func TTL(rules *pb.PreviewRules) time.Duration {
 	return cmp.Or(rules.GetTtl().AsDuration(), defaultTTL)
+}
+
+// Secrets returns the secrets that the rules give the previews of an app, by variable.
+func Secrets(of string, rules *pb.PreviewRules) map[string]string {
+	all := map[string]string{}
+	for _, variable := range rules.GetPlain() {
+		all[variable] = of + "." + variable
+	}
+	maps.Copy(all, rules.GetSecrets())
+	return all
 }
 
 // ValidateRules returns an error for the user unless the previews of an app can have these rules.

@@ -10,7 +10,7 @@ func OfDNS(s *pb.DNSStatus) (all List) {
 	}
 	for _, e := range s.GetNodes() {
 		if e.GetProblem() {
-			all.Add(Warning, DNS, "node "+e.GetName(), "", "DNS lacks an address of node %s: %s", e.GetName(), e.GetDetail())
+			all.Add(Warning, DNS, "node "+e.GetName(), "", "Node %s has a problem with DNS: %s", e.GetName(), e.GetDetail())
 		}
 	}
 	for _, e := range s.GetNames() {

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -32,8 +33,10 @@ func OfNodes(status api.Status, members []api.Member) (all List) {
 		case "left":
 			continue
 		case "dead":
-			all.Add(Critical, Node, n.Name, link,
-				"Node %s is dead: start it again, or take it out with `wasmatrix node remove %[1]s`", n.Name)
+			_, gossip, _ := net.SplitHostPort(n.GossipAddr)
+			_, calls, _ := net.SplitHostPort(n.RPCAddr)
+			all.Add(Critical, Node, n.Name, link, "Node %s is dead: start it again. If it runs, allow the ports %s (TCP and UDP) "+
+				"and %s (TCP) between the hosts. If its host is gone, run `wasmatrix node remove %[1]s`", n.Name, gossip, calls)
 			if n.Role != "agent" {
 				dead++
 			}

@@ -80,6 +80,7 @@ var doors = []door{
 
 	{name: "DNSService/SetDNS", who: "admin voter"},
 	{name: "DNSService/RemoveDNS", who: "admin voter"},
+	{name: "DNSService/CheckDNS", who: "voter"},
 	{name: "DNSService/GetDNSStatus", who: "viewer operator admin voter"},
 	{name: "AlertService/AddAlert", who: "admin voter"},
 	{name: "AlertService/RemoveAlert", who: "admin voter"},
@@ -193,6 +194,7 @@ var doors = []door{
 	{name: "BlobStorageService/GetBlobStorage", who: "viewer operator admin voter"},
 
 	{name: "IngressService/SetRoutes", who: "voter"},
+	{name: "IngressService/CloseIngress", who: "voter"},
 
 	{name: "CertificateService/SetCertificates", who: "voter"},
 	{name: "CertificateService/RequestCertificate", who: "agent voter"},

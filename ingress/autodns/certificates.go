@@ -52,36 +52,37 @@ func (k *Keeper) Await(ctx context.Context, name string) {
 	}
 }
 
-// Prove adds the answer to a wildcard's challenge, and waits until all name servers should have it.
-func (k *Keeper) Prove(ctx context.Context, wildcard, answer string) error {
-	k.Await(ctx, wildcard)
+// Prove adds the answer to the challenge of a name or a wildcard, and waits until all name
+// servers should have it.
+func (k *Keeper) Prove(ctx context.Context, name, answer string) error {
+	k.Await(ctx, name)
 	a, err := k.connect(k.cfg.Metadata.DNS())
-	if err != nil || zone.Of(wildcard, a.Zones) == "" {
-		return cmp.Or(err, fmt.Errorf("%s is in none of the zones", wildcard))
+	if err != nil || zone.Of(name, a.Zones) == "" {
+		return cmp.Or(err, fmt.Errorf("%s is in none of the zones", name))
 	}
-	c, err := read(ctx, a, zone.Of(wildcard, a.Zones))
-	switch delegated, covering := c.above(wildcard); {
+	c, err := read(ctx, a, zone.Of(name, a.Zones))
+	switch delegated, covering := c.above(name); {
 	case err != nil:
 		return err
 	case delegated != "":
 		return fmt.Errorf("%s is a zone of its own; add it to the URL of `wasmatrix dns set`", delegated)
-	case len(covering) > 0 && covering[0].Name != wildcard:
-		return fmt.Errorf("the TXT record would hide these names from %s; give %s records of its own", covering[0].Name, wildcard)
+	case len(covering) > 0 && len(c.find(name, "A", "AAAA", "CNAME")) == 0:
+		return fmt.Errorf("the TXT record would hide %s from %s; give it records of its own", name, covering[0].Name)
 	}
-	return k.challenge(ctx, wildcard, answer, false)
+	return k.challenge(ctx, name, answer, false)
 }
 
 // Retract removes that answer.
-func (k *Keeper) Retract(ctx context.Context, wildcard, answer string) error {
-	return k.challenge(ctx, wildcard, answer, true)
+func (k *Keeper) Retract(ctx context.Context, name, answer string) error {
+	return k.challenge(ctx, name, answer, true)
 }
 
-func (k *Keeper) challenge(ctx context.Context, wildcard, answer string, remove bool) error {
+func (k *Keeper) challenge(ctx context.Context, name, answer string, remove bool) error {
 	a, err := k.connect(k.cfg.Metadata.DNS())
 	if err != nil {
 		return err
 	}
-	s := step{zone.Record{Name: strings.Replace(wildcard, "*", "_acme-challenge", 1), Type: "TXT", Value: answer}, remove}
+	s := step{zone.Record{Name: "_acme-challenge." + strings.TrimPrefix(name, "*."), Type: "TXT", Value: answer}, remove}
 	if err := s.take(ctx, a); err != nil || remove {
 		return err
 	}

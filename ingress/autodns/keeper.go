@@ -46,6 +46,7 @@ var (
 // Cluster is the part of [cluster.Cluster] that a [Keeper] uses.
 type Cluster interface {
 	Leadership() cluster.Leadership
+	Voters() []string
 	Member(nodeID string) (cluster.Member, bool)
 	HostAddrs(nodeID string) []netip.Addr
 	Apply(ctx context.Context, cmd *pb.Command) error
@@ -60,7 +61,9 @@ type Config struct {
 	// Names returns the names that should lead to the nodes. ok is false until the routes are known.
 	Names  func() (names []string, ok bool)
 	Leader pb.DNSServiceClient
-	Log    *slog.Logger
+	// Node returns a client for another node.
+	Node func(nodeID, addr string) pb.DNSServiceClient
+	Log  *slog.Logger
 }
 
 // Keeper keeps the records while its node leads, and serves DNSService.
@@ -70,13 +73,15 @@ type Keeper struct {
 	cfg     Config
 	open    func(url, secret string) (*zone.Access, error)
 	turn    chan struct{} // has a token during a round
+	asking  chan struct{} // has a token while the voters are checked
 	editing sync.Mutex    // held while the settings are changed
 
 	mu     sync.Mutex        // guards the fields below
 	health map[string]health // by node id
 	looked time.Time
 	last   outcome
-	opened [2]string // the URL and the secret of access
+	checks map[string]*voterCheck // by node id
+	opened [2]string              // the URL and the secret of access
 	access *zone.Access
 }
 
@@ -97,13 +102,16 @@ type result struct {
 }
 
 // New returns a keeper. It does nothing before Run.
-func New(cfg Config) *Keeper { return &Keeper{cfg: cfg, open: zone.Open, turn: make(chan struct{}, 1)} }
+func New(cfg Config) *Keeper {
+	return &Keeper{cfg: cfg, open: zone.Open, turn: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
+}
 
 // Run works until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { k.whileSet(ctx, func() { k.nodes() }) }) // also during a slow round
+	watching.Go(func() { k.whileSet(ctx, func() { k.checkVoters(ctx) }) })
 	k.whileSet(ctx, func() { k.round(ctx) })
 	return nil
 }
@@ -278,6 +286,7 @@ func (k *Keeper) keepZone(ctx context.Context, a *zone.Access, in string, v view
 	var names errgroup.Group
 	names.SetLimit(atOnce)
 	results := map[string]result{}
+	var changed []*pb.DNSEntry
 	for _, name := range sorted(v.names, c.marked(v.owner)) {
 		if zone.Of(name, a.Zones) != in {
 			continue
@@ -287,18 +296,44 @@ func (k *Keeper) keepZone(ctx context.Context, a *zone.Access, in string, v view
 		if len(steps) > 0 && (len(before) == 0 || slices.Contains(v.adopt, name)) {
 			r.visible = time.Now().Add(a.Propagation)
 		}
-		results[name] = r
+		if results[name] = r; len(steps) == 0 {
+			continue
+		}
+		changed = append(changed, e)
 		names.Go(func() error {
 			err := k.take(ctx, a, v, steps)
 			if err != nil {
 				e.State, e.Addresses, e.Detail = pending, before, ""
-			} else if len(steps) > 0 {
+			} else {
 				k.cfg.Log.InfoContext(ctx, "changed the DNS records of a name", "host", name, "addresses", e.GetAddresses())
+			}
+			if e.GetDetail() != "" && len(before) == 0 {
+				k.cfg.Log.WarnContext(ctx, "a new name in DNS needs your attention", "host", name, "reason", e.GetDetail())
 			}
 			return err
 		})
 	}
-	return results, names.Wait()
+	err = names.Wait()
+	if len(changed) > 0 {
+		err = cmp.Or(err, v.confirm(ctx, a, in, changed))
+	}
+	return results, err
+}
+
+// confirm reads a zone again, and corrects the entries of the changed names. A service may accept a
+// change without making it.
+func (v view) confirm(ctx context.Context, a *zone.Access, in string, changed []*pb.DNSEntry) error {
+	c, unread := read(ctx, a, in)
+	err := unread
+	for _, e := range changed {
+		if unread != nil {
+			e.State = pending
+		} else if _, left := v.plan(c, e.GetName()); len(left) > 0 {
+			e.State, e.Addresses, e.Detail = pending, values(c.find(e.GetName(), "A", "AAAA")), ""
+			err = fmt.Errorf("the service has accepted the changes of %s, but the zone doesn't show them", e.GetName())
+		}
+	}
+	return err
 }
 
 func read(ctx context.Context, a *zone.Access, name string) (content, error) {

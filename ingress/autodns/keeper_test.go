@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -37,6 +38,7 @@ type memory struct {
 	records       []zone.Record
 	reads, writes int
 	silent        string // a zone that doesn't answer
+	lazy          bool   // it accepts removals, but keeps the records
 }
 
 func (m *memory) locked(do func()) {
@@ -62,7 +64,11 @@ func (m *memory) Add(_ context.Context, _ string, r zone.Record) error {
 }
 
 func (m *memory) Remove(_ context.Context, _ string, r zone.Record) error {
-	m.locked(func() { m.writes++; m.records = applied(m.records, step{r, true}) })
+	m.locked(func() {
+		if m.writes++; !m.lazy {
+			m.records = applied(m.records, step{r, true})
+		}
+	})
 	return nil
 }
 
@@ -88,6 +94,7 @@ type world struct {
 	dead    string // ids
 	badDisk string // ids
 	deposed bool   // without knowing it
+	voters  map[string]*Keeper
 }
 
 func newWorld(t *testing.T, service *memory, ids ...string) *world {
@@ -114,6 +121,7 @@ func (w *world) elect() {
 	w.stop()
 	k := New(Config{
 		Cluster: w, Metadata: w.fsm, Leader: w, Log: slog.New(slog.DiscardHandler),
+		Node: func(id, _ string) pb.DNSServiceClient { return voter{keeper: w.voters[id]} },
 		Names: func() (names []string, _ bool) {
 			w.locked(func() { names = slices.Clone(w.names) })
 			return names, names != nil
@@ -141,7 +149,26 @@ func (w *world) Member(id string) (cluster.Member, bool) {
 	if strings.Contains(w.dead, id) {
 		return cluster.Member{State: "dead"}, true
 	}
-	return cluster.Member{State: "alive", BadDisk: strings.Contains(w.badDisk, id)}, true
+	return cluster.Member{Name: id, State: "alive", BadDisk: strings.Contains(w.badDisk, id)}, true
+}
+
+func (w *world) Voters() (ids []string) {
+	w.locked(func() { ids = slices.Sorted(maps.Keys(w.voters)) })
+	return ids
+}
+
+// voter calls the keeper of another node. Without one, it is of an earlier version.
+type voter struct {
+	pb.DNSServiceClient
+
+	keeper *Keeper
+}
+
+func (v voter) CheckDNS(ctx context.Context, req *pb.CheckDNSRequest, _ ...grpc.CallOption) (*pb.CheckDNSResponse, error) {
+	if v.keeper == nil {
+		return nil, errors.New("unknown method")
+	}
+	return v.keeper.CheckDNS(ctx, req)
 }
 
 func (w *world) VerifyLeader(context.Context) error {
@@ -381,6 +408,61 @@ func TestRecordsHideNoNamesFromAWildcard(t *testing.T) {
 			if got := newContent("", all).find(name, "A"); len(got) != want {
 				w.t.Errorf("%s has %v", name, got)
 			}
+		}
+	})
+}
+
+func TestStatusShowsWhatTheZoneHasAfterAChange(t *testing.T) {
+	simulate(t, func(w *world) {
+		time.Sleep(time.Minute)
+		w.locked(func() { w.lazy = true })
+		w.setState("1", pb.NodeState_NODE_STATE_DRAINING)
+		status := w.keeper.Status()
+		if e := status.GetNames()[0]; e.GetState() != pending || len(e.GetAddresses()) != 3 || status.GetError() == "" {
+			w.t.Errorf("got %v", status)
+		}
+	})
+}
+
+func TestStatusNamesTheVotersThatTheServiceRefuses(t *testing.T) {
+	simulate(t, func(w *world) {
+		refusing := &memory{silent: "other.test"}
+		other := New(Config{Metadata: w.fsm})
+		other.open = func(string, string) (*zone.Access, error) { return &zone.Access{Service: refusing}, nil }
+		w.locked(func() { w.voters = map[string]*Keeper{"2": other, "3": nil} })
+		w.set()
+		nodes := w.keeper.Status().GetNodes()
+		if !nodes[1].GetProblem() || nodes[2].GetProblem() || !strings.Contains(nodes[2].GetDetail(), "isn't checked") {
+			w.t.Errorf("got %v", nodes)
+		}
+		refusing.locked(func() { refusing.silent = "" })
+		if time.Sleep(2 * time.Minute); w.keeper.Status().GetNodes()[1].GetProblem() {
+			w.t.Error("the problem outlasts its repair")
+		}
+	})
+}
+
+func TestProxiedNamesBeyondUniversalSSLGetANote(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.must(w.Add(w.t.Context(), "", zone.Record{Name: "*.other.test", Type: "A", Value: subnet + "1", Proxied: true}))
+		w.locked(func() { w.names = []string{"*.pr.other.test", "shop.other.test"} })
+		time.Sleep(time.Minute)
+		for _, e := range w.keeper.Status().GetNames() {
+			if strings.Contains(e.GetDetail(), "Universal SSL") != (e.GetName() == "*.pr.other.test") {
+				w.t.Errorf("got %v", e)
+			}
+		}
+	})
+}
+
+func TestChallengeOfASingleNameHidesNothing(t *testing.T) {
+	simulate(t, func(w *world) {
+		ctx := w.t.Context()
+		w.must(w.Add(ctx, "", zone.Record{Name: "*.example.test", Type: "A", Value: subnet + "1"}))
+		w.must(w.keeper.Prove(ctx, shop, "answer"))
+		all, _ := w.List(ctx, "example.test")
+		if len(newContent("", all).find("_acme-challenge."+shop, "TXT")) != 1 || w.keeper.Prove(ctx, "a.example.test", "answer") == nil {
+			w.t.Errorf("the zone has %v", all)
 		}
 	})
 }

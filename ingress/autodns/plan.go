@@ -194,6 +194,9 @@ func (v view) plan(c content, name string) (e *pb.DNSEntry, steps []step) {
 		e.State, e.Detail = unused, fmt.Sprintf("no route has it; `wasmatrix dns rm '%s'` deletes its records", name)
 	} else if len(others) > 0 && !adopt {
 		e.Detail = "the cluster leaves the addresses that somebody else has added: " + strings.Join(others, ", ")
+	} else if proxied && strings.Count(name, ".") > strings.Count(c.zone, ".")+1 {
+		e.Detail = "it is proxied, and Cloudflare's Universal SSL covers only one level below " + c.zone +
+			"; order an advanced certificate there, or turn the proxy off for its records"
 	} else if len(changes) == 0 && slices.ContainsFunc(present, hasOtherTTL) {
 		e.Detail = "a record's TTL isn't 60 seconds; set it to that, so that resolvers soon forget a lost host"
 	}

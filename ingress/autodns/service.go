@@ -54,6 +54,7 @@ func (k *Keeper) SetDNS(ctx context.Context, req *pb.SetDNSRequest) (*pb.SetDNSR
 		return nil, err
 	}
 	k.Flush(ctx)
+	k.checkVoters(ctx)
 	return &pb.SetDNSResponse{Status: k.Status()}, nil
 }
 
@@ -146,12 +147,13 @@ func (k *Keeper) Status() *pb.DNSStatus {
 	if s.GetUrl() == "" {
 		return status
 	}
-	status.Nodes = k.nodes()
+	status.Nodes = k.withVoters(k.nodes(), s.GetRevision())
 	slices.SortFunc(status.Nodes, func(a, b *pb.DNSEntry) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if last.err != nil {
 		status.Error = strings.ToValidUTF8(last.err.Error(), "?")
 	}
 	names, _ := k.cfg.Names()
+	behind := !slices.Equal(k.view(s).wanted, last.view.wanted) // a round can take minutes
 	for _, name := range sorted(names, s.GetAdopt(), slices.Collect(maps.Keys(last.names))) {
 		r := last.names[name]
 		e := cmp.Or(proto.CloneOf(r.entry), &pb.DNSEntry{Name: name, State: pending})
@@ -160,7 +162,7 @@ func (k *Keeper) Status() *pb.DNSStatus {
 			e.State = outside
 		case r.entry == nil && !slices.Contains(names, name):
 			e.Detail = "it is adopted as soon as a route has it"
-		case time.Now().Before(r.visible):
+		case time.Now().Before(r.visible), behind && e.GetState() == kept:
 			e.State = pending
 		}
 		status.Names = append(status.Names, e)

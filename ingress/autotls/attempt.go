@@ -199,7 +199,7 @@ func (a *attempt) authorize(ctx context.Context, o acme.Order, prove bool) error
 
 // prove lets all nodes know the answer to a challenge, and then lets the authority ask for it.
 func (a *attempt) prove(ctx context.Context, authz acme.Authorization) error {
-	if isWildcard(a.record.Host) {
+	if r := a.record; isWildcard(r.Host) || r.Order.Method == byDNS || r.Order.Method == "" && r.ByDNS && r.DNS != "" {
 		return a.proveByDNS(ctx, authz)
 	}
 	a.term.cfg.DNS.Await(ctx, a.record.Host)
@@ -258,8 +258,11 @@ func (a *attempt) download(ctx context.Context, o acme.Order) error {
 	if r.Certificate == nil {
 		first = now
 	}
+	if method := r.Order.Method; method == byHTTP || method == byTLS {
+		r.Method, r.ByDNS = method, false
+	}
 	*r = record{
-		Host: r.Host, Certificate: c.advised(chains[0].RenewalInfo, now), Method: cmp.Or(r.Order.Method, r.Method),
+		Host: r.Host, Certificate: c.advised(chains[0].RenewalInfo, now), Method: r.Method, ByDNS: r.ByDNS,
 		Ordered: r.Ordered, Issued: noted(r.Issued, now, week), First: first, revision: r.revision,
 	}
 	return nil
@@ -284,12 +287,16 @@ func (a *attempt) fail(err error) {
 		r.Order, r.Failures, r.Outages = nil, streak{r.Failures.Count + 1, now}, streak{}
 	case r.Outages.Count > len(outagePauses): // the order itself may be stuck
 		r.Order = nil
+	case p.Method == byDNS && !isWildcard(r.Host): // the ports need no DNS service
+		r.Order = nil
 	}
 	switch p.Method {
 	case byHTTP:
-		r.Method = byTLS
+		r.Method, r.ByDNS = byTLS, r.DNS != ""
 	case byTLS:
-		r.Method = byHTTP
+		r.Method, r.ByDNS = byHTTP, r.DNS != ""
+	case byDNS:
+		r.ByDNS = false
 	}
 	if p.Method != "" && a.missed != "" {
 		p.Text = fmt.Sprintf("Node %s could not be sent the challenge, which may be the cause. %s", a.missed, p.Text)

@@ -3,7 +3,6 @@ package autotls
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -79,10 +78,7 @@ type Sites interface {
 func Normal(name string) string { return strings.TrimSuffix(strings.ToLower(name), ".") }
 
 // Certifiable reports whether an authority could issue a certificate for a host of a route.
-func Certifiable(name string) bool {
-	_, notIP := netip.ParseAddr(name)
-	return fact.ValidHost(name) && !isWildcard(name) && notIP != nil && !strings.HasSuffix("."+name, ".localhost")
-}
+func Certifiable(name string) bool { return fact.GetsCertificate(name) && !isWildcard(name) }
 
 func isWildcard(host string) bool { return strings.HasPrefix(host, "*.") }
 

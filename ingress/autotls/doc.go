@@ -12,5 +12,6 @@
 // The issuer measures time by the authority's clock, because the limits and the certificates do.
 //
 // A wildcard gets a certificate if [DNS] can answer its challenge. Otherwise the names below it
-// get their own, when a client first asks for one that is allowed.
+// get their own, when a client first asks for one that is allowed. A single name is proved in DNS
+// only after a challenge on a port has failed, as it does behind a CDN.
 package autotls

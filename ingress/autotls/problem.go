@@ -60,6 +60,12 @@ func problemf(reason, format string, args ...any) problem {
 	return problem{Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
 
+// by returns the problem as one of a type of challenge.
+func (p problem) by(method string) problem {
+	p.Method = method
+	return p
+}
+
 // refusal reports whether the authority has said no. Then the order is over.
 func (p problem) refusal() bool {
 	switch p.Reason {
@@ -69,10 +75,15 @@ func (p problem) refusal() bool {
 	return false
 }
 
-// after returns the problem to show if p follows another one. Port 443 is only the second choice,
-// so its failure doesn't hide that of port 80.
+// after returns the problem to show if p follows another one. Port 443 and DNS are only further
+// choices, so their failures don't hide that of port 80.
 func (p problem) after(before problem) problem {
-	const also = " The check on port 443 fails, too: "
+	const also, alsoInDNS = " The check on port 443 fails, too: ", " The check in DNS fails, too: "
+	if p.Method == byDNS && (before.Method == byHTTP || before.Method == byTLS) {
+		first, _, _ := strings.Cut(before.Text, alsoInDNS)
+		before.Text = first + alsoInDNS + p.Text
+		return before
+	}
 	if p.Method != byTLS || before.Method != byHTTP || (p.Reason == reasonDNS) != (before.Reason == reasonDNS) {
 		return p
 	}
@@ -157,7 +168,7 @@ func unmet(host, method string, said acme.Problem) (p problem) {
 			port, host)
 	default:
 		p = problemf(reasonWrongServer, "DNS for %s points elsewhere: another server answers on port %d. Point all its A and AAAA "+
-			"records to this cluster.", host, port)
+			"records to this cluster. Behind a CDN, let it pass port 80 on, or run `wasmatrix dns set`.", host, port)
 	}
 	p.Text, p.Method = p.Text+says+quote(tokenPath.ReplaceAllString(said.Detail, "/…")), method
 	return p

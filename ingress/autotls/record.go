@@ -55,6 +55,9 @@ type record struct {
 	Denied bool `json:"denied,omitempty"`
 	// The type of challenge to try next; empty for the default.
 	Method string `json:"method,omitempty"`
+	// The next challenge of this single name is in DNS, if the cluster has access. It is no value of
+	// Method, because earlier versions would then never try another one.
+	ByDNS bool `json:"by_dns,omitempty"`
 	// The result of [DNS.Revision] at the last attempt.
 	DNS string `json:"dns,omitempty"`
 

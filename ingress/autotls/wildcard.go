@@ -18,8 +18,8 @@ type DNS interface {
 	// Await waits while a name is about to get its records.
 	Await(ctx context.Context, name string)
 	// Prove publishes the answer to a challenge, and Retract removes it. Both can be repeated.
-	Prove(ctx context.Context, wildcard, answer string) error
-	Retract(ctx context.Context, wildcard, answer string) error
+	Prove(ctx context.Context, name, answer string) error
+	Retract(ctx context.Context, name, answer string) error
 }
 
 // wildcardOf returns the only wildcard whose certificate is valid for a name.
@@ -41,7 +41,7 @@ func (r record) covers(name record, now time.Time) bool {
 func (a *attempt) proveByDNS(ctx context.Context, authz acme.Authorization) error {
 	at := slices.IndexFunc(authz.Challenges, func(c acme.Challenge) bool { return c.Type == byDNS })
 	if at < 0 {
-		return problemf(reasonRefused, "The authority doesn't offer the challenge %s, which a wildcard needs.", byDNS)
+		return problemf(reasonRefused, "The authority doesn't offer the challenge %s, which a wildcard needs.", byDNS).by(byDNS)
 	}
 	o, c := *a.record.Order, authz.Challenges[at]
 	o.Method, o.Answer = byDNS, c.DNS01KeyAuthorization()
@@ -50,7 +50,7 @@ func (a *attempt) proveByDNS(ctx context.Context, authz acme.Authorization) erro
 		return err
 	}
 	if err := a.term.cfg.DNS.Prove(ctx, a.record.Host, o.Answer); err != nil {
-		return problemf(reasonDNSService, "The challenge can't be answered in DNS: %s", quote(err.Error()))
+		return problemf(reasonDNSService, "The challenge can't be answered in DNS: %s", quote(err.Error())).by(byDNS)
 	}
 	_, err := a.client.InitiateChallenge(ctx, a.account, c)
 	return err

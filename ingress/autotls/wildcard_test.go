@@ -5,12 +5,15 @@ package autotls
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
 	"github.com/wasmatrix/wasmatrix/e2e/knot"
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
 )
 
@@ -22,18 +25,29 @@ type zoneDNS struct {
 	zone.Service
 
 	revision string
+	single   bool // no route has the wildcard
 	then     func(context.Context) error
 }
 
-func (zoneDNS) Wildcards() []string      { return []string{wildcard} }
 func (z zoneDNS) Revision(string) string { return z.revision }
 
-func (z zoneDNS) Prove(ctx context.Context, _, answer string) error {
-	return errors.Join(z.Add(ctx, "example.test", zone.Record{Name: challengeName, Type: "TXT", Value: answer}), z.then(ctx))
+func (z zoneDNS) Wildcards() []string {
+	if z.single {
+		return nil
+	}
+	return []string{wildcard}
 }
 
-func (z zoneDNS) Retract(ctx context.Context, _, answer string) error {
-	return z.Remove(ctx, "example.test", zone.Record{Name: challengeName, Type: "TXT", Value: answer})
+func answerRecord(name, answer string) zone.Record {
+	return zone.Record{Name: "_acme-challenge." + strings.TrimPrefix(name, "*."), Type: "TXT", Value: answer}
+}
+
+func (z zoneDNS) Prove(ctx context.Context, name, answer string) error {
+	return errors.Join(z.Add(ctx, "example.test", answerRecord(name, answer)), z.then(ctx))
+}
+
+func (z zoneDNS) Retract(ctx context.Context, name, answer string) error {
+	return z.Remove(ctx, "example.test", answerRecord(name, answer))
 }
 
 func newWorldWithDNS(t *testing.T) (*world, *knot.Server, zoneDNS) {
@@ -97,4 +111,26 @@ func TestNamesGetTheirOwnCertificatesUntilDNSIsRepaired(t *testing.T) {
 	if names := w.held(site, own).Leaf.DNSNames; names[0] != wildcard {
 		t.Errorf("the certificate is for %v", names)
 	}
+}
+
+func TestNameBehindAProxyIsProvedInDNS(t *testing.T) {
+	t.Parallel()
+	const hidden = "hidden.example.test"
+	w, server, working := newWorldWithDNS(t)
+	server.Add(hidden + ". 60 A 127.93.255.1") // nothing listens there
+	working.single, working.revision, w.cfg.Sites = true, "1", sites{hosts: []string{hidden}}
+	broken := working
+	broken.then = func(context.Context) error { return errors.New("the token has expired") }
+	w.cfg.DNS = broken
+	_, stop := w.issue()
+	rig.Wait(t, "both failures", time.Minute, func() error {
+		_, listed, _ := w.keeper.lookup(hidden)
+		return rig.Want(listed.GetError(), listed.GetReason() == reasonPort && strings.Contains(listed.GetError(), "expired"), true)
+	})
+	stop()
+	w.edit(hidden, func(r *record) { r.Failures, r.Outages = streak{}, streak{} })
+	w.cfg.DNS = working
+	w.issue() // port 443 is next, and then DNS again
+	w.held(hidden, nil)
+	w.wantAccepted(pebble.NewOrder, 4)
 }

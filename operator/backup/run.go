@@ -80,6 +80,9 @@ func (s *Service) begin(ctx context.Context, j job) (stop func()) {
 func newWriter(cfg Sources, j job, c claims) (*writer, error) {
 	b := j.settings
 	top, err := store.Open(b.GetStorage())
+	if err == nil {
+		err = cfg.checkLasting(top)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -52,6 +53,8 @@ type Sources struct {
 	Log *slog.Logger
 	// DataDir is the node's data directory. It also gets temporary files.
 	DataDir string
+	// UnderSystemd means that the node runs in the sandbox of a unit.
+	UnderSystemd bool
 }
 
 // Config configures the service.
@@ -167,10 +170,14 @@ func (s *Service) checkStart(req *pb.StartBackupRequest) (store.Store, error) {
 		return nil, errors.New(rpc.FromError(err).Message)
 	}
 	top, err := store.Open(req.GetStorage())
-	if err == nil && store.Within(top, s.cfg.DataDir) {
-		err = errors.New(top.URL() + " is in the data directory of node " + s.cfg.NodeName + ", and would be lost with it")
+	if err != nil {
+		return nil, err
 	}
-	return top, err
+	resolved, _ := filepath.EvalSymlinks(s.cfg.DataDir) // under systemd, the usual path is a link
+	if store.Within(top, s.cfg.DataDir) || resolved != "" && store.Within(top, resolved) {
+		return nil, errors.New(top.URL() + " is in the data directory of node " + s.cfg.NodeName + ", and would be lost with it")
+	}
+	return top, s.cfg.checkLasting(top)
 }
 
 // ParseRecipient reads the public half of a key.
@@ -230,7 +237,7 @@ func (s *Service) probe(ctx context.Context, top store.Store, b *pb.BackupSettin
 		err = writeAbout(ctx, top, b, s.cfg.Metadata.ClusterName())
 	}
 	if err != nil { // not wrapped: a timeout of the storage is no reason to repeat the call
-		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s can't use the storage: %s", s.cfg.NodeName, err.Error())
+		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s can't use the storage: %s", s.cfg.NodeName, s.cfg.explainDenied(err).Error())
 	}
 	b.Protection = nil
 	if state, err := store.Protection(ctx, own); err == nil {

@@ -18,7 +18,10 @@ import (
 
 	"github.com/libdns/cloudflare"
 	"github.com/libdns/libdns"
+	"golang.org/x/net/idna"
 	"golang.org/x/time/rate"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -83,6 +86,7 @@ func newCloudflare(token string) *cloudflareAPI {
 		Proxy: http.ProxyFromEnvironment, IdleConnTimeout: callTimeout, TLSHandshakeTimeout: callTimeout,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: callTimeout}, // or retries would use a dead connection
 	}
+	c.client.Timeout = callTimeout
 	c.provider.APIToken, c.provider.HTTPClient = token, c
 	return c
 }
@@ -110,9 +114,7 @@ func (r Record) forLibrary(zone string) []libdns.Record {
 }
 
 func (e *exchange) run(ctx context.Context, call func(context.Context) ([]libdns.Record, error)) error {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, exchangeKey{}, e), callTimeout)
-	defer cancel()
-	_, err := call(ctx)
+	_, err := call(context.WithValue(ctx, exchangeKey{}, e))
 	if err = cmp.Or(e.err, err); err != nil {
 		return fmt.Errorf("the API of Cloudflare: %w", err)
 	}
@@ -137,12 +139,17 @@ func (c *cloudflareAPI) Do(req *http.Request) (_ *http.Response, err error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
 }
 
-// complete sets the size of a page, and whether a new record is proxied.
+// complete sets the size of a page, and whether a new record is proxied. Zones have their names in
+// Unicode, although their records don't.
 func (e *exchange) complete(req *http.Request) error {
-	if query := req.URL.Query(); query.Has("per_page") {
+	query := req.URL.Query()
+	if query.Has("per_page") {
 		query.Set("per_page", pageSize)
-		req.URL.RawQuery = query.Encode()
 	}
+	if name, err := idna.ToUnicode(query.Get("name")); err == nil && strings.HasSuffix(req.URL.Path, "/zones") {
+		query.Set("name", name)
+	}
+	req.URL.RawQuery = query.Encode()
 	if req.Method != http.MethodPost {
 		return nil
 	}
@@ -159,8 +166,11 @@ func (e *exchange) complete(req *http.Request) error {
 }
 
 func (c *cloudflareAPI) send(req *http.Request) (*cloudflareAnswer, error) {
-	if err := c.limiter.Wait(req.Context()); err != nil {
-		return nil, fmt.Errorf("wait for its rate limit: %w", err)
+	// The wait doesn't count against the time limit. A removal that gave up between its two requests
+	// would have used a turn for nothing.
+	if turn := c.limiter.Reserve(); !retry.Pause(req.Context(), turn.Delay()) {
+		turn.Cancel()
+		return nil, fmt.Errorf("wait for its rate limit: %w", req.Context().Err())
 	}
 	if until := c.blocked.Load(); until != nil && time.Now().Before(*until) {
 		return nil, limitError(*until)
@@ -217,6 +227,7 @@ func (e *exchange) read(req *http.Request, answer *cloudflareAnswer) (err error)
 		return errors.New("the token can't read this zone; name a whole zone, and give the token the permission Zone:Read")
 	}
 	for n, r := range all {
+		all[n].Name = Normal(r.Name)
 		value := Normal(r.Content)
 		switch r.Type {
 		case "A", "AAAA", "CNAME", "NS":
@@ -229,7 +240,7 @@ func (e *exchange) read(req *http.Request, answer *cloudflareAnswer) (err error)
 			all[n].Type, value = "", ""
 		}
 		if !ofZones {
-			e.listed = append(e.listed, Record{Normal(r.Name), r.Type, value, time.Duration(r.TTL) * time.Second, r.Proxied})
+			e.listed = append(e.listed, Record{all[n].Name, r.Type, value, time.Duration(r.TTL) * time.Second, r.Proxied})
 		}
 	}
 	answer.Result, err = json.Marshal(all)

@@ -24,6 +24,7 @@ type localCloudflare struct {
 	mu       sync.Mutex
 	records  []object
 	requests int
+	zone     string // its name, if that isn't example
 }
 
 func (l *localCloudflare) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -49,7 +50,7 @@ func (l *localCloudflare) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Header.Get("Authorization") != "Bearer token":
 		fail(http.StatusForbidden, 10000)
 	case call == "GET /zones":
-		list([]object{{"id": "z1", "name": example, "type": "full"}})
+		list([]object{{"id": "z1", "name": cmp.Or(l.zone, example), "type": "full"}})
 	case call == "GET /zones/z1/dns_records":
 		list(l.records)
 	case call == "POST /zones/z1/dns_records":
@@ -142,4 +143,37 @@ func TestRequestsStayWithinTheLimitsOfCloudflare(t *testing.T) {
 			t.Errorf("%d requests in two minutes, want 2", refused)
 		}
 	})
+}
+
+// With a time limit that included the wait for the second request, nearly all removals failed.
+func TestRemovalsGoOnAfterTheBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		local := &localCloudflare{}
+		c := servedBy("token", local.ServeHTTP)
+		c.limiter.ReserveN(time.Now(), cloudflareBurst)
+		var removals sync.WaitGroup
+		for n := range 8 {
+			r := Record{Name: example, Type: "A", Value: fmt.Sprint("192.0.2.", n)}
+			local.records = append(local.records, object{"id": r.Value, "name": r.Name, "type": r.Type, "content": r.Value})
+			removals.Go(func() {
+				if err := c.Remove(t.Context(), example, r); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if removals.Wait(); len(local.records) > 0 {
+			t.Errorf("%d records are left", len(local.records))
+		}
+	})
+}
+
+func TestZoneWithAnUmlautLosesItsRecords(t *testing.T) {
+	local, zone := &localCloudflare{zone: "bücher.test"}, Normal("Bücher.test.")
+	c, r := servedBy("token", local.ServeHTTP), Record{Name: "shop.xn--bcher-kva.test", Type: "A", Value: "192.0.2.1"}
+	if err := c.Add(t.Context(), zone, r); err != nil || len(local.records) != 1 {
+		t.Fatalf("%v: %v", local.records, err)
+	}
+	if err := c.Remove(t.Context(), zone, r); err != nil || len(local.records) > 0 {
+		t.Errorf("%v: %v", local.records, err)
+	}
 }

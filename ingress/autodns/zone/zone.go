@@ -9,13 +9,15 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/idna"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 const (
 	// TTL is how long resolvers may cache new records. Most plans of Cloudflare allow no less.
 	TTL = time.Minute
-	// callTimeout limits one call of a [Service].
+	// callTimeout limits one request to a service.
 	callTimeout = 10 * time.Second
 	// The default and the maximum of [Access.Propagation].
 	usualPropagation, longestPropagation = 10 * time.Second, time.Minute
@@ -99,5 +101,11 @@ func Of(name string, zones []string) (zone string) {
 	return zone
 }
 
-// Normal returns a name as records have it.
-func Normal(name string) string { return strings.TrimSuffix(strings.ToLower(name), ".") }
+// Normal returns a name as records have it: in lower case, in Punycode, and without the final dot.
+func Normal(name string) string {
+	name = strings.TrimSuffix(strings.ToLower(name), ".")
+	if ascii, err := idna.ToASCII(name); err == nil {
+		return ascii
+	}
+	return name
+}

@@ -2446,7 +2446,9 @@ type Member struct {
 	// Where the node receives HTTP requests for guests, such as "http://10.0.0.5:8080".
 	IngressUrl string `protobuf:"bytes,15,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
 	// What its version supports, as in Node. Earlier leaders don't set it.
-	Capabilities  []string `protobuf:"bytes,16,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
+	Capabilities []string `protobuf:"bytes,16,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
+	// As in Node.
+	PlainUrl      string `protobuf:"bytes,17,opt,name=plain_url,json=plainUrl,proto3" json:"plain_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2591,6 +2593,13 @@ func (x *Member) GetCapabilities() []string {
 		return x.Capabilities
 	}
 	return nil
+}
+
+func (x *Member) GetPlainUrl() string {
+	if x != nil {
+		return x.PlainUrl
+	}
+	return ""
 }
 
 type GetHistoryRequest struct {
@@ -3984,7 +3993,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x05local\x18\x01 \x01(\bR\x05local\"a\n" +
 	"\x13ListMembersResponse\x12.\n" +
 	"\amembers\x18\x01 \x03(\v2\x14.wasmatrix.v1.MemberR\amembers\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xfe\x04\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x9b\x05\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
@@ -4004,7 +4013,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x18committed_cpu_millicores\x18\x0e \x01(\rR\x16committedCpuMillicores\x12\x1f\n" +
 	"\vingress_url\x18\x0f \x01(\tR\n" +
 	"ingressUrl\x12\"\n" +
-	"\fcapabilities\x18\x10 \x03(\tR\fcapabilities\x1a9\n" +
+	"\fcapabilities\x18\x10 \x03(\tR\fcapabilities\x12\x1b\n" +
+	"\tplain_url\x18\x11 \x01(\tR\bplainUrl\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"D\n" +

@@ -546,6 +546,96 @@ func (*RemoveDNSResponse) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_dns_proto_rawDescGZIP(), []int{8}
 }
 
+type CheckDNSRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The voter waits until it has the settings with this revision.
+	Revision      string `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckDNSRequest) Reset() {
+	*x = CheckDNSRequest{}
+	mi := &file_wasmatrix_v1_dns_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckDNSRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckDNSRequest) ProtoMessage() {}
+
+func (x *CheckDNSRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_dns_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckDNSRequest.ProtoReflect.Descriptor instead.
+func (*CheckDNSRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_dns_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CheckDNSRequest) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+type CheckDNSResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the voter can't use the service. Empty if it can.
+	Refusal       string `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckDNSResponse) Reset() {
+	*x = CheckDNSResponse{}
+	mi := &file_wasmatrix_v1_dns_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckDNSResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckDNSResponse) ProtoMessage() {}
+
+func (x *CheckDNSResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_dns_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckDNSResponse.ProtoReflect.Descriptor instead.
+func (*CheckDNSResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_dns_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CheckDNSResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 var File_wasmatrix_v1_dns_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_dns_proto_rawDesc = "" +
@@ -583,12 +673,17 @@ const file_wasmatrix_v1_dns_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\v2\x17.wasmatrix.v1.DNSStatusR\x06status\"&\n" +
 	"\x10RemoveDNSRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x13\n" +
-	"\x11RemoveDNSResponse2\x97\x02\n" +
+	"\x11RemoveDNSResponse\"-\n" +
+	"\x0fCheckDNSRequest\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\",\n" +
+	"\x10CheckDNSResponse\x12\x18\n" +
+	"\arefusal\x18\x01 \x01(\tR\arefusal2\xe9\x02\n" +
 	"\n" +
 	"DNSService\x12N\n" +
 	"\x06SetDNS\x12\x1b.wasmatrix.v1.SetDNSRequest\x1a\x1c.wasmatrix.v1.SetDNSResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12`\n" +
 	"\fGetDNSStatus\x12!.wasmatrix.v1.GetDNSStatusRequest\x1a\".wasmatrix.v1.GetDNSStatusResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12W\n" +
-	"\tRemoveDNS\x12\x1e.wasmatrix.v1.RemoveDNSRequest\x1a\x1f.wasmatrix.v1.RemoveDNSResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01B\xac\x01\n" +
+	"\tRemoveDNS\x12\x1e.wasmatrix.v1.RemoveDNSRequest\x1a\x1f.wasmatrix.v1.RemoveDNSResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12P\n" +
+	"\bCheckDNS\x12\x1d.wasmatrix.v1.CheckDNSRequest\x1a\x1e.wasmatrix.v1.CheckDNSResponse\"\x05\xa2\xbb\x18\x01\x06B\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bDnsProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -603,7 +698,7 @@ func file_wasmatrix_v1_dns_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_dns_proto_rawDescData
 }
 
-var file_wasmatrix_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_wasmatrix_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_wasmatrix_v1_dns_proto_goTypes = []any{
 	(*DNSSettings)(nil),          // 0: wasmatrix.v1.DNSSettings
 	(*DNSEntry)(nil),             // 1: wasmatrix.v1.DNSEntry
@@ -614,23 +709,27 @@ var file_wasmatrix_v1_dns_proto_goTypes = []any{
 	(*GetDNSStatusResponse)(nil), // 6: wasmatrix.v1.GetDNSStatusResponse
 	(*RemoveDNSRequest)(nil),     // 7: wasmatrix.v1.RemoveDNSRequest
 	(*RemoveDNSResponse)(nil),    // 8: wasmatrix.v1.RemoveDNSResponse
+	(*CheckDNSRequest)(nil),      // 9: wasmatrix.v1.CheckDNSRequest
+	(*CheckDNSResponse)(nil),     // 10: wasmatrix.v1.CheckDNSResponse
 }
 var file_wasmatrix_v1_dns_proto_depIdxs = []int32{
-	1, // 0: wasmatrix.v1.DNSStatus.names:type_name -> wasmatrix.v1.DNSEntry
-	1, // 1: wasmatrix.v1.DNSStatus.nodes:type_name -> wasmatrix.v1.DNSEntry
-	2, // 2: wasmatrix.v1.SetDNSResponse.status:type_name -> wasmatrix.v1.DNSStatus
-	2, // 3: wasmatrix.v1.GetDNSStatusResponse.status:type_name -> wasmatrix.v1.DNSStatus
-	3, // 4: wasmatrix.v1.DNSService.SetDNS:input_type -> wasmatrix.v1.SetDNSRequest
-	5, // 5: wasmatrix.v1.DNSService.GetDNSStatus:input_type -> wasmatrix.v1.GetDNSStatusRequest
-	7, // 6: wasmatrix.v1.DNSService.RemoveDNS:input_type -> wasmatrix.v1.RemoveDNSRequest
-	4, // 7: wasmatrix.v1.DNSService.SetDNS:output_type -> wasmatrix.v1.SetDNSResponse
-	6, // 8: wasmatrix.v1.DNSService.GetDNSStatus:output_type -> wasmatrix.v1.GetDNSStatusResponse
-	8, // 9: wasmatrix.v1.DNSService.RemoveDNS:output_type -> wasmatrix.v1.RemoveDNSResponse
-	7, // [7:10] is the sub-list for method output_type
-	4, // [4:7] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	1,  // 0: wasmatrix.v1.DNSStatus.names:type_name -> wasmatrix.v1.DNSEntry
+	1,  // 1: wasmatrix.v1.DNSStatus.nodes:type_name -> wasmatrix.v1.DNSEntry
+	2,  // 2: wasmatrix.v1.SetDNSResponse.status:type_name -> wasmatrix.v1.DNSStatus
+	2,  // 3: wasmatrix.v1.GetDNSStatusResponse.status:type_name -> wasmatrix.v1.DNSStatus
+	3,  // 4: wasmatrix.v1.DNSService.SetDNS:input_type -> wasmatrix.v1.SetDNSRequest
+	5,  // 5: wasmatrix.v1.DNSService.GetDNSStatus:input_type -> wasmatrix.v1.GetDNSStatusRequest
+	7,  // 6: wasmatrix.v1.DNSService.RemoveDNS:input_type -> wasmatrix.v1.RemoveDNSRequest
+	9,  // 7: wasmatrix.v1.DNSService.CheckDNS:input_type -> wasmatrix.v1.CheckDNSRequest
+	4,  // 8: wasmatrix.v1.DNSService.SetDNS:output_type -> wasmatrix.v1.SetDNSResponse
+	6,  // 9: wasmatrix.v1.DNSService.GetDNSStatus:output_type -> wasmatrix.v1.GetDNSStatusResponse
+	8,  // 10: wasmatrix.v1.DNSService.RemoveDNS:output_type -> wasmatrix.v1.RemoveDNSResponse
+	10, // 11: wasmatrix.v1.DNSService.CheckDNS:output_type -> wasmatrix.v1.CheckDNSResponse
+	8,  // [8:12] is the sub-list for method output_type
+	4,  // [4:8] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_dns_proto_init() }
@@ -645,7 +744,7 @@ func file_wasmatrix_v1_dns_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_dns_proto_rawDesc), len(file_wasmatrix_v1_dns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

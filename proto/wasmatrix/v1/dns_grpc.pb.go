@@ -22,6 +22,7 @@ const (
 	DNSService_SetDNS_FullMethodName       = "/wasmatrix.v1.DNSService/SetDNS"
 	DNSService_GetDNSStatus_FullMethodName = "/wasmatrix.v1.DNSService/GetDNSStatus"
 	DNSService_RemoveDNS_FullMethodName    = "/wasmatrix.v1.DNSService/RemoveDNS"
+	DNSService_CheckDNS_FullMethodName     = "/wasmatrix.v1.DNSService/CheckDNS"
 )
 
 // DNSServiceClient is the client API for DNSService service.
@@ -36,6 +37,8 @@ type DNSServiceClient interface {
 	GetDNSStatus(ctx context.Context, in *GetDNSStatusRequest, opts ...grpc.CallOption) (*GetDNSStatusResponse, error)
 	// RemoveDNS deletes the credentials and leaves the records, or deletes the records of an unused name.
 	RemoveDNS(ctx context.Context, in *RemoveDNSRequest, opts ...grpc.CallOption) (*RemoveDNSResponse, error)
+	// CheckDNS lets a voter try whether it can read the zones.
+	CheckDNS(ctx context.Context, in *CheckDNSRequest, opts ...grpc.CallOption) (*CheckDNSResponse, error)
 }
 
 type dNSServiceClient struct {
@@ -76,6 +79,16 @@ func (c *dNSServiceClient) RemoveDNS(ctx context.Context, in *RemoveDNSRequest, 
 	return out, nil
 }
 
+func (c *dNSServiceClient) CheckDNS(ctx context.Context, in *CheckDNSRequest, opts ...grpc.CallOption) (*CheckDNSResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckDNSResponse)
+	err := c.cc.Invoke(ctx, DNSService_CheckDNS_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DNSServiceServer is the server API for DNSService service.
 // All implementations must embed UnimplementedDNSServiceServer
 // for forward compatibility.
@@ -88,6 +101,8 @@ type DNSServiceServer interface {
 	GetDNSStatus(context.Context, *GetDNSStatusRequest) (*GetDNSStatusResponse, error)
 	// RemoveDNS deletes the credentials and leaves the records, or deletes the records of an unused name.
 	RemoveDNS(context.Context, *RemoveDNSRequest) (*RemoveDNSResponse, error)
+	// CheckDNS lets a voter try whether it can read the zones.
+	CheckDNS(context.Context, *CheckDNSRequest) (*CheckDNSResponse, error)
 	mustEmbedUnimplementedDNSServiceServer()
 }
 
@@ -106,6 +121,9 @@ func (UnimplementedDNSServiceServer) GetDNSStatus(context.Context, *GetDNSStatus
 }
 func (UnimplementedDNSServiceServer) RemoveDNS(context.Context, *RemoveDNSRequest) (*RemoveDNSResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveDNS not implemented")
+}
+func (UnimplementedDNSServiceServer) CheckDNS(context.Context, *CheckDNSRequest) (*CheckDNSResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckDNS not implemented")
 }
 func (UnimplementedDNSServiceServer) mustEmbedUnimplementedDNSServiceServer() {}
 func (UnimplementedDNSServiceServer) testEmbeddedByValue()                    {}
@@ -182,6 +200,24 @@ func _DNSService_RemoveDNS_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DNSService_CheckDNS_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckDNSRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DNSServiceServer).CheckDNS(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DNSService_CheckDNS_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DNSServiceServer).CheckDNS(ctx, req.(*CheckDNSRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DNSService_ServiceDesc is the grpc.ServiceDesc for DNSService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -200,6 +236,10 @@ var DNSService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveDNS",
 			Handler:    _DNSService_RemoveDNS_Handler,
+		},
+		{
+			MethodName: "CheckDNS",
+			Handler:    _DNSService_CheckDNS_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -21,6 +21,87 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CloseIngressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the node that gets the call.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseIngressRequest) Reset() {
+	*x = CloseIngressRequest{}
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseIngressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseIngressRequest) ProtoMessage() {}
+
+func (x *CloseIngressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseIngressRequest.ProtoReflect.Descriptor instead.
+func (*CloseIngressRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CloseIngressRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+type CloseIngressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseIngressResponse) Reset() {
+	*x = CloseIngressResponse{}
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseIngressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseIngressResponse) ProtoMessage() {}
+
+func (x *CloseIngressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseIngressResponse.ProtoReflect.Descriptor instead.
+func (*CloseIngressResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{1}
+}
+
 type SetRoutesRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Fence  *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
@@ -35,7 +116,7 @@ type SetRoutesRequest struct {
 
 func (x *SetRoutesRequest) Reset() {
 	*x = SetRoutesRequest{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[0]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +128,7 @@ func (x *SetRoutesRequest) String() string {
 func (*SetRoutesRequest) ProtoMessage() {}
 
 func (x *SetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[0]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +141,7 @@ func (x *SetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*SetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{0}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SetRoutesRequest) GetFence() *Fence {
@@ -99,7 +180,7 @@ type SetRoutesResponse struct {
 
 func (x *SetRoutesResponse) Reset() {
 	*x = SetRoutesResponse{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[1]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -111,7 +192,7 @@ func (x *SetRoutesResponse) String() string {
 func (*SetRoutesResponse) ProtoMessage() {}
 
 func (x *SetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[1]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -124,7 +205,7 @@ func (x *SetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*SetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{1}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{3}
 }
 
 // Route is a route with the instances that serve it.
@@ -155,7 +236,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -167,7 +248,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -180,7 +261,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Route) GetRoute() *HTTPRoute {
@@ -274,7 +355,7 @@ type RouteTarget struct {
 
 func (x *RouteTarget) Reset() {
 	*x = RouteTarget{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -286,7 +367,7 @@ func (x *RouteTarget) String() string {
 func (*RouteTarget) ProtoMessage() {}
 
 func (x *RouteTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -299,7 +380,7 @@ func (x *RouteTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTarget.ProtoReflect.Descriptor instead.
 func (*RouteTarget) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RouteTarget) GetInstanceId() string {
@@ -334,7 +415,10 @@ var File_wasmatrix_v1_ingress_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x1awasmatrix/v1/ingress.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\"\xa9\x01\n" +
+	"\x1awasmatrix/v1/ingress.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\".\n" +
+	"\x13CloseIngressRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x16\n" +
+	"\x14CloseIngressResponse\"\xa9\x01\n" +
 	"\x10SetRoutesRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
@@ -363,9 +447,10 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"instanceId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x19\n" +
 	"\brpc_addr\x18\x03 \x01(\tR\arpcAddr\x12\x18\n" +
-	"\arelease\x18\x04 \x01(\rR\arelease2e\n" +
+	"\arelease\x18\x04 \x01(\rR\arelease2\xc3\x01\n" +
 	"\x0eIngressService\x12S\n" +
-	"\tSetRoutes\x12\x1e.wasmatrix.v1.SetRoutesRequest\x1a\x1f.wasmatrix.v1.SetRoutesResponse\"\x05\xa2\xbb\x18\x01\x06B\xb0\x01\n" +
+	"\tSetRoutes\x12\x1e.wasmatrix.v1.SetRoutesRequest\x1a\x1f.wasmatrix.v1.SetRoutesResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
+	"\fCloseIngress\x12!.wasmatrix.v1.CloseIngressRequest\x1a\".wasmatrix.v1.CloseIngressResponse\"\x05\xa2\xbb\x18\x01\x06B\xb0\x01\n" +
 	"\x10com.wasmatrix.v1B\fIngressProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -380,26 +465,30 @@ func file_wasmatrix_v1_ingress_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_ingress_proto_rawDescData
 }
 
-var file_wasmatrix_v1_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_wasmatrix_v1_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_wasmatrix_v1_ingress_proto_goTypes = []any{
-	(*SetRoutesRequest)(nil),  // 0: wasmatrix.v1.SetRoutesRequest
-	(*SetRoutesResponse)(nil), // 1: wasmatrix.v1.SetRoutesResponse
-	(*Route)(nil),             // 2: wasmatrix.v1.Route
-	(*RouteTarget)(nil),       // 3: wasmatrix.v1.RouteTarget
-	nil,                       // 4: wasmatrix.v1.Route.HeadersEntry
-	(*Fence)(nil),             // 5: wasmatrix.v1.Fence
-	(*HTTPRoute)(nil),         // 6: wasmatrix.v1.HTTPRoute
+	(*CloseIngressRequest)(nil),  // 0: wasmatrix.v1.CloseIngressRequest
+	(*CloseIngressResponse)(nil), // 1: wasmatrix.v1.CloseIngressResponse
+	(*SetRoutesRequest)(nil),     // 2: wasmatrix.v1.SetRoutesRequest
+	(*SetRoutesResponse)(nil),    // 3: wasmatrix.v1.SetRoutesResponse
+	(*Route)(nil),                // 4: wasmatrix.v1.Route
+	(*RouteTarget)(nil),          // 5: wasmatrix.v1.RouteTarget
+	nil,                          // 6: wasmatrix.v1.Route.HeadersEntry
+	(*Fence)(nil),                // 7: wasmatrix.v1.Fence
+	(*HTTPRoute)(nil),            // 8: wasmatrix.v1.HTTPRoute
 }
 var file_wasmatrix_v1_ingress_proto_depIdxs = []int32{
-	5, // 0: wasmatrix.v1.SetRoutesRequest.fence:type_name -> wasmatrix.v1.Fence
-	2, // 1: wasmatrix.v1.SetRoutesRequest.routes:type_name -> wasmatrix.v1.Route
-	6, // 2: wasmatrix.v1.Route.route:type_name -> wasmatrix.v1.HTTPRoute
-	3, // 3: wasmatrix.v1.Route.targets:type_name -> wasmatrix.v1.RouteTarget
-	4, // 4: wasmatrix.v1.Route.headers:type_name -> wasmatrix.v1.Route.HeadersEntry
-	0, // 5: wasmatrix.v1.IngressService.SetRoutes:input_type -> wasmatrix.v1.SetRoutesRequest
-	1, // 6: wasmatrix.v1.IngressService.SetRoutes:output_type -> wasmatrix.v1.SetRoutesResponse
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
+	7, // 0: wasmatrix.v1.SetRoutesRequest.fence:type_name -> wasmatrix.v1.Fence
+	4, // 1: wasmatrix.v1.SetRoutesRequest.routes:type_name -> wasmatrix.v1.Route
+	8, // 2: wasmatrix.v1.Route.route:type_name -> wasmatrix.v1.HTTPRoute
+	5, // 3: wasmatrix.v1.Route.targets:type_name -> wasmatrix.v1.RouteTarget
+	6, // 4: wasmatrix.v1.Route.headers:type_name -> wasmatrix.v1.Route.HeadersEntry
+	2, // 5: wasmatrix.v1.IngressService.SetRoutes:input_type -> wasmatrix.v1.SetRoutesRequest
+	0, // 6: wasmatrix.v1.IngressService.CloseIngress:input_type -> wasmatrix.v1.CloseIngressRequest
+	3, // 7: wasmatrix.v1.IngressService.SetRoutes:output_type -> wasmatrix.v1.SetRoutesResponse
+	1, // 8: wasmatrix.v1.IngressService.CloseIngress:output_type -> wasmatrix.v1.CloseIngressResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
 	5, // [5:5] is the sub-list for extension extendee
 	0, // [0:5] is the sub-list for field type_name
@@ -418,7 +507,7 @@ func file_wasmatrix_v1_ingress_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_ingress_proto_rawDesc), len(file_wasmatrix_v1_ingress_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,7 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	IngressService_SetRoutes_FullMethodName = "/wasmatrix.v1.IngressService/SetRoutes"
+	IngressService_SetRoutes_FullMethodName    = "/wasmatrix.v1.IngressService/SetRoutes"
+	IngressService_CloseIngress_FullMethodName = "/wasmatrix.v1.IngressService/CloseIngress"
 )
 
 // IngressServiceClient is the client API for IngressService service.
@@ -30,6 +31,9 @@ const (
 type IngressServiceClient interface {
 	// SetRoutes sends a node the routes of the cluster.
 	SetRoutes(ctx context.Context, in *SetRoutesRequest, opts ...grpc.CallOption) (*SetRoutesResponse, error)
+	// CloseIngress closes the ports of a node that is being removed, until it restarts. It returns
+	// when the running requests have ended.
+	CloseIngress(ctx context.Context, in *CloseIngressRequest, opts ...grpc.CallOption) (*CloseIngressResponse, error)
 }
 
 type ingressServiceClient struct {
@@ -50,6 +54,16 @@ func (c *ingressServiceClient) SetRoutes(ctx context.Context, in *SetRoutesReque
 	return out, nil
 }
 
+func (c *ingressServiceClient) CloseIngress(ctx context.Context, in *CloseIngressRequest, opts ...grpc.CallOption) (*CloseIngressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CloseIngressResponse)
+	err := c.cc.Invoke(ctx, IngressService_CloseIngress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // IngressServiceServer is the server API for IngressService service.
 // All implementations must embed UnimplementedIngressServiceServer
 // for forward compatibility.
@@ -58,6 +72,9 @@ func (c *ingressServiceClient) SetRoutes(ctx context.Context, in *SetRoutesReque
 type IngressServiceServer interface {
 	// SetRoutes sends a node the routes of the cluster.
 	SetRoutes(context.Context, *SetRoutesRequest) (*SetRoutesResponse, error)
+	// CloseIngress closes the ports of a node that is being removed, until it restarts. It returns
+	// when the running requests have ended.
+	CloseIngress(context.Context, *CloseIngressRequest) (*CloseIngressResponse, error)
 	mustEmbedUnimplementedIngressServiceServer()
 }
 
@@ -70,6 +87,9 @@ type UnimplementedIngressServiceServer struct{}
 
 func (UnimplementedIngressServiceServer) SetRoutes(context.Context, *SetRoutesRequest) (*SetRoutesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRoutes not implemented")
+}
+func (UnimplementedIngressServiceServer) CloseIngress(context.Context, *CloseIngressRequest) (*CloseIngressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CloseIngress not implemented")
 }
 func (UnimplementedIngressServiceServer) mustEmbedUnimplementedIngressServiceServer() {}
 func (UnimplementedIngressServiceServer) testEmbeddedByValue()                        {}
@@ -110,6 +130,24 @@ func _IngressService_SetRoutes_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _IngressService_CloseIngress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CloseIngressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IngressServiceServer).CloseIngress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: IngressService_CloseIngress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IngressServiceServer).CloseIngress(ctx, req.(*CloseIngressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // IngressService_ServiceDesc is the grpc.ServiceDesc for IngressService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -120,6 +158,10 @@ var IngressService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetRoutes",
 			Handler:    _IngressService_SetRoutes_Handler,
+		},
+		{
+			MethodName: "CloseIngress",
+			Handler:    _IngressService_CloseIngress_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

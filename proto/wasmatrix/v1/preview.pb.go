@@ -190,8 +190,10 @@ type PreviewRules struct {
 	Providers   []string `protobuf:"bytes,7,rep,name=providers,proto3" json:"providers,omitempty"`
 	Schedules   bool     `protobuf:"varint,8,opt,name=schedules,proto3" json:"schedules,omitempty"`
 	// A new preview keeps the alarms and the jobs that wait in production.
-	OldAlarms     bool `protobuf:"varint,9,opt,name=old_alarms,json=oldAlarms,proto3" json:"old_alarms,omitempty"`
-	OldJobs       bool `protobuf:"varint,10,opt,name=old_jobs,json=oldJobs,proto3" json:"old_jobs,omitempty"`
+	OldAlarms bool `protobuf:"varint,9,opt,name=old_alarms,json=oldAlarms,proto3" json:"old_alarms,omitempty"`
+	OldJobs   bool `protobuf:"varint,10,opt,name=old_jobs,json=oldJobs,proto3" json:"old_jobs,omitempty"`
+	// The variables whose values in production, the secrets APP.VARIABLE, aren't secret.
+	Plain         []string `protobuf:"bytes,11,rep,name=plain,proto3" json:"plain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +296,13 @@ func (x *PreviewRules) GetOldJobs() bool {
 		return x.OldJobs
 	}
 	return false
+}
+
+func (x *PreviewRules) GetPlain() []string {
+	if x != nil {
+		return x.Plain
+	}
+	return nil
 }
 
 type OpenPreviewRequest struct {
@@ -741,7 +750,7 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_CLONING\x10\x01\x12\x0f\n" +
 	"\vSTATE_READY\x10\x02\x12\x12\n" +
-	"\x0eSTATE_REMOVING\x10\x03\"\xa1\x03\n" +
+	"\x0eSTATE_REMOVING\x10\x03\"\xb7\x03\n" +
 	"\fPreviewRules\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x16\n" +
@@ -755,7 +764,8 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\n" +
 	"old_alarms\x18\t \x01(\bR\toldAlarms\x12\x19\n" +
 	"\bold_jobs\x18\n" +
-	" \x01(\bR\aoldJobs\x1a:\n" +
+	" \x01(\bR\aoldJobs\x12\x14\n" +
+	"\x05plain\x18\v \x03(\tR\x05plain\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +

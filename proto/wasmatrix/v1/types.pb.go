@@ -2191,7 +2191,9 @@ type Node struct {
 	// doesn't.
 	IngressUrl string `protobuf:"bytes,17,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
 	// When it was last declared lost. Older versions don't record that.
-	LostAt        *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
+	LostAt *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
+	// With ACME, where it serves the hosts that get no certificate, such as "http://10.0.0.5:80".
+	PlainUrl      string `protobuf:"bytes,19,opt,name=plain_url,json=plainUrl,proto3" json:"plain_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2350,6 +2352,13 @@ func (x *Node) GetLostAt() *timestamppb.Timestamp {
 		return x.LostAt
 	}
 	return nil
+}
+
+func (x *Node) GetPlainUrl() string {
+	if x != nil {
+		return x.PlainUrl
+	}
+	return ""
 }
 
 // NodeLimits is the most that a node accepts.
@@ -3812,7 +3821,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\adetails\x18\a \x03(\v2 .wasmatrix.v1.Event.DetailsEntryR\adetails\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x05\n" +
 	"\x04Node\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
@@ -3835,7 +3844,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\bkey_hash\x18\x10 \x01(\fR\akeyHash\x12\x1f\n" +
 	"\vingress_url\x18\x11 \x01(\tR\n" +
 	"ingressUrl\x123\n" +
-	"\alost_at\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x06lostAt\x1a9\n" +
+	"\alost_at\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x06lostAt\x12\x1b\n" +
+	"\tplain_url\x18\x13 \x01(\tR\bplainUrl\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
