@@ -18,9 +18,9 @@ import (
 func clusterCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "cluster",
-		Usage:     "set up and upgrade hosts over SSH",
+		Usage:     "set up, upgrade and remove hosts over SSH",
 		ArgsUsage: "COMMAND",
-		Subcommands: []*cli.Command{clusterUpCommand(), clusterUpgradeCommand(), {
+		Subcommands: []*cli.Command{clusterUpCommand(), clusterUpgradeCommand(), clusterRemoveCommand(), {
 			Name: "probe", Usage: "test the network for `cluster up`", ArgsUsage: " ", Hidden: true,
 			Action: func(c *cli.Context) error { return probe.Serve(c.Context, os.Stdin, c.App.Writer) },
 		}},
@@ -40,7 +40,7 @@ func clusterUpCommand() *cli.Command {
 			"cluster that you are signed in to.\n\n" +
 			"    wasmatrix cluster up root@a root@b root@c --acme me@example.com\n" +
 			"    wasmatrix cluster up root@d",
-		Flags: hostFlags(
+		Flags: installFlags(
 			&cli.StringFlag{
 				Name:  "acme",
 				Usage: "serve HTTPS, with this `EMAIL` address as the contact for certificates; accepts the authority's terms",
@@ -51,7 +51,7 @@ func clusterUpCommand() *cli.Command {
 				Usage: "connect the nodes by their addresses in this `CIDR` range",
 			},
 			&cli.BoolFlag{Name: "new", Usage: "don't add the hosts to the cluster that you are signed in to"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before adding the hosts to your current cluster"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before adding hosts, or taking routes offline"},
 		),
 		Action: func(c *cli.Context) error {
 			_, err := netip.ParsePrefix(c.String("network"))
@@ -73,15 +73,16 @@ func clusterUpgradeCommand() *cli.Command {
 		Name:      "upgrade",
 		Usage:     "restart the nodes with this version, one at a time",
 		ArgsUsage: "[HOST...]",
-		Description: "Saves a snapshot on this machine. Then each node is drained and restarted, the leader last. The command\n" +
-			"stops at the first node that doesn't become ready, and says how to proceed or roll back. Run it again to continue.\n\n" +
+		Description: "Checks each host's configuration and ports, and saves a snapshot on a host. Then each node is drained\n" +
+			"and restarted, the leader last. If a node doesn't start, it gets its old binary back, and the command stops.\n" +
+			"Run it again to continue.\n\n" +
 			"By default, it upgrades the hosts that `cluster up` set up.\n" +
 			"For any other cluster that systemd runs, name all hosts.\n\n" +
 			"    wasmatrix cluster upgrade\n" +
 			"    wasmatrix cluster upgrade root@a root@b root@c --binary bin/wasmatrix-linux-arm64",
-		Flags: hostFlags(
+		Flags: installFlags(
 			&cli.StringFlag{
-				Name: "snapshot", DefaultText: "in the directory of the saved login", Usage: "save the snapshot in this new `FILE`",
+				Name: "snapshot", DefaultText: "on a host", Usage: "save the snapshot in this new `FILE` on this machine, unencrypted",
 			},
 			&cli.BoolFlag{Name: "no-snapshot", Usage: "save no snapshot, for a cluster with much data and a backup"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "allow an older version, and stop instances that can't move"},
@@ -95,11 +96,38 @@ func clusterUpgradeCommand() *cli.Command {
 	}
 }
 
-func hostFlags(own ...cli.Flag) []cli.Flag {
-	return append(own,
+func clusterRemoveCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "remove",
+		Usage:     "drain, remove and uninstall a host",
+		ArgsUsage: "HOST",
+		Description: "Waits until the other nodes have the host's instances, vote and data. Then it stops and uninstalls the\n" +
+			"node, and deletes its data and configuration. It asks before it begins. Run it again to continue after an\n" +
+			"interruption. For a host that is gone, use `wasmatrix node remove`.\n\n" +
+			"    wasmatrix cluster remove root@a",
+		Flags: hostFlags(time.Hour,
+			&cli.BoolFlag{Name: "keep-data", Usage: "keep the data and the configuration, which contain the cluster's keys"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before deleting the data"},
+		),
+		Action: func(c *cli.Context) error {
+			if _, err := usage.Exactly(c, "HOST"); err != nil {
+				return err
+			}
+			return onHosts(c, hosts.Remove)
+		},
+	}
+}
+
+func installFlags(own ...cli.Flag) []cli.Flag {
+	return hostFlags(5*time.Minute, append(own,
 		&cli.StringSliceFlag{Name: "binary", Usage: "install this `FILE` instead of the running binary; repeat for each platform"},
+	)...)
+}
+
+func hostFlags(timeout time.Duration, own ...cli.Flag) []cli.Flag {
+	return append(own,
 		&cli.BoolFlag{Name: "plan", Usage: "only check the hosts, and show what would change"},
-		&cli.GenericFlag{Name: "timeout", Value: flags.Duration(5 * time.Minute), Usage: "wait this `TIME` for each node"},
+		&cli.GenericFlag{Name: "timeout", Value: flags.Duration(timeout), Usage: "wait this `TIME` for each node"},
 		flags.Output(),
 	)
 }

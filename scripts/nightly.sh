@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(vuln race portable engines sim fuzz arm64 wazero availability soak undo large s3)
+all=(vuln race portable engines sim fuzz arm64 wazero availability soak undo large s3 systemd)
 # Together, the storms take hours.
 for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\([A-Za-z0-9]*\).*/\1/p'); do
 	all+=("storms/$storm")
@@ -26,7 +26,7 @@ run() {
 		;;
 	race) make -k test-all RACE=1 ;;
 	portable) make demo test PORTABLE=1 ;;
-	engines | arm64 | wazero | large | s3) make "test-$1" ;;
+	engines | arm64 | wazero | large | s3 | systemd) make "test-$1" ;;
 	storms/*) make storms CHAOS_FLAGS="-run '^Test${1#*/}\\b'" ;;
 	*) make "$1" ;;
 	esac

@@ -14,13 +14,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # one job may take six hours at most
-        steps: [vuln portable engines sim fuzz arm64 wazero, storms, availability soak, race undo large s3]
+        steps: [vuln portable engines sim fuzz arm64 wazero, storms, availability soak, race undo large s3 systemd]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: sudo apt-get update && sudo apt-get install -y qemu-user-static keepalived nftables
+      - run: sudo apt-get update && sudo apt-get install -y qemu-user-static keepalived nftables ufw debootstrap qemu-system-x86
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-name: tools

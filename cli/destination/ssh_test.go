@@ -15,6 +15,7 @@ import (
 
 // fakeSSH forwards like `ssh -W`, except for some hosts. Package e2e/sshhosts uses the real one.
 const fakeSSH = `#!/usr/bin/env bash
+if [ "$1" = -G ]; then exit 0; fi
 case ${!#} in
 dead) echo 'ssh: connect to host dead port 22: No route to host' >&2; exit 255 ;;
 strict) echo 'channel 0: open failed: administratively prohibited: open failed' >&2; exit 255 ;;

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -77,6 +78,28 @@ func (c config) with(more settings) (config, error) {
 		return c, err
 	}
 	return parseConfig(strings.TrimSuffix(c.text, "\n") + "\n" + string(text))
+}
+
+// without returns the file without the lines of some settings, which must have single values.
+func (c config) without(keys ...string) (config, error) {
+	return parseConfig(regexp.MustCompile(`(?m)^(`+strings.Join(keys, "|")+`):.*\n?`).ReplaceAllString(c.text, ""))
+}
+
+// checkConfig lets a binary check the configuration of a running node, with the variables of its
+// unit. Somebody may have edited the file since the node has started.
+func (f *Fleet) checkConfig(ctx context.Context, h *host, path string) error {
+	if h.customUnit() {
+		f.say(h, "its configuration isn't checked, since its unit has a custom command or environment")
+		return nil
+	}
+	_, err := h.shell.Output(ctx, h.open(path)+`program=$1 file=$2 data=$3
+		variables=$(systemctl show --property Environment --value wasmatrix.service); eval "set -- $variables"
+		env -i WASMATRIX_DATA_DIR="$data" "$@" "$program" agent --check-config --config "$file" >&2 2>/dev/null`,
+		path, configFile, h.dataDir)
+	if err != nil {
+		return fmt.Errorf("its node would not start again: %w", err)
+	}
+	return nil
 }
 
 // configure replaces the host's configuration, and then runs a command. It fails if the file has

@@ -1,7 +1,7 @@
-// Package hosts sets up and upgrades the nodes of a cluster over SSH. It does what an operator
+// Package hosts sets up, upgrades and removes the nodes of a cluster over SSH. It does what an operator
 // would do by hand, with the same install script, unit and configuration file.
 //
-// Both commands begin with a survey of the hosts, and keep no record of their progress. So they can
+// All commands begin with a survey of the hosts, and keep no record of their progress. So they can
 // be repeated after an interruption, also from another machine. The login only remembers how ssh
 // reaches each host.
 //

@@ -30,8 +30,8 @@ type Fleet struct {
 	printing sync.Mutex
 }
 
-// Run runs [Up] or [Upgrade], and then removes its temporary files from the hosts. readHidden reads
-// a password from the terminal.
+// Run runs [Up], [Upgrade] or [Remove], and then removes its temporary files from the hosts.
+// readHidden reads a password from the terminal.
 func Run(
 	ctx context.Context, c *client.Client, readHidden func(context.Context) (string, error), do func(context.Context, *Fleet) error,
 ) (err error) {
@@ -132,6 +132,15 @@ func (f *Fleet) confirm(ctx context.Context, what string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// allow is like confirm, for something that the plan would break. With --plan, it only says so.
+func (f *Fleet) allow(ctx context.Context, what string) error {
+	if !f.c.Bool("plan") {
+		return f.confirm(ctx, what)
+	}
+	f.c.IO.Remark("this would %s", what)
+	return nil
 }
 
 // drop disconnects from the hosts that the command leaves alone.

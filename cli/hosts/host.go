@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/ssh"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 //go:embed survey.sh
@@ -27,6 +28,8 @@ var surveyScript string
 const (
 	// mainPID prints the id of the node's process, or 0.
 	mainPID = "systemctl show --property MainPID --value wasmatrix.service"
+	// lastReady prints a number that changes whenever the node has joined after a start.
+	lastReady = "systemctl show --property ActiveEnterTimestampMonotonic --value wasmatrix.service"
 	// restart doesn't wait, since systemd lets a node try to join forever.
 	restart = "systemctl restart --no-block wasmatrix.service"
 	// ownCommand runs the binary $1 as a client of the node with the data directory $2. Snapshots
@@ -38,6 +41,8 @@ const (
 	pollEvery = 500 * time.Millisecond
 	// maxAbsences is how many polls may find no process before a node counts as failed.
 	maxAbsences = 30
+	// restartAbsences is how many may find none during an orderly restart.
+	restartAbsences = 3
 )
 
 // host is a machine that the user reaches with ssh.
@@ -54,6 +59,8 @@ type host struct {
 	addr    netip.Addr   // at which other nodes reach it
 	addrs   []netip.Addr // of its interfaces
 	outside netip.Addr   // at which ssh reaches it, if that is public
+	moves   bool         // its node gets another address than former
+	former  netip.Addr
 }
 
 // facts is the result of a survey.
@@ -180,7 +187,11 @@ func (h *host) ask(ctx context.Context, answer any, args ...string) error {
 	if err == nil {
 		return json.Unmarshal([]byte(out), answer)
 	}
-	return errors.New(messageOf(err.Error()))
+	var said api.Error
+	if json.Unmarshal([]byte(err.Error()), &said) != nil || said.Message == "" {
+		return err
+	}
+	return rpc.Errorf(rpc.Code(said.ErrorCode), "%s", said.Message)
 }
 
 // messageOf returns the message of an error in JSON, and any other text as it is.
@@ -201,7 +212,10 @@ func (h *host) in(members []api.Member) (api.Member, bool) {
 
 func live(m api.Member) bool { return m.State != "dead" && m.State != "left" }
 
-var errNotJoined = errors.New("it hasn't joined the cluster")
+var (
+	errNotJoined = errors.New("it hasn't joined the cluster")
+	errExits     = errors.New("it exits after its start")
+)
 
 // ready returns an error unless the node knows a leader and has current copies of the data.
 func (h *host) ready(ctx context.Context) error {
@@ -273,6 +287,9 @@ func (h *host) await(ctx context.Context, limit time.Duration, old string) (err 
 			return nil
 		}
 		if absences > maxAbsences || time.Now().After(end) || !retry.Pause(ctx, pollEvery) {
+			if absences > restartAbsences && ctx.Err() == nil {
+				err = errExits
+			}
 			break
 		}
 	}

@@ -145,3 +145,12 @@ func TestOlderBuildsAreRecognized(t *testing.T) {
 func TestAnotherPlatformNamesTheCommandThatBuildsIt(t *testing.T) {
 	contains(t, chooseBinaries([]*host{{facts: facts{arch: "mips"}}}, nil), "`make bin/wasmatrix-linux-mips`")
 }
+
+func TestNodeThatDoesNotListenIsNoClosedPort(t *testing.T) {
+	all := three()
+	closed, starting := triesOf("10.0.0.2:7401")[0], triesOf("10.0.0.3:7401")[0]
+	faults := betweenHosts(all, []fault{{all[0], nil, closed}, {all[0], nil, starting}, {all[2], nil, starting}})
+	if len(faults) != 1 || faults[0].to != all[1] {
+		t.Errorf("got %v", describe(faults))
+	}
+}

@@ -17,13 +17,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/hosts/probe"
 )
 
-const gossipPort = 7400
+const gossipPort, rpcPort = 7400, 7401
 
 func tcp(number uint16) probe.Port { return probe.Port{Network: "tcp", Number: number} }
 
 var (
 	// peerPorts are the default ports at which nodes call each other.
-	peerPorts  = []probe.Port{tcp(gossipPort), {Network: "udp", Number: gossipPort}, tcp(7401), tcp(7404)}
+	peerPorts  = []probe.Port{tcp(gossipPort), {Network: "udp", Number: gossipPort}, tcp(rpcPort), tcp(7404)}
 	statusPort = tcp(7402)
 	// sharedSpace has the addresses of carriers' NAT, which Tailscale uses, too.
 	sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
@@ -50,13 +50,18 @@ type prober struct {
 	tried    []probe.Try
 }
 
+// prober returns the path of the newest binary on the host.
+func (h *host) prober() string {
+	if h.staged {
+		return stagedBinary
+	}
+	return h.program()
+}
+
 func startProbe(ctx context.Context, h *host) *prober {
 	in, requests := io.Pipe()
 	answers, out := io.Pipe()
-	path := h.program()
-	if h.staged {
-		path = stagedBinary
-	}
+	path := h.prober()
 	go func() {
 		err := h.shell.Run(ctx, in, out, h.open(path)+`exec "$1" cluster probe`, path)
 		in.CloseWithError(err)
@@ -99,36 +104,12 @@ func (s *setup) checkNetwork(ctx context.Context) error {
 	}) {
 		h.outside = netip.Addr{}
 	}
-	var tries []probe.Try
-	for _, m := range s.members {
-		for _, addr := range []string{m.GossipAddr, m.RPCAddr} {
-			if at, err := netip.ParseAddrPort(addr); err == nil && live(m) {
-				tries = append(tries, probe.Try{Addr: at.Addr(), Port: tcp(at.Port())})
-			}
-		}
-	}
-	owners := map[string]*host{}
-	for _, h := range filter(s.hosts, (*host).empty) {
-		owners[probes[h].id] = h
-		for _, addr := range h.candidates() {
-			for _, port := range peerPorts {
-				if !s.network.IsValid() || s.network.Contains(addr) {
-					tries = append(tries, probe.Try{Addr: addr, Port: port, ID: probes[h].id})
-				}
-			}
-		}
-	}
+	tries, owners := s.tries(probes)
 	if err := each(s.hosts, func(h *host) error { return probes[h].call(tries, &probes[h].tried) }); err != nil {
 		return err
 	}
-	var faults []fault
-	for _, from := range s.hosts {
-		for _, t := range probes[from].tried {
-			if t.Failure != "" {
-				faults = append(faults, fault{from, owners[t.ID], t})
-			}
-		}
-	}
+	faults := faultsOf(s.hosts, probes, owners)
+	s.unreached = slices.ContainsFunc(faults, func(f fault) bool { return f.from.empty() && f.Addr == s.first.addr })
 	kinds := networks
 	if s.network.IsValid() {
 		kinds = []func(netip.Addr) bool{s.network.Contains}
@@ -140,6 +121,43 @@ func (s *setup) checkNetwork(ctx context.Context) error {
 	return err
 }
 
+// tries returns the ports that all hosts must reach, and the hosts that may get their addresses.
+func (s *setup) tries(probes map[*host]*prober) (tries []probe.Try, owners map[probe.Try]*host) {
+	for _, m := range s.members {
+		if live(m) && !s.first.moves {
+			tries = append(tries, triesOf(m.GossipAddr, m.RPCAddr)...)
+		}
+	}
+	owners = map[probe.Try]*host{}
+	for _, h := range filter(s.hosts, func(h *host) bool { return h.empty() || h.moves }) {
+		for _, addr := range h.candidates() {
+			for _, port := range peerPorts {
+				t := probe.Try{Addr: addr, Port: port, ID: probes[h].id}
+				if h.moves && !slices.Contains(h.addrs, addr) { // behind NAT, the node itself answers
+					t.ID = ""
+				}
+				answers := t.ID != "" || port == tcp(gossipPort) || port == tcp(rpcPort)
+				if answers && (!s.network.IsValid() || s.network.Contains(addr)) {
+					tries, owners[t] = append(tries, t), h
+				}
+			}
+		}
+	}
+	return tries, owners
+}
+
+// faultsOf returns the tries that have failed.
+func faultsOf(hosts []*host, probes map[*host]*prober, owners map[probe.Try]*host) (faults []fault) {
+	for _, from := range hosts {
+		for _, t := range probes[from].tried {
+			if t.Failure != "" {
+				faults = append(faults, fault{from, owners[probe.Try{Addr: t.Addr, Port: t.Port, ID: t.ID}], t})
+			}
+		}
+	}
+	return faults
+}
+
 // checkPorts makes the probe listen on the ports that the host's node will open.
 func (s *setup) checkPorts(ctx context.Context, h *host, p *prober) error {
 	var ports []probe.Port
@@ -149,8 +167,12 @@ func (s *setup) checkPorts(ctx context.Context, h *host, p *prober) error {
 	case s.lacksHTTPS(h):
 		ports = s.visitorPorts()
 	}
+	listen := probe.Listen{ID: p.id, Ports: ports}
+	if h.moves {
+		listen.Beside, listen.Shared = h.former, peerPorts
+	}
 	var found probe.Listening
-	if err := p.call(probe.Listen{ID: p.id, Ports: ports}, &found); err != nil {
+	if err := p.call(listen, &found); err != nil {
 		return err
 	}
 	var taken []string
@@ -178,13 +200,14 @@ func (s *setup) checkPorts(ctx context.Context, h *host, p *prober) error {
 
 // candidates returns the addresses that the host's node could have.
 func (h *host) candidates() []netip.Addr {
-	switch {
-	case !h.empty():
+	if !h.empty() && !h.moves {
 		return []netip.Addr{h.addr}
-	case h.outside.IsValid() && !slices.Contains(h.addrs, h.outside):
-		return append(slices.Clone(h.addrs), h.outside)
 	}
-	return h.addrs
+	all := slices.Clone(h.addrs)
+	if h.outside.IsValid() && !slices.Contains(all, h.outside) {
+		all = append(all, h.outside)
+	}
+	return slices.DeleteFunc(all, func(a netip.Addr) bool { return a == h.former })
 }
 
 // fault is a port that a host can't use.

@@ -41,7 +41,8 @@ func (s *setup) plan(ctx context.Context) (err error) {
 	}
 	if s.first.member() {
 		if err := s.first.query(ctx, &s.members, "members"); err != nil {
-			return s.first.failed(err)
+			nameNodes(s.hosts, nil)
+			return errors.Join(s.first.failed(err), s.checkLinks(ctx, nil)) // a firewall may be the cause
 		}
 	}
 	nameNodes(s.hosts, s.members)
@@ -53,16 +54,35 @@ func (s *setup) plan(ctx context.Context) (err error) {
 			return err
 		}
 	} else if find(s.hosts, s.lacksHTTPS) == nil {
-		return checkSeeds(s.hosts, s.first, s.members)
+		return s.checkRunning(ctx)
+	}
+	if err := s.planHTTPS(ctx); err != nil {
+		return err
 	}
 	if err := s.checkSettings(ctx); err != nil {
 		return err
 	}
 	s.say(s.first, "testing the ports and the network of all hosts")
-	if err := s.checkNetwork(ctx); err != nil {
+	if err := s.chooseNetwork(ctx); err != nil {
 		return err
 	}
 	return checkSeeds(s.hosts, s.first, s.members)
+}
+
+// checkRunning checks a cluster that stays as it is. Closed ports don't keep the user from signing
+// in, or from starting stopped nodes.
+func (s *setup) checkRunning(ctx context.Context) error {
+	if err := checkSeeds(s.hosts, s.first, s.members); err != nil {
+		return err
+	}
+	err := s.checkLinks(ctx, s.members)
+	if err == nil || s.c.Bool("plan") {
+		return err
+	}
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		s.c.IO.Remark("%s", line)
+	}
+	return nil
 }
 
 // gather connects to the named hosts. If none belongs to a cluster, it adds those of the login.
@@ -105,9 +125,9 @@ func chooseFirst(hosts []*host) (*host, error) {
 		case h.empty() && h.customUnit():
 			return errors.New("its unit wasmatrix has a custom command or environment, so it may have a node with data elsewhere; " +
 				"start that node, or remove the files that `systemctl cat wasmatrix` shows")
-		case h.config.ours() && h.clusterID != "" && h.pid == "" && h.disabled:
-			return fmt.Errorf("its node is stopped and disabled. After `node remove`, leave the host out, or move %s and %s away; "+
-				"otherwise run `sudo systemctl enable wasmatrix` there", h.dataDir, configFile)
+		case h.config.ours() && h.clusterID != "" && h.pid == "" && (h.disabled || h.binary == ""):
+			return fmt.Errorf("its node is stopped and disabled. After its removal, leave the host out, or delete its data with "+
+				"`wasmatrix cluster remove %s`; otherwise run `sudo systemctl enable wasmatrix` there", h.target)
 		case h.config.ours() || h.member():
 		case !h.empty():
 			return fmt.Errorf("%s has data, but the unit wasmatrix runs no member of a cluster; start that node, "+
@@ -190,8 +210,8 @@ var (
 	// inherited are the settings that a new node takes from an existing one.
 	inherited = []string{
 		"ingress-acme", "ingress-acme-ca", "ingress-acme-allow", "ingress-acme-ask", "ingress-port", "ingress-redirect-port",
-		"ingress-trusted-proxy", "ingress-log", "voters", "min-voters", "gossip-profile", "timing-multiplier", "node-loss-grace",
-		"drain-timeout", "keep-logs", "log-level", "log-format",
+		formerPort, "ingress-trusted-proxy", "ingress-trust-forwarded-host", "ingress-log", "voters", "min-voters", "gossip-profile",
+		"timing-multiplier", "node-loss-grace", "drain-timeout", "keep-logs", "log-level", "log-format",
 	}
 	// withSecrets are the other settings that all nodes should share. They come with files or keys.
 	withSecrets = []string{"ingress-acme-eab", "etcd-endpoints", "event-webhook"}
@@ -260,11 +280,6 @@ func unnamed(hosts []*host, members []api.Member) string {
 		}
 	}
 	return strings.Join(names, ", ")
-}
-
-// lacksHTTPS reports whether --acme is new for the existing node of a host.
-func (s *setup) lacksHTTPS(h *host) bool {
-	return len(s.https) > 0 && !h.empty() && h.config.get("ingress-acme") == ""
 }
 
 // visitorPorts returns the ports at which the nodes receive requests for apps.

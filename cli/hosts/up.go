@@ -23,6 +23,8 @@ type setup struct {
 	members []api.Member // empty unless the first host runs a node
 	shared  settings     // what all new nodes get
 	exposed bool         // they serve apps at all their addresses
+
+	unreached bool // a new host can't reach the address of the first one
 }
 
 // Up makes the hosts of the command line nodes of one cluster, and signs in to it.
@@ -46,7 +48,7 @@ func Up(ctx context.Context, f *Fleet) error {
 		s.noteFirewalls()
 		return f.c.IO.Result(map[string]any{"hosts": steps}, "all checks have passed; nothing was changed")
 	}
-	for _, do := range []func(context.Context) error{s.configure, s.startFirst, s.enableHTTPS, s.join, s.signIn} {
+	for _, do := range []func(context.Context) error{s.move, s.configure, s.startFirst, s.enableHTTPS, s.join, s.signIn} {
 		if err := do(ctx); err != nil {
 			return fmt.Errorf("%w\nthe setup is incomplete; after a repair, the same command continues it", err)
 		}
@@ -64,6 +66,8 @@ func (s *setup) action(h *host) string {
 		return "create the cluster"
 	case h.clusterID == "":
 		return "join"
+	case h.moves:
+		return "restart at this address"
 	case s.lacksHTTPS(h):
 		return "restart with HTTPS"
 	case h.pid == "":
@@ -119,10 +123,8 @@ func (s *setup) settingsOf(h *host) settings {
 	maps.Copy(all, s.shared)
 	delete(all, "advertise")
 	delete(all, "join")
-	all["name"], all["bind"] = h.name, h.addr.String()
-	if !slices.Contains(h.addrs, h.addr) { // behind NAT
-		all["bind"], all["advertise"] = "0.0.0.0", h.addr.String()
-	}
+	all["name"] = h.name
+	maps.Copy(all, h.addressSettings())
 	if h != s.first {
 		all["join"] = s.seedsOf(h)
 	}
@@ -168,24 +170,6 @@ func (s *setup) start(ctx context.Context, h *host) error {
 		return err
 	}
 	s.say(h, "ready")
-	return nil
-}
-
-// enableHTTPS restarts the nodes that were set up without --acme, one at a time.
-func (s *setup) enableHTTPS(ctx context.Context) error {
-	for _, h := range filter(s.hosts, s.lacksHTTPS) {
-		c, err := h.config.with(s.https)
-		if err == nil {
-			s.say(h, "restarting with HTTPS")
-			err = h.configure(ctx, c, restart)
-		}
-		if err == nil && h.member() {
-			err = h.await(ctx, s.c.Timeout, h.pid)
-		}
-		if err != nil {
-			return h.failed(err)
-		}
-	}
 	return nil
 }
 
@@ -237,7 +221,8 @@ func (s *setup) conclude() error {
 	serving := fmt.Sprintf("Apps answer on %s of %s. For HTTPS, run this command again with --acme EMAIL.",
 		listed(s.visitorPorts()), where)
 	if s.shared["ingress-acme"] != nil {
-		serving = "Each host name in an app's routes, as in `http: example.com/`, gets HTTPS. Point the name at " + where + "."
+		serving = "Each host name in an app's routes, as in `http: example.com/`, gets HTTPS. Point the name at " + where + ".\n" +
+			"Routes without a host name answer over HTTP."
 	}
 	_, err := fmt.Fprintf(s.c.IO.Out, `
 Cluster %s is ready with %s, and you are signed in.

@@ -5,16 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/cli/destination"
-	"github.com/wasmatrix/wasmatrix/cli/localfile"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 )
 
 // upgrade is a run of `cluster upgrade`.
@@ -25,6 +19,8 @@ type upgrade struct {
 	broken   *host  // the one node that wasn't ready at the start, or nil
 	version  string // the new one
 	snapshot string // its path, once it is saved
+	// snapshotHost has that file; "" for this machine.
+	snapshotHost string
 }
 
 // Upgrade restarts the nodes of a cluster with another binary, one at a time.
@@ -53,10 +49,11 @@ func Upgrade(ctx context.Context, f *Fleet) error {
 			return u.stopped(left[0], err)
 		}
 	}
+	u.dropOldSnapshots(ctx)
 	if len(u.hosts) > 1 {
 		f.c.IO.Remark("the restarts have moved instances; `wasmatrix node rebalance` spreads them again")
 	}
-	result["version"], result["snapshot"] = u.version, u.snapshot
+	result["version"], result["snapshot"], result["snapshot_host"] = u.version, u.snapshot, u.snapshotHost
 	return f.c.IO.Result(result, "all nodes run version %s", u.version)
 }
 
@@ -82,7 +79,7 @@ func (u *upgrade) plan(ctx context.Context) error {
 		return err
 	}
 	if err := u.checkNodes(ctx); err != nil {
-		return err
+		return errors.Join(err, u.checkLinks(ctx, u.members)) // a firewall may be the cause
 	}
 	inOrder(u.hosts, u.broken, u.members)
 	pending := filter(u.hosts, u.pending)
@@ -92,7 +89,11 @@ func (u *upgrade) plan(ctx context.Context) error {
 	if err := each(pending, func(h *host) error { return u.stage(ctx, h) }); err != nil {
 		return err
 	}
-	return u.checkVersions(ctx, pending)
+	if err := u.checkVersions(ctx, pending); err != nil || len(pending) == 0 {
+		return err
+	}
+	ready := filter(pending, func(h *host) bool { return h != u.broken })
+	return errors.Join(each(ready, func(h *host) error { return u.checkConfig(ctx, h, stagedBinary) }), u.checkLinks(ctx, u.members))
 }
 
 // gather connects to all hosts of one cluster.
@@ -123,7 +124,8 @@ func (u *upgrade) gather(ctx context.Context) error {
 		}
 	}
 	if err != nil && len(u.hosts) > 1 {
-		return err
+		nameNodes(u.hosts, nil)
+		return errors.Join(err, u.checkLinks(ctx, nil)) // a firewall may be the cause
 	}
 	if !named && len(u.members) > 0 {
 		u.drop(func(h *host) bool { return h.pid == "" && h.disabled }) // as after `node remove`
@@ -181,14 +183,10 @@ func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 			downgrade = fmt.Sprintf("go back from version %s to the older %s, which may not understand newer data", now.version, u.version)
 		}
 	}
-	switch {
-	case downgrade == "":
-		return nil
-	case u.c.Bool("plan"):
-		u.c.IO.Remark("this would %s", downgrade)
+	if downgrade == "" {
 		return nil
 	}
-	return u.confirm(ctx, downgrade)
+	return u.allow(ctx, downgrade)
 }
 
 // inOrder sorts hosts for their restarts. Voters precede agents, as a downgrade requires. With the
@@ -204,45 +202,23 @@ func inOrder(hosts []*host, broken *host, members []api.Member) {
 	slices.SortStableFunc(hosts, func(a, b *host) int { return rank(a) - rank(b) })
 }
 
-// save copies a snapshot to this machine. The old version writes it, so that both can read it.
-func (u *upgrade) save(ctx context.Context) error {
-	if u.c.Bool("no-snapshot") {
-		return nil
-	}
-	path := u.c.String("snapshot")
-	if path == "" { // it has the cluster's keys, and the working directory may get committed or deployed
-		login, err := destination.SessionPath()
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(login), 0o700)
-		}
-		if err != nil {
-			return err
-		}
-		path = filepath.Join(filepath.Dir(login), time.Now().UTC().Format("before-upgrade-20060102-150405.snapshot"))
-	} else if _, err := os.Lstat(path); err == nil || path == "-" { // it may be from before an upgrade that has stopped
-		return fmt.Errorf("--snapshot %s: name a file that doesn't exist", path)
-	}
-	h := cmp.Or(find(u.hosts, func(h *host) bool { return h != u.broken && u.pending(h) }), u.hosts[len(u.hosts)-1])
-	u.say(h, "saving a snapshot")
-	file, err := localfile.Save(ctx, u.c.IO, path, func(ctx context.Context, file *localfile.Output) error {
-		return h.shell.Run(ctx, strings.NewReader(""), file, h.open(h.program())+ownCommand,
-			h.program(), h.dataDir, "operator", "snapshot", "save", "-")
-	})
-	if err != nil {
-		return h.failed(err)
-	}
-	u.snapshot = path
-	u.say(h, "saved %s on this machine as %s; it has the cluster's data and keys", output.Size(file.Size), path)
-	return nil
-}
+// replacing begins the scripts that replace the binary $1.
+const replacing = `prefix=${1%/bin/wasmatrix} unit=/etc/systemd/system/wasmatrix.service old=` + stageDir + `/old.service
+	put() { cp "$1" "$2.new"; chmod 755 "$2.new"; sync "$2.new"; mv -f "$2.new" "$2"; }
+	`
+
+// restoreBinary undoes replaceBinary, if lastReady still prints $2. It starts the node in any case.
+const restoreBinary = replacing + `trap '` + restart + `' EXIT; systemctl stop wasmatrix.service
+	if [ "$(` + lastReady + `)" != "$2" ]; then echo "the new version has joined, and may have stored data" >&2; exit 1; fi
+	put "$1.previous" "$1"
+	if [ -f "$old" ]; then cp -p "$old" $unit; systemctl daemon-reload; fi`
 
 // replaceBinary installs the staged binary as $1, and keeps the program $2 if there is one. The
 // unit changes only if the install script has written it, and nobody has edited it since.
-const replaceBinary = `prefix=${1%/bin/wasmatrix} unit=/etc/systemd/system/wasmatrix.service
-	put() { cp "$1" "$2.new"; chmod 755 "$2.new"; sync "$2.new"; mv -f "$2.new" "$2"; }
-	if [ -n "$2" ]; then put "$2" "$1.previous"; fi
+const replaceBinary = replacing + `if [ -n "$2" ]; then put "$2" "$1.previous"; fi
 	list=$prefix/share/wasmatrix/installed
 	if grep -qsx $unit "$list" && [ ! $unit -nt "$list" ] && [ -f ` + configFile + ` ]; then
+		cp -p $unit "$old"
 		` + install + `
 	else
 		put ` + stagedBinary + ` "$1"; echo kept
@@ -270,7 +246,11 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 		h.unkept = previous == ""
 	}
 	u.say(h, "restarting with version %s", u.version)
-	path := h.binary
+	path, before := h.binary, h.running
+	wasReady, err := h.shell.Output(ctx, lastReady)
+	if err != nil {
+		return h.failed(err)
+	}
 	kept, err := h.shell.Output(ctx, h.open(previous)+replaceBinary, path, previous)
 	if err != nil {
 		return h.failed(err)
@@ -280,6 +260,9 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 		u.say(h, "replaced only %s, since its unit is from a package or your own; docs/upgrading.md lists changes of the unit", path)
 	}
 	if err := h.await(ctx, u.c.Timeout, h.pid); err != nil {
+		if previous != "" && h != u.broken && errors.Is(err, errExits) { // a slow one may be converting data
+			err = errors.Join(err, u.putBack(ctx, h, path, before, wasReady))
+		}
 		return h.failed(err)
 	}
 	if h.running != h.source.sum {
@@ -287,6 +270,22 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 	}
 	u.say(h, "ready")
 	return h.failed(h.query(ctx, &u.members, "members"))
+}
+
+// putBack restarts a node with the binary that it ran before, and returns an error unless that is
+// ready. It does so only if the new version has never joined. Afterwards, the cluster may have
+// stored data of features that the old one lacks.
+func (u *upgrade) putBack(ctx context.Context, h *host, path, sum, wasReady string) error {
+	u.say(h, "the new version doesn't start; putting the old one back")
+	if _, err := h.shell.Output(ctx, restoreBinary, path, wasReady); err != nil {
+		return fmt.Errorf("the old binary wasn't put back: %w", err)
+	}
+	h.installed = sum
+	if err := h.await(ctx, u.c.Timeout, ""); err != nil {
+		return fmt.Errorf("the old binary doesn't start either: %w", err)
+	}
+	u.say(h, "ready again with the old version")
+	return nil
 }
 
 // drain moves the instances away. A node also does that when it stops, but has less time for it.
@@ -324,7 +323,7 @@ func (u *upgrade) stopped(at *host, err error) error {
 		lines = append(lines, fmt.Sprintf("  on %s: sudo mv %s.previous %[2]s && sudo systemctl restart wasmatrix", h.target, h.binary))
 	}
 	if u.snapshot != "" {
-		lines = append(lines, "the data from before this run is in "+u.snapshot)
+		lines = append(lines, "the data from before this run is in "+u.snapshot+" on "+cmp.Or(u.snapshotHost, "this machine"))
 	}
 	return fmt.Errorf("%w\n%s\nthe upgrade has stopped at %s", err, strings.Join(lines, "\n"), at.target)
 }

@@ -141,16 +141,12 @@ func (s *Shell) refused(said string) error {
 
 // HostName returns the name or address that ssh connects to, or "" if it goes through a proxy.
 func (s *Shell) HostName(ctx context.Context) (string, error) {
-	cmd, err := s.command(ctx, []string{"-G"})
+	settings, err := settingsOf(ctx, s.target)
 	if err != nil {
 		return "", err
 	}
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("read the configuration with `ssh -G`: %w", err)
-	}
 	name := ""
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(settings) {
 		switch key, value, _ := strings.Cut(strings.TrimSpace(line), " "); key {
 		case "hostname":
 			name = value

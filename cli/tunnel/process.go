@@ -17,8 +17,12 @@ import (
 // exitTime is how long ssh may take to exit.
 const exitTime = time.Second
 
-// errNoNode means that ssh works, and that the node may be restarting.
-var errNoNode = errors.New("no node listens")
+var (
+	// errNoNode means that ssh works, and that the node may be restarting.
+	errNoNode = errors.New("no node listens")
+	// errStale means that the connection of an earlier command has broken, as after a reboot.
+	errStale = errors.New("the open connection of ssh has broken")
+)
 
 // process is a connection that consists of the standard input and output of ssh.
 type process struct {
@@ -45,7 +49,7 @@ func start(host Host, batch bool) (_ *process, err error) {
 			_ = p.Close() // its pipes may be missing
 		}
 	}()
-	cmd, err := ssh.Command(ctx, host.Target, options)
+	cmd, err := ssh.Command(ctx, host.Target, append(options, ssh.Reuse(ctx, host.Target)...))
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +100,10 @@ func (p *process) fail(err error) error {
 	case strings.Contains(said, "open failed: connect failed"):
 		return fmt.Errorf("%s (%w at %s: see `systemctl status wasmatrix` there)", said, errNoNode, p.host.Addr)
 	case strings.Contains(said, "Session open refused by peer"): // a ControlMaster hides the reason
-		return fmt.Errorf("%s (%w at %s, or sshd doesn't forward to it)", said, errNoNode, p.host.Addr)
+		return fmt.Errorf("%w at %s, or sshd doesn't forward to it: see `systemctl status wasmatrix` and AllowTcpForwarding there",
+			errNoNode, p.host.Addr)
+	case strings.Contains(said, "from master failed"):
+		return errStale
 	case hungUp:
 		return errors.New(said)
 	}

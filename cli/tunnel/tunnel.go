@@ -58,6 +58,9 @@ func (d *Dialer) Dial(ctx context.Context) (*tls.Conn, error) {
 			var conn *tls.Conn
 			if errs[i] == nil || errors.Is(errs[i], errNoNode) {
 				conn, errs[i] = d.dial(ctx, d.Hosts[i])
+				if errors.Is(errs[i], errStale) {
+					conn, errs[i] = d.dial(ctx, d.Hosts[i])
+				}
 			}
 			if errs[i] == nil {
 				d.last.Store(int64(i))

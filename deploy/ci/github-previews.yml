@@ -6,6 +6,11 @@
 #   variable CLUSTER_VERSION        the version of your cluster, such as v1.2.3
 #   secret CLUSTER_PREVIEW_TOKEN    from `wasmatrix token create --previews APP`
 #
+# If the nodes are on a private network, as after `cluster up`, also add these. docs/apps.md#deploy-from-ci has the steps.
+#   variable CLUSTER_SSH            USER@HOST for ssh, on that node's host
+#   variable CLUSTER_KNOWN_HOSTS    the line of known_hosts for that host
+#   secret CLUSTER_SSH_KEY          the private key of that user
+#
 # The deploy prints the preview's random password. If your logs are public, first run
 # `wasmatrix app previews APP --basic-auth SECRET`.
 name: previews
@@ -24,6 +29,8 @@ env:
   NUMBER: ${{ github.event.number }}
   WASMATRIX_ADDR: ${{ vars.WASMATRIX_ADDR }}
   CLUSTER_VERSION: ${{ vars.CLUSTER_VERSION }}
+  CLUSTER_SSH: ${{ vars.CLUSTER_SSH }}
+  CLUSTER_KNOWN_HOSTS: ${{ vars.CLUSTER_KNOWN_HOSTS }}
 
 jobs:
   preview:
@@ -37,6 +44,25 @@ jobs:
         with:
           go-version: stable
       - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
+      - name: Install the project's packages
+        if: github.event.action != 'closed'
+        run: |
+          if [ -f pnpm-lock.yaml ]; then npx --yes corepack pnpm install --frozen-lockfile
+          elif [ -f yarn.lock ]; then npx --yes corepack yarn install
+          elif [ -f package-lock.json ]; then npm ci
+          elif [ -f package.json ]; then npm install
+          fi
+      - name: Sign in through SSH
+        if: vars.CLUSTER_SSH != ''
+        env:
+          CLUSTER_SSH_KEY: ${{ secrets.CLUSTER_SSH_KEY }}
+          WASMATRIX_TOKEN: ${{ secrets.CLUSTER_PREVIEW_TOKEN }}
+        run: |
+          mkdir -p ~/.ssh
+          (umask 077; echo "$CLUSTER_SSH_KEY" >~/.ssh/wasmatrix)
+          echo 'IdentityFile ~/.ssh/wasmatrix' >>~/.ssh/config
+          echo "$CLUSTER_KNOWN_HOSTS" >>~/.ssh/known_hosts
+          wasmatrix login "$WASMATRIX_ADDR" --ssh "$CLUSTER_SSH"
       - run: wasmatrix deploy --build --preview "$NUMBER"
         if: github.event.action != 'closed'
         env:

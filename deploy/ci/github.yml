@@ -5,6 +5,11 @@
 #   variable CLUSTER_VERSION       the version of your cluster, such as v1.2.3
 #   secret CLUSTER_PLAN_TOKEN      a token with the role viewer
 #   secret CLUSTER_DEPLOY_TOKEN    a token with the role operator, in the environment production
+#
+# If the nodes are on a private network, as after `cluster up`, also add these. docs/apps.md#deploy-from-ci has the steps.
+#   variable CLUSTER_SSH           USER@HOST for ssh, on that node's host
+#   variable CLUSTER_KNOWN_HOSTS   the line of known_hosts for that host
+#   secret CLUSTER_SSH_KEY         the private key of that user
 name: deploy
 
 on:
@@ -18,6 +23,8 @@ permissions:
 env:
   WASMATRIX_ADDR: ${{ vars.WASMATRIX_ADDR }}
   CLUSTER_VERSION: ${{ vars.CLUSTER_VERSION }}
+  CLUSTER_SSH: ${{ vars.CLUSTER_SSH }}
+  CLUSTER_KNOWN_HOSTS: ${{ vars.CLUSTER_KNOWN_HOSTS }}
 
 jobs:
   plan:
@@ -30,6 +37,24 @@ jobs:
         with:
           go-version: stable
       - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
+      - name: Install the project's packages
+        run: &install |
+          if [ -f pnpm-lock.yaml ]; then npx --yes corepack pnpm install --frozen-lockfile
+          elif [ -f yarn.lock ]; then npx --yes corepack yarn install
+          elif [ -f package-lock.json ]; then npm ci
+          elif [ -f package.json ]; then npm install
+          fi
+      - name: Sign in through SSH
+        if: vars.CLUSTER_SSH != ''
+        env:
+          CLUSTER_SSH_KEY: ${{ secrets.CLUSTER_SSH_KEY }}
+          WASMATRIX_TOKEN: ${{ secrets.CLUSTER_PLAN_TOKEN }}
+        run: &sign-in |
+          mkdir -p ~/.ssh
+          (umask 077; echo "$CLUSTER_SSH_KEY" >~/.ssh/wasmatrix)
+          echo 'IdentityFile ~/.ssh/wasmatrix' >>~/.ssh/config
+          echo "$CLUSTER_KNOWN_HOSTS" >>~/.ssh/known_hosts
+          wasmatrix login "$WASMATRIX_ADDR" --ssh "$CLUSTER_SSH"
       - run: wasmatrix deploy --build --plan
         env:
           WASMATRIX_TOKEN: ${{ secrets.CLUSTER_PLAN_TOKEN }}
@@ -45,6 +70,14 @@ jobs:
         with:
           go-version: stable
       - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
+      - name: Install the project's packages
+        run: *install
+      - name: Sign in through SSH
+        if: vars.CLUSTER_SSH != ''
+        env:
+          CLUSTER_SSH_KEY: ${{ secrets.CLUSTER_SSH_KEY }}
+          WASMATRIX_TOKEN: ${{ secrets.CLUSTER_DEPLOY_TOKEN }}
+        run: *sign-in
       - run: wasmatrix deploy --build
         env:
           WASMATRIX_TOKEN: ${{ secrets.CLUSTER_DEPLOY_TOKEN }}

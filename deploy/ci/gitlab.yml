@@ -5,17 +5,40 @@
 #   CLUSTER_VERSION         the version of your cluster, such as v1.2.3
 #   CLUSTER_PLAN_TOKEN      a token with the role viewer; masked
 #   CLUSTER_DEPLOY_TOKEN    a token with the role operator; masked and protected
+#
+# If the nodes are on a private network, as after `cluster up`, also add these. docs/apps.md#deploy-from-ci has the steps.
+#   CLUSTER_SSH             USER@HOST for ssh, on that node's host
+#   CLUSTER_KNOWN_HOSTS     the line of known_hosts for that host
+#   CLUSTER_SSH_KEY         the private key of that user, with the type File
 default:
   image: golang:1
   before_script:
     - go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
+    - if [ -f package.json ] && ! command -v npm; then apt-get update && apt-get install -y npm; fi
+    - |
+      if [ -f pnpm-lock.yaml ]; then npx --yes corepack pnpm install --frozen-lockfile
+      elif [ -f yarn.lock ]; then npx --yes corepack yarn install
+      elif [ -f package-lock.json ]; then npm ci
+      elif [ -f package.json ]; then npm install
+      fi
+
+.sign-in: &sign-in |
+  if [ -n "$CLUSTER_SSH" ]; then
+    mkdir -p ~/.ssh
+    (umask 077; echo "$(cat "$CLUSTER_SSH_KEY")" >~/.ssh/wasmatrix)
+    echo 'IdentityFile ~/.ssh/wasmatrix' >>~/.ssh/config
+    echo "$CLUSTER_KNOWN_HOSTS" >>~/.ssh/known_hosts
+    wasmatrix login "$WASMATRIX_ADDR" --ssh "$CLUSTER_SSH"
+  fi
 
 plan:
   stage: test
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   script:
-    - WASMATRIX_TOKEN="$CLUSTER_PLAN_TOKEN" wasmatrix deploy --build --plan
+    - export WASMATRIX_TOKEN="$CLUSTER_PLAN_TOKEN"
+    - *sign-in
+    - wasmatrix deploy --build --plan
 
 deploy:
   stage: deploy
@@ -24,7 +47,9 @@ deploy:
   environment: production
   resource_group: production
   script:
-    - WASMATRIX_TOKEN="$CLUSTER_DEPLOY_TOKEN" wasmatrix deploy --build
+    - export WASMATRIX_TOKEN="$CLUSTER_DEPLOY_TOKEN"
+    - *sign-in
+    - wasmatrix deploy --build
   # After exit code 4, the result is unknown. Repeating a deploy is safe.
   retry:
     max: 2

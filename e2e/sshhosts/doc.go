@@ -1,4 +1,5 @@
-// Package sshhosts tests `cluster up`, `cluster upgrade` and `dns set` as a user meets them.
+// Package sshhosts tests the commands of `cluster`, `dns set` and the workflows for CI as a user
+// meets them.
 //
 // Each server has namespaces of its own, an overlay of this machine's files in memory, and
 // OpenSSH's sshd. The servers share a public and a private network. A laptop reaches only their
@@ -9,10 +10,11 @@
 // program in testdata/systemctl runs the shipped unit instead. It applies the user, directories,
 // credentials, environment, capabilities, read-only files, readiness, watchdog, restarts and stop.
 // It skips the listed settings that filter system calls or hide parts of the kernel, and refuses
-// all other settings and commands.
+// all other settings and commands. `make test-systemd` gives one server a real systemd, in QEMU.
 //
-// The tests need root, sshd, sudo and knotd. All but one run only in `make large`. To try something
-// by hand, run a script in which `on laptop COMMAND` or `on a COMMAND` enters a machine:
+// The tests need root, sshd, sudo and knotd, and one needs ufw. Most run only in `make large`. To
+// try something by hand, run a script in which `on laptop COMMAND` or `on a COMMAND` enters a
+// machine:
 //
 //	go test -tags all ./e2e/sshhosts -v -run ByHand -script FILE
 package sshhosts

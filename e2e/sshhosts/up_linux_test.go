@@ -16,6 +16,18 @@ func TestEmptyHostsServeAnAppWithHTTPS(t *testing.T) {
 	w := newWorld(t)
 	w.openShop()
 	w.changesNothing(func() { w.types(w.up(), "no change") })
+	w.opensPrintedURL(w.types("deploy /rig/site")) // like the README's app, it names no host
+
+	logins := func() string { return w.a.run("grep -c Accepted /var/log/sshd") }
+	w.types("status")
+	before := logins()
+	w.types("status")
+	must(t, rig.Want("the SSH logins after another command", logins(), before))
+
+	w.fails("cluster remove root@c", "add --yes")
+	w.types("cluster remove root@c --yes", "root@c is removed")
+	w.c.isEmpty()
+	w.waitShop(w.a, w.b)
 }
 
 //test:large
@@ -97,6 +109,46 @@ func TestUpContinuesAndGrowsButReplacesNothing(t *testing.T) {
 	w.types("login "+w.d.private+" --ssh deployer@d --token @token --timeout 2m", "signed in")
 }
 
+// isEmpty fails the test if a server has anything of wasmatrix.
+func (m *machine) isEmpty() {
+	m.t.Helper()
+	m.run(`! find /etc /var/lib /usr/local/{bin,lib,share} -maxdepth 4 -name 'wasmatrix*' ! -name wasmatrix.service.d | grep .`)
+}
+
+//test:large
+func TestOnlyHostMovesToANetworkThatTheNextOneReaches(t *testing.T) {
+	w := largeWorld(t)
+	w.types("cluster up root@a", w.a.private)
+	w.types("deploy shop")
+	w.types("sql shop 'INSERT INTO orders VALUES (42)'")
+	w.changesNothing(func() { w.fails("cluster remove root@a --yes", "no other node") })
+
+	w.b.run("ip addr flush dev eth1")
+	w.changesNothing(func() { w.types("cluster up root@a root@b --plan", "restarts at "+w.a.public) })
+	w.types("cluster up root@a root@b root@c", "ready with 3 nodes")
+	w.waitReady()
+	w.types("sql shop 'SELECT * FROM orders'", "42")
+
+	w.d.run("mkdir /var/lib/wasmatrix")
+	for _, file := range []string{"node-id", "cluster-id"} {
+		w.d.run("echo " + w.b.run("cat /var/lib/wasmatrix/"+file) + " >/var/lib/wasmatrix/" + file)
+	}
+	w.changesNothing(func() { w.fails("cluster remove root@d --yes", "the id of node b") })
+
+	// The login leads through the first host, so the command loses its own node.
+	w.types("node remove a", "removed node a")
+	rig.Wait(t, "the node to end", patience, func() error {
+		_, err := w.a.try("grep 'exit status 78' /var/log/journal && grep 'directory is /var/lib/private/wasmatrix' /var/log/journal")
+		return err
+	})
+	w.types("cluster remove root@a --keep-data", "still has the cluster's keys")
+	must(t, rig.Want("the ends of its processes", w.a.run("grep -c 'exit status' /var/log/journal"), "2")) // one was the move
+	w.fails("cluster up "+three, "wasmatrix cluster remove root@a")
+	w.types("cluster remove root@a --yes")
+	w.a.isEmpty()
+	w.types("sql shop 'SELECT * FROM orders'", "42")
+}
+
 // openShop goes from three empty hosts to an app with HTTPS.
 func (w *world) openShop() {
 	w.t.Helper()
@@ -162,6 +214,7 @@ func TestAppAndCommandsOutliveTheFirstHost(t *testing.T) {
 
 	w.b.run("echo AllowTcpForwarding no >>/etc/ssh/sshd_config; kill -HUP $(cat /run/sshd.pid)")
 	w.c.run("echo DenyUsers root >>/etc/ssh/sshd_config; kill -HUP $(cat /run/sshd.pid)")
+	w.laptop.run("pkill -x ssh") // open connections keep the old settings
 	w.fails("status", "AllowTcpForwarding", "Permission denied")
 }
 

@@ -52,16 +52,21 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	leader := w.leader()
 	followers := slices.DeleteFunc(slices.Clone(w.servers[:3]), func(m *machine) bool { return m == leader })
 	const dropIn = "/etc/systemd/system/wasmatrix.service.d/broken.conf"
-	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_LOG_LEVEL=loud\n' | install -D /dev/stdin ` + dropIn)
+	// The old version ignores this variable, and no check sees it until systemd reloads its units.
+	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_INGRESS_FORMER_PORT=loud\n' | install -D /dev/stdin ` + dropIn)
 
 	sent, failed := w.underLoad(func() {
 		before := leader.pid()
-		w.fails("cluster upgrade "+three+" --snapshot first.snapshot", "has stopped at root@"+followers[1].name, "loud")
+		w.fails("cluster upgrade "+three+" --snapshot first.snapshot", "has stopped at root@"+followers[1].name, "loud",
+			"ready again with the old version")
 		followers[0].runs("wasmatrix")
+		followers[1].runs("wasmatrix-0.4")
+		followers[1].run("! grep RestartPrevent /etc/systemd/system/wasmatrix.service")
 		leader.runs("wasmatrix-0.4")
 		must(t, rig.Want("the leader's process", leader.pid(), before))
 
-		followers[1].run("rm " + dropIn)
+		w.changesNothing(func() { w.fails("cluster upgrade "+three, "would not start again", "loud") })
+		followers[1].run("rm " + dropIn + "; systemctl daemon-reload")
 		// As after the upgrade of a package, the leader's program is no longer the installed one.
 		leader.run("rm /usr/local/bin/wasmatrix; cp /rig/wasmatrix /usr/local/bin")
 		w.types("cluster upgrade " + three)

@@ -57,11 +57,13 @@ func (w *world) types(args string, wants ...string) string {
 }
 
 // fails is like types, for a command that must fail.
-func (w *world) fails(args string, wants ...string) {
+func (w *world) fails(args string, wants ...string) string {
 	w.t.Helper()
-	if _, err := w.attempt(args, wants); err == nil {
+	out, err := w.attempt(args, wants)
+	if err == nil {
 		w.t.Fatalf("%s has succeeded", args)
 	}
+	return out
 }
 
 func (w *world) attempt(args string, wants []string) (string, error) {
@@ -82,10 +84,32 @@ func (w *world) attempt(args string, wants []string) (string, error) {
 	return out, err
 }
 
+// noSSHRemains allows only the connections that wait for the next command.
 func (w *world) noSSHRemains() {
 	w.t.Helper()
 	rig.Wait(w.t, "the end of all ssh processes", 10*time.Second, func() error {
-		_, err := w.laptop.try("! cat /proc/[0-9]*/comm | grep -x ssh")
+		_, err := w.laptop.try(`! pgrep -a -r R,S,D -x ssh | grep -v 'ssh: .*/.cache/wasmatrix/ssh/'`)
+		return err
+	})
+}
+
+// fromManual returns the first shell commands below a heading of a page.
+func (w *world) fromManual(page, heading string) string {
+	w.t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
+	found := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindSubmatch(text)
+	if found == nil {
+		w.t.Fatalf("%s has no commands below %q: %v", page, heading, err)
+	}
+	return string(found[1])
+}
+
+// opensPrintedURL fails the test unless the first URL in the output of a deploy leads to the app.
+func (w *world) opensPrintedURL(out string) {
+	w.t.Helper()
+	url := regexp.MustCompile(`https?://\S+`).FindString(out)
+	rig.Wait(w.t, url, patience, func() error {
+		_, err := welcomes(&http.Client{Timeout: time.Minute}, url)
 		return err
 	})
 }
@@ -255,13 +279,18 @@ func (w *world) visit(m *machine, url string) (*http.Response, error) {
 			return new(net.Dialer).DialContext(ctx, network, m.public+":443")
 		},
 	}}
-	resp, err := client.Get("https://" + url)
+	return welcomes(&client, "https://"+url)
+}
+
+// welcomes returns an error unless the shop or the site answers at a URL.
+func welcomes(client *http.Client, url string) (*http.Response, error) {
+	resp, err := client.Get(url)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return resp, errors.Join(err, rig.Want("the answer of "+m.name, resp.Status+": "+string(body), "200 OK: welcome"))
+	return resp, errors.Join(err, rig.Want("the answer of "+url, resp.Status+": "+string(body), "200 OK: welcome"))
 }
 
 func (w *world) waitShop(servers ...*machine) {

@@ -49,6 +49,7 @@ func newWorld(t testing.TB) *world {
 		ip rule add pref 1 iif home ipproto tcp dport 22 lookup main; ip rule add pref 2 iif home blackhole`, gateway)
 	t.Cleanup(func() {
 		shell(t, "for net in public private home; do ip link del $net; done; ip rule del pref 1; ip rule del pref 2")
+		shell(t, `rm -rf "$1"/nfs/*`, shared)
 	})
 	w.laptop.plug("eth0", "home", "198.51.100.2")
 	w.laptop.run("ip route add default via 198.51.100.1")
@@ -78,6 +79,7 @@ type machine struct {
 	public, private string    // its addresses
 	disk            string    // holds the files that differ from those of the real machine
 	first           *exec.Cmd // its first process, with which all others end
+	virtual         bool      // a virtual machine has taken its addresses
 }
 
 func boot(t testing.TB, name string) *machine {
@@ -125,6 +127,9 @@ func (m *machine) path(name string) string {
 
 // command returns a command that runs a script as root, without a terminal.
 func (m *machine) command(text string) *exec.Cmd {
+	if m.virtual {
+		return m.overSSH(text)
+	}
 	cmd := exec.Command("nsenter", "-t", strconv.Itoa(m.first.Process.Pid), "-m", "-n", "-p", "-u", "bash", "-ec", "cd; "+text)
 	cmd.Env, cmd.SysProcAttr = []string{searchPath, "HOME=/root"}, &syscall.SysProcAttr{Setsid: true}
 	return cmd

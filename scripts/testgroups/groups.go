@@ -24,6 +24,7 @@ var declared = []string{
 	"sandbox",   // also runs with the compiler that `go install` uses
 	"native",    // can't run in QEMU, which starts no compilers, hides written pages, and is too slow
 	"s3",        // also runs against a real server for S3
+	"systemd",   // runs in `make test-systemd`
 	"storm",     // runs in `make chaos`
 	"schedules", // runs in `make sim`
 	"undo",      // runs for longer in `make undo`

@@ -42,6 +42,9 @@ func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network)
 type Listen struct {
 	ID    string // up to 64 bytes
 	Ports []Port
+	// A running node has the ports in Shared at the address Beside. The probe takes them at the others.
+	Shared []Port
+	Beside netip.Addr
 }
 
 // Listening describes the host of a probe.
@@ -77,7 +80,14 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	taken := slices.DeleteFunc(asked.Ports, func(p Port) bool { return listen(ctx, &running, p, asked.ID) == nil })
+	taken := slices.DeleteFunc(asked.Ports, func(p Port) bool { return listen(ctx, &running, nil, p, asked.ID) == nil })
+	for _, p := range asked.Shared {
+		for _, addr := range addrs {
+			if addr != asked.Beside && listen(ctx, &running, addr.AsSlice(), p, asked.ID) != nil {
+				taken = append(taken, p)
+			}
+		}
+	}
 	var tries []Try
 	if err := errors.Join(answers.Encode(Listening{addrs, taken}), requests.Decode(&tries)); err != nil {
 		return err
@@ -123,12 +133,13 @@ func addresses() ([]netip.Addr, error) {
 	return append(primary, secondary...), nil
 }
 
-// listen answers each message on a port with one of the same size, until ctx ends.
-func listen(ctx context.Context, running *sync.WaitGroup, p Port, id string) error {
+// listen answers each message on a port with one of the same size, until ctx ends. Without an
+// IP address, it listens on all.
+func listen(ctx context.Context, running *sync.WaitGroup, ip net.IP, p Port, id string) error {
 	if p.Network == "udp" {
-		return listenUDP(ctx, running, p.Number, id)
+		return listenUDP(ctx, running, &net.UDPAddr{IP: ip, Port: int(p.Number)}, id)
 	}
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{Port: int(p.Number)})
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: int(p.Number)})
 	if err != nil {
 		return err
 	}
@@ -149,8 +160,8 @@ func listen(ctx context.Context, running *sync.WaitGroup, p Port, id string) err
 	return nil
 }
 
-func listenUDP(ctx context.Context, running *sync.WaitGroup, port uint16, id string) error {
-	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(port)})
+func listenUDP(ctx context.Context, running *sync.WaitGroup, at *net.UDPAddr, id string) error {
+	conn, err := net.ListenUDP("udp", at)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ mount -t overlay -o "lowerdir=/,upperdir=$disk/changes,workdir=$disk/work" overl
 cd "$disk/root"
 mkdir -p rig old
 mount --bind -o ro "$shared" rig
+if [ -d "$shared/nfs" ]; then mount --bind "$shared/nfs" mnt; fi # all servers see the same files there
 mount --rbind /dev dev
 mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
@@ -48,7 +49,7 @@ printf 'Defaults logfile=/var/log/sudo\ndeployer ALL=(ALL) NOPASSWD: ALL\n' >/et
 mkdir -p /run/sshd /run/systemd/system
 ln -sf /rig/systemctl /usr/bin/systemctl
 ln -sf /rig/systemctl /usr/bin/journalctl
-printf 'HostKey /rig/host\nAuthorizedKeysFile /rig/user.pub\nPasswordAuthentication no\n' >/etc/ssh/sshd_config
+printf 'HostKey /rig/host\nAuthorizedKeysFile /rig/user.pub .ssh/authorized_keys\nPasswordAuthentication no\n' >/etc/ssh/sshd_config
 /usr/sbin/sshd -E /var/log/sshd
 systemctl boot &
 until [ -s /run/sshd.pid ] && [ -S /run/systemd/private ]; do sleep 0.02; done

@@ -99,6 +99,13 @@ func (m *Manager) Do(line string, answer *Answer) (err error) {
 		}
 	case "show --property MainPID --value wasmatrix":
 		answer.Output = fmt.Sprintln(m.state.pid.Load())
+	case "show --property ActiveEnterTimestampMonotonic --value wasmatrix":
+		answer.Output = fmt.Sprintln(m.state.readys.Load())
+	case "show --property Environment --value wasmatrix":
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		answer.Output = fmt.Sprintln(strings.Join(m.unit["Environment"], " "))
+	case "reset-failed wasmatrix":
 	case "is-enabled wasmatrix":
 		if _, err := os.Stat(unitPath); err != nil {
 			return err
@@ -121,6 +128,8 @@ func (m *Manager) Do(line string, answer *Answer) (err error) {
 		if <-s.settled.Done(); !m.state.active.Load() {
 			return errors.New("the job for " + unitName + " failed")
 		}
+	case "disable --now wasmatrix":
+		return errors.Join(os.RemoveAll(enabled), m.Do("stop wasmatrix", answer))
 	case "stop wasmatrix":
 		m.mu.Lock()
 		s := m.service

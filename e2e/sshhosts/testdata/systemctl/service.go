@@ -20,6 +20,7 @@ const (
 type state struct {
 	pid    atomic.Int64
 	active atomic.Bool
+	readys atomic.Int64 // stands in for the time of the last one
 }
 
 // service represents the unit from a start to its stop, including restarts after failures.
@@ -41,7 +42,7 @@ func replace(old *service, u unit, shown *state) *service {
 		defer close(s.stopped)
 		defer s.cancel()
 		old.stop()
-		for s.wanted.Err() == nil && s.run() != nil {
+		for s.wanted.Err() == nil && u.restartsAfter(s.run()) {
 			s.settle()
 			select {
 			case <-time.After(u.duration("RestartSec")):
@@ -86,7 +87,9 @@ func (s *service) run() error {
 			case err == nil:
 				deadline = time.Now().Add(max(time.Until(deadline), time.Duration(micros)*time.Microsecond))
 			case note == "READY=1" && stop != nil, note == "WATCHDOG=1" && s.active.Load():
-				s.active.Store(true)
+				if !s.active.Swap(true) {
+					s.readys.Add(1)
+				}
 				s.settle()
 				deadline = time.Now().Add(s.unit.duration("WatchdogSec"))
 			}

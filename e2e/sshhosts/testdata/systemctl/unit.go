@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -19,7 +21,8 @@ const (
 var (
 	// applied are the settings whose values this program reads.
 	applied = strings.Fields(`ExecStart RestartSec WatchdogSec TimeoutStopSec StateDirectory StateDirectoryMode Environment
-		LoadCredential SetCredential CapabilityBoundingSet AmbientCapabilities UMask`)
+		LoadCredential SetCredential CapabilityBoundingSet AmbientCapabilities UMask RestartPreventExitStatus ReadWritePaths
+		SupplementaryGroups`)
 	// assumed are implemented for one value, so the unit must have them.
 	assumed = strings.Fields(`Type=notify Restart=on-failure StartLimitIntervalSec=0 KillSignal=SIGTERM DynamicUser=yes
 		NoNewPrivileges=yes PrivateMounts=yes PrivateTmp=yes ProtectHome=yes ProtectSystem=strict WantedBy=multi-user.target`)
@@ -72,6 +75,12 @@ func (u unit) duration(key string) time.Duration {
 	return d
 }
 
+// restartsAfter reports whether the service is started again after its process has ended.
+func (u unit) restartsAfter(err error) bool {
+	ended, failed := errors.AsType[*exec.ExitError](err)
+	return failed && !slices.Contains(u["RestartPreventExitStatus"], strconv.Itoa(ended.ExitCode()))
+}
+
 // capabilities returns a set in the form of setpriv.
 func (u unit) capabilities(key string) string {
 	return "-all" + strings.ToLower(strings.NewReplacer("CAP_", ",+", " ", "").Replace(strings.Join(u[key], "")))
@@ -79,8 +88,8 @@ func (u unit) capabilities(key string) string {
 
 // sandbox prepares the files as systemd does for a dynamic user, and then becomes the service.
 const sandbox = `set -e
-state=$1 mode=$2 mask=$3 user=61234
-shift 3
+state=$1 mode=$2 mask=$3 writable=$4 user=61234
+shift 4
 mkdir -p /var/lib/private
 [ -L "/var/lib/$state" ] || [ ! -d "/var/lib/$state" ] || mv -T "/var/lib/$state" "/var/lib/private/$state"
 mkdir -p -m "$mode" "/var/lib/private/$state"
@@ -88,11 +97,12 @@ mkdir -p -m "$mode" "/var/lib/private/$state"
 chmod 711 /var/lib/private
 chown -R $user:$user "/var/lib/private/$state" "$CREDENTIALS_DIRECTORY"
 mount --bind "/var/lib/private/$state" "/var/lib/private/$state"
+for dir in $writable; do [ ! -d "${dir#-}" ] || mount --bind "${dir#-}" "${dir#-}"; done
 for dir in /tmp /var/tmp; do mount -t tmpfs tmpfs $dir; done
 for dir in /root /home; do mount -t tmpfs -o mode=0 tmpfs $dir; done
 for dir in / /run; do mount -o remount,bind,ro $dir; done
 umask "$mask"
-WATCHDOG_PID=$$ exec setpriv --reuid $user --regid $user --clear-groups --no-new-privs "$@"`
+WATCHDOG_PID=$$ exec setpriv --reuid $user --regid $user --no-new-privs "$@"`
 
 // command writes the credentials, and returns the command that starts the service.
 func (u unit) command() *exec.Cmd {
@@ -114,9 +124,13 @@ func (u unit) command() *exec.Cmd {
 	for name, value := range values {
 		check(os.WriteFile(filepath.Join(credentials, name), []byte(value), 0o400))
 	}
-	ambient := u.capabilities("AmbientCapabilities")
+	ambient, groups := u.capabilities("AmbientCapabilities"), "--clear-groups"
+	if len(u["SupplementaryGroups"]) > 0 {
+		groups = "--groups=" + strings.Join(u["SupplementaryGroups"], ",")
+	}
 	cmd := exec.Command("sh", append([]string{
 		"-c", sandbox, "sh", u.last("StateDirectory"), u.last("StateDirectoryMode"), u.last("UMask"),
+		strings.Join(u["ReadWritePaths"], " "), groups,
 		"--bounding-set", u.capabilities("CapabilityBoundingSet"), "--inh-caps", ambient, "--ambient-caps", ambient,
 	}, strings.Fields(u.last("ExecStart"))...)...)
 	cmd.Env = append([]string{

@@ -1,0 +1,3 @@
+app: site
+components:
+  page: {static: public, static-fallback: index.html, http: /, count: 2}
