@@ -59,7 +59,8 @@ func TestOnlyTrustedProxiesSayWhoTheirClientIs(t *testing.T) {
 }
 
 func TestGuestsSeeWhatTheClientUsed(t *testing.T) {
-	s := &Server{cfg: Config{Log: slog.New(slog.DiscardHandler), TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}}
+	proxies := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}
+	s := &Server{cfg: Config{Log: slog.New(slog.DiscardHandler), TrustedProxies: proxies}}
 	for _, test := range []struct {
 		peer, protocol, host, port string
 		secure                     bool

@@ -82,7 +82,7 @@ func (n *node) openPlain(ctx context.Context, limit *rpc.Limit) error {
 			n.plain = append(n.plain, rpc.LimitConns(ln, limit, n.cfg.Log))
 		case p.optional:
 			n.cfg.Log.WarnContext(ctx, "a port for plain HTTP can't be opened, so this node doesn't redirect to HTTPS there; "+
-				"free it, or choose another one", "flag", p.flag, "addr", addr, "err", err)
+				"free it, or choose another one", "setting", p.flag, "addr", addr, "err", err)
 		default:
 			return portError(p.flag, err)
 		}

@@ -12,7 +12,8 @@ import (
 // chooseNetwork is like checkNetwork, but may plan that move.
 func (s *setup) chooseNetwork(ctx context.Context) error {
 	err, h := s.checkNetwork(ctx), s.first
-	alone := unnamed([]*host{h}, s.members) == "" && find(s.hosts, func(other *host) bool { return other != h && !other.empty() }) == nil
+	second := find(s.hosts, func(other *host) bool { return other != h && !other.empty() })
+	alone := second == nil && unnamed([]*host{h}, s.members) == ""
 	if err == nil || !alone || !s.unreached || !h.member() || !h.config.ours() || h.config.get("bind") != h.addr.String() {
 		return err
 	}

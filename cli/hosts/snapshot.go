@@ -66,8 +66,9 @@ func (u *upgrade) save(ctx context.Context) error {
 
 // dropOldSnapshots deletes the snapshots that have been on the hosts for over 30 days.
 func (u *upgrade) dropOldSnapshots(ctx context.Context) {
+	const drop = `if [ -d "$1" ]; then find "$1" -name 'before-upgrade-*.snapshot' -mtime +30 -delete; fi`
 	err := each(u.hosts, func(h *host) error {
-		_, err := h.shell.Output(ctx, `if [ -d "$1" ]; then find "$1" -name 'before-upgrade-*.snapshot' -mtime +30 -delete; fi`, snapshotDir)
+		_, err := h.shell.Output(ctx, drop, snapshotDir)
 		return err
 	})
 	if err != nil {

@@ -114,7 +114,8 @@ func TestRulesWithAPasswordDoNotMakePreviewsPublic(t *testing.T) {
 
 func TestPreviewKeepsOnlyTheVariablesThatARuleCallsPlain(t *testing.T) {
 	l := Limits{App: "shop-1", Of: "shop", Rules: &pb.PreviewRules{Plain: []string{"FILE"}}}
-	one := &pb.Component{Spec: &pb.InstanceSpec{Name: "shop-1.web", Secrets: map[string]string{"FILE": "shop.FILE", "KEY": "shop.KEY"}}}
+	secrets := map[string]string{"FILE": "shop.FILE", "KEY": "shop.KEY"}
+	one := &pb.Component{Spec: &pb.InstanceSpec{Name: "shop-1.web", Secrets: secrets}}
 	l.Adapt([]*pb.Component{one}, none)
 	if got := one.GetSpec().GetSecrets(); len(got) != 1 || got["FILE"] != "shop.FILE" || l.Check(one) != nil {
 		t.Errorf("got %v and %v", got, l.Check(one))

@@ -84,7 +84,8 @@ func (r runner) step(script string, env map[string]string) {
 	if strings.HasPrefix(script, "go install") || script == "" {
 		return
 	}
-	cmd := r.laptop.command(`cd /home/runner/notes; HOME=/home/runner setpriv --reuid runner --regid runner --clear-groups bash -ec "$STEP"`)
+	cmd := r.laptop.command(`cd /home/runner/notes
+		HOME=/home/runner setpriv --reuid runner --regid runner --clear-groups bash -ec "$STEP"`)
 	cmd.Env = append(cmd.Env, "STEP="+script, "npm_config_offline=true")
 	for name, value := range env {
 		cmd.Env = append(cmd.Env, name+"="+value)

@@ -461,7 +461,8 @@ func TestChallengeOfASingleNameHidesNothing(t *testing.T) {
 		w.must(w.Add(ctx, "", zone.Record{Name: "*.example.test", Type: "A", Value: subnet + "1"}))
 		w.must(w.keeper.Prove(ctx, shop, "answer"))
 		all, _ := w.List(ctx, "example.test")
-		if len(newContent("", all).find("_acme-challenge."+shop, "TXT")) != 1 || w.keeper.Prove(ctx, "a.example.test", "answer") == nil {
+		answers := newContent("", all).find("_acme-challenge."+shop, "TXT")
+		if len(answers) != 1 || w.keeper.Prove(ctx, "a.example.test", "answer") == nil {
 			w.t.Errorf("the zone has %v", all)
 		}
 	})

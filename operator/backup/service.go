@@ -237,7 +237,8 @@ func (s *Service) probe(ctx context.Context, top store.Store, b *pb.BackupSettin
 		err = writeAbout(ctx, top, b, s.cfg.Metadata.ClusterName())
 	}
 	if err != nil { // not wrapped: a timeout of the storage is no reason to repeat the call
-		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s can't use the storage: %s", s.cfg.NodeName, s.cfg.explainDenied(err).Error())
+		why := s.cfg.explainDenied(err).Error()
+		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s can't use the storage: %s", s.cfg.NodeName, why)
 	}
 	b.Protection = nil
 	if state, err := store.Protection(ctx, own); err == nil {

@@ -42,7 +42,7 @@ func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network)
 type Listen struct {
 	ID    string // up to 64 bytes
 	Ports []Port
-	// A running node has the ports in Shared at the address Beside. The probe takes them at the others.
+	// A node has the ports in Shared at the address Beside. The probe takes them at the others.
 	Shared []Port
 	Beside netip.Addr
 }

@@ -150,6 +150,9 @@ func TestRemovalsGoOnAfterTheBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		local := &localCloudflare{}
 		c := servedBy("token", local.ServeHTTP)
+		if _, err := c.List(t.Context(), example); err != nil { // libdns looks the zone up under a lock
+			t.Fatal(err)
+		}
 		c.limiter.ReserveN(time.Now(), cloudflareBurst)
 		var removals sync.WaitGroup
 		for n := range 8 {
