@@ -190,6 +190,9 @@ func (s *Server) CloseIngress(_ context.Context, req *pb.CloseIngressRequest) (*
 	return &pb.CloseIngressResponse{}, nil
 }
 
+// Closed reports whether CloseIngress was called.
+func (s *Server) Closed() bool { return s.open.Err() != nil }
+
 // Run receives requests until ctx ends. Then it lets running requests finish. If the server speaks
 // HTTPS, plain has the listeners for plain HTTP beside it.
 func (s *Server) Run(ctx context.Context, ln net.Listener, plain ...net.Listener) error {

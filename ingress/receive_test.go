@@ -83,6 +83,37 @@ func pair(t *testing.T, answer guest) (first, second *node) {
 	return open("first"), open("second")
 }
 
+func TestRemovedNodeAnswersItsLastRequestAndRefusesTheNext(t *testing.T) {
+	began, goOn := make(chan struct{}), make(chan struct{})
+	_, second := pair(t, func(http.ResponseWriter, *http.Request) error {
+		close(began)
+		<-goOn
+		return nil
+	})
+	s, ln := second.Config.Handler.(*Server), httptest.NewUnstartedServer(nil).Listener
+	url := "http://" + ln.Addr().String()
+	var parts sync.WaitGroup
+	t.Cleanup(parts.Wait)
+	parts.Go(func() { _ = s.Run(t.Context(), ln) })
+	parts.Go(func() {
+		if resp, err := http.Get(url); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+			t.Errorf("the last request: %v, %v", resp, err)
+		}
+	})
+	<-began
+	if _, err := s.CloseIngress(t.Context(), &pb.CloseIngressRequest{NodeId: "first"}); err == nil || s.Closed() {
+		t.Error("it has obeyed a call for another node")
+	}
+	context.AfterFunc(s.open, func() { close(goOn) })
+	if _, err := s.CloseIngress(t.Context(), &pb.CloseIngressRequest{NodeId: "second"}); err != nil || !s.Closed() {
+		t.Fatal("it isn't closed:", err)
+	}
+	if conn, err := net.Dial("tcp", ln.Addr().String()); err == nil {
+		conn.Close()
+		t.Error("the port is still open")
+	}
+}
+
 // newServer returns a server that also speaks HTTP/2.
 func newServer(handler http.Handler) *httptest.Server {
 	s := httptest.NewUnstartedServer(handler)

@@ -199,7 +199,11 @@ func (n *node) run(ctx context.Context) error {
 	parts.stop("bootstrap")
 	parts.stop("registration") // otherwise it would register the node again
 	d := departure{n.id, n.self, n.web, n.agent, n.cluster, n.replicas, n.databases, n.cfg.Log}
-	d.leave(context.WithoutCancel(ctx), n.tuned.Load().DrainTimeout)
+	within := n.tuned.Load().DrainTimeout
+	if n.ingress.Closed() { // the node is removed, so nobody answers its calls
+		within = min(within, leaveReserve)
+	}
+	d.leave(context.WithoutCancel(ctx), within)
 	return nil
 }
 
