@@ -94,7 +94,8 @@ func (f *Fleet) checkConfig(ctx context.Context, h *host, path string) error {
 	}
 	_, err := h.shell.Output(ctx, h.open(path)+`program=$1 file=$2 data=$3
 		variables=$(systemctl show --property Environment --value wasmatrix.service); eval "set -- $variables"
-		env -i WASMATRIX_DATA_DIR="$data" "$@" "$program" agent --check-config --config "$file" >&2 2>/dev/null`,
+		set -- env -i WASMATRIX_DATA_DIR="$data" "$@" "$program" agent --check-config --config "$file"
+		problems=$("$@" 2>/dev/null) || { echo "${problems:-$("$@" 2>&1 | head -n 1)}" >&2; exit 1; }`,
 		path, configFile, h.dataDir)
 	if err != nil {
 		return fmt.Errorf("its node would not start again: %w", err)
