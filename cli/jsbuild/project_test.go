@@ -65,6 +65,10 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 				console.log(require.main === module, module.parent, process.cwd(), same, require('fs').statSync('lib/a.js').mtimeMs)`,
 			"lib/a.js": "sloppy = 1; console.log(__dirname, module.parent.filename, require.main === module)",
 		}},
+		"variables of npm": {"a.js", "shop 1.2.3 80", files{
+			"a.js":         "const e = process.env; console.log(e.npm_package_name, e.npm_package_version, e.npm_package_config_web_port)",
+			"package.json": `{"name": "shop", "version": "1.2.3", "config": {"web": {"port": 80}}}`,
+		}},
 		"names": {"a.js", "node star ERR_PACKAGE_PATH_NOT_EXPORTED inner 1 1 MODULE_NOT_FOUND SyntaxError imported", files{
 			"a.js": code + `for (const name of ['p', 'p/x/s', 'p/node.js', '@s/q', '#data', './data', 'none', './bad.mjs'])
 				console.log(code(() => require(name))); import('p').then((p) => console.log(p.default))`,

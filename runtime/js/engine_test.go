@@ -23,6 +23,11 @@ func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
 			const iterator = { next: async () => ({ done: true }), return: async () => Object((state = 'canceled')) };
 			for await (const _ of { [Symbol.asyncIterator]: () => iterator });
 			return state`, "complete", "canceled"},
+		{`return ['a', 'b', 'P', 'c'].sort((x) => (x === 'P' ? -1 : 1)).join('')`, "Pabc", "Pcba"},
+		{`const all = [...Array(999).keys()];
+			return all.toSorted((a, b) => (a % 7 > b % 7 ? 1 : -1)).join() === all.reverse().sort((a, b) => a % 7 - b % 7).join()`,
+			"true", "false"},
+		{`return ['0000-00-00 00:00:00', '2024-00-10', '2024-02-32 10:00'].every((text) => isNaN(new Date(text)))`, "true", "false"},
 		{`return /a/v.flags`, "v", "uv"},
 		{`return RegExp('^\\p{RGI_Emoji}$', 'v').test('👍🏽')`, "true", "lacks sets of strings"},
 		{`return RegExp('^[\\q{ab}]$', 'v').test('ab')`, "true", "lacks sets of strings"},

@@ -14,8 +14,8 @@ type edit struct {
 	pattern, replacement string
 }
 
-// edits keep the results and the speed that scripts got from our releases.
-// runtime/js/testdata/engine.js tests the results.
+// edits give the results of V8, or keep the results and the speed that scripts got from our
+// releases. runtime/js/testdata/engine.js tests the results.
 var edits = []edit{
 	// An error's stack is its own property, as in V8. With the engine's accessor, a stack that a
 	// script has changed appears in JSON, and a deleted one stays.
@@ -28,8 +28,12 @@ var edits = []edit{
 	{"quickjs.c", 2, `!p1?->extensible(\W+(JS_FreeAtom.*\s+)?JS_ThrowTypeError\(ctx, "object is not ext)`, "false$1"},
 	// take and drop accept limits above 2^53.
 	{"quickjs.c", 1, `(dlimit > MAX_SAFE_INTEGER\W+)goto range_error`, "${1}dlimit = INFINITY"},
-	// sort doesn't compare identical values. With a > b ? 1 : -1, it would take ten times as long.
-	{"quickjs.c", 1, `psc->has_method\) {`, "psc->has_method && ap->val == bp->val) { cmp = 0; } else if ($0"},
+	// sort always passes the later element first, as V8 does. That decides the result of a comparator
+	// that never returns 0.
+	{"quickjs.c", 1, `if \(psc->has_method\) {`,
+		"$0 if (ap->pos <= bp->pos) return ap->pos == bp->pos ? 0 : -js_array_cmp_generic(b, a, opaque);"},
+	// In 0000-00-00 and 2024-02-32, a number that is no day doesn't replace the year.
+	{"quickjs.c", 1, `if \(val < 1 \|\| val > 31\) {`, "$0 if (has_year) return false;"},
 	// The last arena of a size stays, or a loop with a temporary value would create one each time.
 	{"quickjs.c", 1, `ar->n_used_blocks == 0`, "$0 && ar->free_link.next != ar->free_link.prev"},
 	// See c/engine.c.

@@ -4,7 +4,7 @@ import { splitAt } from '../core/lastmatch';
 import { host } from '../core/host';
 import { interfaces } from '../core/idl';
 import { isA } from '../core/realms';
-import { count, fitLine, inColumns, type Options, paint, quote, type Style } from './layout';
+import { colors as colorCodes, count, fitLine, inColumns, type Options, paint, quote, type Style, styles } from './layout';
 
 const custom: unique symbol = Symbol.for('nodejs.util.inspect.custom');
 
@@ -28,6 +28,8 @@ export function inspect(value: unknown, options?: Partial<Options> | boolean, de
   if (all.depth === undefined) all.depth = inspect.defaultOptions.depth;
   return new Inspector(all).show(value, 0);
 }
+inspect.colors = colorCodes;
+inspect.styles = styles;
 inspect.custom = custom;
 inspect.defaultOptions = defaultOptions;
 

@@ -14,23 +14,34 @@ export interface Options {
   getters: boolean | 'get' | 'set';
 }
 
-const colors = {
-  number: [33, 39],
-  bigint: [33, 39],
-  boolean: [33, 39],
-  string: [32, 39],
-  symbol: [32, 39],
-  undefined: [90, 39],
-  null: [1, 22],
-  special: [36, 39],
-  date: [35, 39],
-  regexp: [31, 39],
+/** The codes that begin and end each color. Programs may change both tables. */
+export const colors: Record<string, [number, number] | undefined> = {
+  bold: [1, 22],
+  italic: [3, 23],
+  underline: [4, 24],
+  inverse: [7, 27],
+  gray: [90, 39],
+  grey: [90, 39],
+};
+for (const [n, name] of 'black red green yellow blue magenta cyan white'.split(' ').entries()) colors[name] = [30 + n, 39];
+
+export const styles = {
+  number: 'yellow',
+  bigint: 'yellow',
+  boolean: 'yellow',
+  string: 'green',
+  symbol: 'green',
+  undefined: 'grey',
+  null: 'bold',
+  special: 'cyan',
+  date: 'magenta',
+  regexp: 'red',
 };
 
-export type Style = keyof typeof colors;
+export type Style = keyof typeof styles;
 
 export function paint(text: string, style: Style): string {
-  const codes = colors[style];
+  const codes = colors[styles[style]];
   return codes ? `\x1b[${codes[0]}m${text}\x1b[${codes[1]}m` : text;
 }
 

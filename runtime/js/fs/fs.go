@@ -21,6 +21,13 @@ var Functions = native.Functions{
 		info, err := root.Lookup(path, c.Bool(1))
 		return describe(c, info), err
 	}),
+	"fsSpace": atPath(func(_ *native.Call, root *files.File, path string) (any, error) {
+		if path == "" { // Space would describe the root
+			return nil, files.ErrNotExist
+		}
+		s, err := root.Space(path)
+		return []any{s.Bytes, s.FreeBytes, s.Names, s.FreeNames}, err
+	}),
 	"fsReadLink": atPath(func(_ *native.Call, root *files.File, path string) (any, error) { return root.ReadLink(path) }),
 }
 

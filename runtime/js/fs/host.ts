@@ -35,6 +35,7 @@ declare module '../core/host' {
     fsTouch(fd: number, accessed: number, modified: number): void;
     fsList(fd: number): [name: string, kind: number][];
     fsLookup(path: string, follow: boolean): Info;
+    fsSpace(path: string): [bytes: number, freeBytes: number, names: number, freeNames: number];
     fsReadLink(path: string): string;
     fsChange(path: string, call: string, other: string): void;
   }

@@ -13,10 +13,7 @@ import { Dirent, Stats } from './stats';
 import * as streams from './streams';
 
 const promisified = Symbol.for('nodejs.util.promisify.custom');
-const fs: Record<string, Callback> = lacks(
-  'fs',
-  'glob globSync lutimes lutimesSync openAsBlob statfs statfsSync unwatchFile watch watchFile',
-);
+const fs: Record<string, Callback> = lacks('fs', 'glob globSync lutimes lutimesSync openAsBlob unwatchFile watch watchFile');
 
 for (const [name, f] of Object.entries<Callback>({ ...content, ...names })) {
   fs[`${name}Sync`] = f;

@@ -44,6 +44,14 @@ export const rmdir = (path: Path, options?: Options): void => (options?.recursiv
 export const readlink = (path: Path, options?: Options): string => encoded(atPaths('readlink', [path], host.fsReadLink), options);
 
 /** The file system has only relative links. */
+export function statfs(path: Path, options?: Options): object {
+  const [bytes, free, files, ffree] = atPaths('statfs', [path], host.fsSpace);
+  const bsize = 4096;
+  const [blocks, bfree] = [Math.floor(bytes / bsize), Math.floor(free / bsize)];
+  const all = Object.entries({ type: 0, bsize, blocks, bfree, bavail: bfree, files, ffree });
+  return Object.fromEntries(all.map(([name, value]) => [name, options?.bigint ? BigInt(value) : value]));
+}
+
 export function symlink(target: Path, path: Path): void {
   const to =
     textOf(target)[0] === '/' ? paths.relative(realpath(paths.dirname(absolute(path))), textOf(target)) || '.' : textOf(target);

@@ -106,6 +106,6 @@ const ofPaths = { ...names, open, readFile, copyFile: content.copyFile, truncate
 
 export const promises = {
   ...Object.fromEntries(Object.entries<Callback>(ofPaths).map(([name, f]) => [name, withPromise(f)])),
-  ...lacks('fs', 'glob lutimes statfs watch'),
+  ...lacks('fs', 'glob lutimes watch'),
   ...{ writeFile, appendFile, constants },
 };

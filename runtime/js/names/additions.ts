@@ -92,6 +92,7 @@ const symbols = (...names: string[]): Exports => Object.fromEntries(names.map((n
 export const additions: Record<string, ((module: Exports) => Exports) | undefined> = {
   async_hooks: () => ({ asyncWrapProviders: { NONE: 0 } }),
   buffer: () => ({ transcode }),
+  child_process: () => require('./child').default,
   cluster: () => ({ SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2, settings: {} }),
   console: () => ({ createTask: () => ({ run: (f: Callback) => f() }) }),
   crypto: (module) => ({ ...require('./ecdh').default, ...moreConstants(module, numbers().crypto) }),

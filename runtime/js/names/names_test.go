@@ -48,6 +48,14 @@ func TestFurtherExportsBehaveAsInNode(t *testing.T) {
 	compareUses(t, run(t, "import './testdata/uses.js'"))
 }
 
+func TestOtherProgramsAreMissing(t *testing.T) {
+	t.Parallel()
+	const logged = "wasmatrix can't start other programs, so the app is told that no-such-tool is missing\n"
+	if output := run(t, "import './testdata/child.js'"); output != logged+"done\n" {
+		t.Errorf("got %q", output)
+	}
+}
+
 func TestZstandardWorksWithinItsLimits(t *testing.T) {
 	t.Parallel()
 	run(t, "import './testdata/zstd.js'")

@@ -5,6 +5,7 @@ import { Buffer } from '../node/buffer';
 import crypto from '../node/crypto';
 import { type NodeError, nodeError } from '../node/errors';
 import process from '../node/process';
+import type { Done } from '../node/stream_base';
 import { type ContextOptions, defaults, extraRoots, SecureContext } from './context';
 import { Socket, type Target, targetOf } from './socket';
 import { Connection, callBack, type Handshake, joinAddress, type Wire } from './wire';
@@ -44,6 +45,25 @@ export function trustsAll(options: SecureOptions): boolean {
   return (options.rejectUnauthorized ?? process.env.NODE_TLS_REJECT_UNAUTHORIZED !== '0') === false;
 }
 
+const noSocket = (): Error =>
+  nodeError(TypeError, 'ERR_INVALID_ARG_TYPE', 'TLS runs in the node, so it needs a socket of node:net');
+
+/** The wire of TLS over another stream. http2-wrapper creates one only to look at _parentWrap. */
+class Unusable implements Wire {
+  readonly _parentWrap = new Socket();
+
+  read(done: Done): void {
+    done(noSocket());
+  }
+
+  write(_: unknown, done: Done): void {
+    done(noSocket());
+  }
+
+  shutdown(): void {}
+  close(): void {}
+}
+
 /** It counts as connecting until it trusts the server, so nothing is sent before. */
 export class TLSSocket extends Socket {
   readonly encrypted = true;
@@ -60,8 +80,10 @@ export class TLSSocket extends Socket {
     super(options);
     [this.#plain, this.#options, this.#context] = [plain, options, options.secureContext ?? new SecureContext(options)];
     if (!plain) return;
-    if (!(plain instanceof Socket))
-      throw nodeError(TypeError, 'ERR_INVALID_ARG_TYPE', 'TLS runs in the node, so it needs a socket of node:net');
+    if (!(plain instanceof Socket)) {
+      this._handle = new Unusable();
+      return;
+    }
     [this._host, this.connecting] = [options.host ?? plain._host, true];
     plain.on('error', (error) => this.destroy(error)).on('close', () => this.destroy());
     this.on('close', () => plain.destroy());
@@ -136,6 +158,7 @@ export class TLSSocket extends Socket {
 
 export function connect(...args: unknown[]): Socket {
   const [options, secured] = targetOf<SecureOptions>(args);
+  if (options.socket && !(options.socket instanceof Socket)) throw noSocket();
   const socket = new TLSSocket(options.socket, options);
   if (secured) socket.once('secureConnect', secured);
   if (options.timeout) socket.setTimeout(options.timeout);

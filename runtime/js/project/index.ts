@@ -232,11 +232,23 @@ async function importLater(name: unknown, parent?: Module): Promise<object> {
   return namespace;
 }
 
+/** Sets the variables that `npm start` takes from package.json. */
+function setVariablesOfNpm(): void {
+  const file = `${project.dir}/package.json`;
+  const { name, version, config } = (fileAt(file) ? readJSON(file) : {}) as Record<string, unknown>;
+  const set = (variable: string, value: unknown): void => {
+    if (typeof value === 'object') for (const [key, inner] of Object.entries(value ?? {})) set(`${variable}_${key}`, inner);
+    else if (value !== undefined) process.env[variable] ??= value === false ? '' : `${value}`;
+  };
+  set('npm_package', { name, version, config });
+}
+
 /** Runs the modules of NODE_OPTIONS and the main module. It returns a promise unless all are CommonJS. */
 export function start(given: Project): Promise<unknown> | undefined {
   project = given;
   workingDirectory.path = project.dir;
   process.env.NODE_ENV ??= project.mode;
+  setVariablesOfNpm();
   Object.assign(process.argv, { 1: project.entry });
   for (const [name, value] of Object.entries(loadModule('node:module') as object)) {
     if (!(name in Module)) Reflect.set(Module, name, value);

@@ -70,10 +70,10 @@ test('appending to the name of a property gives another name', () => {
   }
 });
 
-test('sort keeps identical values in their order without asking', () => {
+test('sort takes few comparisons for identical values, also if the comparator never returns 0', () => {
   let calls = 0;
-  Array(100).fill(1).sort(() => ++calls);
-  assert.equal(calls, 0);
+  Array(1000).fill(1).sort((a, b) => (++calls && a > b ? 1 : -1));
+  assert.equal(calls < 15000, true);
 });
 
 test('asUintN is never negative', () => {

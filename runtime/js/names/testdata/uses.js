@@ -95,6 +95,17 @@ async function refuseUpload() {
   server.close().closeAllConnections();
 }
 
+const { boolean } = util.inspect.styles;
+util.inspect.styles.boolean = 'red';
+show(boolean, util.inspect([true, 1], { colors: true }), util.inspect.colors.cyan);
+
+const { statfsSync } = require('node:fs');
+show(statfsSync('/tmp').bavail > 0, typeof statfsSync('/', { bigint: true }).blocks, ...['', '/none'].map((path) => outcome(() => statfsSync(path))));
+
+const overStream = new (require('node:tls').TLSSocket)(new (require('node:stream').PassThrough)());
+show(typeof overStream._handle._parentWrap.constructor);
+overStream.destroy();
+
 const mime = new util.MIMEType('Text/HTML; Charset="utf-8"; a=1; a=2');
 mime.subtype = 'Plain';
 mime.params.set('name', 'a "b"');
