@@ -127,6 +127,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	if spec.GetProcess() || s.Request != nil && i.pooled {
 		s.LosesFile = i.losesFile
 	}
+	s.LosesDatabase = i.losesDatabase
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	if s.Share == 0 { // a reservation belongs to its instance
 		s.Owner = cmp.Or(s.Owner, spec.GetApp())
@@ -140,6 +141,14 @@ func (i *instance) losesFile(name string) {
 	if !i.lostFile.Swap(true) {
 		i.out.remark("the program has written %q, which is lost when its guest ends; "+
 			"files last with `process: true`, below the path of `volume`", i.shown(name))
+	}
+}
+
+// losesDatabase says in the log that a guest has its own SQLite, such as Python's sqlite3.
+func (i *instance) losesDatabase(name string) {
+	if !i.lostRows.Swap(true) {
+		i.out.remark("the program has written to the SQLite file %q, whose changes are lost when its guest ends, "+
+			"as it may after each request; use the cluster's database, as docs/sql-guests.md shows", i.shown(name))
 	}
 }
 

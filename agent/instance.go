@@ -72,6 +72,7 @@ type instance struct {
 
 	pooled   bool         // its module is a Go server; set before any guest starts
 	lostFile atomic.Bool  // the log says that files are lost
+	lostRows atomic.Bool  // the same for a database
 	prepared atomic.Bool  // the module is compiled
 	checking atomic.Bool  // it waits for its check path to answer
 	images   []*image     // its files; only the supervisor uses them

@@ -37,14 +37,19 @@ func volumeCommand() *cli.Command {
 			{
 				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT FILE PATH",
 				Description: "If FILE is a directory, its contents are copied into PATH. Files with the same names are replaced, and\n" +
-					"other files are kept. SQLite files are imported as databases. The process is stopped during the copy.\n\n" +
+					"other files are kept. SQLite files become databases, except for backups and uploads.\n" +
+					"The process is stopped during the copy.\n\n" +
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
 				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
 				Action: client.Action(putVolume),
 			},
 			{
-				Name: "rm", Usage: "delete a file or an empty directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
-				Description: "The process is stopped during the deletion.", Flags: client.Flags(), Action: client.Action(removeFromVolume),
+				Name: "rm", Usage: "delete a file or a directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
+				Description: "The process is stopped during the deletion. For the file of a database, run `wasmatrix sql --delete` first.",
+				Flags: client.Flags(
+					&cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "delete a directory with all that it contains"},
+				),
+				Action: client.Action(removeFromVolume),
 			},
 		},
 	}
@@ -136,9 +141,13 @@ func removeFromVolume(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	remove := volumes.Remove
+	if c.Bool("recursive") {
+		remove = volumes.RemoveAll
+	}
 	cluster, err := clusterOfVolumes(c)
 	if err == nil {
-		err = volumes.Remove(ctx, cluster, args[0], args[1])
+		err = remove(ctx, cluster, args[0], args[1])
 	}
 	if err != nil {
 		return err

@@ -106,9 +106,9 @@ type Spec struct {
 	Object *objects.Guest
 	// Process is nil unless the guest runs as one.
 	Process *Process
-	// LosesFile is called when the guest changes a file outside of /tmp that ends with it. It may be
-	// nil.
-	LosesFile func(name string)
+	// LosesFile is called when the guest changes a file outside of /tmp that ends with it, and
+	// LosesDatabase when it changes such a file of SQLite, also in /tmp. Both may be nil.
+	LosesFile, LosesDatabase func(name string)
 	// Handler is one that a script must have when it has loaded, such as "queue". It may be empty.
 	Handler string
 

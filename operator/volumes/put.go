@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,15 +29,9 @@ const (
 	// filesAtOnce limits a transaction to about 2 MiB. The reservation can't be renewed during one,
 	// and the command may have a thin link.
 	filesAtOnce = 64
+	// removalsAtOnce does the same for deleted files.
+	removalsAtOnce = 1024
 )
-
-// item is a local file, and its path in the guest.
-type item struct {
-	fs.FileInfo
-
-	from, to   string
-	isDatabase bool
-}
 
 // Put copies a local file, or the content of a directory, to a path of a process. The process stops
 // meanwhile.
@@ -68,113 +60,6 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 		}
 		return nil
 	})
-}
-
-// Remove deletes a file or an empty directory of a process, which stops meanwhile.
-func Remove(ctx context.Context, c Cluster, name, file string) error {
-	reading, hangUp := context.WithCancel(ctx)
-	defer hangUp()
-	d, err := findDisk(ctx, c, name)
-	if err == nil {
-		err = d.mount(reading, 0)
-	}
-	if err != nil {
-		return err
-	}
-	file = d.resolve(file)
-	info, err := d.root.Lookup(file, false)
-	if err != nil {
-		return d.failed(file, err)
-	}
-	if database := d.catalog.Name("/" + file); database != "" {
-		return rpc.Errorf(rpc.InvalidRequest, "/%s is the database %s; delete that with `wasmatrix sql --delete`", file, database)
-	}
-	hangUp() // each mount holds all names in memory
-	return d.alone(ctx, func(ctx context.Context) error {
-		if info.Kind == files.Directory {
-			return d.failed(file, d.root.RemoveDirectory(file))
-		}
-		if err := cmp.Or(d.failed(file, d.root.Remove(file)), d.volume.Sync(ctx)); err != nil || !d.volume.Short() {
-			return err
-		}
-		return d.volume.Collect(ctx, d.tables(ctx), 0) // the process may be unable to run until there is room
-	})
-}
-
-// plan lists what to copy. Databases come last, since their rows may name the files.
-func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
-	ctx, hangUp := context.WithCancel(ctx)
-	defer hangUp()
-	if err := d.mount(ctx, 0); err != nil {
-		return nil, err
-	}
-	to := d.resolve(given)
-	there, _ := d.root.Lookup(to, true) // it needn't exist
-	if info, err := os.Stat(from); err == nil && !info.IsDir() && (there.Kind == files.Directory || strings.HasSuffix(given, "/")) {
-		to = path.Join(to, filepath.Base(from))
-	}
-	var items, databases []item
-	top, err := filepath.EvalSymlinks(from)
-	if err == nil {
-		err = filepath.Walk(top, func(name string, info fs.FileInfo, err error) error {
-			below, _ := filepath.Rel(top, name) // it is below
-			it := item{FileInfo: info, from: name, to: path.Join(to, filepath.ToSlash(below))}
-			switch {
-			case err != nil, slices.ContainsFunc(databases, it.belongsTo):
-				return err
-			case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
-				d.cluster.Remark("%s is left out, because it is no file, directory or link", name)
-				return nil
-			}
-			if it.isDatabase, err = d.check(it); it.isDatabase {
-				databases = append(databases, it)
-			} else {
-				items = append(items, it)
-			}
-			return err
-		})
-	}
-	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; nothing was copied", err)
-	}
-	return append(items, databases...), nil
-}
-
-// belongsTo reports whether a file is a journal of a database. Loading that includes it.
-func (it item) belongsTo(database item) bool {
-	ending, ok := strings.CutPrefix(it.from, database.from)
-	return ok && slices.Contains([]string{"-wal", "-shm", "-journal"}, ending)
-}
-
-// check returns an error if an item can't be copied, and reports whether it is a file of SQLite.
-func (d *disk) check(it item) (isDatabase bool, _ error) {
-	if it.Mode().IsRegular() {
-		f, err := os.Open(it.from)
-		if err != nil {
-			return false, err
-		}
-		defer f.Close()
-		if magic, err := io.ReadAll(io.LimitReader(f, int64(len(SQLiteMagic)))); string(magic) == SQLiteMagic {
-			if files.IsTemporary("/"+it.to) && d.catalog.Name("/"+it.to) == "" {
-				err = fmt.Errorf("/%s would be gone when the process starts; choose a path outside of /tmp", it.to)
-			}
-			return true, err
-		}
-	}
-	if target, _ := os.Readlink(it.from); filepath.IsAbs(target) && !d.contains(filepath.ToSlash(target)) {
-		return false, fmt.Errorf("%s links to %s, which is not in the volume %s; make the link relative, or remove it",
-			it.from, target, d.spec.GetVolume())
-	}
-	if at := path.Join("/", it.to); !d.contains(at) {
-		return false, fmt.Errorf("%s is not in the volume, which is %s", at, d.spec.GetVolume())
-	}
-	return false, nil
-}
-
-// contains reports whether an absolute path of the guest is in the volume.
-func (d *disk) contains(name string) bool {
-	name = path.Clean(name) + "/"
-	return !strings.HasPrefix(name, "/tmp/") && strings.HasPrefix(name, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/")
 }
 
 func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
@@ -260,7 +145,7 @@ func (d *disk) put(ctx context.Context, it item, databases Databases, copied *Co
 		return err
 	}
 	copied.Files++
-	partial := path.Join(path.Dir(it.to), ".wasmatrix-partial")
+	partial := partialOf(it)
 	_ = d.root.Remove(partial) // an interrupted command may have left it
 	switch target, _ := os.Readlink(it.from); {
 	case it.isDatabase:
@@ -270,11 +155,36 @@ func (d *disk) put(ctx context.Context, it item, databases Databases, copied *Co
 	default:
 		err = d.putFile(it, partial, copied)
 	}
+	if err == nil && it.isSQLite {
+		err = d.makeWayFor(it)
+	}
 	if err == nil {
 		err = d.root.Rename(partial, d.root, it.to)
 	}
 	_ = d.root.Remove(partial) // it is there only after a failure
 	return err
+}
+
+// partialOf returns the path that a file has until it is complete.
+func partialOf(it item) string { return path.Join(path.Dir(it.to), ".wasmatrix-partial") }
+
+// makeWayFor checks the copy of a plain SQLite file, and removes the journals of its predecessor.
+// SQLite would apply them to the new file.
+func (d *disk) makeWayFor(it item) error {
+	now, err := os.Stat(it.from)
+	if err != nil {
+		return err
+	}
+	if !now.ModTime().Equal(it.ModTime()) || now.Size() != it.Size() {
+		return rpc.Errorf(rpc.InvalidRequest, "it has changed during the copy; stop the program that writes to it")
+	}
+	for _, ending := range journals {
+		err := d.root.Remove(it.to + ending)
+		if err != nil && !errors.Is(err, files.ErrNotExist) && !errors.Is(err, files.ErrNameTooLong) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *disk) putFile(it item, to string, copied *Copied) error {

@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	guestfiles "github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
 // fakeNode gives the data service real databases, and blobs.
@@ -165,16 +166,130 @@ func TestChangesAreStoredWhenTheCommandReturns(t *testing.T) {
 	c.want(t, Remove(t.Context(), c, "shop", "note"), "<nil>")
 }
 
-func TestDatabaseIsReplacedOnlyWithConsentAndNeverRemoved(t *testing.T) {
+func TestDatabaseIsReplacedOnlyWithConsentAndRemovedOnlyOnceDeleted(t *testing.T) {
 	t.Parallel()
-	c, files := startShop(t, &stores{}), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	s := &stores{}
+	c, files := startShop(t, s), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
 	one := filepath.Join(t.TempDir(), "db")
 	must(t, os.WriteFile(one, []byte(SQLiteMagic), 0o600))
 	_, err := Put(t.Context(), c, "shop", one, "/tmp/db", user{})
 	c.want(t, err, "would be gone")
 	c.want(t, c.put(t, ".", user{errors.New("keep it")}, files), "keep it")
 	c.want(t, c.put(t, ".", user{}, files), "<nil>", "database /data/db")
-	c.want(t, Remove(t.Context(), c, "shop", "db"), "is the database shop", "database /data/db")
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"db": {}}), "only an SQLite file", "database /data/db")
+
+	c.want(t, Remove(t.Context(), c, "shop", "db"), "<nil>") // it has no rows
+	c.want(t, c.put(t, "right", user{}, files), "<nil>", "directory /data/right")
+	conn := s.Connect("shop", false)
+	defer conn.Close()
+	_, err = conn.Run(t.Context(), capability.Statement{Text: "CREATE TABLE orders (id)"})
+	must(t, err)
+	c.want(t, Remove(t.Context(), c, "shop", "right/db"), "sql --delete shop`", "directory /data/right")
+	c.want(t, RemoveAll(t.Context(), c, "shop", "/"), "/data/right/db is the database shop;", "directory /data/right")
+}
+
+// An old backup became the app's own database, and an upload came back with other bytes.
+func TestOnlyTheAppsLikelyFilesBecomeDatabases(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ to, names, want string }{
+		{".", "backups/a.db shop.db attachments/3f9a", "shop.db"},
+		{".", "shop-2025.db shop.db.bak old.db gold.db 3f9a storage/a.db", "gold.db"},
+		{".", "storage/a.sqlite3 db/b.DB db/tenants/c.db", "storage/a.sqlite3 db/b.DB db/tenants/c.db"},
+		{".", "main files/3f9a", "main"},
+		{".", "files/3f9a", ""},
+		{"pb_backups", "a.db", ""},
+	} {
+		cluster, files, got := startShop(t, &stores{}), fstest.MapFS{}, []string{}
+		for name := range strings.FieldsSeq(c.names) {
+			files[name], files[name+"-wal"] = &fstest.MapFile{Data: []byte(SQLiteMagic)}, &fstest.MapFile{}
+		}
+		must(t, cluster.put(t, c.to, creator{}, files))
+		for name := range strings.FieldsSeq(c.names) {
+			entries, err := List(t.Context(), cluster, "shop", c.to+"/"+name)
+			must(t, err)
+			if entries[0].Database != "" {
+				got = append(got, name)
+			}
+			if _, err := List(t.Context(), cluster, "shop", c.to+"/"+name+"-wal"); (err == nil) != (entries[0].Database == "") {
+				t.Errorf("the log of %s: %v", name, err)
+			}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("of %s, %s are databases", c.names, got)
+		}
+	}
+}
+
+func TestPlainSQLiteFileIsCopiedWholeAndMeetsNoOtherLog(t *testing.T) {
+	t.Parallel()
+	c, magic := startShop(t, &stores{}), &fstest.MapFile{Data: []byte(SQLiteMagic)}
+	must(t, c.put(t, ".", user{}, fstest.MapFS{"old.db": magic, "old.db-wal": magic}))
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"old.db": magic}), "<nil>", "file /data/old.db")
+
+	from := t.TempDir()
+	must(t, os.CopyFS(from, fstest.MapFS{"a.db": magic, "a.db-wal": {Data: []byte("commits")}}))
+	_, err := Put(t.Context(), c, "shop", filepath.Join(from, "a.db"), "backups/", user{})
+	must(t, err)
+	if all, err := List(t.Context(), c, "shop", "backups"); err != nil || all[0].Database == "" {
+		t.Errorf("it has left the log behind: %v, %v", all, err)
+	}
+
+	c.Progress = func(*Copied) { must(t, os.Chtimes(filepath.Join(from, "a.db"), time.Time{}, time.Unix(1, 0))) }
+	if _, err = Put(t.Context(), c, "shop", from, "uploads", user{}); !strings.Contains(fmt.Sprint(err), "has changed") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestInterruptedCopyTakesNoRoomFromTheNext(t *testing.T) {
+	t.Parallel()
+	c := startShop(t, &stores{})
+	d, err := findDisk(t.Context(), c, "shop")
+	must(t, err)
+	must(t, d.alone(t.Context(), func(context.Context) error {
+		f, err := d.root.Open(partialOf(item{to: "data/note"}), guestfiles.How{Create: true})
+		must(t, err)
+		defer f.Close()
+		return f.SetSize(100_000_000)
+	}))
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"note": {Data: []byte("text")}}), "<nil>", "file /data/note")
+}
+
+// creator finds no database that exists already.
+type creator struct{ user }
+
+func (creator) Load(
+	_ context.Context, _ *os.File, begin func(int64) (*pb.LoadDatabaseRequest, error),
+) (*pb.LoadDatabaseResponse, error) {
+	_, err := begin(0)
+	return &pb.LoadDatabaseResponse{}, err
+}
+
+func TestProcessKeepsRunningIfTheCommandWouldFail(t *testing.T) {
+	t.Parallel()
+	c, there := startShop(t, &stores{}), []string{"directory /data/dir", "file /data/note"}
+	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/a": {}, "note": {}}))
+	c.Remark = func(format string, _ ...any) { t.Error("it says:", format) }
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"a": {}, "dir": {}}), "is a directory", there...)
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"a": {}, "note/a": {}}), "is a directory", there...)
+	c.want(t, c.put(t, "new/"+strings.Repeat("x", 256), user{}, nil), "can't be a path", there...)
+	c.want(t, Remove(t.Context(), c, "shop", "dir"), "volume rm -r", there...)
+	c.want(t, RemoveAll(t.Context(), c, "shop", ""), "the path is empty", there...)
+
+	large := filepath.Join(t.TempDir(), "large")
+	must(t, errors.Join(os.WriteFile(large, nil, 0o600), os.Truncate(large, 100_000_001)))
+	_, err := Put(t.Context(), c, "shop", large, ".", user{})
+	c.want(t, err, "raise volume-size", there...)
+}
+
+func TestDirectoryIsRemovedWithItsFilesButNotWithThoseOfItsLinks(t *testing.T) {
+	t.Parallel()
+	c := startShop(t, &stores{})
+	must(t, c.put(t, ".", user{}, fstest.MapFS{
+		"a/b/c": {}, "a/link": {Mode: os.ModeSymlink, Data: []byte("../ab")}, "a/deleted.db": {Data: []byte(SQLiteMagic)}, "ab/kept": {},
+	}))
+	c.want(t, RemoveAll(t.Context(), c, "shop", "a"), "<nil>", "directory /data/ab")
+	c.want(t, Remove(t.Context(), c, "shop", "ab"), "not empty", "directory /data/ab")
+	c.want(t, RemoveAll(t.Context(), c, "shop", "."), "<nil>")
 }
 
 // rival finds that somebody else has created the database, after it has called a function.

@@ -371,6 +371,8 @@ func (h *File) RemoveDirectory(path string) error {
 		return ErrInvalid
 	case !h.fs.isEmpty(at.node):
 		return ErrNotEmpty
+	case at.node.cache: // it stays, or its successor would be in the volume
+		return nil
 	}
 	if err := h.fs.mayChange(at.dir, at.node); err != nil {
 		return err

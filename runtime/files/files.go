@@ -35,9 +35,10 @@ type Config struct {
 	Yield func()
 	Disk  Disk
 	// Block runs a function that may wait for the disk. Loses is told the name of the first file
-	// outside of /tmp whose change ends with the guest. Both may be nil.
-	Block func(func())
-	Loses func(name string)
+	// outside of /tmp whose change ends with the guest, and LosesDatabase that of the first SQLite
+	// file. All may be nil.
+	Block                func(func())
+	Loses, LosesDatabase func(name string)
 }
 
 // Mount places an image at an absolute path.
@@ -63,7 +64,8 @@ type FS struct {
 	yield   func()
 	disk    Disk
 	block   func(func())
-	loses   func(name string)
+
+	loses, losesDatabase func(name string)
 
 	databases map[*node]bool
 	vacated   []string // paths that have lost their database
@@ -73,7 +75,8 @@ type FS struct {
 func New(cfg Config) *FS {
 	f := &FS{
 		limit: min(cfg.Limit, MaxLimit), scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull}, yield: cfg.Yield,
-		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block, loses: cfg.Loses,
+		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block,
+		loses: cfg.Loses, losesDatabase: cfg.LosesDatabase,
 	}
 	if f.yield == nil {
 		f.yield = func() {}

@@ -140,6 +140,21 @@ func TestGuestChangesItsPrivateCopy(t *testing.T) {
 	}
 }
 
+// The commits of a Flask app's sqlite3 vanished after each request, without a word.
+func TestFirstDatabaseThatDoesNotLastIsReported(t *testing.T) {
+	for _, ending := range []string{"-journal", "-wal"} {
+		var reported []string
+		fs := New(Config{Limit: 1 << 20, Dir: t.TempDir(), LosesDatabase: func(name string) { reported = append(reported, name) }})
+		g := guest{fs.Root(), t, fs}
+		for _, name := range []string{"my" + ending, ending, "tmp/a.db", "tmp/a.db" + ending, "b.db", "b.db" + ending} {
+			g.write(name, "")
+		}
+		if g.want(fs.Close(), nil); len(reported) != 1 || reported[0] != "a.db" {
+			t.Errorf("%s: got %q", ending, reported)
+		}
+	}
+}
+
 func TestPathsThatLeaveTheDirectoryAreNotPermitted(t *testing.T) {
 	g := newGuest(t, mib)
 	g.want(g.Symlink("..", "parent"), nil)

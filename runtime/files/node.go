@@ -32,6 +32,7 @@ type node struct {
 	pins     int32     // how many volumes a directory contains
 
 	overwritten bool // it was a database
+	cache       bool // see caches.go
 }
 
 type times struct{ accessed, modified, changed int64 }

@@ -66,7 +66,7 @@ type Stored struct {
 // mount adds the files of the volume. Packed directories are merged with its own, and packed files
 // cover its own, as mounts do in Docker.
 func (f *FS) mount() {
-	top := f.root
+	top, caches := f.root, f.addCaches()
 	if f.disk.Path != "/" {
 		empty := Image{root: &entry{kind: Directory}}
 		top.packed = append([]*entry{empty.at(f.disk.Path)}, top.packed...)
@@ -77,6 +77,9 @@ func (f *FS) mount() {
 	top.stored, top.changed = VolumeRoot, true
 	top.attach()
 	top.pin(1)
+	for _, dir := range caches {
+		f.keepOutOfVolume(dir)
+	}
 	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
 	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
@@ -85,6 +88,10 @@ func (f *FS) mount() {
 			switch {
 			case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
 				f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
+				continue
+			case n != nil && n.cache:
+				name, _ := f.pathOf(dir, s.Name) // the path of a cache is short
+				f.disk.Explain("%q of the volume has the cache of an earlier build, and is hidden; `wasmatrix volume rm -r` removes it", name)
 				continue
 			case n != nil && (n.kind != Directory || s.Kind != Directory || f.isTmp(n)):
 				f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
@@ -115,7 +122,8 @@ func (n *node) pin(change int32) {
 	}
 }
 
-func (f *FS) isTmp(n *node) bool { return n.parent == f.root && n.name == "tmp" }
+// isTmp reports whether a directory is /tmp, or is treated like it.
+func (f *FS) isTmp(n *node) bool { return n.cache || n.parent == f.root && n.name == "tmp" }
 
 // place returns the volume's directory, /tmp or the root: the first one at or above a directory.
 func (f *FS) place(dir *node) *node {
@@ -199,12 +207,25 @@ func (f *FS) refuse(err Error, format string, args ...any) error {
 	return err
 }
 
-// noteLoss reports the first file outside of /tmp whose change ends with the guest.
+// noteLoss reports the first file outside of /tmp whose change ends with the guest, and the first
+// such database anywhere. A guest with its own SQLite creates a journal when it writes.
 func (f *FS) noteLoss(dir *node, name string) {
+	for _, ending := range []string{"-journal", "-wal"} {
+		if database, ok := strings.CutSuffix(name, ending); ok && f.losesDatabase != nil && dir.hasFile(database) {
+			f.losesDatabase(database)
+			f.losesDatabase = nil
+		}
+	}
 	if f.loses != nil && !f.isTmp(f.place(dir)) {
 		f.loses(name)
 		f.loses = nil
 	}
+}
+
+// hasFile reports whether a directory has a plain file of that name.
+func (n *node) hasFile(name string) bool {
+	file := n.child(name)
+	return file != nil && file.kind == Regular && file.database == nil
 }
 
 // Sync waits until the volume has stored all changes, if the file is in it.

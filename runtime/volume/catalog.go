@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -266,6 +267,49 @@ func (c *Catalog) insert(run Run, name, file string, disposable bool) error {
 	_, err := run.rows(c.life, "INSERT INTO databases VALUES (?, nullif(?, '')); REPLACE INTO states VALUES (?, ?, ?, 0)",
 		name, file, c.ending(name), c.owner, disposable)
 	return err
+}
+
+// HasRowsError is the path of a database that still exists.
+type HasRowsError string
+
+func (e HasRowsError) Error() string { return "the database at " + string(e) + " isn't deleted" }
+
+// CheckDeleted returns a [HasRowsError] unless the databases of some files are deleted.
+func (c *Catalog) CheckDeleted(paths []string) error {
+	for _, file := range paths {
+		if size, err := c.size(c.Name(file)); err != nil {
+			return err
+		} else if size > 0 {
+			return HasRowsError(file)
+		}
+	}
+	return nil
+}
+
+// Forget removes the files of deleted databases, for a command that has taken the volume. Their
+// names stay with their paths, except for the app's own.
+func (c *Catalog) Forget(paths []string) error {
+	if err := c.CheckDeleted(paths); err != nil {
+		return err
+	}
+	return c.transact(func(run Run) error {
+		if leases, err := run.rows(c.life, "SELECT 1 FROM lease WHERE until > unixepoch()"); err != nil || len(leases) > 0 {
+			return cmp.Or(err, errLeased)
+		}
+		for _, file := range paths {
+			rows, err := run.rows(c.life, "DELETE FROM databases WHERE path = ? AND name = ? RETURNING 1", file, c.Name(file))
+			if err != nil || len(rows) == 0 {
+				return cmp.Or(err, errLeased)
+			}
+			ending := c.ending(c.Name(file))
+			_, err = run.rows(c.life, `DELETE FROM states WHERE ending = ?; INSERT INTO homes SELECT ?, ? WHERE ?
+				ON CONFLICT DO UPDATE SET path = NULL WHERE path != excluded.path`, ending, ending, file, ending != "")
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Stat implements [files.Databases].

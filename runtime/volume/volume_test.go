@@ -27,6 +27,7 @@ type rig struct {
 	sql    capability.SQL
 	blobs  memory.Blobs
 	memory *ram.Budget // may be nil
+	mounts []files.Mount
 }
 
 func newRig(t *testing.T) *rig {
@@ -78,7 +79,9 @@ func (r *rig) mount() mounted {
 	})
 	catalog, unread := OpenCatalog(r.Context(), CatalogConfig{App: "shop", Connect: r.connect, Explain: r.Logf})
 	r.must(err, unread)
-	fs := files.New(files.Config{Limit: 1 << 30, Disk: files.Disk{Volume: v, Path: "/data", Databases: catalog, Explain: r.Logf}})
+	fs := files.New(files.Config{
+		Mounts: r.mounts, Limit: 1 << 30, Disk: files.Disk{Volume: v, Path: "/data", Databases: catalog, Explain: r.Logf},
+	})
 	r.Cleanup(func() { r.must(fs.Close()) })
 	return mounted{r, fs.Root(), v, fs}
 }
