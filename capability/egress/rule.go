@@ -15,6 +15,8 @@ type Rule struct {
 	IsNode func(to netip.AddrPort) bool
 	// The permissions that would allow private addresses, and those of nodes. Errors name them.
 	ForPrivate, ForNodes string
+	// Caveat ends those errors. It may be empty.
+	Caveat string
 }
 
 // Control is the function of that name for a [net.Dialer]. It checks the address that the kernel is
@@ -54,6 +56,6 @@ func (r Rule) CheckNode(to netip.AddrPort) error {
 }
 
 func (r Rule) refuse(to netip.AddrPort, kind, permission string) error {
-	return capability.Errorf(capability.PermissionDenied,
-		"%s is at %s, %s address; grant %s to allow it", r.Host, to.Addr(), kind, permission).Because(capability.DestinationProhibited)
+	return capability.Errorf(capability.PermissionDenied, "%s is at %s, %s address; grant %s to allow it%s",
+		r.Host, to.Addr(), kind, permission, r.Caveat).Because(capability.DestinationProhibited)
 }

@@ -19,6 +19,7 @@ func (g gate) to(addr string) egress.Rule {
 	host, _, _ := net.SplitHostPort(addr) // net/http has joined them
 	return egress.Rule{
 		Host: host, Reach: g.reach, IsNode: g.cfg.IsNode, ForPrivate: "http:domain:" + host, ForNodes: "http:domain:" + addr,
+		Caveat: "; only named hosts are allowed then, so add http:domain:*:443 and http:domain:*:80 to keep all public ones",
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // hasAppSecrets matches an app file with that setting. The setting decides the syntax of
@@ -62,7 +63,26 @@ func (a *Source) declareAppSecrets(c *cli.Context, unusedSet map[string]string) 
 			given[variable], _ = a.Variable(variable)
 		}
 	}
+	if err := checkDecrypted(given); err != nil {
+		return err
+	}
 	return a.addSecrets(places, given, "pass it with `--env-file .env` or another file")
+}
+
+// ciphertext matches a value that dotenvx has encrypted.
+var ciphertext = regexp.MustCompile(`^encrypted:B[A-Za-z0-9+/]+=*$`)
+
+// checkDecrypted returns an error if the app would get a ciphertext, which may be public, as
+// its password.
+func checkDecrypted(variables map[string]string) error {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool {
+		return !ciphertext.MatchString(variables[name])
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "dotenvx has encrypted the values of %s; name each such file in this way: "+
+		"--env-file <(npx @dotenvx/dotenvx decrypt --stdout -f .env)", strings.Join(names, ", "))
 }
 
 func (a *Source) parseProjectEnv(name string, text []byte) (map[string]string, error) {

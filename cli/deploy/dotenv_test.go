@@ -29,6 +29,8 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 		{`args: ["${PIN:-}"]`, "deploy", "of .env: PIN;"},
 		{`files: ".env:/.env"`, "deploy", "[]"},
 		{"app-secrets: PIN, env: {PIN: a}", "deploy", "PIN is also in env or secret"},
+		{"app-secrets: PIN", "deploy --env-file sealed", "dotenvx has encrypted the values of PIN;"},
+		{"app-secrets: PIN", "deploy --env-file sealed --set PIN=3", `shop.PIN="3"`},
 		{"app-secrets: PIN=1", "deploy", "takes only names"},
 	} {
 		t.Run(tc.settings+" "+tc.command, func(t *testing.T) {
@@ -36,6 +38,7 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 			if err := os.CopyFS(".", fstest.MapFS{
 				".env": {Data: []byte("PIN=`1 2`# as in dotenv\nEMPTY=\n")}, "other": {Data: []byte("KEY=1")},
 				"server/a.env": {Data: []byte("DB=1")}, ".env.example": {Data: []byte("A=1")}, "node_modules/.env": {Data: []byte("A=1")},
+				"sealed": {Data: []byte(`PIN="encrypted:BMade/Up+=="`)},
 				"a.yaml": {Data: []byte("{app: shop, components: {web: {module: m.js, " + tc.settings + "}}}")},
 			}); err != nil {
 				t.Fatal(err)

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -53,9 +54,7 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 	}
 	var old []string
 	for _, app := range r.apps {
-		if !slices.ContainsFunc(app.GetComponents(), func(had *pb.Component) bool {
-			return !slices.ContainsFunc(r.Components, func(has *pb.Component) bool { return has.GetName() == had.GetName() })
-		}) {
+		if r.mayReplace(app) {
 			old = append(old, app.GetName())
 		}
 	}
@@ -65,7 +64,7 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 			if d.GetName() == name {
 				return
 			}
-			if !strings.Contains(d.GetName(), ".") && // no app has such a name
+			if !strings.Contains(d.GetName(), ".") && r.mayHaveBeen(d.GetName()) && // no app has a name with a dot
 				!slices.ContainsFunc(r.apps, func(app *pb.App) bool { return app.GetName() == d.GetName() }) {
 				old = append(old, d.GetName())
 			}
@@ -80,6 +79,28 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 		c.IO.Remark("%s is a new app, so its buckets begin empty; if it replaces %s, keep that name, or grant kv:bucket:%s.COMPONENT "+
 			"and open that bucket in the guest", name, others, old[0])
 	}
+}
+
+// mayReplace reports whether the release has the components of another app, and its code or a
+// related name. The names of components say little, since `init` calls each server web.
+func (r *Resolved) mayReplace(app *pb.App) bool {
+	related := r.mayHaveBeen(app.GetName())
+	for _, had := range app.GetComponents() {
+		at := slices.IndexFunc(r.Components, func(has *pb.Component) bool { return has.GetName() == had.GetName() })
+		if at < 0 {
+			return false
+		}
+		was, is := had.GetSpec(), r.Components[at].GetSpec()
+		related = related || was.GetModuleHash() == is.GetModuleHash() &&
+			slices.EqualFunc(was.GetFiles(), is.GetFiles(), func(a, b *pb.FileMount) bool { return a.GetFilesHash() == b.GetFilesHash() })
+	}
+	return related
+}
+
+// mayHaveBeen reports whether a name resembles that of the app, or is that of its directory.
+func (r *Resolved) mayHaveBeen(name string) bool {
+	dir, err := filepath.Abs(r.source.dir)
+	return strings.Contains(name, r.source.App) || strings.Contains(r.source.App, name) || err == nil && filepath.Base(dir) == name
 }
 
 // inheritStores gives a Worker without a release the names that its data has, if that is a clone
