@@ -109,6 +109,38 @@ func TestLargeGeneratedProjectsAnswerAsInNode(t *testing.T) {
 	}
 }
 
+// Next.js used to serve the pages of the first build after the second deploy.
+//
+//test:large
+func TestLargeFrameworksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
+	needNode22(t)
+	for name, start := range map[string]string{
+		"next":         "sh -c 'cd .next/standalone && cp -r ../../public . && cp -r ../static .next && node server.js'",
+		"nuxt":         "node .output/server/index.mjs",
+		"astro":        "node dist/server/entry.mjs",
+		"react-router": "PORT=3000 npm start", // or it would first listen to find a free port
+	} {
+		t.Run(name, func(t *testing.T) {
+			app := nodeProject(t, name, "")
+			app.env = append(app.env, "NEXT_TELEMETRY_DISABLED=1", "NUXT_TELEMETRY_DISABLED=1", "ASTRO_TELEMETRY_DISABLED=1")
+			url, page := app.initAndDeploy(""), pageCall{200, "GET /", "", ""}
+			if got, _ := page.send(t, url); !strings.Contains(got, "first edition") {
+				t.Fatal(got)
+			}
+			app.run("grep -rls 'first edition' app src | xargs sed -i s/first/second/; wasmatrix deploy --build")
+			got, _ := page.send(t, url)
+			if !strings.Contains(got, "second edition") {
+				t.Fatal(got)
+			}
+			calls := []pageCall{page, {200, "POST /api", asJSON, `"café"`}, {200, "GET /robots.txt", "", ""}}
+			if script := regexp.MustCompile(`"(/[^"]+\.js)"`).FindStringSubmatch(got); script != nil {
+				calls = append(calls, pageCall{200, "GET " + script[1], "", ""})
+			}
+			app.compare(url, start, calls)
+		})
+	}
+}
+
 func needNode22(t *testing.T) {
 	t.Helper()
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
@@ -119,9 +151,17 @@ func needNode22(t *testing.T) {
 // compareWithNode sends the same calls to the deployed app, and to the app in Node.js.
 func (a *newApp) compareWithNode(start string, calls []pageCall) {
 	a.t.Helper()
-	ours, nodes := a.initAndDeploy(""), a.startInNode(start)
-	for _, v := range append(calls, pageCall{200, "GET /", "", ""}, pageCall{404, "GET /missing", "", ""}) {
+	a.compare(a.initAndDeploy(""), start, append(calls, pageCall{200, "GET /", "", ""}, pageCall{404, "GET /missing", "", ""}))
+}
+
+func (a *newApp) compare(ours, start string, calls []pageCall) {
+	a.t.Helper()
+	nodes := a.startInNode(start)
+	for _, v := range calls {
 		got, want := v.answers(a.t, ours), v.answers(a.t, nodes)
+		if !strings.Contains(want, "Content-Length") { // a node knows the length of a short stream
+			got = regexp.MustCompile(`Content-Length: \d+\r\n`).ReplaceAllString(got, "")
+		}
 		if got != want || !strings.HasPrefix(want, fmt.Sprintln(v.status)) {
 			a.t.Errorf("%s, with status %d:\ngot %s\n\nNode.js gives %s", v.line, v.status, got, want)
 		}
@@ -201,12 +241,15 @@ func (a *newApp) initAndDeploy(grants string) string {
 	const usual = "http: [http:request]"
 	n := product.WithJavaScript(a.t).Form(a.t, 1).Any()
 	a.env = append(a.env, "WASMATRIX_ADDR="+n.Addr(), "WASMATRIX_TIMEOUT=5m")
-	a.run("wasmatrix init")
+	deploy := regexp.MustCompile(`(?m)^ +(wasmatrix deploy.*)`).FindStringSubmatch(a.run("wasmatrix init"))
+	if deploy == nil {
+		a.t.Fatal("init has printed no command")
+	}
 	edited := strings.Replace(a.run("cat wasmatrix.yaml"), usual, cmp.Or(grants, usual), 1)
 	if err := os.WriteFile(filepath.Join(a.dir, "wasmatrix.yaml"), []byte(edited), 0o600); err != nil {
 		a.t.Fatal(err)
 	}
-	a.run("wasmatrix deploy")
+	a.run(deploy[1])
 	return "http://" + n.IP + ":8080"
 }
 

@@ -14,6 +14,8 @@ var projectFile = regexp.MustCompile(`^((package|composer|deno)\.jsonc?|(Cargo|p
 	`^[^.].*\.([cm]?[jt]sx?|vue|svelte|html|go|rs|py|rb|php|java|kts?|gradle|` +
 	`scala|sbt|clj|[cf]s(proj)?|sln|c|cc|cpp|zig|swift|dart|exs?|erl|gleam|hs|cabal|ml|lua|pl|nim|cr|jl|R|wasm)$`)
 
+var pythonFile = regexp.MustCompile(`^(pyproject\.toml|requirements\.txt|Pipfile|[^.].*\.py)$`)
+
 // CheckUnused returns an error if a directory has a project, into which the default template must
 // not be written. It leaves directories with an app file to [Template.Create].
 func CheckUnused(dir string) error {
@@ -21,6 +23,12 @@ func CheckUnused(dir string) error {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
 		if slices.ContainsFunc(names, func(name string) bool { return name == "wasmatrix.yaml" || slices.Contains(appFiles, name) }) {
 			return nil
+		}
+		if at := slices.IndexFunc(names, pythonFile.MatchString); at >= 0 && pattern == "*" {
+			return invalid("found %s, but init can't take over a Python project, so nothing was created. "+
+				"A WSGI app, such as one with Flask, runs as a component: create one with `wasmatrix init --template python NEW`, "+
+				"and move your code there. Its files don't last, so it needs the cluster's database in place of sqlite3. "+
+				"Packages with native code don't work; see docs/building.md#python", names[at])
 		}
 		for _, name := range names {
 			if projectFile.MatchString(path.Base(name)) {

@@ -43,7 +43,8 @@ type nodeProject struct {
 
 	dir      string
 	manifest manifest
-	followed int // how many scripts were read
+	recipe   *recipe // may be nil
+	followed int     // how many scripts were read
 }
 
 // isNodeProject reports whether a directory has a package other than a Worker or a Spin app.
@@ -76,6 +77,7 @@ func readNodeProject(dir string) (*project, error) {
 	if n.manifest.Scripts["build"] != "" {
 		n.Builds = []string{n.packageManager() + " run build"}
 	}
+	n.recipe = n.findRecipe()
 	if err := n.followStart(); err != nil {
 		if n.Module = n.guessServer(); n.Module == "" || errors.Is(err, errNotInstalled) {
 			return nil, invalid("%s: %s. Nothing was created", filepath.Join(dir, "package.json"), err)
@@ -91,6 +93,14 @@ func readNodeProject(dir string) (*project, error) {
 		return nil, invalid("%s", err)
 	}
 	n.migrateCopies()
+	n.keepBuilds()
+	if r := n.recipe; r != nil && n.Module == r.module {
+		if outside := n.outsidePackage(); outside != "" && r.project != "" {
+			return nil, invalid("%s is installed outside of this directory, and init can't follow a build of %s in a workspace; "+
+				"write wasmatrix.yaml as docs/node.md shows. Nothing was created", outside, r.uses)
+		}
+		n.followRecipe(r)
+	}
 	if outside := n.outsidePackage(); outside != "" {
 		n.useBundle(outside)
 	} else if len(n.manifest.Dependencies) > 0 && !n.has("node_modules") {
@@ -117,8 +127,8 @@ var (
 // the commands before it.
 func (n *nodeProject) followStart() error {
 	scripts := only([]string{"start:prod", "start:production", "start"}, func(s string) bool { return n.manifest.Scripts[s] != "" })
-	if n.uses(svelteAdapter) && (len(scripts) == 0 || strings.HasPrefix(n.manifest.Scripts[scripts[0]], "vite")) {
-		n.Module = "build/index.js"
+	if len(scripts) == 0 && n.recipe != nil {
+		n.Module = n.recipe.module
 		return nil
 	}
 	if len(scripts) == 0 {
@@ -130,6 +140,9 @@ func (n *nodeProject) followStart() error {
 	}
 	before, last := all[:len(all)-1], all[len(all)-1]
 	before = slices.DeleteFunc(before, n.takeBuild)
+	if n.recipe != nil && slices.Contains(n.recipe.starts, last.Args[0]) {
+		last.Args = []string{"node", n.recipe.module}
+	}
 	server, err := n.programOf(last)
 	if n.EnvFiles = server.envFiles; err != nil {
 		return fmt.Errorf("can't follow `%s` in the script %s: %w", shellLine(last.Args), scripts[0], err)

@@ -93,6 +93,27 @@ func TestSvelteKitNeedsNoStartScript(t *testing.T) {
 	}), `module: "build/index.js" build: "pnpm run build"`)
 }
 
+func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
+	const next = `module: ".next/standalone/server.js" build: "NEXT_PRIVATE_STANDALONE=true npm run build" … ` +
+		`project: .next/standalone … ".next/static:/app/.next/static" - "public:/app/public" process`
+	for _, c := range []struct{ uses, start, config, want string }{
+		{"next", "next start -p 4000", "// output: 'export'", next},
+		{"next", "node .next/standalone/server.js", "", next},
+		{"next", "node web && next start", "", next + ` … module: "web.js" project: . # the process sees these files in /app process`},
+		{"next", "node web", "", `module: "web.js" build: "npm run build" project: . `},
+		{"next", "next start", "export default { output: 'export' }", "docs/sites.md"},
+		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: node_modules .nuxt`},
+		{"@astrojs/node", "astro dev", "", `module: "dist/server/entry.mjs"`},
+		{"astro", "astro dev", "", "docs/sites.md"},
+		{"@react-router/serve", "node web ./build/server/index.js", "", "ignored: !build"},
+	} {
+		wantInOrder(t, adoptFiles(t, map[string]string{
+			"package.json":    fmt.Sprintf(`{"scripts": {"build": "b", "start": %q}, "dependencies": {%q: "1"}}`, c.start, c.uses),
+			"next.config.mjs": c.config, "public/a.png": "", "web.js": "", ".dockerignore": "build",
+		}), c.want)
+	}
+}
+
 func TestMemberOfAWorkspaceIsABundle(t *testing.T) {
 	wantInOrder(t, adoptFiles(t, map[string]string{
 		"package.json": `{"dependencies": {"express": "5"}}`, "../node_modules/express/index.js": "",
@@ -118,6 +139,7 @@ func TestOtherProjectsGetNoTemplate(t *testing.T) {
 		wantInOrder(t, adoptFiles(t, map[string]string{name: ""}), name)
 	}
 	wantInOrder(t, adoptFiles(t, map[string]string{"server.js": ""}), "package.json")
+	wantInOrder(t, adoptFiles(t, map[string]string{"Dockerfile": "", "app.py": ""}), "Python … --template python")
 	wantInOrder(t, adoptFiles(t, map[string]string{"README.md": "", "LICENSE": "", ".github/a.js": ""}), "<nil>")
 }
 
@@ -133,6 +155,25 @@ func TestDirectoriesOfUploadsExistInTheGuest(t *testing.T) {
 		"package.json": `{"scripts": {"start": "node web"}}`, "web.js": "",
 		"uploads/avatars/x64/.gitkeep": "", "uploads/2026/a.png": "",
 	}), "mkdir: [/app/uploads/avatars, /app/uploads/avatars/x64] … ignored: uploads/* data:")
+}
+
+func TestServerGetsTheEnvFilesOfItsLoader(t *testing.T) {
+	const one, both = "deploy --env-file .env ignored", "deploy --env-file .env --env-file .env.production ignored"
+	for _, c := range []struct{ loader, start, code, want string }{
+		{"dotenv", "node web", "require('dotenv').config(); process.env.production", ".env.production isn't deployed … " + one},
+		{"dotenv", "node web", "config({ path: `.env.${process.env.NODE_ENV}` })", both},
+		{"dotenv", "node web", "config({ path: '.env.' + mode })", both},
+		{"dotenv", "node web", "config({ path: __dirname + '/.env.production' })", both},
+		{"vite", "dotenv -- node web", "", one},
+		{"dotenv-flow", "node web", "", "deploy --env-file .env --env-file .env.local --env-file .env.production ignored"},
+		{"next", "node web", "", "deploy --env-file .env --env-file .env.production --env-file .env.local ignored"},
+	} {
+		wantInOrder(t, adoptFiles(t, map[string]string{
+			"package.json": fmt.Sprintf(`{"scripts": {"start": %q}, "dependencies": {%q: "1"}}`, c.start, c.loader),
+			"web.js":       c.code, ".env": "PIN=1", ".env.production": "PIN=2", ".env.local": "PIN=3",
+			"node_modules/a/index.js": "'.env.production'",
+		}), c.want)
+	}
 }
 
 func TestServerGetsOnlyItsOwnEnvFiles(t *testing.T) {

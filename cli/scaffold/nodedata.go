@@ -29,16 +29,18 @@ var (
 	codeName    = regexp.MustCompile(`\.([cm]?[jt]sx?|svelte|vue|ejs|pug|hbs|njk|html)$`)
 	scriptName  = regexp.MustCompile(`\.[cm]?js$`)
 	// withoutData matches the directories of tools, tests and builds.
-	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nx)|tests?|__tests__|fixtures)$`)
+	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nuxt|output|nx)|tests?|__tests__|fixtures)$`)
 	localHost   = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
-	wildcard    = regexp.MustCompile(`[*?\[\\]`)
+	// envFileByMode matches code that names the file for production, or computes its name.
+	envFileByMode = regexp.MustCompile("['\"`/]\\.env(\\.production['\"`]|\\.?\\$\\{|\\.['\"] *\\+)")
+	wildcard      = regexp.MustCompile(`[*?\[\\]`)
 )
 
 // takeDotEnv lists the variables of the project's files as secrets. As with dotenv, the variables
 // of the script win.
 func (n *nodeProject) takeDotEnv() error {
 	if len(n.EnvFiles) == 0 {
-		n.EnvFiles = only([]string{".env", ".env.production"}, n.has)
+		n.EnvFiles = n.usualEnvFiles()
 	}
 	if examples := only([]string{".env.example", ".env.sample", ".example.env"}, n.has); len(n.EnvFiles) == 0 && len(examples) > 0 {
 		n.notef("there is %s, but no .env: list the variables that the app needs in app-secrets", examples[0])
@@ -69,6 +71,37 @@ func (n *nodeProject) takeDotEnv() error {
 		n.notef("a component can have at most %d secrets: move plain settings from app-secrets to env", fact.MaxSecrets)
 	}
 	return nil
+}
+
+// usualEnvFiles returns the files that the server loads if no command names any. Later ones win.
+func (n *nodeProject) usualEnvFiles() []string {
+	switch {
+	case n.uses("next") || n.uses("@next/env"):
+		return only([]string{".env", ".env.production", ".env.local", ".env.production.local"}, n.has)
+	case n.uses("dotenv-flow"):
+		return only([]string{".env", ".env.local", ".env.production", ".env.production.local"}, n.has)
+	case !n.has(".env") || n.has(".env.production") && (n.uses("vite") || n.codeMatches(envFileByMode)):
+		return only([]string{".env", ".env.production"}, n.has)
+	}
+	return []string{".env"} // dotenv reads no other file
+}
+
+// codeMatches reports whether a script of the project itself has a match.
+func (n *nodeProject) codeMatches(pattern *regexp.Regexp) (found bool) {
+	_ = fs.WalkDir(os.DirFS(n.dir), ".", func(name string, entry fs.DirEntry, err error) error { // findData reports errors
+		if err != nil || entry.IsDir() && withoutData.MatchString(path.Base(name)) {
+			return fs.SkipDir
+		}
+		if entry.Type().IsRegular() && codeName.MatchString(name) {
+			text, _ := os.ReadFile(n.local(name)) // the deploy reports that
+			found = pattern.Match(text)
+		}
+		if found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
 }
 
 // takeOtherEnvFiles gives the steps their own secrets where their files differ from the server's

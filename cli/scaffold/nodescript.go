@@ -113,6 +113,9 @@ func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error)
 		return n.expandText(c, shellLine(args), nil)
 	case name == "dotenv", name == "env-cmd", name == "dotenvx":
 		options, rest = cutOptions(without("run", args), "-e -f --file --env-file -v")
+		if !slices.ContainsFunc(options, func(o option) bool { return o.name != "-v" }) && n.has(".env") {
+			options = append(options, option{"-f", ".env"})
+		}
 		for _, o := range options {
 			if o.name == "-v" {
 				rest = slices.Insert(rest, 0, o.value)

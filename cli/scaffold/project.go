@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -37,6 +38,9 @@ type project struct {
 	mkdir      []string
 	volume     string // "" stands for /
 	imports    strings.Builder
+
+	serverDir   string   // the server's project, if that isn't "."
+	serverFiles []string // in addition to files
 
 	steps   []program // they run before the server
 	secrets []string  // names of variables
@@ -168,17 +172,21 @@ func (p *project) settings(of program, role string) string {
 	text += list("app-secrets", only(p.secrets, func(name string) bool {
 		return env[name] == "" && !slices.Contains(of.ownSecrets, name)
 	}))
-	if p.guestDir != "" {
-		text += "    project: . # the process sees these files in " + p.guestDir + "\n"
+	isServer, dir, mounts := strings.HasPrefix(role, "http"), ".", p.files
+	if isServer {
+		dir, mounts = cmp.Or(p.serverDir, dir), slices.Concat(mounts, p.serverFiles)
 	}
-	if len(p.files) > 0 {
+	if p.guestDir != "" {
+		text += "    project: " + dir + " # the process sees these files in " + p.guestDir + "\n"
+	}
+	if len(mounts) > 0 {
 		text += "    files: # the files that the program reads; the module contains only code\n"
 	}
-	for _, mount := range p.files {
+	for _, mount := range mounts {
 		text += "      - " + quoted(mount) + "\n"
 	}
 	text += list("mkdir", p.mkdir) + "    process: true"
-	if strings.HasPrefix(role, "http") {
+	if isServer {
 		text += " # one long-running process handles all requests\n"
 		text += "    early-commits: true # it continues while commits are stored, and its responses wait for them"
 	}
