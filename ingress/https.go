@@ -109,7 +109,7 @@ func (s *Server) challenge(r *http.Request) (answer string, ours bool) {
 func prove(w http.ResponseWriter, answer string) {
 	closeAfter(w)
 	w.Header().Set("Content-Type", "text/plain")
-	fmt.Fprint(w, answer) //nolint:gosec // plain text from the issuer
+	fmt.Fprint(w, answer)
 }
 
 // closeAfter frees the connection of a client that has no reason to send a second request.

@@ -109,7 +109,7 @@ func TestRemovedNodeAnswersItsLastRequestAndRefusesTheNext(t *testing.T) {
 		t.Fatal("it isn't closed:", err)
 	}
 	if conn, err := net.Dial("tcp", ln.Addr().String()); err == nil {
-		conn.Close()
+		defer conn.Close()
 		t.Error("the port is still open")
 	}
 }

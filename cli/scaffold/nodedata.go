@@ -29,8 +29,9 @@ var (
 	codeName    = regexp.MustCompile(`\.([cm]?[jt]sx?|svelte|vue|ejs|pug|hbs|njk|html)$`)
 	scriptName  = regexp.MustCompile(`\.[cm]?js$`)
 	// withoutData matches the directories of tools, tests and builds.
-	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nuxt|output|nx)|tests?|__tests__|fixtures)$`)
-	localHost   = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
+	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nuxt|output|nx)|` +
+		`tests?|__tests__|fixtures)$`)
+	localHost = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
 	// envFileByMode matches code that names the file for production, or computes its name.
 	envFileByMode = regexp.MustCompile("['\"`/]\\.env(\\.production['\"`]|\\.?\\$\\{|\\.['\"] *\\+)")
 	wildcard      = regexp.MustCompile(`[*?\[\\]`)
@@ -93,7 +94,7 @@ func (n *nodeProject) codeMatches(pattern *regexp.Regexp) (found bool) {
 			return fs.SkipDir
 		}
 		if entry.Type().IsRegular() && codeName.MatchString(name) {
-			text, _ := os.ReadFile(n.local(name)) // the deploy reports that
+			text, _ := fs.ReadFile(os.DirFS(n.dir), name) // the deploy reports that
 			found = pattern.Match(text)
 		}
 		if found {

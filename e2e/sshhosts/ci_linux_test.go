@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -143,6 +144,7 @@ func (r runner) gitlab(name string) {
 	env := maps.Clone(r.settings)
 	env["CLUSTER_SSH_KEY"] = "/home/runner/key"
 	must(r.t, os.WriteFile(r.laptop.path(env["CLUSTER_SSH_KEY"]), []byte(r.settings["CLUSTER_SSH_KEY"]), 0o644))
-	lines := append(pipeline.Default.Before[1:], map[string]job{"plan": pipeline.Plan, "deploy": pipeline.Deploy}[name].Script...)
+	jobs := map[string]job{"plan": pipeline.Plan, "deploy": pipeline.Deploy}
+	lines := slices.Concat(pipeline.Default.Before[1:], jobs[name].Script)
 	r.step(strings.Join(lines, "\n"), env)
 }

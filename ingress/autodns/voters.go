@@ -47,7 +47,7 @@ func (k *Keeper) CheckDNS(ctx context.Context, req *pb.CheckDNSRequest) (*pb.Che
 		}
 	}
 	if err != nil {
-		return &pb.CheckDNSResponse{Refusal: strings.ToValidUTF8(err.Error(), "?")}, nil //nolint:nilerr // it is the answer
+		return &pb.CheckDNSResponse{Refusal: strings.ToValidUTF8(err.Error(), "?")}, nil
 	}
 	return &pb.CheckDNSResponse{}, nil
 }

@@ -101,7 +101,8 @@ func (d *disk) withDatabases(all []item) []item {
 			continue
 		}
 		at := "/" + it.to
-		it.isDatabase = likely[it.to] || d.catalog.Name(at) != "" || at == d.spec.GetDatabaseFile() || !d.contains(at) || it.leavesJournal()
+		known := d.catalog.Name(at) != "" || at == d.spec.GetDatabaseFile()
+		it.isDatabase = known || likely[it.to] || !d.contains(at) || it.leavesJournal()
 		if it.isDatabase {
 			databases = append(databases, it)
 		} else {

@@ -285,7 +285,8 @@ func TestDirectoryIsRemovedWithItsFilesButNotWithThoseOfItsLinks(t *testing.T) {
 	t.Parallel()
 	c := startShop(t, &stores{})
 	must(t, c.put(t, ".", user{}, fstest.MapFS{
-		"a/b/c": {}, "a/link": {Mode: os.ModeSymlink, Data: []byte("../ab")}, "a/deleted.db": {Data: []byte(SQLiteMagic)}, "ab/kept": {},
+		"a/b/c": {}, "a/link": {Mode: os.ModeSymlink, Data: []byte("../ab")}, "ab/kept": {},
+		"a/deleted.db": {Data: []byte(SQLiteMagic)},
 	}))
 	c.want(t, RemoveAll(t.Context(), c, "shop", "a"), "<nil>", "directory /data/ab")
 	c.want(t, Remove(t.Context(), c, "shop", "ab"), "not empty", "directory /data/ab")

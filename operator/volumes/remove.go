@@ -67,7 +67,7 @@ func (d *disk) checkRemoval(ctx context.Context, file string, recursive bool) er
 		if names, err := d.names(file); err != nil {
 			return err
 		} else if len(names) > 0 {
-			return rpc.Errorf(rpc.InvalidRequest, "the directory /%s is not empty; `wasmatrix volume rm -r` deletes it with its files", file)
+			return rpc.Errorf(rpc.InvalidRequest, "/%s is not empty; `wasmatrix volume rm -r` deletes it with its files", file)
 		}
 	}
 	return d.catalog.CheckDeleted(d.databasesAt(file))
