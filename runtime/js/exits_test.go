@@ -26,7 +26,7 @@ var exits = map[string]string{
 		httpLength httpRead httpReadAll httpArrived httpPipe httpPrepare httpDataURL httpBoundary httpMultipart netConnect netRead
 		netFamily netReach netFirstWarning netReceive objectClasses objectNewID objectHasID objectOpen linkReceive processArguments
 		processEvents processListen processCPU processMemory processAttached processRead clientPeer clientRead fsRead fsLoad fsInfo
-		fsList fsLookup fsReadLink sqliteNext`,
+		fsList fsLookup fsReadLink fsSpace sqliteNext`,
 	"it only computes": `mapStack settings dueTime schedule clock wakeAfter environment requestTicks finish projectFind htmlTokens
 		compression* encoding* url* crypto* node* intl* vm* wasm*`,
 }
