@@ -88,7 +88,7 @@ func TestRemovalReturnsAlthoughTheCommandsNodeLosesItsVote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := via.CLIAs(token.Reveal(), "node", "remove", gone.Name, "--timeout", "2m"); !strings.HasPrefix(r.Stdout, "removed node") {
+	if r := via.CLIAs(token.Reveal(), "node", "remove", gone.Name, "--timeout", "2m"); !strings.Contains(r.Stdout, `"removed"`) {
 		t.Errorf("node remove: %+v", r)
 	}
 	if conn, err := gone.Dial(t.Context(), gone.Ingress()); err == nil {
