@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -294,6 +295,10 @@ func byTime(outputs [][]logLine) []logLine {
 // lastLines is how much of the output of a failed instance is shown.
 const lastLines = 10
 
+// reportedWithin is how long the leader may not know a failed instance. The node's report can
+// arrive after its answer to the start.
+const reportedWithin = 2 * time.Second
+
 // ShowLastLines prints the last output of an instance that failed to start, if there is any.
 func ShowLastLines(ctx context.Context, c *client.Client, id string) {
 	if id == "" || c.IO.JSON {
@@ -301,6 +306,10 @@ func ShowLastLines(ctx context.Context, c *client.Client, id string) {
 	}
 	i := &pb.Instance{InstanceId: id}
 	lines, err := keptLines(ctx, c, i, excerpt{tail: lastLines})
+	for end := time.Now().Add(reportedWithin); rpc.CodeOf(err) == rpc.InstanceNotFound && time.Now().Before(end); {
+		retry.Pause(ctx, reportedWithin/20)
+		lines, err = keptLines(ctx, c, i, excerpt{tail: lastLines})
+	}
 	if err != nil || len(lines) == 0 { // it may never have run
 		return
 	}
