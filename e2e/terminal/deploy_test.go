@@ -131,21 +131,28 @@ components:
 type workflowJob struct {
 	Script []string
 	Steps  []struct {
-		Run string
-		Env map[string]string
+		If, Run string
+		Env     map[string]string
 	}
 }
 
 // commands returns what a job runs after the installation. Secrets are variables of the shell.
+// The steps with a condition are for SSH, which e2e/sshhosts tests.
 func (j workflowJob) commands() string {
 	all := j.Script
 	for _, step := range j.Steps {
+		if step.If != "" {
+			continue
+		}
 		for name, value := range step.Env {
 			all = append(all, "export "+name+"="+strings.NewReplacer("{{ secrets.", "", " }}", "").Replace(value))
 		}
 		if step.Run != "" && !strings.HasPrefix(step.Run, "go install") {
 			all = append(all, step.Run)
 		}
+	}
+	for n := range all {
+		all[n] = strings.TrimSpace(all[n])
 	}
 	return strings.Join(all, " && ")
 }
