@@ -15,7 +15,7 @@ const (
 	Usage     = 2
 	Different = 3 // deploy --plan --exit-code has found differences
 	Unsettled = 4 // an app may run neither as before nor as requested
-	// Removed tells systemd not to restart a node that is no member any more. It is EX_CONFIG.
+	// Removed tells systemd not to restart a removed or revoked node. It is EX_CONFIG.
 	Removed = 78
 )
 

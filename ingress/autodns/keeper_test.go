@@ -321,7 +321,8 @@ func TestSilentZoneHoldsUpNeitherADrainNorOtherZones(t *testing.T) {
 			w.t.Errorf("%d reads, and the status %v", reads, status)
 		}
 		w.locked(func() { w.silent = "" })
-		if time.Sleep(2 * time.Minute); w.keeper.Status().GetError() != "" {
+		time.Sleep(2 * time.Minute)
+		if w.keeper.Status().GetError() != "" {
 			w.t.Error("the error outlasts the outage")
 		}
 	})
@@ -436,7 +437,8 @@ func TestStatusNamesTheVotersThatTheServiceRefuses(t *testing.T) {
 			w.t.Errorf("got %v", nodes)
 		}
 		refusing.locked(func() { refusing.silent = "" })
-		if time.Sleep(2 * time.Minute); w.keeper.Status().GetNodes()[1].GetProblem() {
+		time.Sleep(2 * time.Minute)
+		if w.keeper.Status().GetNodes()[1].GetProblem() {
 			w.t.Error("the problem outlasts its repair")
 		}
 	})

@@ -149,7 +149,8 @@ func TestFirstDatabaseThatDoesNotLastIsReported(t *testing.T) {
 		for _, name := range []string{"my" + ending, ending, "tmp/a.db", "tmp/a.db" + ending, "b.db", "b.db" + ending} {
 			g.write(name, "")
 		}
-		if g.want(fs.Close(), nil); len(reported) != 1 || reported[0] != "a.db" {
+		g.want(fs.Close(), nil)
+		if len(reported) != 1 || reported[0] != "a.db" {
 			t.Errorf("%s: got %q", ending, reported)
 		}
 	}

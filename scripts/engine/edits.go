@@ -32,7 +32,7 @@ var edits = []edit{
 	// that never returns 0.
 	{"quickjs.c", 1, `if \(psc->has_method\) {`,
 		"$0 if (ap->pos <= bp->pos) return ap->pos == bp->pos ? 0 : -js_array_cmp_generic(b, a, opaque);"},
-	// In 0000-00-00 and 2024-02-32, a number that is no day doesn't replace the year.
+	// 0000-00-00 and 2024-02-32 are invalid. The engine would read the bad number as the year.
 	{"quickjs.c", 1, `if \(val < 1 \|\| val > 31\) {`, "$0 if (has_year) return false;"},
 	// The last arena of a size stays, or a loop with a temporary value would create one each time.
 	{"quickjs.c", 1, `ar->n_used_blocks == 0`, "$0 && ar->free_link.next != ar->free_link.prev"},

@@ -164,7 +164,8 @@ func TestRemovalsGoOnAfterTheBurst(t *testing.T) {
 				}
 			})
 		}
-		if removals.Wait(); len(local.records) > 0 {
+		removals.Wait()
+		if len(local.records) > 0 {
 			t.Errorf("%d records are left", len(local.records))
 		}
 	})
