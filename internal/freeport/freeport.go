@@ -35,7 +35,7 @@ func Addr(tb T) string {
 
 // OneAddress reports whether 127.0.0.1 is the only loopback address, as on macOS. Linux has all of
 // 127.0.0.0/8, but `make PORTABLE=1` does without them.
-var OneAddress = sync.OnceValue(func() bool { return os.Getenv("PORTABLE") != "" || !free("127.0.0.2:0") })
+var OneAddress = sync.OnceValue(func() bool { return os.Getenv("PORTABLE") != "" || !canListen("127.0.0.2:0") })
 
 // Host returns the address of a node, and the first of six consecutive ports for it. These are ip
 // and the default ports, unless there is only one address.
@@ -65,7 +65,20 @@ func consecutive(tb T, ports int) int {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-func free(addr string) bool {
+// free reports whether a server can listen on addr. If another goroutine starts a program during the probe, the child
+// keeps a copy of the listener open for a moment.
+func free(addr string) bool { return canListen(addr) && !answers(addr) }
+
+func answers(addr string) bool {
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
+}
+
+func canListen(addr string) bool {
 	ln, err := net.Listen("tcp", addr)
 	return err == nil && ln.Close() == nil
 }
