@@ -2,6 +2,7 @@ package meter
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
@@ -23,7 +24,7 @@ func (e *TooManyElementsError) Error() string {
 // Compilers trust the counts in a module and allocate memory for them, though a few bytes can
 // announce four billion items. So Bound checks that all announced items exist, and limits their
 // number. It also rejects functions that would take far more time or memory to compile than their
-// size suggests.
+// size suggests. It divides the largest functions of Go first.
 //
 // The module's tables get a maximum size, so that they never have more than the given number of
 // elements in total. Beyond that, table.grow returns -1. Tables that can grow share the remaining
@@ -32,14 +33,14 @@ func (e *TooManyElementsError) Error() string {
 //
 // Bound drops name sections that are unreadable, and the name of the module itself.
 func Bound(wasm []byte, elements uint32) ([]byte, error) {
-	rest, ok := bytes.CutPrefix(wasm, header)
-	if !ok {
+	if !bytes.HasPrefix(wasm, header) {
 		return nil, errHeader
 	}
+	wasm = divide(wasm, dividedAbove, partBytes)
 	out := append(make([]byte, 0, len(wasm)+len(wasm)>>10), header...)
 	last := 0
 	named := false
-	for r := readerAt(rest, 0); r.More(); {
+	for r := readerAt(wasm, len(header)); r.More(); {
 		id := r.Byte()
 		body := r.sized()
 		err := r.Err
@@ -67,6 +68,9 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 			content, err = boundTables(body, elements)
 		default:
 			err = walk(id, body, elements)
+		}
+		if large, ok := errors.AsType[*TooLargeError](err); ok {
+			large.Name = nameOf(wasm, large.Function)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("section %d: %w", id, err)

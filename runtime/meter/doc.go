@@ -9,7 +9,8 @@
 // Instructions that process a variable length are charged for it, and long ones are split into
 // pieces.
 //
-// Before that, package optimize rewrites each function to run faster.
+// Before that, package optimize rewrites each function to run faster. The largest functions of
+// Go are divided, so that a small host can compile them (divide.go).
 //
 // The rewriting is also a part of the sandbox: it avoids mistakes of wazero (addresses.go,
 // references.go, registers.go, mistakes.go), and rejects encodings that wazero's validator and

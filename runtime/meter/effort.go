@@ -21,11 +21,15 @@ const (
 
 // TooLargeError is returned for a function that would take too long or too much memory to compile.
 type TooLargeError struct {
-	Function int // index among the functions that the module defines
+	Function int    // index among the functions that the module defines
+	Name     string // "" if the module has no names
 	What     string
 }
 
 func (e *TooLargeError) Error() string {
+	if e.Name != "" {
+		return fmt.Sprintf("the function %.200q has %s", e.Name, e.What)
+	}
 	return fmt.Sprintf("function %d (not counting imports) has %s", e.Function, e.What)
 }
 

@@ -12,7 +12,7 @@ import (
 
 // Version is the version of the rewriting. Code that another version has rewritten must not be
 // reused.
-const Version = 20
+const Version = 21
 
 // A rewritten module imports a function of the type (i64) -> (i64). The argument is the counter,
 // which is negative. The result is the new value of the counter.

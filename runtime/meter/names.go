@@ -118,6 +118,20 @@ func withoutModule(body []byte) []byte {
 	return out
 }
 
+// nameOf returns the name of a function that a module defines, or "".
+func nameOf(wasm []byte, function int) string {
+	m, _ := readHead(wasm)
+	if m == nil {
+		return ""
+	}
+	for index, name := range m.functionNamed {
+		if index == m.importedFuncs+uint32(function) {
+			return name
+		}
+	}
+	return ""
+}
+
 // text reads a name, which must be UTF-8.
 func (r *reader) text() string {
 	name := r.Take(r.U32())

@@ -107,6 +107,7 @@ const (
 	i32LtU    = 0x49
 	i32GtU    = 0x4b
 	i32LeU    = 0x4d
+	i32GeU    = 0x4f
 	i32ShrU   = 0x76
 	i64Add    = 0x7c
 	i64And    = 0x83

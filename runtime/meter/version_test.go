@@ -12,7 +12,7 @@ import (
 
 // written identifies the output of the current version for all modules of the specification's
 // tests.
-const written = "20 468427fd7f90f73a"
+const written = "21 468427fd7f90f73a"
 
 // Nodes cache rewritten modules by version, and would reuse those of an earlier rewriting.
 func TestChangedRewritingNeedsNewVersion(t *testing.T) {
