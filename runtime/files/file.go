@@ -61,7 +61,7 @@ func (n *node) info() Info {
 	}
 	return Info{
 		Kind: n.kind, Mode: n.mode, Size: size, Inode: n.inode, Links: n.links,
-		Accessed: n.times.accessed, Modified: n.times.modified, Changed: n.times.changed,
+		Accessed: n.times.accessed, Modified: n.times.modified, Changed: n.times.changed, Created: n.times.created,
 	}
 }
 
@@ -175,10 +175,9 @@ func (f *FS) setTimes(n *node, accessed, modified int64) error {
 	if accessed != Unchanged {
 		n.times.accessed = accessed
 	}
-	if modified != Unchanged {
-		if n.times.modified = modified; n.stored != 0 {
-			f.disk.Volume.Touch(n.stored, modified)
-		}
+	if modified != Unchanged { // as on macOS, a copy that keeps the time of its original is as old as that
+		n.times.modified, n.times.created = modified, min(n.times.created, modified)
+		f.storeTime(n)
 	}
 	n.times.changed = time.Now().UnixNano()
 	return nil

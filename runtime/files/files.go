@@ -90,7 +90,7 @@ func New(cfg Config) *FS {
 		f.root.packed = append(f.root.packed, &entry{kind: Directory, children: []*entry{{name: "tmp", kind: Directory}}})
 	}
 	now := time.Now().UnixNano()
-	f.root.times = times{now, now, now}
+	f.root.times = allAt(now)
 	if f.block == nil {
 		f.block = func(do func()) { do() }
 	}
@@ -143,8 +143,8 @@ type Info struct {
 	Size  int64
 	Inode uint64 // identifies the file while the guest runs
 	Links uint64
-	// Accessed, Modified and Changed are times in nanoseconds since 1970.
-	Accessed, Modified, Changed int64
+	// These are times in nanoseconds since 1970.
+	Accessed, Modified, Changed, Created int64
 }
 
 // Unchanged is a time that [File.SetTimes] ignores.

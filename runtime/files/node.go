@@ -35,7 +35,9 @@ type node struct {
 	cache       bool // see caches.go
 }
 
-type times struct{ accessed, modified, changed int64 }
+type times struct{ accessed, modified, changed, created int64 }
+
+func allAt(t int64) times { return times{t, t, t, t} }
 
 // directory holds the names that the guest has added to a directory and removed from it.
 type directory struct {
@@ -96,7 +98,7 @@ func (n *node) child(name string) *node {
 	top := packed[0]
 	c := &node{
 		kind: top.kind, inode: packedInode(n.inode, name), links: 1, parent: n, name: name, packed: packed, target: top.target,
-		times: times{top.modified, top.modified, top.modified},
+		times: allAt(top.modified),
 	}
 	if top.kind == Regular {
 		c.data = content{packed: top, size: top.size, intact: top.size}
@@ -166,7 +168,7 @@ func (n *node) touch() {
 func (f *FS) create(kind Kind) *node {
 	f.created++
 	now := time.Now().UnixNano()
-	return &node{kind: kind, inode: 1 + f.created, times: times{now, now, now}, changed: true}
+	return &node{kind: kind, inode: 1 + f.created, times: allAt(now), changed: true}
 }
 
 // add adds a name to a directory. The directory must not have it.

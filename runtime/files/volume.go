@@ -33,7 +33,7 @@ type Volume interface {
 	Unlink(dir uint64, name string)
 	// Release deletes a file that has no name, and is not open.
 	Release(file uint64)
-	Touch(file uint64, modified int64)
+	Touch(file uint64, modified, created int64)
 	SetMode(file uint64, mode Mode)
 	Space() Space
 
@@ -61,6 +61,7 @@ type Stored struct {
 	Kind           Kind
 	Mode           Mode
 	Size, Modified int64
+	Created        int64
 }
 
 // mount adds the files of the volume. Packed directories are merged with its own, and packed files
@@ -107,7 +108,7 @@ func (f *FS) mount() {
 				n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
 				dir.adopt(s.Name, n)
 			}
-			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified}, n
+			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified, s.Created}, n
 			if n.mode = s.Mode; n.kind == Directory {
 				dirs = append(dirs, n)
 			}
@@ -166,7 +167,7 @@ func (f *FS) store(dir *node, as string, n *node) {
 // clock, each file would look changed after a restart.
 func (f *FS) storeTime(n *node) {
 	if n.stored != 0 {
-		f.disk.Volume.Touch(n.stored, n.times.modified)
+		f.disk.Volume.Touch(n.stored, n.times.modified, n.times.created)
 	}
 }
 

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
@@ -24,6 +25,28 @@ func withMode(s files.Stored) files.Stored {
 		if bits, err := strconv.ParseUint(s.Target, 8, 12); err == nil {
 			s.Mode, s.Target = files.ModeOf(uint32(bits)), ""
 		}
+	}
+	return s
+}
+
+// createdMark begins the time of creation, which a file without a mode keeps in the same column.
+// Only programs for Node.js see that time, and they set no modes. Versions 0.4 and 0.5 ignore it.
+const createdMark = "@"
+
+// storedTarget returns the value for that column.
+func (f *file) storedTarget() string {
+	if f.target != "" || f.kind == files.Link || f.created == f.modified {
+		return f.target
+	}
+	return createdMark + strconv.FormatInt(f.created, 10)
+}
+
+// withCreation decodes what [file.storedTarget] has added.
+func withCreation(s files.Stored) files.Stored {
+	s.Created = s.Modified
+	digits, marked := strings.CutPrefix(s.Target, createdMark)
+	if created, err := strconv.ParseInt(digits, 10, 64); marked && err == nil && s.Kind != files.Link {
+		s.Created, s.Target = created, ""
 	}
 	return s
 }

@@ -50,3 +50,29 @@ func TestRestartKeepsTheExactTimes(t *testing.T) {
 		}
 	}
 }
+
+// Apps sort notes and uploads by birthtime, which once was the time of the last change.
+func TestTimeOfCreationLastsThroughWritesAndRestarts(t *testing.T) {
+	r := newRig(t)
+	m := r.start()
+	r.must(m.Mkdir("data/dir"), write(m.File, "data/new", 0, []byte("a")), write(m.File, "data/copied", 0, nil),
+		m.SetTimesAt("data/copied", true, 7, 7), m.Symlink("@5", "data/link"), m.volume.Sync(t.Context()))
+	created := map[string]int64{"copied": 7}
+	for _, name := range []string{"new", "dir"} {
+		info, err := m.Lookup("data/"+name, false)
+		r.must(err)
+		created[name] = info.Created
+	}
+	m = r.start()
+	r.must(m.Mkdir("data/dir/a"), write(m.File, "data/new", 1, []byte("b")), write(m.File, "data/copied", 0, []byte("b")),
+		m.volume.Sync(t.Context()))
+	m = r.mount()
+	for name, want := range created {
+		if info, err := m.Lookup("data/"+name, false); err != nil || info.Created != want || info.Modified <= want {
+			t.Errorf("%s is %+v with the error %v, want it created at %d", name, info, err, want)
+		}
+	}
+	if target, err := m.ReadLink("data/link"); target != "@5" {
+		t.Errorf("the link leads to %q, with the error %v", target, err)
+	}
+}

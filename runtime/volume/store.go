@@ -147,7 +147,7 @@ func (v *Volume) begin(number int64) *batch {
 			b.add("release", f.number)
 			continue
 		}
-		b.add("file", f.number, int(f.kind), f.size, f.modified, f.target)
+		b.add("file", f.number, int(f.kind), f.size, f.modified, f.storedTarget())
 		for _, c := range f.chunks {
 			if c.pages != 0 || c.whole {
 				b.addChunk(c, v.cfg.Writer)

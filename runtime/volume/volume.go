@@ -93,6 +93,7 @@ type file struct {
 	number         uint64
 	kind           files.Kind
 	size, modified int64
+	created        int64
 	target         string // of a link, or the mode of another file
 	released       bool
 	unnamed        bool   // it has just been created
@@ -158,13 +159,14 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 	v.longTexts += long
 	for _, r := range rows {
 		last = name{uint64(r[0].Int), string(r[1].Bytes)}
-		s := files.Stored{
+		s := withCreation(files.Stored{
 			Name: last.text, File: uint64(r[2].Int), Kind: files.Kind(r[3].Int), Size: r[4].Int, Modified: r[5].Int,
 			Target: string(r[6].Bytes),
-		}
+		})
 		if v.files[s.File] == nil {
 			v.files[s.File] = &file{
-				number: s.File, kind: s.Kind, size: s.Size, modified: s.Modified, target: s.Target, valid: end, cut: end,
+				number: s.File, kind: s.Kind, size: s.Size, modified: s.Modified, created: s.Created, target: s.Target,
+				valid: end, cut: end,
 			}
 			v.used += s.Size
 		}
@@ -253,12 +255,12 @@ func (v *Volume) Release(number uint64) {
 }
 
 // Touch implements [files.Volume].
-func (v *Volume) Touch(number uint64, modified int64) {
+func (v *Volume) Touch(number uint64, modified, created int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if f := v.files[number]; f != nil {
 		v.touchLocked(f)
-		f.modified = modified
+		f.modified, f.created = modified, created
 	}
 }
 

@@ -194,7 +194,12 @@ func describe(c *native.Call, i files.Info) []any {
 		deployed := c.Files().Deployed()
 		i.Accessed, i.Modified, i.Changed = deployed, deployed, deployed
 	}
-	return []any{int(i.Kind), i.Size, int64(i.Inode), int64(i.Links), i.Accessed / 1e3, i.Modified / 1e3, i.Changed / 1e3}
+	if i.Created == 0 {
+		i.Created = min(i.Modified, c.Files().Deployed())
+	}
+	return []any{
+		int(i.Kind), i.Size, int64(i.Inode), int64(i.Links), i.Accessed / 1e3, i.Modified / 1e3, i.Changed / 1e3, i.Created / 1e3,
+	}
 }
 
 func list(c *native.Call, f *file) (any, error) {

@@ -19,6 +19,7 @@ export type Info = [
   accessed: number,
   modified: number,
   changed: number,
+  created: number,
 ];
 
 declare module '../core/host' {

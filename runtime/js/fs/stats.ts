@@ -28,7 +28,7 @@ export class Stats extends Kind {
   declare size: number;
   declare ino: number;
 
-  constructor([kind, size, ino, nlink, atime, mtime, ctime]: Info, bigint = false) {
+  constructor([kind, size, ino, nlink, atime, mtime, ctime, birthtime]: Info, bigint = false) {
     super(kind);
     const numbers = {
       dev: 1,
@@ -43,7 +43,7 @@ export class Stats extends Kind {
       blocks: Math.ceil(size / 512),
     };
     for (const [name, value] of Object.entries(numbers)) Reflect.set(this, name, bigint ? BigInt(value) : value);
-    for (const [name, micros] of Object.entries({ atime, mtime, ctime, birthtime: Math.min(ctime, mtime) })) {
+    for (const [name, micros] of Object.entries({ atime, mtime, ctime, birthtime })) {
       Object.assign(this, { [name]: new Date(Math.round(micros / 1000)), [`${name}Ms`]: micros / 1000 });
       if (bigint) Object.assign(this, { [`${name}Ms`]: BigInt(micros) / 1000n, [`${name}Ns`]: BigInt(micros) * 1000n });
     }

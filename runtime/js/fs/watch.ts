@@ -112,7 +112,7 @@ class StatWatcher extends EventEmitter {
   constructor(path: string, { bigint, interval = 5007, persistent = true }: WatchOptions) {
     super();
     checkInteger('interval', interval, 0, 2 ** 31 - 1);
-    const missing = new Stats([0, 0, 0, 0, 0, 0, 0], bigint);
+    const missing = new Stats([0, 0, 0, 0, 0, 0, 0, 0], bigint);
     Object.assign(missing, { dev: missing.size, mode: missing.size, blksize: missing.size });
     Object.defineProperty(missing, 'isFile', { value: () => false });
     const look = (): Stats => stat(path, { bigint, throwIfNoEntry: false }) ?? missing;
