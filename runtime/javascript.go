@@ -138,6 +138,8 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 	if p := i.host.spec.Process; p != nil {
 		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory, Attached: i.host.spec.Attached}
 		what, do = "process", i.script.RunProcess
+		run.compiled = map[string]fromBytes{}
+		defer run.releaseCompiled()
 	}
 	if run.Object != nil {
 		i.work.lingers = true
@@ -183,6 +185,8 @@ type scriptRun struct {
 	host   *host
 	ctx    context.Context //nolint:containedctx // of the run
 	answer *scriptAnswer   // nil without a request
+
+	compiled map[string]fromBytes // by a process, under the hash of the bytes
 }
 
 // scriptStackMargin lets the largest of a script's call stacks reach the limit. Endless recursion
@@ -212,18 +216,17 @@ func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 	return r
 }
 
-func (r *scriptRun) Yield()                          { r.host.work.yield(r.ctx) }
-func (r *scriptRun) Block(wait func())               { r.host.work.block(r.ctx, wait) }
-func (r *scriptRun) Charge(computed time.Duration)   { r.host.work.charge(r.ctx, computed) }
-func (r *scriptRun) Computed() time.Duration         { return r.host.work.turn.cpu.read() }
-func (r *scriptRun) Leave()                          { r.host.work.end() }
-func (r *scriptRun) Watch(f api.Function)            { r.host.work.stack.watch(f) }
-func (r *scriptRun) Unwatch(f api.Function)          { r.host.work.stack.unwatch(f) }
-func (r *scriptRun) Retire(m api.Module)             { r.host.work.fuel.retire(m) }
-func (r *scriptRun) Imported(name string) *wasm.Code { return r.of.imported[name] }
-func (r *scriptRun) MemoryUsed() int                 { return int(r.of.memory.now.Load()) }
-func (r *scriptRun) MemoryRefusals() int             { return r.of.memory.refusals }
-func (r *scriptRun) Files() *files.FS                { return r.host.openFiles() }
+func (r *scriptRun) Yield()                        { r.host.work.yield(r.ctx) }
+func (r *scriptRun) Block(wait func())             { r.host.work.block(r.ctx, wait) }
+func (r *scriptRun) Charge(computed time.Duration) { r.host.work.charge(r.ctx, computed) }
+func (r *scriptRun) Computed() time.Duration       { return r.host.work.turn.cpu.read() }
+func (r *scriptRun) Leave()                        { r.host.work.end() }
+func (r *scriptRun) Watch(f api.Function)          { r.host.work.stack.watch(f) }
+func (r *scriptRun) Unwatch(f api.Function)        { r.host.work.stack.unwatch(f) }
+func (r *scriptRun) Retire(m api.Module)           { r.host.work.fuel.retire(m) }
+func (r *scriptRun) MemoryUsed() int               { return int(r.of.memory.now.Load()) }
+func (r *scriptRun) MemoryRefusals() int           { return r.of.memory.refusals }
+func (r *scriptRun) Files() *files.FS              { return r.host.openFiles() }
 
 func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }
 

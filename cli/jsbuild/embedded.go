@@ -16,9 +16,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
-// Guests never run the compiler. But packages such as undici have WebAssembly in a string, so a
-// project's script imports those modules, and runtime/js/wasm finds them by the hash of their
-// bytes.
+// Packages such as undici have WebAssembly in a string. A project's script imports the small ones
+// of those modules, and runtime/js/wasm finds them by the hash of their bytes. So no request waits
+// for their compiler, and they also work on nodes of version 0.5, where a process can't compile.
 
 // The node compiles these modules even if the project never uses them.
 const mostEmbedded, mostEmbeddedBytes = 32, 1 << 20
@@ -26,27 +26,22 @@ const mostEmbedded, mostEmbeddedBytes = 32, 1 << 20
 var wasmInBase64 = regexp.MustCompile(`AGFzbQEAAA[A-Za-z0-9+/]+`)
 
 // addEmbedded adds the modules in a project's bundle to its script, the smallest first.
-func (b *bundler) addEmbedded(result *Result) error {
-	s := result.Script
-	inBundle := wasmInBase64.FindAllString(string(s.Source), -1)
+func (b *bundler) addEmbedded(s *script.Script) error {
 	texts, err := parsersOfUndici(os.DirFS(b.Dir))
 	if err != nil {
 		return invalid("read the project: %w", err)
 	}
-	texts = append(texts, inBundle...)
+	texts = append(texts, wasmInBase64.FindAllString(string(s.Source), -1)...)
 	slices.SortFunc(texts, func(x, y string) int { return cmp.Or(len(x)-len(y), strings.Compare(x, y)) })
-	count, size, complete := 0, 0, len(inBundle) > 0
+	count, size := 0, 0
 	for _, text := range slices.Compact(texts) {
 		module, err := base64.RawStdEncoding.DecodeString(text)
 		if err != nil || count == mostEmbedded || size+len(module) > mostEmbeddedBytes || !canCompile(module) {
-			complete = false
 			continue
 		}
 		count, size = count+1, size+len(module)
 		s.Imported = append(s.Imported, script.File{Name: fmt.Sprintf("sha256:%x", sha256.Sum256(module)), Content: module})
-		s.Settings.Modules = append(s.Settings.Modules, script.WebAssembly)
 	}
-	result.Notes = slices.DeleteFunc(result.Notes, func(note string) bool { return complete && note == compilesBytes })
 	return nil
 }
 

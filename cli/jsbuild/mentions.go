@@ -30,7 +30,7 @@ func mentions(source []byte, texts ...string) bool {
 }
 
 const compilesBytes = "the app or a package mentions WebAssembly, but imports no .wasm file; " +
-	"nothing is compiled from bytes, so that code throws if it runs"
+	"only a project can compile bytes, so that code throws if it runs"
 
 // mentionedTrouble returns notes on code that fails or crawls if it runs. Packages may have a
 // fallback.
@@ -40,7 +40,8 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 			notes = append(notes, "the app or a package mentions "+name+", which nodes lack; that code throws if it runs")
 		}
 	}
-	if s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
+	compiles := s.Settings.Project
+	if !compiles && s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
 		notes = append(notes, compilesBytes)
 	}
 	for _, lacking := range [][2]string{
@@ -59,8 +60,8 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 			notes = append(notes, "the app or a package may notice that "+differing[1])
 		}
 	}
-	if mentions(s.Source, "decodeBase64AsWasm") {
-		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, also for a process`)
+	if !compiles && mentions(s.Source, "decodeBase64AsWasm") {
+		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, or deploy a project`)
 	}
 	if mentions(s.Source, "Invalid salt revision") {
 		notes = append(notes, "an earlier build has copied bcryptjs into the app, where a password takes seconds; "+

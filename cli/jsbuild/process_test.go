@@ -35,13 +35,13 @@ func TestServerWithoutTheSettingGetsAdvice(t *testing.T) {
 
 func TestPackagesThatRunDifferentlyAreNamed(t *testing.T) {
 	notes := strings.Join(build(t, project(t, files{
-		"src/index.ts": prints("import 'argon2'; import '@a/b'; import b from 'bcryptjs'", "b, 'design:paramtypes'"),
+		"src/index.ts": prints("import 'sodium'; import '@a/b'; import b from 'bcryptjs'", "b, 'design:paramtypes'"),
 
-		"node_modules/argon2/index.js": "require('node-gyp-build')()", "node_modules/node-gyp-build/index.js": "",
+		"node_modules/sodium/index.js": "require('node-gyp-build')()", "node_modules/node-gyp-build/index.js": "",
 		"node_modules/@a/b/index.js": "require('./b.node')", "node_modules/@a/b/b.node": "\x7fELF",
 		"node_modules/bcryptjs/package.json": `{"version": "3.0.0"}`,
 	})).Notes, "\n")
-	for _, want := range []string{"add-ons of @a/b, argon2;", "bcryptjs gets the node's own", "ignores emitDecoratorMetadata"} {
+	for _, want := range []string{"add-ons of @a/b, sodium;", "bcryptjs gets the node's own", "ignores emitDecoratorMetadata"} {
 		if !strings.Contains(notes, want) {
 			t.Errorf("%q is not in\n%s", want, notes)
 		}

@@ -50,7 +50,7 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	}
 	result, err := b.checked(built)
 	if err == nil {
-		err = b.addEmbedded(result)
+		err = b.addEmbedded(result.Script)
 	}
 	if err != nil {
 		return nil, err
@@ -71,7 +71,8 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	s, set := result.Script, &result.Script.Settings
 	s.Source, s.SourceMap = fmt.Appendf(nil, "(%s)", source), nil
 	// A file that the bundler hasn't seen may need these, and the engine must know that at its start.
-	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(set.Modules, script.AsyncHooks, script.WebSocketClient))))
+	set.Modules = append(set.Modules, script.AsyncHooks, script.WebSocketClient, script.WebAssembly)
+	set.Modules = slices.Compact(slices.Sorted(slices.Values(set.Modules)))
 	set.CommonJS, set.NodeTimers, set.BlobMessages, set.NativeAwait = true, true, true, true
 	return result, err
 }

@@ -34,7 +34,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 		}
 	}
 	app := jstest.App{Script: build(t, o).Script}
-	app.Spec.Env = map[string]string{"NODE_OPTIONS": all["options"]}
+	app.Spec.Env = map[string]string{"NODE_OPTIONS": all["options"], "PWD": all["pwd"]}
 	mounts := map[string]string{jsbuild.ProjectPath: o.Dir, jsbuild.TranslationsPath: dirOf(project(t, translations))}
 	for where, dir := range mounts {
 		var packed bytes.Buffer
@@ -47,7 +47,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 		}
 		app.Spec.Files = append(app.Spec.Files, guestfiles.Mount{Path: where, Image: image, Deployed: 7e9})
 	}
-	_, got := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app)
+	_, got := jstest.OpenProviders(t, true).RunProcess(t.Context(), t, app)
 	return strings.Join(strings.Fields(got), " ")
 }
 
@@ -55,6 +55,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 	t.Parallel()
 	const code = "const code = (f) => { try { return f() } catch (e) { return e.code ?? e.name } };"
+	const typed, plain = "export const from: string = 'ts'", "exports.from = 'js'"
 	for name, c := range map[string]struct {
 		entry, want string
 		files       files
@@ -117,6 +118,17 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 			"tsconfig.json": `{"compilerOptions": {"paths": {"@/*": ["./src/*"]}}}`,
 			"a.ts":          "import b from '@/b'; import { c } from './src/c.js'; console.log(b as string, c, __dirname)",
 			"src/b.ts":      "export default 'b'", "src/c.ts": "export const c: string = 'c'",
+		}},
+		"as in tsx": {"a.ts", "ts ts ts ts ts ts ts js", files{
+			"a.ts": `for (const name of ['./config', './db', './stale.js', './view.jsx', './pages', '#own', 'member', 'built'])
+				console.log(require(name).from)`,
+			"config.ts": typed, "config.json": `{"from": "json"}`, "db.ts": typed, "db/index.js": plain, "stale.ts": typed, "stale.js": plain,
+			"view.tsx": typed, "pages/index.tsx": typed, "own.ts": typed,
+			"package.json":                `{"name": "member", "exports": "./own.js", "imports": {"#own": "./own.js"}}`,
+			"node_modules/built/index.js": plain, "node_modules/built/index.ts": typed,
+		}},
+		"member of a workspace": {"api/a.js", "/app/api api", files{
+			"api/a.js": "console.log(process.cwd(), process.env.npm_package_name)", "api/package.json": `{"name": "api"}`, "pwd": "/app/api",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

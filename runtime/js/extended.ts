@@ -38,12 +38,14 @@ const modules: Record<string, () => unknown> = {
   'wasmatrix:app': () => require('./bindings/app').default,
 
   // Only the bundler asks for these.
+  'wasmatrix:argon2': () => require('./crypto/argon2').default,
   'wasmatrix:bcrypt': () => require('./crypto/bcrypt').default,
   'wasmatrix:better-sqlite3': () => require('./sqlite/better').default,
   'wasmatrix:exports': () => require('./bindings/exports'),
   'wasmatrix:html': () => require('./html'),
   'wasmatrix:lacking': () => require('./node/lacking').default,
   'wasmatrix:objects': objects,
+  'wasmatrix:sqlite3': () => require('./sqlite/sqlite3').default,
   'wasmatrix:wasm': () => require('./wasm').default,
   'wasmatrix:websocket': () => require('./net/websocket'),
 };

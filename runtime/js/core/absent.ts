@@ -5,7 +5,7 @@ const ofBrowsers = 'this code is for browsers; scripts run on a server';
 const noFiles = 'a bundle has no files; import the file instead, or run the script as a process';
 
 const reasons: Record<string, string | undefined> = {
-  WebAssembly: 'only scripts that import a .wasm file have it, and nothing is compiled from bytes',
+  WebAssembly: 'only projects, and scripts that import a .wasm file have it',
   HTMLRewriter: 'this script was bundled without it; deploy it again',
   EventSource: "wasmatrix lacks it; read the stream of fetch's response",
   XMLHttpRequest: 'use fetch',

@@ -26,6 +26,8 @@ var Functions = native.Functions{
 	"cryptoScrypt":     deriveScrypt,
 	"cryptoBcrypt":     beginBcrypt,
 	"cryptoBcryptStep": stepBcrypt,
+	"cryptoArgon2":     beginArgon2,
+	"cryptoArgon2Step": stepArgon2,
 
 	"cryptoECB":        cryptECB,
 	"cryptoCBC":        cryptCBC,

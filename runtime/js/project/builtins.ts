@@ -3,6 +3,7 @@
 import type { Callback } from '../core/context';
 import { loadModule, offeredModules } from '../core/modules';
 import { directoryOf, packageAround } from './resolve';
+import { type Loader, threadStreamWith } from './transports';
 
 const offered = new Set(offeredModules());
 const ofNode = [...offered].filter((name) => name.startsWith('node:')).map((name) => name.slice('node:'.length));
@@ -13,14 +14,33 @@ export const bare = new Set(ofNode.filter((name) => name !== 'sqlite'));
 export const isBuiltin = (name: string): boolean => offered.has(name) || bare.has(name);
 export const loadBuiltin = (name: string): unknown => loadModule(bare.has(name) ? `node:${name}` : name);
 
+/** Makes the node's own version of a package. See also ownVersions in cli/jsbuild/packages.go. */
+type Replace = (name: string, major: number, loader: Loader) => unknown;
+
+const versioned =
+  (module: string): Replace =>
+  (name, major) =>
+    (loadModule(module) as Callback)(name, major);
+
+const ownVersions = new Map<string, Replace>([
+  ['@node-rs/argon2', versioned('wasmatrix:argon2')],
+  ['argon2', versioned('wasmatrix:argon2')],
+  ['bcrypt', versioned('wasmatrix:bcrypt')],
+  ['bcryptjs', versioned('wasmatrix:bcrypt')],
+  ['better-sqlite3', () => loadModule('wasmatrix:better-sqlite3')],
+  ['sqlite3', () => loadModule('wasmatrix:sqlite3')],
+  ['thread-stream', (_name, _major, loader) => threadStreamWith(loader)],
+  ['real-require', (_name, _major, loader) => loader],
+]);
+
 const replacements: Record<string, unknown> = {};
 
 /** Returns the node's own version of an installed package that is native or slow, if it has one. */
-export function replacementOf(name: string, file: string): unknown {
-  if (name === 'better-sqlite3') return loadModule('wasmatrix:better-sqlite3');
-  if (name !== 'bcrypt' && name !== 'bcryptjs') return undefined;
-  const dir = /.*\/node_modules\/bcrypt(js)?(?=\/)/.exec(file)?.[0] ?? directoryOf(file);
-  const major = Number.parseInt(packageAround(dir)?.version ?? '', 10);
-  replacements[dir] ??= (loadModule('wasmatrix:bcrypt') as Callback)(name, major);
+export function replacementOf(name: string, file: string, loader: Loader): unknown {
+  const replace = ownVersions.get(name);
+  if (!replace) return undefined;
+  const at = file.lastIndexOf(`/node_modules/${name}/`);
+  const dir = at < 0 ? directoryOf(file) : `${file.slice(0, at)}/node_modules/${name}`;
+  replacements[dir] ??= replace(name, Number.parseInt(packageAround(dir)?.version ?? '', 10), loader);
   return replacements[dir];
 }

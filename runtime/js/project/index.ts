@@ -11,6 +11,7 @@ import url, { fileURLToPath } from '../node/url';
 import { bare, isBuiltin, loadBuiltin, replacementOf } from './builtins';
 import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation';
 import { directoryOf, fileAt, findModule, packagePaths, readJSON, readText, type Search } from './resolve';
+import { type Loader, threadOfTransports } from './transports';
 
 /** The value of a project's script. See cli/jsbuild/project.go. */
 export interface Project {
@@ -94,7 +95,7 @@ class Module {
 
   static _load(name: string, parent?: Module | null): unknown {
     const file = resolveOnce(name, parent);
-    const own = fromNode(name, file);
+    const own = fromNode(name, file, parent);
     if (own) return own;
     const module = moduleAt(file, parent);
     const evaluation = evaluations.get(module);
@@ -132,22 +133,28 @@ function find(name: string, parent: Module | null | undefined, condition: Search
   if (typeof linked === 'string') return linked;
   const dir = parent?.filename ? directoryOf(parent.filename) : workingDirectory.path;
   const paths = (parent?.paths ?? packagePaths(dir)).concat(Module.globalPaths);
-  return findModule(name, { dir, paths, condition, extensions: Object.keys(Module._extensions) }, isBuiltin);
+  const extensions = Object.keys(Module._extensions);
+  return findModule(name, { dir, paths, condition, extensions, isTyped: isTypeScript(parent) }, isBuiltin);
 }
+
+const isTypeScript = (module?: Module | null): boolean => /\.[cm]?tsx?$/.test(module?.filename ?? '');
 
 /** The files by directory and name. Some functions call require each time that they run. */
 const resolved = new Map<string, string>();
 
 function resolveOnce(name: string, parent?: Module | null): string {
-  const key = `${parent?.filename ? directoryOf(parent.filename) : workingDirectory.path}\0${name}`;
+  const key = `${parent?.filename ? directoryOf(parent.filename) : workingDirectory.path}\0${isTypeScript(parent)}${name}`;
   if (!Module._cache[resolved.get(key) ?? '']) resolved.set(key, Module._resolveFilename(name, parent, false));
   return resolved.get(key)!;
 }
 
+const loader: Loader = { realImport: (name) => importLater(name, main), realRequire: (name) => Module._load(name, main) };
+
 /** Returns the exports of a module that the node provides. */
-function fromNode(name: string, file: string): unknown {
+function fromNode(name: string, file: string, parent?: Module | null): unknown {
+  if (name.endsWith('worker_threads') && parent?.filename?.includes('/pino-abstract-transport/')) return threadOfTransports;
   if (file.endsWith('.wasm')) return (loadModule('wasmatrix:wasm') as Callback)(file.slice(project.dir.length + 1));
-  return file[0] === '/' ? replacementOf(name, file) : loadBuiltin(file);
+  return file[0] === '/' ? replacementOf(name, file, loader) : loadBuiltin(file);
 }
 
 /** Returns the one instance of a file. A module that throws is forgotten. */
@@ -218,7 +225,7 @@ function findImport(name: string, parent?: Module): string {
 
 function importNow(name: string, parent?: Module): Imported {
   const file = findImport(name, parent);
-  const own = fromNode(name, file);
+  const own = fromNode(name, file, parent);
   if (own) return { namespace: namespaceOf(own) };
   const module = moduleAt(file);
   const evaluation = evaluations.get(module);
@@ -232,9 +239,15 @@ async function importLater(name: unknown, parent?: Module): Promise<object> {
   return namespace;
 }
 
+/** A member of a workspace starts in its own directory, which the variable PWD names. */
+function workingDirectoryOf({ dir }: Project): string {
+  const wanted = resolve(process.env.PWD ?? dir);
+  return wanted.startsWith(`${dir}/`) && fileAt(`${wanted}/package.json`) ? wanted : dir;
+}
+
 /** Sets the variables that `npm start` takes from package.json. */
 function setVariablesOfNpm(): void {
-  const file = `${project.dir}/package.json`;
+  const file = `${workingDirectory.path}/package.json`;
   const { name, version, config } = (fileAt(file) ? readJSON(file) : {}) as Record<string, unknown>;
   const set = (variable: string, value: unknown): void => {
     if (typeof value === 'object') for (const [key, inner] of Object.entries(value ?? {})) set(`${variable}_${key}`, inner);
@@ -246,7 +259,7 @@ function setVariablesOfNpm(): void {
 /** Runs the modules of NODE_OPTIONS and the main module. It returns a promise unless all are CommonJS. */
 export function start(given: Project): Promise<unknown> | undefined {
   project = given;
-  workingDirectory.path = project.dir;
+  workingDirectory.path = workingDirectoryOf(project);
   process.env.NODE_ENV ??= project.mode;
   setVariablesOfNpm();
   Object.assign(process.argv, { 1: project.entry });

@@ -30,6 +30,8 @@ export interface Search {
   paths: string[];
   condition: 'import' | 'require';
   extensions: string[];
+  /** The importer is TypeScript. As in tsx, its imports prefer TypeScript. */
+  isTyped: boolean;
 }
 
 export const fileAt = (path: string): string | undefined => host.projectFind(path, ['']);
@@ -90,33 +92,42 @@ export function findModule(name: string, search: Search, isBuiltin: (name: strin
   for (const dir of search.paths) {
     const manifest = manifestIn(join(dir, packageName));
     if (manifest?.exports) return findExport(manifest, subpath, search);
-    const found = findPath(join(dir, name), search);
+    const found = findPath(join(dir, name), { ...search, isTyped: false }); // packages may contain their source
     if (found) return found;
   }
   return undefined;
 }
 
-function findPath(path: string, { extensions }: Search): string | undefined {
-  const file = !/\/\.{0,2}$/.test(path) && host.projectFind(path, ['', ...extensions]);
+const typedExtensions = ['.ts', '.tsx', '.jsx'];
+
+function findPath(path: string, search: Search): string | undefined {
+  const { extensions, isTyped } = search;
+  const typed = () => findWith(path, [...typedExtensions, ...extensions], sourceOf);
+  return isTyped ? typed() : (findWith(path, extensions, () => undefined) ?? typed());
+}
+
+/** Tries a path as a file, and then as a directory. instead returns a file that wins over a given one. */
+function findWith(path: string, extensions: string[], instead: typeof sourceOf): string | undefined {
+  const file = !/\/\.{0,2}$/.test(path) && (instead(path) ?? host.projectFind(path, ['', ...extensions]));
   if (file) return file;
   const indexes = extensions.map((extension) => `/index${extension}`);
   const main = manifestIn(path)?.main;
+  const named = main && typeof main === 'string' ? join(path, main) : undefined;
   return (
-    (main && typeof main === 'string' ? host.projectFind(join(path, main), ['', ...extensions, ...indexes]) : undefined) ??
-    host.projectFind(path, indexes) ??
-    typeScriptFor(path)
+    (named && (host.projectFind(named, ['', ...extensions, ...indexes]) ?? instead(named))) ?? host.projectFind(path, indexes)
   );
 }
 
-/** TypeScript imports a.ts as a or as a.js. */
-function typeScriptFor(path: string): string | undefined {
-  return host.projectFind(path.replace(/\.([cm]?)js$/, '.$1ts'), ['', '.ts', '.tsx', '.jsx', '/index.ts']);
+/** Returns the TypeScript from which a file of JavaScript would be built. */
+function sourceOf(path: string): string | undefined {
+  const [, stem, kind] = /^(.*)\.([cm]?)jsx?$/.exec(path) ?? [];
+  return stem ? host.projectFind(stem, kind ? [`.${kind}ts`] : ['.ts', '.tsx']) : undefined;
 }
 
 function findExport({ dir, exports }: Manifest, subpath: string, search: Search): string | undefined {
   const hasSubpaths = typeof exports === 'object' && Object.keys(exports!)[0]?.startsWith('.');
   const target = match(hasSubpaths ? (exports as Record<string, Target>) : { '.': exports! }, subpath, search);
-  if (target) return fileAt(join(dir, target));
+  if (target) return fileAt(join(dir, target)) ?? sourceOf(join(dir, target));
   throw nodeError(Error, 'ERR_PACKAGE_PATH_NOT_EXPORTED', `"exports" in ${dir}/package.json lacks '${subpath}'`);
 }
 

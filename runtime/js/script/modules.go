@@ -28,12 +28,14 @@ const AsyncHooks = "node:async_hooks"
 
 // Only the bundler asks for these modules.
 const (
+	Argon2          = "wasmatrix:argon2"
 	Bcrypt          = "wasmatrix:bcrypt"
 	BetterSQLite    = "wasmatrix:better-sqlite3"
 	Loopbacks       = "wasmatrix:exports"
 	HTMLRewriter    = "wasmatrix:html"
 	Lacking         = "wasmatrix:lacking"
 	Objects         = "wasmatrix:objects"
+	SQLite3         = "wasmatrix:sqlite3"
 	WebAssembly     = "wasmatrix:wasm"
 	WebSocketClient = "wasmatrix:websocket"
 )
@@ -98,6 +100,7 @@ var modules = map[string]string{
 // extendedModules is like modules, for extended.ts.
 var extendedModules = map[string]string{
 	Bcrypt: "", BetterSQLite: "", Loopbacks: "", HTMLRewriter: "", Lacking: "", WebAssembly: "", WebSocketClient: "", Objects: "",
+	Argon2: "", SQLite3: "",
 
 	"cloudflare:node":    "handleAsNodeRequest httpServerHandler",
 	"cloudflare:sockets": "connect",

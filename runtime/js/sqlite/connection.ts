@@ -1,4 +1,4 @@
-// What node:sqlite and better-sqlite3 share.
+// What node:sqlite, better-sqlite3 and sqlite3 share.
 
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
@@ -37,7 +37,7 @@ declare module '../core/host' {
   }
 }
 
-/** What differs between the two APIs. */
+/** What differs between the APIs. */
 export interface Flavor {
   failure(message: string, code: number, name: string): Error;
   unbindable(value: unknown, position: number): Error;

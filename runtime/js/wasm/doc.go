@@ -1,4 +1,4 @@
-// Package wasm runs the WebAssembly that a script imports.
+// Package wasm runs the WebAssembly that a script imports, or that a process compiles.
 //
 // Such a module is metered and compiled like any other. Its memory is an ArrayBuffer, and so a part
 // of the engine's own memory: the script's limit and its snapshots include it. That memory has no

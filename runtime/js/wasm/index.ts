@@ -1,4 +1,4 @@
-// The global WebAssembly. Its modules are the files that the script imports.
+// The global WebAssembly. Its modules are the files that the script imports, and the bytes of a process.
 
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
@@ -12,14 +12,15 @@ const kinds = ['function', 'table', 'memory', 'global'];
 const files = new WeakMap<object, [name: string, outline: Outline]>();
 const contents = new WeakMap<object, Pages>();
 
-function refuseBytes(): never {
-  throw new CompileError(
-    "Wasm code generation disallowed by embedder: import the file instead, as in import module from './code.wasm'",
-  );
+function find(bytes: unknown): [name: string, refusal: string] {
+  return host.wasmFind(isBufferSource(bytes) ? bytesOf('bytes', bytes) : new Uint8Array());
 }
 
-const fileWith = (bytes: unknown): string | undefined =>
-  isBufferSource(bytes) ? host.wasmFind(bytesOf('bytes', bytes)) : undefined;
+function fileWith(bytes: unknown): string {
+  const [name, refusal] = find(bytes);
+  if (refusal) throw new CompileError(refusal);
+  return name;
+}
 
 function fileOf(module: unknown): [name: string, outline: Outline] {
   const file = files.get(module as object);
@@ -29,7 +30,7 @@ function fileOf(module: unknown): [name: string, outline: Outline] {
 
 class Module {
   constructor(bytes: unknown, imported?: string) {
-    const file = (bytes === internal ? imported : fileWith(bytes)) ?? refuseBytes();
+    const file = bytes === internal ? imported! : fileWith(bytes);
     files.set(this, [file, host.wasmOutline(file)]);
   }
 
@@ -173,7 +174,7 @@ const value = {
     return { module, instance: new Instance(module, imports) };
   },
   compile: async (bytes: unknown) => new Module(bytes),
-  validate: (bytes: unknown) => Boolean(fileWith(bytes)), // no other bytes can become a module
+  validate: (bytes: unknown) => !find(bytes)[1], // packages test for features with it, so a module that can't run counts as invalid
 };
 Object.defineProperty(globalThis, 'WebAssembly', { value, writable: true, configurable: true });
 

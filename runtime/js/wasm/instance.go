@@ -38,6 +38,8 @@ const (
 type Host interface {
 	// Imported returns the code of a file, or nil.
 	Imported(name string) *Code
+	// Compile makes a module of a process known to Imported, or says why the module can't run.
+	Compile(name string, module []byte) (refusal string, err error)
 	// Watch counts the call stack of a function as the guest's, until Unwatch.
 	Watch(f api.Function)
 	Unwatch(f api.Function)
@@ -80,19 +82,27 @@ type instance struct {
 	fatal   any // what the engine has panicked with, while this instance waited for it
 }
 
-// find returns the name under which the deploy has imported a module with the given bytes, or nil.
-// See cli/jsbuild/embedded.go.
+// find returns the name of the module with the given bytes, and why it can't run if that is so.
+// Only a process compiles a module that the deploy hasn't imported.
 func find(c *native.Call) (any, error) {
 	hash := sha256.New()
 	for part := range slices.Chunk(c.Bytes(0), pageBytes) {
 		hash.Write(part)
 		c.Yield()
 	}
-	if name := "sha256:" + hex.EncodeToString(hash.Sum(nil)); c.Guest.(Host).Imported(name) != nil {
-		return name, nil
+	name, host := "sha256:"+hex.EncodeToString(hash.Sum(nil)), c.Guest.(Host)
+	switch {
+	case host.Imported(name) != nil:
+		return []any{name, ""}, nil
+	case c.Process == nil:
+		return []any{name, onlyProcesses}, nil
 	}
-	return nil, nil
+	refusal, err := host.Compile(name, c.Bytes(0))
+	return []any{name, refusal}, err
 }
+
+const onlyProcesses = "Wasm code generation disallowed by embedder: " +
+	"import the file instead, as in import module from './code.wasm'"
 
 func codeOf(c *native.Call) (*Code, error) {
 	if code := c.Guest.(Host).Imported(c.Text(0)); code != nil {

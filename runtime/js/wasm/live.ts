@@ -27,7 +27,7 @@ export interface Outline {
 
 declare module '../core/host' {
   interface Host {
-    wasmFind(bytes: Uint8Array): string | undefined;
+    wasmFind(bytes: Uint8Array): [name: string, refusal: string];
     wasmOutline(file: string): Outline;
     wasmInstantiate(file: string, memory: Uint8Array, saved: Uint8Array | undefined): number;
     wasmSave(instance: number): [state: Uint8Array, complete: boolean];

@@ -4,6 +4,7 @@ package wasm_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -89,4 +90,15 @@ func FuzzCheck(f *testing.F) {
 			t.Error("bytes that are no module were accepted")
 		}
 	})
+}
+
+func TestCodeThatAProcessCompilesUsesItsFuel(t *testing.T) {
+	app := appWith(t, "")
+	app.Source = fmt.Sprintf(`const module = new WebAssembly.Module(Uint8Array.fromHex('%x'));
+		console.log('compiled');
+		try { new WebAssembly.Instance(module, { js: { call() {} } }).exports.spin(0) } catch {}`, app.Imported[0].Content)
+	app.Imported, app.Spec.Fuel = nil, 2e9
+	if exit, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app); !exit.OutOfFuel || output != "compiled\n" {
+		t.Errorf("got %+v and %q", exit, output)
+	}
 }
