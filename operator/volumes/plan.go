@@ -16,6 +16,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wasmatrix/wasmatrix/capability"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
@@ -52,6 +54,7 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; nothing was copied", err)
 	}
+	d.noteMounts(items)
 	return items, nil
 }
 
@@ -197,6 +200,32 @@ func (d *disk) check(items []item) error {
 			humanize.IBytes(uint64(most)), humanize.IBytes(uint64(quota)))
 	}
 	return nil
+}
+
+// checkQuota returns an error if a database is too large. All have the quota that the others show.
+func checkQuota(items []item, others []*pb.Database) error {
+	at := slices.IndexFunc(others, func(d *pb.Database) bool { return d.GetProviderId() == capability.TypeSQL && d.GetQuotaBytes() > 0 })
+	for _, it := range items {
+		if at >= 0 && it.isDatabase && uint64(it.Size()) > others[at].GetQuotaBytes() {
+			return rpc.Errorf(rpc.InvalidRequest, "%s has %s, which exceeds the quota of %s for a database; "+
+				"raise it with `wasmatrix provider update sql --set quota=SIZE`; nothing was copied",
+				it.from, humanize.IBytes(uint64(it.Size())), humanize.IBytes(others[at].GetQuotaBytes()))
+		}
+	}
+	return nil
+}
+
+// noteMounts names the directories of `files` into which something is copied. Only a node knows
+// which names they have, so its log has the exact ones, also for a project.
+func (d *disk) noteMounts(items []item) {
+	noted := map[string]bool{"/": true, "/app": true}
+	for _, mount := range d.spec.GetFiles() {
+		dir := mount.GetPath()
+		if !noted[dir] && slices.ContainsFunc(items, func(it item) bool { return !it.IsDir() && strings.HasPrefix("/"+it.to, dir+"/") }) {
+			d.cluster.Remark("%s is also in `files`: where both have a name, the app sees the deployed file, and not this copy", dir)
+		}
+		noted[dir] = true
+	}
 }
 
 // checkName returns the size of the plain file that an item replaces, or an error if the item can't

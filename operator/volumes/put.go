@@ -64,6 +64,9 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 
 func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
 	all, err := rpc.Ask(ctx, d.cluster.Timeout, d.cluster.data().ListDatabases, &pb.ListDatabasesRequest{})
+	if err == nil {
+		err = checkQuota(items, all.GetDatabases())
+	}
 	first := len(d.catalog.Paths()) == 0
 	if own := d.spec.GetDatabaseFile(); own != "" {
 		first = !slices.ContainsFunc(d.catalog.Paths(), func(file string) bool { return file == own || d.catalog.Name(file) == d.app })

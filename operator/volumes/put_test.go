@@ -84,13 +84,15 @@ type shop struct {
 }
 
 func (shop) ListApps(context.Context, *pb.ListAppsRequest) (*pb.ListAppsResponse, error) {
-	const app = `apps {name: "shop" components {spec {name: "shop" volume: "/data" volume_bytes: 100000000}}}`
+	const app = `apps {name: "shop" components {spec {name: "shop" volume: "/data" volume_bytes: 100000000
+		files {path: "/data/static"}}}}`
 	list := &pb.ListAppsResponse{}
 	return list, prototext.Unmarshal([]byte(app), list)
 }
 
 func (shop) ListDatabases(context.Context, *pb.ListDatabasesRequest) (*pb.ListDatabasesResponse, error) {
-	return &pb.ListDatabasesResponse{Databases: []*pb.Database{{ProviderId: capability.TypeSQL, Name: "shop"}}}, nil
+	own := &pb.Database{ProviderId: capability.TypeSQL, Name: "shop", QuotaBytes: 1000}
+	return &pb.ListDatabasesResponse{Databases: []*pb.Database{own}}, nil
 }
 
 func startShop(t *testing.T, s *stores) Cluster {
@@ -252,6 +254,17 @@ func TestInterruptedCopyTakesNoRoomFromTheNext(t *testing.T) {
 		return f.SetSize(100_000_000)
 	}))
 	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"note": {Data: []byte("text")}}), "<nil>", "file /data/note")
+}
+
+func TestLargeDatabaseAndHiddenFilesAreNamedBeforeTheAppStops(t *testing.T) {
+	t.Parallel()
+	c, said := startShop(t, &stores{}), ""
+	c.Remark = func(format string, args ...any) { said += fmt.Sprintf(format+"\n", args...) }
+	files := fstest.MapFS{"a.db": {Data: []byte(SQLiteMagic + strings.Repeat(" ", 1000))}, "static/logo.png": {}}
+	c.want(t, c.put(t, ".", user{}, files), "exceeds the quota of 1000 B for a database")
+	if !strings.Contains(said, "/data/static is also in `files`") || strings.Contains(said, "stops") {
+		t.Errorf("it has said:\n%s", said)
+	}
 }
 
 // creator finds no database that exists already.
