@@ -123,7 +123,7 @@ func (v variables) substitute(text string) string {
 	for _, p := range piece.FindAllString(text, -1) {
 		switch {
 		case out.Len() > maxValue:
-			return unknown
+			return Unknown
 		case p == quote:
 			quote = ""
 		case quote == "'":

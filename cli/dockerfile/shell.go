@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// unknown stands for text that only a real run would tell, such as the output of a command.
-	unknown = "\ufffd"
+	// Unknown stands for text that only a real run would tell, such as the output of a command.
+	Unknown = "\ufffd"
 	// maxValue is the length in bytes above which a value is unknown.
 	maxValue = 64 << 10
 )
 
 // Known reports whether no word depends on what only a real build or run would tell.
-func Known(words ...string) bool { return !strings.Contains(strings.Join(words, ""), unknown) }
+func Known(words ...string) bool { return !strings.Contains(strings.Join(words, ""), Unknown) }
 
 type variables map[string]string
 
@@ -28,7 +28,7 @@ type variables map[string]string
 func (v variables) valueOf(expression string) string {
 	w, err := syntax.NewParser().Document(strings.NewReader(expression))
 	if err != nil {
-		return unknown
+		return Unknown
 	}
 	return (&shell{vars: v}).literal(w)
 }
@@ -111,17 +111,17 @@ func isTest(statement *syntax.Stmt) bool {
 func (s *shell) call(c *syntax.CallExpr, conditional bool) {
 	args, err := expand.Fields(s.config(), c.Args...)
 	if err != nil {
-		args = []string{unknown}
+		args = []string{Unknown}
 	}
 	switch {
 	case len(args) == 0:
 		s.assign(c.Assigns, false, conditional)
 	case args[0] == "cd" && (conditional || len(args) != 2):
-		s.dir = "/" + unknown
+		s.dir = "/" + Unknown
 	case args[0] == "cd":
 		s.dir = absolute(s.dir, args[1])
 	case args[0] == "shift", args[0] == "set" && slices.Contains(args, "--") && conditional:
-		s.params = []string{unknown}
+		s.params = []string{Unknown}
 	case args[0] == "set" && slices.Contains(args, "--"):
 		s.params = args[slices.Index(args, "--")+1:]
 	case args[0] == "unset" && !conditional:
@@ -146,7 +146,7 @@ func (s *shell) assign(all []*syntax.Assign, export, conditional bool) {
 		switch {
 		case a.Naked:
 		case conditional || a.Append || a.Array != nil || a.Index != nil:
-			s.vars[name] = unknown
+			s.vars[name] = Unknown
 		default:
 			s.vars[name] = s.literal(a.Value)
 		}
@@ -156,7 +156,7 @@ func (s *shell) assign(all []*syntax.Assign, export, conditional bool) {
 func (s *shell) literal(w *syntax.Word) string {
 	value, err := expand.Literal(s.config(), w)
 	if err != nil || len(value) > maxValue {
-		return unknown
+		return Unknown
 	}
 	return value
 }
@@ -165,10 +165,10 @@ func (s *shell) config() *expand.Config {
 	return &expand.Config{
 		Env: s,
 		CmdSubst: func(w io.Writer, _ *syntax.CmdSubst) error {
-			_, err := io.WriteString(w, unknown)
+			_, err := io.WriteString(w, Unknown)
 			return err
 		},
-		ProcSubst: func(*syntax.ProcSubst) (string, error) { return unknown, nil },
+		ProcSubst: func(*syntax.ProcSubst) (string, error) { return Unknown, nil },
 	}
 }
 
@@ -184,7 +184,7 @@ func (s *shell) Get(name string) expand.Variable {
 	case name == "PWD":
 		value = s.dir
 	case name == "0" || name == "HOME" || name == "HOSTNAME" || strings.HasPrefix(name, "HOME "), n > 0 && !Known(s.params...):
-		value = unknown
+		value = Unknown
 	default:
 		return expand.Variable{}
 	}

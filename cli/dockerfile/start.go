@@ -137,7 +137,7 @@ func (s *stage) lastCall(name, script string, from call, params []string) (call,
 		if c = unwrap(c); c.args[0] == "mkdir" {
 			s.apply(c)
 		} else if !slices.Contains(harmless, c.args[0]) {
-			others = append(others, "`"+strings.ReplaceAll(strings.Join(c.args, " "), unknown, "…")+"`")
+			others = append(others, "`"+strings.ReplaceAll(strings.Join(c.args, " "), Unknown, "…")+"`")
 		}
 	}
 	if others != nil {

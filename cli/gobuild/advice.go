@@ -23,18 +23,40 @@ var (
 
 // alternatives has advice for modules that need files, threads or processes of a real host.
 var alternatives = []struct {
-	modules []string
+	modules string
 	advice  string
+	mayWork bool // in a process
 }{
+	{"go.etcd.io/bbolt github.com/boltdb/bolt github.com/cockroachdb/pebble github.com/syndtr/goleveldb", mapsFiles, true},
+	{"github.com/dgraph-io/badger", mapsFiles, false},
+	{"modernc.org/libc", throughSQL, true},
+	{"zombiezen.com/go/sqlite crawshaw.io/sqlite github.com/tursodatabase/go-libsql", throughSQL, false},
+	{"github.com/marcboeker/go-duckdb github.com/duckdb/duckdb-go", "it needs cgo; " + throughSQL, false},
 	{
-		[]string{"go.etcd.io/bbolt", "github.com/boltdb/bolt", "github.com/dgraph-io/badger", "github.com/cockroachdb/pebble",
-			"github.com/syndtr/goleveldb"},
-		"only a process can map files into memory, and only to read them; keep the data in SQLite or in the capability kv",
+		"github.com/davidbyttow/govips github.com/h2non/bimg gopkg.in/gographics/imagick github.com/kolesa-team/go-webp",
+		"it needs cgo; use golang.org/x/image, or github.com/disintegration/imaging", false,
 	},
+	{"github.com/confluentinc/confluent-kafka-go", "it needs cgo; use github.com/twmb/franz-go", false},
 	{
-		[]string{"modernc.org/libc", "zombiezen.com/go/sqlite", "crawshaw.io/sqlite", "github.com/tursodatabase/go-libsql"},
-		"use SQLite through database/sql, with modernc.org/sqlite, mattn/go-sqlite3 or ncruces/go-sqlite3",
+		"github.com/creack/pty github.com/u2takey/ffmpeg-go github.com/SebastiaanKlippert/go-wkhtmltopdf",
+		"a guest can't start programs; run that program on another server, and call it over HTTP", false,
 	},
+}
+
+const (
+	mapsFiles  = "only a process can map files into memory, and only to read them; keep the data in SQLite or in the capability kv"
+	throughSQL = "use SQLite through database/sql, with modernc.org/sqlite, mattn/go-sqlite3 or ncruces/go-sqlite3"
+)
+
+// Alternative returns what to do about a well-known package that may fail in a guest, or "". It
+// reports whether the package may work in a process.
+func Alternative(importPath string) (advice string, mayWork bool) {
+	for _, a := range alternatives {
+		if slices.ContainsFunc(strings.Fields(a.modules), func(module string) bool { return strings.HasPrefix(importPath, module) }) {
+			return a.advice, a.mayWork
+		}
+	}
+	return "", true
 }
 
 // explain returns the output of a failed build, and for each package that can't be built for WASI,
@@ -80,12 +102,7 @@ const driverAdvice = "SQLite runs on the nodes, so its drivers have only databas
 // adviseOn returns advice for the errors of one package, unless they are the program's own
 // mistakes.
 func adviseOn(p *program, pkg *listed, errors string) []string {
-	var advice string
-	for _, a := range alternatives {
-		if slices.ContainsFunc(a.modules, func(module string) bool { return strings.HasPrefix(pkg.ImportPath, module) }) {
-			advice = a.advice
-		}
-	}
+	advice, _ := Alternative(pkg.ImportPath)
 	const exclude = "use it only in files with `//go:build !wasip1`"
 	switch {
 	case advice != "":

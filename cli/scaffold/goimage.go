@@ -1,7 +1,6 @@
 package scaffold
 
 import (
-	"cmp"
 	"io/fs"
 	"maps"
 	"path"
@@ -15,25 +14,14 @@ import (
 // goImage is a Dockerfile of a Go project.
 type goImage struct {
 	*dockerfile.Image
+	goSteps
 
 	name      string
 	preferred bool   // the user has named it, or `docker build` reads it by default
 	program   string // the directory of the program that it starts, or "" if that is unknown
-	builds    []goBuild
-}
-
-// goBuild is a command that compiles a program of the project.
-type goBuild struct {
-	program, output string // its directory, and the last name of the binary
-	flags, env      map[string]string
 }
 
 var (
-	// valueFlags are the flags of `go build` that take the next word as their value.
-	valueFlags = strings.Fields(`C o p asmflags buildmode compiler covermode coverpkg gccgoflags gcflags installsuffix ldflags mod
-		modfile overlay pgo pkgdir tags toolexec`)
-	// linkingTags only keep the C library out of a native binary.
-	linkingTags = strings.Fields("netgo osusergo sqlite_omit_load_extension")
 	// compilerVariable matches the variables that only the go command reads.
 	compilerVariable = regexp.MustCompile(
 		`^(CGO_.*|GO(PATH|ROOT|BIN|OS|ARCH|FLAGS|PROXY|PRIVATE|SUMDB|(MOD)?CACHE|TOOLCHAIN|111MODULE))$`)
@@ -47,12 +35,7 @@ func readGoImage(s *goSource, name string) (*goImage, error) {
 	}
 	i := &goImage{Image: image, name: name}
 	for _, step := range image.Steps {
-		if a := step.Args; len(a) > 1 && (path.Base(a[0]) == "go" || a[0] == "xx-go") && (a[1] == "build" || a[1] == "install") {
-			flags, packages := goFlags(slices.Concat(strings.Fields(step.Env["GOFLAGS"]), a[2:]))
-			for _, pkg := range packages {
-				i.addBuild(s, pkg, goBuild{flags: flags, env: step.Env}, step.Source)
-			}
-		}
+		i.add(s, step.Args, step.Env, step.Source)
 	}
 	switch command := path.Base(i.Program); {
 	case command == "go" && len(i.Args) > 1 && i.Args[0] == "run":
@@ -65,45 +48,6 @@ func readGoImage(s *goSource, name string) (*goImage, error) {
 	}
 	i.program = i.started(s)
 	return i, nil
-}
-
-// goFlags splits the arguments of a go command into flags, and at least one further word.
-func goFlags(args []string) (flags map[string]string, rest []string) {
-	flags = map[string]string{}
-	for ; len(args) > 0 && (strings.HasPrefix(args[0], "-") || len(args) > 1 && !dockerfile.Known(args[0])); args = args[1:] {
-		name, value, joined := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
-		if !joined && slices.Contains(valueFlags, name) && len(args) > 1 {
-			value, args = args[1], args[1:]
-		}
-		flags[name] = value
-	}
-	if len(args) == 0 {
-		args = []string{"."}
-	}
-	return flags, args
-}
-
-// addBuild adds the programs that an argument of the go command names. source returns the path in
-// the project for a path in the container.
-func (i *goImage) addBuild(s *goSource, pkg string, b goBuild, source func(string) string) {
-	pkg, many := strings.CutSuffix(pkg, "/...")
-	if path.Ext(pkg) == ".go" {
-		pkg = path.Dir(pkg)
-	}
-	local := path.Join(b.flags["C"], pkg)
-	dir := cmp.Or(s.directoryOf(pkg), source(local), local) // RUN may mount the project
-	programs := only([]string{dir}, s.mayBeProgram)
-	if many {
-		programs = only(s.programs(), func(program string) bool { return dir == "." || strings.HasPrefix(program+"/", dir+"/") })
-	}
-	for _, program := range programs {
-		_, named := path.Split(b.flags["o"])
-		if many {
-			named = ""
-		}
-		output := cmp.Or(b.output, named, path.Base(path.Join(s.modules["."], program)))
-		i.builds = append(i.builds, goBuild{program: program, output: output, flags: b.flags, env: b.env})
-	}
 }
 
 // started returns the directory of the program that the image starts, or "".
@@ -145,26 +89,8 @@ func (i *goImage) describe(p *project, g *goProject, program string) {
 		return isBinary && !f.IsDir || f.Source != "" && hasOnlyGo(g.root, f.Source)
 	})
 	p.takeImage(g.root, i.name, i.Image)
-	if builds := only(i.builds, func(b goBuild) bool { return b.program == program }); len(builds) > 0 {
-		builds[len(builds)-1].describe(p)
-	} else {
+	if !i.goSteps.describe(p, program, i.name) {
 		p.imageNotef("it doesn't run `go build` itself; if the program needs build tags, add `build-tags`")
-	}
-}
-
-func (b goBuild) describe(p *project) {
-	for tag := range strings.FieldsSeq(strings.ReplaceAll(b.flags["tags"], ",", " ")) {
-		if !dockerfile.Known(tag) {
-			p.imageNotef("a command computes build tags; add them to `build-tags`")
-		} else if !slices.Contains(linkingTags, tag) {
-			p.tags = append(p.tags, tag)
-		}
-	}
-	if experiment := b.env["GOEXPERIMENT"]; experiment != "" {
-		p.imageNotef("it builds with GOEXPERIMENT=%s; set that variable when you deploy", experiment)
-	}
-	if strings.Contains(b.flags["ldflags"], "-X") {
-		p.imageNotef("it sets variables with -ldflags -X; if the program needs them, set GOFLAGS when you deploy")
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 type goProject struct {
 	*goSource
 
-	dir    string
 	names  []string   // what the project is called
 	images []*goImage // the most likely one first
 	result project
@@ -37,7 +36,7 @@ func readGoProject(dir string, choices Choices) (*project, error) {
 		return nil, err
 	}
 	unversioned, _, _ := module.SplitPathVersion(source.modules["."])
-	g := &goProject{goSource: source, dir: dir, names: []string{filepath.Base(dir), path.Base(unversioned)}}
+	g := &goProject{goSource: source, names: []string{filepath.Base(dir), path.Base(unversioned)}, result: project{dir: dir}}
 	if err := g.readImages(choices.Dockerfile); err != nil {
 		return nil, err
 	}
@@ -49,6 +48,12 @@ func readGoProject(dir string, choices Choices) (*project, error) {
 	p.Module = asModule(program)
 	if image := g.chooseImage(program, choices.Dockerfile != ""); image != nil {
 		image.describe(p, g, program)
+	} else {
+		g.followMakefile(program)
+		p.takeUsualFiles(g.root, "/")
+	}
+	if err := g.complete(program); err != nil {
+		return nil, invalid("%s", err)
 	}
 	var commands []string
 	for _, pkg := range g.partsOf(program) {
@@ -73,7 +78,7 @@ func (g *goProject) readImages(given string) error {
 	}
 	if given != "" {
 		if !filepath.IsLocal(g.relative(given)) {
-			return invalid("--dockerfile %s: must be a file in %s", given, g.dir)
+			return invalid("--dockerfile %s: must be a file in %s", given, g.result.dir)
 		}
 		image, err := readGoImage(g.goSource, g.relative(given))
 		if err != nil {
@@ -99,7 +104,7 @@ func (g *goProject) readImages(given string) error {
 }
 
 func (g *goProject) relative(name string) string {
-	if below, err := filepath.Rel(g.dir, name); err == nil {
+	if below, err := filepath.Rel(g.result.dir, name); err == nil {
 		name = below
 	}
 	return filepath.ToSlash(filepath.Clean(name))
@@ -116,7 +121,7 @@ func (g *goProject) chooseProgram(choices Choices) (string, error) {
 	likely := g.likelyPrograms()
 	switch len(likely) {
 	case 0:
-		return "", invalid("%s has a go.mod, but no package main; for a new app, give a new directory", g.dir)
+		return "", invalid("%s has a go.mod, but no package main; for a new app, give a new directory", g.result.dir)
 	case 1:
 		others := slices.DeleteFunc(g.programs(), func(dir string) bool { return dir == likely[0] || auxiliary.MatchString(dir) })
 		if others = only(others, g.serves); len(others) > 0 {
@@ -151,9 +156,13 @@ func (g *goProject) likelyPrograms() []string {
 	default: // a product may start its server through a dependency
 		all = slices.Concat(products, examples)
 	}
-	return prefer(all, func(dir string) bool {
+	all = prefer(all, func(dir string) bool {
 		return slices.ContainsFunc(g.images, func(i *goImage) bool { return i.program == dir }) || g.hasName(dir)
 	})
+	if len(servers) == 0 {
+		return all
+	}
+	return prefer(prefer(all, g.listens), func(dir string) bool { return g.packages[dir].listens })
 }
 
 // hasName reports whether a program is named after the project, or as a server.

@@ -1,11 +1,15 @@
 package scaffold
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/wasmatrix/wasmatrix/cli/database"
 )
 
 const (
@@ -116,5 +120,75 @@ func TestModuleMayBeBesideAFrontEnd(t *testing.T) {
 	}
 	if got, err := Adopt(dir, Choices{}); err != nil || !IsProject(dir) || got.Module != "./backend/app" || got.Dockerfile == "" {
 		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestGoProjectGetsWhatItShows(t *testing.T) {
+	const (
+		image  = "FROM golang AS b\nWORKDIR /s\nCOPY . .\nRUN %s\nFROM alpine\nWORKDIR /w\nCOPY --from=b /x /x\nCMD /x"
+		shared = `package main; import _ "example.com/shop/v2/web"; `
+	)
+	imports := func(name string) string { return fmt.Sprintf(`package main; import _ %q`, name) }
+	for name, c := range map[string]struct {
+		files sources
+		want  string
+	}{
+		"usual directories": {
+			sources{"config/a.yaml": "", "templates/a.html": "", "assets/a.go": "package assets", "ui/html/a": ""},
+			`- "config:/config" - "templates:/templates" - "ui/html:/ui/html" process`,
+		},
+		"variables": {sources{".env": "PIN=1"}, "app-secrets: [PIN] process"},
+		"godotenv": {
+			sources{".env": "PIN=1", "a.go": imports("github.com/joho/godotenv"), "Dockerfile": fmt.Sprintf(image, "go build -o /x")},
+			`app-secrets: [PIN] … - "wasmatrix.env.example:/w/.env"`,
+		},
+		"data": {
+			sources{"var/shop.db": database.SQLiteMagic, "uploads/cat.jpg": "", "storage/s.go": "package storage", "data/seeds.csv": ""},
+			"doesn't get data … put clone.web ./uploads /uploads … ./var/shop.db /var/shop.db … mkdir: [/uploads, /var]",
+		},
+		"embedded data": {sources{"a.go": "package main\n//go:embed geo.db", "geo.db": database.SQLiteMagic}, `^app: "clone"`},
+		"generators": {
+			sources{"Dockerfile": fmt.Sprintf(image, "cd sub && go generate ./... && cd .. && go build -o /x"), "sub/a": ""},
+			`build: "(cd sub && go generate ./...)"`,
+		},
+		"front end": {
+			sources{
+				"a.go": "package main\n//go:embed all:web/dist", "web/package.json": `{"scripts": {"build": "vite build"}}`,
+				"web/pnpm-lock.yaml": "", "web/dist/old.js": "", "docs/package.json": `{"scripts": {"build": "x"}}`,
+			},
+			`build: "(cd web && pnpm install && pnpm run build)"`,
+		},
+		"templ": {
+			sources{"go.mod": "module shop\nrequire github.com/a-h/templ v0.3.1", "a.templ": ""},
+			`build: "go run github.com/a-h/templ/cmd/templ@v0.3.1 generate"`,
+		},
+		"Makefile": {
+			sources{"Makefile": "TAGS ?= a\nTAGS += b\nGO := go\nbuild: gen\n\t@$(GO) build -tags '$(TAGS)' \\\n -o $@ .\ngen:\n\tgo generate"},
+			`build: "go generate" build-tags: [a, b]`,
+		},
+		"make in the Dockerfile": {
+			sources{"Dockerfile": fmt.Sprintf(image, "make T=c"), "Makefile": ".PHONY: all\nall:\n\t$(MAKE) x T=$(T)\nx:\n\tgo build -tags=${T}"},
+			"build-tags: [c]",
+		},
+		"computed tags": {
+			sources{"Makefile": "ifdef A\nT = a\nendif\nL = $(L)$(L)\nbuild: build\n\tgo build -o $(L) -tags=$(T),$(shell b) .\n\tmake build"},
+			"Makefile: a command computes build tags",
+		},
+		"only one listens": {
+			sources{
+				"m.go": "package shop", "web/w.go": "package web; var e = echo.New()", "a/m.go": shared,
+				"b/m.go": shared + "var _ = e.Start(addr)",
+			},
+			`module: "./b"`,
+		},
+		"dependencies": {
+			sources{"a.go": imports("github.com/dgraph-io/badger/v4"), "b.go": imports("go.etcd.io/bbolt")},
+			"^# github.com/dgraph-io/badger/v4 can't work: … capability kv app:",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.files["m.go"] = cmp.Or(c.files["m.go"], aServer)
+			wantInOrder(t, "^"+strings.Join(strings.Fields(adopt(t, c.files, Choices{})), " "), c.want)
+		})
 	}
 }

@@ -23,6 +23,8 @@ type goSource struct {
 	packages    map[string]*goPackage // by directory
 	modules     map[string]string     // their paths, by directory
 	dockerfiles []string
+	manifests   []string // the directories with a package.json
+	templates   []string // the files of templ
 }
 
 type goPackage struct {
@@ -30,6 +32,8 @@ type goPackage struct {
 	mayMain bool // with some
 	imports map[string]bool
 	serves  bool
+	listens bool     // it does more than create a router
+	embeds  []string // the patterns of go:embed, relative to the project
 	// commands are those of its subcommands whose names suggest a server.
 	commands []string
 }
@@ -38,6 +42,7 @@ var (
 	skipped      = regexp.MustCompile(`^([._].+|vendor|testdata|node_modules)$`)
 	isDockerfile = regexp.MustCompile(`(?i)^(docker|container)file([._-].*)?$|\.dockerfile$`)
 	serveCommand = regexp.MustCompile(`(?:Use|Name): +"(serve)[" ]|Use: +"(server)[" ]|case "(serve)"`)
+	listenCall   = regexp.MustCompile(`\.(ListenAndServe|Serve(TLS)?\(|Listen\(|StartServer\(|(Run|Start)\((":|.*(?i:addr|port)))`)
 	// serverCalls start a server for HTTP, or create the router of a framework that does.
 	serverCalls = strings.Fields(`.ListenAndServe http.Serve( http.ServeTLS( http.Server{ new(http.Server) gin.New( gin.Default(
 		echo.New( fiber.New( iris.New( beego.Run( buffalo.New( pocketbase.New rest.MustNewServer(`)
@@ -56,6 +61,10 @@ func readGoSource(root fs.FS) (*goSource, error) {
 			return err
 		case path.Ext(name) == ".go":
 			return s.readFile(name)
+		case entry.Name() == "package.json":
+			s.manifests = append(s.manifests, path.Dir(name))
+		case path.Ext(name) == ".templ":
+			s.templates = append(s.templates, name)
 		case isDockerfile.MatchString(entry.Name()) && path.Ext(name) != ".dockerignore":
 			s.dockerfiles = append(s.dockerfiles, name)
 		}
@@ -82,7 +91,12 @@ func (s *goSource) readFile(name string) error {
 		pkg.imports[strings.Trim(i.Path.Value, "\"`")] = true
 	}
 	for line := range strings.Lines(string(source)) {
-		if !strings.HasPrefix(strings.TrimSpace(line), "//") {
+		line = strings.TrimSpace(line)
+		if patterns, ok := strings.CutPrefix(line, "//go:embed "); ok {
+			for pattern := range strings.FieldsSeq(patterns) {
+				pkg.embeds = append(pkg.embeds, path.Join(path.Dir(name), strings.TrimPrefix(strings.Trim(pattern, "\"`"), "all:")))
+			}
+		} else if !strings.HasPrefix(line, "//") {
 			pkg.readLine(line)
 		}
 	}
@@ -92,6 +106,7 @@ func (s *goSource) readFile(name string) error {
 func (pkg *goPackage) readLine(line string) {
 	if !strings.Contains(line, `:6060"`) { // the usual port of a profiler
 		pkg.serves = pkg.serves || slices.ContainsFunc(serverCalls, func(call string) bool { return strings.Contains(line, call) })
+		pkg.listens = pkg.listens || listenCall.MatchString(line)
 	}
 	if strings.Contains(line, "pocketbase.New") {
 		pkg.commands = append(pkg.commands, "serve")
@@ -147,4 +162,8 @@ func (s *goSource) partsOf(program string) []*goPackage {
 
 func (s *goSource) serves(program string) bool {
 	return slices.ContainsFunc(s.partsOf(program), func(pkg *goPackage) bool { return pkg.serves })
+}
+
+func (s *goSource) listens(program string) bool {
+	return slices.ContainsFunc(s.partsOf(program), func(pkg *goPackage) bool { return pkg.listens })
 }

@@ -27,6 +27,10 @@ var (
 	settingsFile = regexp.MustCompile(`^[\w./-]+\.(ya?ml|toml|json|ini|conf|cfg)$`)
 	// readDirectories are the usual names for pages, templates and migrations.
 	readDirectories = strings.Fields("public static assets views templates locales migrations drizzle")
+	usualSettings   = strings.Fields("config configs conf config.*")
+	// nestedDirectories are such directories in the usual layouts of Go.
+	nestedDirectories = strings.Fields(`web/static web/assets web/public web/templates web/views ui/html ui/static db/migrations
+		database/migrations sql/migrations sql/schema pb_public`)
 	// usualPorts are those for HTTP, the most likely one first.
 	usualPorts = []int{8080, 80, 3000, 8000}
 )
@@ -93,6 +97,7 @@ func (p *project) takeFiles(root fs.FS, image *dockerfile.Image) {
 			p.mkdir = append(p.mkdir, f.Path)
 		case f.Source == ".":
 			p.takeUsualFiles(root, f.Path)
+			p.imageNotef("it copies the whole project to %s; check that `files` has all that the program reads", f.Path)
 		default:
 			if p.files = append(p.files, f.Source+":"+f.Path); f.Edited {
 				p.imageNotef("it edits its copy of %s, but the program gets the unedited file", f.Source)
@@ -116,7 +121,7 @@ func (p *project) takeFiles(root fs.FS, image *dockerfile.Image) {
 
 // takeUsualFiles stands in for a copy of the whole project, which may have secrets and local data.
 func (p *project) takeUsualFiles(root fs.FS, target string) {
-	for _, pattern := range append([]string{"config", "configs", "config.*"}, readDirectories...) {
+	for _, pattern := range slices.Concat(usualSettings, readDirectories, nestedDirectories) {
 		names, _ := fs.Glob(root, pattern) // the patterns are valid
 		for _, name := range names {
 			if !hasOnlyGo(root, name) {
@@ -124,7 +129,6 @@ func (p *project) takeUsualFiles(root fs.FS, target string) {
 			}
 		}
 	}
-	p.imageNotef("it copies the whole project to %s; check that `files` has all that the program reads", target)
 }
 
 // noteMissingSettings names the configuration files that users of the image mount themselves.

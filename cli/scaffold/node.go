@@ -32,6 +32,8 @@ var (
 type manifest struct {
 	jsbuild.Manifest
 
+	Name            string            `json:"name"`
+	Workspaces      any               `json:"workspaces"`
 	DevDependencies map[string]string `json:"devDependencies"`
 	PackageManager  string            `json:"packageManager"`
 	Bin             any               `json:"bin"` // a path, or paths by command
@@ -41,15 +43,16 @@ type manifest struct {
 type nodeProject struct {
 	project
 
-	dir      string
 	manifest manifest
 	recipe   *recipe // may be nil
-	followed int     // how many scripts were read
+	// workspace is the path to the top of the workspace that has the project's packages, or "".
+	workspace string
+	followed  int // how many scripts were read
 }
 
 // isNodeProject reports whether a directory has a package other than a Worker or a Spin app.
 func isNodeProject(dir string) bool {
-	n := &nodeProject{dir: dir}
+	n := &nodeProject{project: project{dir: dir}}
 	return n.has("package.json") && !slices.ContainsFunc(appFiles, n.has)
 }
 
@@ -60,7 +63,7 @@ func hasNodeServer(dir string) bool {
 }
 
 func openNodeProject(dir string) (*nodeProject, error) {
-	n := &nodeProject{dir: dir}
+	n := &nodeProject{project: project{dir: dir}}
 	err := n.readJSON("package.json", &n.manifest)
 	for name := range n.manifest.Dependencies {
 		n.imports.WriteString(strconv.Quote(name))
@@ -73,7 +76,9 @@ func readNodeProject(dir string) (*project, error) {
 	if err != nil {
 		return nil, invalid("%s", err)
 	}
-	n.App, n.guestDir = appName(filepath.Base(dir)), projectDir
+	n.App, n.guestDir, n.deployed = appName(filepath.Base(dir)), projectDir, "."
+	n.workspace = n.findWorkspace()
+	isBundle := n.workspace == "" && n.outsidePackage() != ""
 	if n.manifest.Scripts["build"] != "" {
 		n.Builds = []string{n.packageManager() + " run build"}
 	}
@@ -86,24 +91,29 @@ func readNodeProject(dir string) (*project, error) {
 			n.notef("%s is a guess at the server's entry point: %s", n.Module, err)
 		}
 	}
-	if n.outsidePackage() == "" { // a bundle lacks the files of migrations
+	if !isBundle { // a bundle lacks the files of migrations
 		n.takeMigrations()
 	}
-	if err := cmp.Or(n.takeDotEnv(), n.findData()); err != nil {
+	if err := n.takeVariablesAndData(); err != nil {
 		return nil, invalid("%s", err)
 	}
 	n.migrateCopies()
 	n.keepBuilds()
 	if r := n.recipe; r != nil && n.Module == r.module {
-		if outside := n.outsidePackage(); outside != "" && r.project != "" {
-			return nil, invalid("%s is installed outside of this directory, and init can't follow a build of %s in a workspace; "+
-				"write wasmatrix.yaml as docs/node.md shows. Nothing was created", outside, r.uses)
+		if isBundle && r.project != "" {
+			return nil, invalid("%s is installed outside of this directory, but not in a workspace around it, so init can't follow "+
+				"a build of %s; write wasmatrix.yaml as docs/node.md shows. Nothing was created", n.outsidePackage(), r.uses)
 		}
 		n.followRecipe(r)
 	}
-	if outside := n.outsidePackage(); outside != "" {
-		n.useBundle(outside)
-	} else if len(n.manifest.Dependencies) > 0 && !n.has("node_modules") {
+	n.followPrisma()
+	n.noteObstacles()
+	switch {
+	case isBundle:
+		n.useBundle(n.outsidePackage())
+	case n.workspace != "":
+		n.joinWorkspace()
+	case len(n.manifest.Dependencies) > 0 && !n.has("node_modules"):
 		n.notef("run `%s install` before the deploy", n.packageManager())
 	}
 	if n.uses(svelteAdapter) && n.env["ORIGIN"] == "" && !slices.Contains(n.secrets, "ORIGIN") {
@@ -139,7 +149,7 @@ func (n *nodeProject) followStart() error {
 		return cmp.Or(err, errNoStart)
 	}
 	before, last := all[:len(all)-1], all[len(all)-1]
-	before = slices.DeleteFunc(before, n.takeBuild)
+	before = slices.DeleteFunc(before, func(c dockerfile.Command) bool { return n.takeBuild(c) || n.replacesPrisma(c) })
 	if n.recipe != nil && slices.Contains(n.recipe.starts, last.Args[0]) {
 		last.Args = []string{"node", n.recipe.module}
 	}
@@ -227,15 +237,18 @@ func (n *nodeProject) binary(command string) (string, error) {
 	slices.Sort(packages)
 	for _, name := range packages {
 		var m manifest
-		if err := n.readJSON(path.Join("node_modules", name, "package.json"), &m); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		dir := n.installed(name)
+		if err := n.readJSON(path.Join(dir, "package.json"), &m); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
 		files, ok := m.Bin.(map[string]any)
 		if !ok {
 			files = map[string]any{path.Base(name): m.Bin}
 		}
-		if file, ok := files[command].(string); ok {
-			return n.entry(path.Join("node_modules", name, file))
+		if file, ok := files[command].(string); ok && filepath.IsLocal(dir) {
+			return n.entry(path.Join(dir, file))
+		} else if ok {
+			return path.Join(dir, file), nil
 		}
 	}
 	if n.uses(command) && !n.has("node_modules/"+command) || n.uses(command+"-cli") && !n.has("node_modules/"+command+"-cli") {
@@ -248,9 +261,9 @@ func (n *nodeProject) packageManager() string {
 	switch name, _, _ := strings.Cut(n.manifest.PackageManager, "@"); {
 	case slices.Contains(packageManagers, name):
 		return name
-	case n.has("pnpm-lock.yaml"):
+	case n.has(path.Join(n.workspace, "pnpm-lock.yaml")):
 		return "pnpm"
-	case n.has("yarn.lock"):
+	case n.has(path.Join(n.workspace, "yarn.lock")):
 		return "yarn"
 	}
 	return "npm"
@@ -258,13 +271,6 @@ func (n *nodeProject) packageManager() string {
 
 func (n *nodeProject) uses(name string) bool {
 	return n.manifest.Dependencies[name]+n.manifest.DevDependencies[name] != ""
-}
-
-func (n *nodeProject) local(name string) string { return filepath.Join(n.dir, name) }
-
-func (n *nodeProject) has(name string) bool {
-	_, err := os.Stat(n.local(name))
-	return err == nil
 }
 
 // readJSON skips fields of an unexpected type, as npm does.

@@ -187,3 +187,45 @@ func TestServerGetsOnlyItsOwnEnvFiles(t *testing.T) {
 			"secret: DB: shop.step-1.DB ROOT: shop.step-1.ROOT wasmatrix deploy --env-file .env ignored:")
 	}
 }
+
+func TestMemberOfAWorkspaceIsDeployedWithIt(t *testing.T) {
+	for scripts, want := range map[string]string{
+		`"start": "mkdir -p up && knex migrate:latest && DB=$PWD/a.db node web"`: `build mail before each deploy … ` +
+			`DB: "/app/shop/a.db" PWD: "/app/shop" project: .. … mkdir: [/app/shop/up] … module: "../node_modules/knex/cli.js" … ` +
+			`PWD: "/app/shop" project: .. … ignored: ../front !../lib/mail/dist data:`,
+		`"start": "next start", "build": "next build"`: `module: ".next/standalone/shop/server.js" build: … pnpm run build … ` +
+			`project: .next/standalone … ".next/static:/app/shop/.next/static"`,
+	} {
+		wantInOrder(t, adoptFiles(t, map[string]string{
+			"package.json": `{"scripts": {` + scripts + `}, "dependencies": {"knex": "3", "mail": "*", "next": "16"}}`, "web.js": "",
+			"../pnpm-workspace.yaml": "", "../pnpm-lock.yaml": "", "../.dockerignore": "**/dist",
+			"../node_modules/knex/package.json": `{"bin": "cli.js"}`,
+			"../front/package.json":             `{"name": "front", "scripts": {"dev": "vite"}}`,
+			"../lib/mail/package.json":          `{"name": "mail", "scripts": {"dev": "tsc -w", "build": "tsc"}}`,
+		}), want)
+	}
+}
+
+func TestDeployAppliesTheMigrationsOfPrisma(t *testing.T) {
+	for _, c := range []struct{ version, provider, want string }{
+		{"^7.1", "sqlite", `^# .wasmatrix … migrations: prisma/migrations … build: "npx --no-install prisma generate" … database: /app/dev.db`},
+		{"^6.2", "sqlite", "@prisma/client 6 can't work"},
+		{"7", "postgresql", "is left out … run `prisma migrate deploy` on your machine"},
+	} {
+		got := adoptFiles(t, map[string]string{
+			"package.json": fmt.Sprintf(`{"scripts": {"start": "prisma migrate deploy && node web"},
+				"dependencies": {"@prisma/client": %q, "prisma": "7"}}`, c.version),
+			"web.js": "", ".env": `DATABASE_URL="file:./dev.db"`, "node_modules/a": "", "uploads/.keep": "",
+			"prisma/schema.prisma": fmt.Sprintf("datasource db {\n provider = %q\n}", c.provider), "prisma/migrations/1/migration.sql": "",
+		})
+		wantInOrder(t, "^"+got, c.want)
+	}
+}
+
+func TestDependenciesThatCannotWorkAreNamed(t *testing.T) {
+	wantInOrder(t, "^"+adoptFiles(t, map[string]string{
+		"package.json": `{"scripts": {"start": "node web"}, "dependencies": {"sharp": "1", "sqlite3": "6", "odd": "1", "bufferutil": "4"}}`,
+		"web.js":       "", "node_modules/sqlite3/binding.gyp": "", "node_modules/odd/binding.gyp": "",
+		"node_modules/bufferutil/binding.gyp": "",
+	}), "^# odd can't work: it is a native add-on … WebAssembly # sharp can't work … use jimp app:")
+}

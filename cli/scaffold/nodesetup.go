@@ -29,6 +29,9 @@ func (n *nodeProject) takeMigrations() {
 	all, err := n.expandScript(dockerfile.Command{Dir: projectDir}, scripts[0], nil)
 	var steps []program
 	for _, c := range all {
+		if n.replacesPrisma(c) {
+			return
+		}
 		var step program
 		if step, err = n.programOf(c); err != nil {
 			break

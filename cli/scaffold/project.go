@@ -32,6 +32,7 @@ func IsGoProject(dir string) bool {
 type project struct {
 	Adopted
 
+	dir        string // on this machine
 	tags, args []string
 	env        map[string]string
 	files      []string // as in the app file
@@ -39,12 +40,16 @@ type project struct {
 	volume     string // "" stands for /
 	imports    strings.Builder
 
-	serverDir   string   // the server's project, if that isn't "."
+	deployed    string   // the directory that all components get, or ""
+	serverDir   string   // replaces it for the server
 	serverFiles []string // in addition to files
 
-	steps   []program // they run before the server
-	secrets []string  // names of variables
-	ignored []string  // the lines of .wasmatrixignore
+	migrations, database string // as in the app file
+
+	steps   []program         // they run before the server
+	secrets []string          // names of variables
+	ignored []string          // the lines of .wasmatrixignore
+	created map[string]string // further files, by name
 }
 
 // servers has the usual ports for the imports of some clients.
@@ -78,7 +83,7 @@ type Adopted struct {
 	Builds, EnvFiles, Data []string
 	HasDatabases           bool // among the Data
 
-	guestDir  string   // where the process sees the project; "" if it sees only chosen files
+	guestDir  string   // the working directory of the process; "" stands for /
 	afterCopy []string // commands
 }
 
@@ -113,10 +118,22 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 			p.notef("%s keeps these files out of deploys: %s", ignoreFile, strings.Join(p.ignored, " "))
 		}
 	}
+	for name, text := range p.created {
+		if err := made.write(p.local(name), []byte(text)); err != nil && !errors.Is(err, os.ErrExist) {
+			return nil, errors.Join(err, made.undo())
+		}
+	}
 	if err := made.write(filepath.Join(dir, "wasmatrix.yaml"), []byte(p.appFile())); err != nil {
 		return nil, errors.Join(err, made.undo())
 	}
 	return &p.Adopted, nil
+}
+
+func (p *project) local(name string) string { return filepath.Join(p.dir, name) }
+
+func (p *project) has(name string) bool {
+	_, err := os.Stat(p.local(name))
+	return err == nil
 }
 
 func (p *project) notef(format string, args ...any) {
@@ -133,7 +150,11 @@ func (p *project) appFile() (text string) {
 	for _, note := range slices.Concat(p.Notes, copyData) {
 		text += "# " + strings.Join(strings.FieldsFunc(strings.ToValidUTF8(note, "?"), isUnprintable), " ") + "\n"
 	}
-	text += fmt.Sprintf("app: %q\nprivate-subjects: true\ncomponents:\n  web:\n    module: %s\n", p.App, quoted(p.Module))
+	text += fmt.Sprintf("app: %q\nprivate-subjects: true\n", p.App)
+	if p.migrations != "" {
+		text += "migrations: " + scalar(p.migrations) + " # each deploy applies the pending ones\n"
+	}
+	text += "components:\n  web:\n    module: " + quoted(p.Module) + "\n"
 	if len(p.Builds) > 0 {
 		text += fmt.Sprintf("    build: %q\n", strings.Join(p.Builds, " && "))
 	}
@@ -172,12 +193,12 @@ func (p *project) settings(of program, role string) string {
 	text += list("app-secrets", only(p.secrets, func(name string) bool {
 		return env[name] == "" && !slices.Contains(of.ownSecrets, name)
 	}))
-	isServer, dir, mounts := strings.HasPrefix(role, "http"), ".", p.files
+	isServer, dir, mounts := strings.HasPrefix(role, "http"), p.deployed, p.files
 	if isServer {
 		dir, mounts = cmp.Or(p.serverDir, dir), slices.Concat(mounts, p.serverFiles)
 	}
-	if p.guestDir != "" {
-		text += "    project: " + dir + " # the process sees these files in " + p.guestDir + "\n"
+	if dir != "" {
+		text += "    project: " + dir + " # the process sees these files in " + projectDir + "\n"
 	}
 	if len(mounts) > 0 {
 		text += "    files: # the files that the program reads; the module contains only code\n"
@@ -195,6 +216,9 @@ func (p *project) settings(of program, role string) string {
 		text += "    volume: / # all files are persistent, except those in /tmp\n"
 	} else {
 		text += "    volume: " + scalar(p.volume) + " # only the files in this directory are persistent\n"
+	}
+	if isServer && p.database != "" {
+		text += "    database: " + scalar(p.database) + " # the file that gets the migrations\n"
 	}
 	text += "    " + role + `
     capability:

@@ -1,10 +1,12 @@
 package scaffold
 
 import (
+	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -30,14 +32,110 @@ func (n *nodeProject) outsidePackage() string {
 	return ""
 }
 
-// useBundle suits a member of a workspace, whose own directory lacks the packages that it needs.
+// findWorkspace returns the path to the top of the workspace in which the project's packages are
+// installed, or "".
+func (n *nodeProject) findWorkspace() string {
+	if n.outsidePackage() == "" {
+		return ""
+	}
+	for top := ".."; n.local(top) != n.local(path.Join(top, "..")); top += "/.." {
+		var m manifest
+		if n.readJSON(top+"/package.json", &m) == nil && m.Workspaces != nil || n.has(top+"/pnpm-workspace.yaml") {
+			return top
+		}
+	}
+	return ""
+}
+
+// installed returns the directory of a package. Workspaces have most of them at their top.
+func (n *nodeProject) installed(name string) string {
+	own, shared := path.Join("node_modules", name), path.Join(n.workspace, "node_modules", name)
+	if !n.has(own) && n.has(shared) {
+		return shared
+	}
+	return own
+}
+
+// joinWorkspace deploys the whole workspace, and starts the process in the project's own directory.
+func (n *nodeProject) joinWorkspace() {
+	member := filepath.ToSlash(strings.TrimPrefix(n.dir, n.local(n.workspace)))
+	n.deployed, n.guestDir = n.workspace, projectDir+member
+	if n.serverDir != "" { // such a build repeats the layout of the workspace
+		n.Module = n.serverDir + member + strings.TrimPrefix(n.Module, n.serverDir)
+	}
+	n.env = n.moved(&program{args: n.args, env: n.env}).env
+	for i := range n.steps {
+		n.moved(&n.steps[i])
+	}
+	for _, paths := range [][]string{n.mkdir, n.serverFiles} {
+		for i := range paths {
+			paths[i] = n.movedPath(paths[i])
+		}
+	}
+	n.database = n.movedPath(n.database)
+	n.leaveOutOtherApps()
+}
+
+// moved changes a program for the project's place in the workspace, and returns it.
+func (n *nodeProject) moved(p *program) *program {
+	env := map[string]string{"PWD": n.guestDir}
+	for name, value := range p.env {
+		env[name] = n.movedPath(value)
+	}
+	for i := range p.args {
+		p.args[i] = n.movedPath(p.args[i])
+	}
+	p.env = env
+	return p
+}
+
+var inProject = regexp.MustCompile(`(^|[:=])` + projectDir + `(/|$)`)
+
+func (n *nodeProject) movedPath(value string) string {
+	return inProject.ReplaceAllString(value, "${1}"+strings.ReplaceAll(n.guestDir, "$", "$$")+"${2}")
+}
+
+// leaveOutOtherApps ignores the members that can be started and that no member depends on. It keeps
+// the builds of libraries, which .dockerignore usually lists.
+func (n *nodeProject) leaveOutOtherApps() {
+	members, needed := map[string]manifest{}, map[string]bool{}
+	for _, pattern := range []string{"*/package.json", "*/*/package.json"} {
+		names, _ := fs.Glob(os.DirFS(n.local(n.workspace)), pattern) // the patterns are valid
+		for _, name := range names {
+			var m manifest
+			if !strings.Contains(name, "node_modules/") && n.readJSON(path.Join(n.workspace, name), &m) == nil {
+				members[path.Join(n.workspace, path.Dir(name))] = m
+			}
+			for dependency := range m.Dependencies {
+				needed[dependency] = true
+			}
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(members)) {
+		own, other := filepath.ToSlash(n.dir), filepath.ToSlash(n.local(dir))
+		switch m := members[dir]; {
+		case isBelow(other, own), isBelow(own, other):
+		case !needed[m.Name] && !n.uses(m.Name) && m.Scripts["start"]+m.Scripts["dev"] != "":
+			n.ignore(literalPattern(dir))
+		case m.Scripts["build"] != "":
+			if n.uses(m.Name) {
+				n.notef("build %s before each deploy", m.Name)
+			}
+			if n.has(n.workspace + "/.dockerignore") {
+				n.ignore("!" + literalPattern(dir) + "/dist")
+			}
+		}
+	}
+}
+
+// useBundle suits a project whose packages are installed elsewhere, outside of any workspace.
 func (n *nodeProject) useBundle(outside string) {
 	n.notef("%s is installed outside of this directory, so the app is deployed as a bundle: "+
 		"list the files that the app reads in `files`", outside)
 	if n.env["NODE_OPTIONS"] != "" {
 		n.notef("a bundle ignores NODE_OPTIONS: import the modules that it preloads in %s", n.Module)
 	}
-	n.guestDir, n.ignored = "", nil
+	n.guestDir, n.deployed, n.ignored = "", "", nil
 	for i, dir := range n.mkdir {
 		if below, ok := strings.CutPrefix(dir, projectDir+"/"); ok {
 			n.mkdir[i] = "/" + below

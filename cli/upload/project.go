@@ -35,7 +35,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if !jsbuild.Is(req.Module) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "a project needs JavaScript or TypeScript; for %s, use files", req.Module)
 	}
-	p, err := readProject(req.Project, req.Module, req.Private)
+	p, err := readProject(req.Project, req.Module, req.Spec.GetEnv()["PWD"], req.Private)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the project: %w", err)
 	}
@@ -253,7 +253,7 @@ func (b *Builder) reportProject(program Program) {
 	if b.Reads == nil {
 		return
 	}
-	if p, err := readProject(program.Project, program.Path, nil); err == nil { // Pack reports the error
+	if p, err := readProject(program.Project, program.Path, "", nil); err == nil { // Pack reports the error
 		for _, f := range p.own {
 			b.Reads(p.local(f.name))
 		}

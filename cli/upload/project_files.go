@@ -5,12 +5,15 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 )
 
 // projectIgnoreFile lists what is left out of a project, after .dockerignore and in its format.
@@ -39,8 +42,9 @@ type projectFile struct {
 	mode           fs.FileMode
 }
 
-// readProject lists the files of a project, without the private ones.
-func readProject(dir, module string, private []string) (_ *project, err error) {
+// readProject lists the files of a project, without the private ones. workdir is the variable PWD
+// of its process, with which a member of a workspace starts in its own directory.
+func readProject(dir, module, workdir string, private []string) (_ *project, err error) {
 	p := &project{}
 	if p.dir, err = realPath(dir); err != nil {
 		return nil, err
@@ -54,11 +58,18 @@ func readProject(dir, module string, private []string) (_ *project, err error) {
 			p.private = append(p.private, info)
 		}
 	}
-	if p.dockerRules, err = readRules(p.local(".dockerignore")); err != nil {
+	if p.dockerRules, err = readRules(p.local(".dockerignore"), ""); err != nil {
 		return nil, err
 	}
-	if p.rules, err = readRules(p.local(projectIgnoreFile)); err != nil {
+	if p.rules, err = readRules(p.local(projectIgnoreFile), ""); err != nil {
 		return nil, err
+	}
+	if member, ok := strings.CutPrefix(path.Clean(workdir), jsbuild.ProjectPath+"/"); ok {
+		own, err := readRules(p.local(path.Join(member, projectIgnoreFile)), member)
+		if err != nil {
+			return nil, err
+		}
+		p.rules = append(p.rules, own...)
 	}
 	p.built, p.builtRules = p.dockerRules.forBuild(p.entry)
 	if err := p.walk("", true, false); err != nil {

@@ -36,12 +36,13 @@ const anyName = "/\x00"
 
 // DockerEmpties reports whether a project's .dockerignore leaves out the content of a directory.
 func DockerEmpties(project, dir string) bool {
-	rules, _ := readRules(filepath.Join(project, ".dockerignore")) // the deploy reports the error
+	rules, _ := readRules(filepath.Join(project, ".dockerignore"), "") // the deploy reports the error
 	return rules.empty(dir)
 }
 
-// readRules returns no rules if the file doesn't exist.
-func readRules(file string) (all projectRules, _ error) {
+// readRules returns no rules if the file doesn't exist. Its patterns are relative to a directory of
+// the project.
+func readRules(file, dir string) (all projectRules, _ error) {
 	text, err := textfile.Read(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -51,7 +52,7 @@ func readRules(file string) (all projectRules, _ error) {
 		if pattern == "" || line[0] == '#' {
 			continue
 		}
-		if pattern = strings.TrimPrefix(path.Clean(strings.TrimSpace(pattern)), "/"); !keeps {
+		if pattern = strings.TrimPrefix(path.Join(dir, strings.TrimSpace(pattern)), "/"); !keeps {
 			pattern = starsInName.ReplaceAllString(pattern, "**/*$1")
 		}
 		matcher, err := patternmatcher.New([]string{pattern})

@@ -156,3 +156,20 @@ func TestLargeProjectIsSplitIntoPartsThatFit(t *testing.T) {
 		t.Errorf("got %v", parts)
 	}
 }
+
+func TestMemberOfAWorkspaceHasItsOwnIgnoreFile(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, "apps/api/uploads/a apps/api/kept apps/web/a uploads/a", "")
+	writeTo(t, req, "apps/api/.wasmatrixignore", "/uploads\n../web\n.wasmatrixignore")
+	p, err := readProject(req.Project, req.Module, "/app/apps/api", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, f := range p.own {
+		names = append(names, f.name)
+	}
+	if got := strings.Join(names, " "); got != "apps apps/api apps/api/kept dist dist/main.js uploads uploads/a" {
+		t.Errorf("got %s", got)
+	}
+}

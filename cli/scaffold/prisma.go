@@ -1,0 +1,67 @@
+package scaffold
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
+)
+
+// Prisma migrates with a native program. So the deploy applies its files of SQL instead.
+const prismaSchema, prismaMigrations = "prisma/schema.prisma", "prisma/migrations"
+
+var (
+	prismaOnSQLite = regexp.MustCompile(`(?m)^[^/\n]*provider *= *"sqlite"`)
+	prismaInScript = regexp.MustCompile(`(?m)^[^/\n]*engineType *= *"client"`)
+	majorVersion   = regexp.MustCompile(`\d+`)
+)
+
+func (n *nodeProject) prismaHas(setting *regexp.Regexp) bool {
+	schema, _ := os.ReadFile(n.local(prismaSchema)) // a project needs none
+	return n.uses("@prisma/client") && setting.Match(schema)
+}
+
+// replacesPrisma reports whether the deploy does the job of a command.
+func (n *nodeProject) replacesPrisma(c dockerfile.Command) bool {
+	return strings.HasPrefix(shellLine(c.Args), "prisma migrate ") && n.prismaHas(prismaOnSQLite) && n.has(prismaMigrations)
+}
+
+// followPrisma adds the generator and the migrations.
+func (n *nodeProject) followPrisma() {
+	if !n.uses("@prisma/client") || !n.has(prismaSchema) {
+		return
+	}
+	const generate = "prisma generate"
+	if n.uses("prisma") && !strings.Contains(strings.Join(n.Builds, "")+n.manifest.Scripts["build"], generate) {
+		n.Builds = slices.Insert(n.Builds, 0, "npx --no-install "+generate)
+	}
+	major, err := strconv.Atoi(majorVersion.FindString(n.manifest.Dependencies["@prisma/client"]))
+	if err == nil && major < 7 && !n.prismaHas(prismaInScript) {
+		n.notef("@prisma/client %d can't work, because its engine is a native add-on: "+
+			`upgrade to version 7, or use a driver adapter and engineType = "client" from 6.16 on`, major)
+	}
+	if !n.prismaHas(prismaOnSQLite) {
+		n.notef("Prisma's commands don't run in a guest: run `prisma migrate deploy` on your machine before each deploy")
+		return
+	}
+	if !n.has(prismaMigrations) {
+		n.notef("the database gets its tables from %s: create them with `prisma migrate dev`, and add `migrations: %[1]s`",
+			prismaMigrations)
+		return
+	}
+	n.migrations = prismaMigrations
+	variables, _ := n.readEnvFiles(n.EnvFiles) // takeDotEnv has read them
+	url := n.env["DATABASE_URL"]
+	if url == "" {
+		url = variables["DATABASE_URL"]
+	}
+	if file, ok := strings.CutPrefix(url, "file:"); ok {
+		if n.database, _, _ = strings.Cut(file, "?"); !path.IsAbs(file) {
+			n.database = path.Join(projectDir, n.database)
+		}
+	}
+}
