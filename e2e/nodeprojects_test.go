@@ -26,6 +26,9 @@ import (
 
 const (
 	npmInstall = "npm install --ignore-scripts --no-audit --no-fund"
+	// buildSQLite3 compiles that add-on for Node.js, with the headers that are installed beside it.
+	buildSQLite3 = `{ ! test -d node_modules/sqlite3 || (top=$(node -p 'path.resolve(process.execPath, "../..")') && ` +
+		`cd node_modules/sqlite3 && CFLAGS=-O0 CXXFLAGS="-O0 -I$top/include" npx node-gyp rebuild --nodedir="$top"); }`
 	// npmPin fixes the versions of all packages, also of those that a generator names as a range.
 	npmPin = "npm_config_before=2026-12-31"
 
@@ -141,6 +144,30 @@ func TestLargeFrameworksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
 	}
 }
 
+//test:large
+func TestLargeStacksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
+	needNode22(t)
+	const migrate = `node -e "require('better-sqlite3')('dev.db').exec(fs.readFileSync('prisma/migrations/1_users/migration.sql', 'utf8'))"`
+	for name, p := range map[string]struct{ dir, prepare, start string }{
+		"sequelize": {start: "npm start"},
+		"prisma":    {prepare: "echo DATABASE_URL=file:./dev.db > .env", start: "sh -c 'eval \"$MIGRATE\" && npx tsx src/server.ts'"},
+		"workspace": {dir: "apps/api", start: "npm start"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			app := nodeProject(t, name, "")
+			// Prisma's command would download the program that migrates.
+			app.dir, app.env = filepath.Join(app.dir, p.dir), append(app.env, "MIGRATE="+migrate, "PRISMA_SCHEMA_ENGINE_BINARY=/usr/bin/false")
+			app.run(p.prepare)
+			url, page := app.initAndDeploy(""), pageCall{200, "GET /", "", ""}
+			if got, _ := page.send(t, url); !strings.Contains(got, "first edition") {
+				t.Fatal(got)
+			}
+			app.run("grep -rls 'first edition' server.js src | xargs sed -i 's/first edition/second edition/'; wasmatrix deploy")
+			app.compare(url, p.start, []pageCall{page, {200, "POST /api", asJSON, `["ada", "é", "ada"]`}, {404, "GET /missing", "", ""}})
+		})
+	}
+}
+
 func needNode22(t *testing.T) {
 	t.Helper()
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
@@ -225,7 +252,10 @@ func nodeProject(t *testing.T, name, generate string) *newApp {
 		"SOURCES="+filepath.Join(root, "e2e", "testdata", "projects"))
 	inputs := generate
 	if generate == "" {
-		inputs, generate = app.run("cat "+own+"/package.json"), "mkdir app && cd app && cp "+own+"/package.json . && "+npmInstall
+		manifests := "find . -name package.json | sort"
+		inputs = app.run("cd " + own + " && " + manifests + " | xargs cat")
+		generate = "mkdir app && cd app && (cd " + own + " && " + manifests + " | tar -cf - -T -) | tar -xf - && " + npmInstall +
+			" && " + buildSQLite3
 	}
 	app.env = append(app.env, fmt.Sprintf("KEPT=%s/bin/.projects/%s-%.4x", root, name, sha256.Sum256([]byte(npmPin+inputs))))
 	app.run(`test -e "$KEPT/done" || { rm -rf "$KEPT" && mkdir -p "$KEPT" && cd "$KEPT" && (` + generate + `) && touch done; }`)
