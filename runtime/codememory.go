@@ -20,7 +20,7 @@ func CompilerPeak(module []byte) int64 {
 	const least, perByteOfCode = 80 << 20, 6
 	code := codeSize(module, 0)
 	if script.Is(module) {
-		code = codeSize(quickjs.Module(), 0)
+		code += codeSize(quickjs.Module(), 0)
 	}
 	return least + perByteOfCode*code
 }
@@ -29,8 +29,13 @@ func CompilerPeak(module []byte) int64 {
 // of its code, and the machine code.
 func loadingPeak(module []byte) int64 { return int64(len(module)) + 5*codeSize(module, 0) }
 
-// codeSize returns the size of the functions in a module or a component, in bytes.
+// codeSize returns the size of the functions in a module, a component or a script's imports, in bytes.
 func codeSize(module []byte, depth int) (size int64) {
+	if s, err := script.Read(module); err == nil && depth == 0 {
+		for _, file := range s.Imported {
+			size += codeSize(file.Content, 1)
+		}
+	}
 	const header, coreModule, innerComponent, code, deepest = 8, 1, 4, 10, 8
 	for r := (wasmbin.Reader{Bytes: module, At: header}); r.More() && depth < deepest; {
 		id, body := r.Byte(), r.Sized().Bytes

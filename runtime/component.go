@@ -64,7 +64,7 @@ func (e *Engine) compileComponent(ctx context.Context, wasm []byte, anew bool) (
 	}
 	rewriting := codecache.Rewriting{Elements: uint32(maxElements / max(1, len(plan.Instances))), Part: true}
 	meterPart := func(ctx context.Context, module []byte) ([]byte, error) {
-		bounded, err := meter.Bound(module, rewriting.Elements)
+		bounded, err := meter.Bound(meter.Divide(module), rewriting.Elements)
 		if err != nil {
 			return nil, boundError(err)
 		}

@@ -187,6 +187,7 @@ type scriptRun struct {
 	answer *scriptAnswer   // nil without a request
 
 	compiled map[string]fromBytes // by a process, under the hash of the bytes
+	attempts int
 }
 
 // scriptStackMargin lets the largest of a script's call stacks reach the limit. Endless recursion

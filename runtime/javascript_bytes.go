@@ -14,7 +14,7 @@ import (
 // A process in JavaScript can compile WebAssembly from bytes. The engine gets them as a script that
 // imports only that module. So they are checked, metered, compiled and cached as after a deploy.
 
-// mostCompiled limits the different modules that a process tries to compile.
+// mostCompiled limits how often a process starts the compiler.
 const mostCompiled = 128
 
 // onlyImport is the name of the module in such a script. Errors show it.
@@ -39,7 +39,7 @@ func (r *scriptRun) Compile(name string, bytes []byte) (refusal string, err erro
 	if known, ok := r.compiled[name]; ok {
 		return known.refusal, nil
 	}
-	if len(r.compiled) == mostCompiled {
+	if r.attempts == mostCompiled {
 		return "", fmt.Errorf("the process has compiled %d modules of WebAssembly, which is the limit", mostCompiled)
 	}
 	size := (1 + loadedPerByte) * len(bytes)
@@ -50,6 +50,7 @@ func (r *scriptRun) Compile(name string, bytes []byte) (refusal string, err erro
 		return "", err //nolint:wrapcheck // it explains itself
 	}
 	var result fromBytes
+	r.attempts++
 	r.Block(func() {
 		result.module, err = r.compileImport(bytes)
 		if invalid, ok := errors.AsType[*InvalidModuleError](err); ok {

@@ -216,7 +216,7 @@ func explainCompilation(err error) error {
 // meter adds metering to a core module that isn't part of a component. It returns an
 // [*InvalidModuleError] if the module can't run.
 func (e *Engine) meter(ctx context.Context, module []byte) ([]byte, error) {
-	bounded, err := meter.Bound(module, maxElements)
+	bounded, err := meter.Bound(meter.Divide(module), maxElements)
 	if err != nil {
 		return nil, boundError(err)
 	}

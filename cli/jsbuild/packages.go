@@ -23,6 +23,7 @@ const (
 
 // Manifest is what a package.json says.
 type Manifest struct {
+	Name         string            `json:"name"`
 	Version      string            `json:"version"`
 	Type         string            `json:"type"`
 	Main         string            `json:"main"`
@@ -51,6 +52,9 @@ var ownVersions = map[string]struct {
 	"better-sqlite3": {script.BetterSQLite, replicated, false}, "sqlite3": {script.SQLite3, replicated, false},
 }
 
+// aliasesToo matches the names that version 0.5 replaced, whatever was installed under them.
+var aliasesToo = regexp.MustCompile(`^(bcrypt|better-sqlite3$)`)
+
 // Provides reports whether nodes have their own version of a package.
 func Provides(name string) bool { return ownVersions[name].module != "" }
 
@@ -64,6 +68,9 @@ func (b *bundler) setUpPackages(build api.PluginBuild) {
 			return api.OnResolveResult{}, nil
 		}
 		m, err := ReadManifest(dir)
+		if m.Name != "" && m.Name != args.Path && !aliasesToo.MatchString(args.Path) { // another package is installed under that name
+			return api.OnResolveResult{}, nil
+		}
 		major, _, _ := strings.Cut(m.Version, ".")
 		return api.OnResolveResult{Path: args.Path + " " + major, Namespace: replaced}, err
 	})

@@ -127,6 +127,10 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 			"package.json":                `{"name": "member", "exports": "./own.js", "imports": {"#own": "./own.js"}}`,
 			"node_modules/built/index.js": plain, "node_modules/built/index.ts": typed,
 		}},
+		"alias of a provided package": {"a.js", "js", files{
+			"a.js": "console.log(require('sqlite3').from)", "node_modules/sqlite3/index.js": plain,
+			"node_modules/sqlite3/package.json": `{"name": "@libsql/sqlite3"}`,
+		}},
 		"member of a workspace": {"api/a.js", "/app/api api", files{
 			"api/a.js": "console.log(process.cwd(), process.env.npm_package_name)", "api/package.json": `{"name": "api"}`, "pwd": "/app/api",
 		}},

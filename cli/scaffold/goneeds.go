@@ -11,6 +11,8 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // emptyEnvFile is what a program gets in place of .env. godotenv returns an error without that file.
@@ -93,7 +95,6 @@ func (g *goProject) missingTemplates() []string {
 func (g *goProject) takeVariables(readers []string) error {
 	p := &g.result
 	p.EnvFiles = only([]string{".env"}, p.has)
-	p.files = slices.DeleteFunc(p.files, mountOf(".env"))
 	if err := p.takeDotEnv(); err != nil || len(readers) == 0 || len(p.secrets) == 0 {
 		return err
 	}
@@ -120,9 +121,16 @@ func (g *goProject) takeData(embeds []string) error {
 			p.mkdir = append(p.mkdir, p.guestDir+"/"+dir)
 		}
 	}
+	private := slices.Concat(upload.EnvFiles(p.dir), p.Data)
+	for _, rule := range p.ignored {
+		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
+	}
 	p.ignored, p.Data = nil, slices.DeleteFunc(p.Data, isEmbedded)
+	p.files = g.mountsWithout(p.files, private)
+	if len(p.files) >= fact.MaxMounts {
+		p.notef("`files` can have at most %d entries: move uploads and env files out of the listed directories", fact.MaxMounts-1)
+	}
 	for _, name := range p.Data {
-		p.files = slices.DeleteFunc(p.files, mountOf(name))
 		p.HasDatabases = p.HasDatabases || p.holds(name, func(file string) bool { return isSQLite(p.local(file)) })
 		if isSQLite(p.local(name)) && path.Dir(name) != "." {
 			p.mkdir = append(p.mkdir, p.guestDir+"/"+path.Dir(name))
@@ -130,7 +138,7 @@ func (g *goProject) takeData(embeds []string) error {
 	}
 	p.mkdir = slices.Compact(slices.Sorted(slices.Values(p.mkdir)))
 	for _, name := range unsure {
-		isMounted := slices.ContainsFunc(p.files, mountOf(name))
+		isMounted := slices.ContainsFunc(p.files, func(mount string) bool { return strings.HasPrefix(mount, name+":") })
 		if !isMounted && !isEmbedded(name) && g.packages[name] == nil {
 			p.notef("the program doesn't get %s: add it to `files`, or copy it with `wasmatrix volume put` if the program changes it", name)
 		}
@@ -138,7 +146,25 @@ func (g *goProject) takeData(embeds []string) error {
 	return err
 }
 
-// mountOf returns a function that reports whether an entry of `files` has a source.
-func mountOf(source string) func(string) bool {
-	return func(mount string) bool { return strings.HasPrefix(mount, source+":") }
+// mountsWithout returns entries of `files` that leave out some paths. A directory that contains such
+// a path is replaced with its other entries.
+func (g *goProject) mountsWithout(mounts, private []string) (kept []string) {
+	for _, mount := range mounts {
+		source, target, _ := strings.Cut(mount, ":")
+		switch {
+		case slices.Contains(private, source):
+		case slices.ContainsFunc(private, func(name string) bool { return isBelow(source, name) }):
+			entries, _ := fs.ReadDir(g.root, source) // findData has named what can't be read
+			var inner []string
+			for _, entry := range entries {
+				if name := path.Join(source, entry.Name()); !hasOnlyGo(g.root, name) {
+					inner = append(inner, name+":"+path.Join(target, entry.Name()))
+				}
+			}
+			kept = append(kept, g.mountsWithout(inner, private)...)
+		default:
+			kept = append(kept, mount)
+		}
+	}
+	return kept
 }

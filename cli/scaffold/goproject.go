@@ -51,6 +51,9 @@ func readGoProject(dir string, choices Choices) (*project, error) {
 	} else {
 		g.followMakefile(program)
 		p.takeUsualFiles(g.root, "/")
+		if len(p.files) > 0 {
+			p.notef("check that `files` has all that the program reads, and no keys that must stay on this machine")
+		}
 	}
 	if err := g.complete(program); err != nil {
 		return nil, invalid("%s", err)

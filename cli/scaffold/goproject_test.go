@@ -137,6 +137,10 @@ func TestGoProjectGetsWhatItShows(t *testing.T) {
 			sources{"config/a.yaml": "", "templates/a.html": "", "assets/a.go": "package assets", "ui/html/a": ""},
 			`- "config:/config" - "templates:/templates" - "ui/html:/ui/html" process`,
 		},
+		"private files in those": {
+			sources{"config.env": "A=1", "config/.env": "A=1", "config/a.yaml": "", "public/uploads/a.jpg": "", "public/css/a.css": ""},
+			`only code - "config/a.yaml:/config/a.yaml" - "public/css:/public/css" mkdir: [/public/uploads]`,
+		},
 		"variables": {sources{".env": "PIN=1"}, "app-secrets: [PIN] process"},
 		"godotenv": {
 			sources{".env": "PIN=1", "a.go": imports("github.com/joho/godotenv"), "Dockerfile": fmt.Sprintf(image, "go build -o /x")},

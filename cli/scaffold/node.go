@@ -32,8 +32,6 @@ var (
 type manifest struct {
 	jsbuild.Manifest
 
-	Name            string            `json:"name"`
-	Workspaces      any               `json:"workspaces"`
 	DevDependencies map[string]string `json:"devDependencies"`
 	PackageManager  string            `json:"packageManager"`
 	Bin             any               `json:"bin"` // a path, or paths by command

@@ -191,6 +191,7 @@ func TestServerGetsOnlyItsOwnEnvFiles(t *testing.T) {
 func TestMemberOfAWorkspaceIsDeployedWithIt(t *testing.T) {
 	for scripts, want := range map[string]string{
 		`"start": "mkdir -p up && knex migrate:latest && DB=$PWD/a.db node web"`: `build mail before each deploy … ` +
+			`deployed, also ../infra; … ` +
 			`DB: "/app/shop/a.db" PWD: "/app/shop" project: .. … mkdir: [/app/shop/up] … module: "../node_modules/knex/cli.js" … ` +
 			`PWD: "/app/shop" project: .. … ignored: ../front !../lib/mail/dist data:`,
 		`"start": "next start", "build": "next build"`: `module: ".next/standalone/shop/server.js" build: … pnpm run build … ` +
@@ -198,10 +199,22 @@ func TestMemberOfAWorkspaceIsDeployedWithIt(t *testing.T) {
 	} {
 		wantInOrder(t, adoptFiles(t, map[string]string{
 			"package.json": `{"scripts": {` + scripts + `}, "dependencies": {"knex": "3", "mail": "*", "next": "16"}}`, "web.js": "",
-			"../pnpm-workspace.yaml": "", "../pnpm-lock.yaml": "", "../.dockerignore": "**/dist",
+			"../pnpm-workspace.yaml": "packages: [shop, front, lib/*]", "../infra/state": "",
+			"../pnpm-lock.yaml": "", "../.dockerignore": "**/dist",
 			"../node_modules/knex/package.json": `{"bin": "cli.js"}`,
 			"../front/package.json":             `{"name": "front", "scripts": {"dev": "vite"}}`,
 			"../lib/mail/package.json":          `{"name": "mail", "scripts": {"dev": "tsc -w", "build": "tsc"}}`,
+		}), want)
+	}
+}
+
+func TestProjectBelowAWorkspaceNeedNotBeItsMember(t *testing.T) {
+	for workspaces, want := range map[string]string{
+		`["other/*"]`: "deployed as a bundle", `["./*"]`: "project: ..", `{"packages": ["**"]}`: "project: ..",
+	} {
+		wantInOrder(t, adoptFiles(t, map[string]string{
+			"package.json": `{"scripts": {"start": "node web"}, "dependencies": {"knex": "3"}}`, "web.js": "",
+			"../package.json": `{"workspaces": ` + workspaces + `}`, "../node_modules/knex/package.json": "{}",
 		}), want)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v4"
 )
 
 // outsidePackage returns a dependency that is installed outside of the project, or "".
@@ -39,12 +41,32 @@ func (n *nodeProject) findWorkspace() string {
 		return ""
 	}
 	for top := ".."; n.local(top) != n.local(path.Join(top, "..")); top += "/.." {
-		var m manifest
-		if n.readJSON(top+"/package.json", &m) == nil && m.Workspaces != nil || n.has(top+"/pnpm-workspace.yaml") {
+		member := n.memberOf(top)[1:]
+		if slices.ContainsFunc(n.patternsOf(top), func(pattern string) bool {
+			above, _, deep := strings.Cut(path.Clean(pattern), "**")
+			matches, _ := path.Match(path.Clean(pattern), member) // an invalid pattern matches nothing
+			return matches || deep && strings.HasPrefix(member, above)
+		}) {
 			return top
 		}
 	}
 	return ""
+}
+
+// memberOf returns the path of the project below a directory, with a leading slash.
+func (n *nodeProject) memberOf(top string) string {
+	return path.Join("/", filepath.ToSlash(strings.TrimPrefix(n.dir, n.local(top))))
+}
+
+// patternsOf returns the patterns for the members of a workspace, or nil for other directories.
+func (n *nodeProject) patternsOf(top string) []string {
+	var npm struct{ Workspaces []string }
+	var yarn struct{ Workspaces struct{ Packages []string } }
+	var pnpm struct{ Packages []string }
+	text, _ := os.ReadFile(n.local(top + "/pnpm-workspace.yaml"))
+	// Most directories lack these files, and the package manager reports their mistakes.
+	_, _, _ = n.readJSON(top+"/package.json", &npm), n.readJSON(top+"/package.json", &yarn), yaml.Unmarshal(text, &pnpm)
+	return slices.Concat(npm.Workspaces, yarn.Workspaces.Packages, pnpm.Packages)
 }
 
 // installed returns the directory of a package. Workspaces have most of them at their top.
@@ -58,7 +80,7 @@ func (n *nodeProject) installed(name string) string {
 
 // joinWorkspace deploys the whole workspace, and starts the process in the project's own directory.
 func (n *nodeProject) joinWorkspace() {
-	member := filepath.ToSlash(strings.TrimPrefix(n.dir, n.local(n.workspace)))
+	member := n.memberOf(n.workspace)
 	n.deployed, n.guestDir = n.workspace, projectDir+member
 	if n.serverDir != "" { // such a build repeats the layout of the workspace
 		n.Module = n.serverDir + member + strings.TrimPrefix(n.Module, n.serverDir)
@@ -74,6 +96,23 @@ func (n *nodeProject) joinWorkspace() {
 	}
 	n.database = n.movedPath(n.database)
 	n.leaveOutOtherApps()
+	n.noteOtherDirectories()
+}
+
+// noteOtherDirectories names what the top of the workspace has besides its members. It may be private.
+func (n *nodeProject) noteOtherDirectories() {
+	entries, _ := os.ReadDir(n.local(n.workspace)) // the deploy reports that
+	var others []string
+	for _, entry := range entries {
+		name := entry.Name()
+		hasMembers := slices.ContainsFunc(n.patternsOf(n.workspace), func(pattern string) bool { return isBelow(name, path.Clean(pattern)) })
+		if entry.IsDir() && name[0] != '.' && name != "node_modules" && !hasMembers && !isBelow("/"+name, n.memberOf(n.workspace)) {
+			others = append(others, path.Join(n.workspace, name))
+		}
+	}
+	if len(others) > 0 && n.serverDir == "" {
+		n.notef("the whole workspace is deployed, also %.200s; list in %s what the app doesn't need", strings.Join(others, ", "), ignoreFile)
+	}
 }
 
 // moved changes a program for the project's place in the workspace, and returns it.

@@ -58,18 +58,11 @@ func readProject(dir, module, workdir string, private []string) (_ *project, err
 			p.private = append(p.private, info)
 		}
 	}
-	if p.dockerRules, err = readRules(p.local(".dockerignore"), ""); err != nil {
+	if p.dockerRules, err = p.readRules(".dockerignore", workdir); err != nil {
 		return nil, err
 	}
-	if p.rules, err = readRules(p.local(projectIgnoreFile), ""); err != nil {
+	if p.rules, err = p.readRules(projectIgnoreFile, workdir); err != nil {
 		return nil, err
-	}
-	if member, ok := strings.CutPrefix(path.Clean(workdir), jsbuild.ProjectPath+"/"); ok {
-		own, err := readRules(p.local(path.Join(member, projectIgnoreFile)), member)
-		if err != nil {
-			return nil, err
-		}
-		p.rules = append(p.rules, own...)
 	}
 	p.built, p.builtRules = p.dockerRules.forBuild(p.entry)
 	if err := p.walk("", true, false); err != nil {
@@ -86,6 +79,17 @@ func readProject(dir, module, workdir string, private []string) (_ *project, err
 		return slices.ContainsFunc(p.own, func(f projectFile) bool { return isWithin(f.name, dir) })
 	})
 	return p, nil
+}
+
+// readRules reads a file at the top of the project, and then the one in the working directory.
+func (p *project) readRules(name, workdir string) (projectRules, error) {
+	all, err := readRules(p.local(name), "")
+	member, isBelow := strings.CutPrefix(path.Clean(workdir), jsbuild.ProjectPath+"/")
+	if err != nil || !isBelow {
+		return all, err
+	}
+	own, err := readRules(p.local(path.Join(member, name)), member)
+	return append(all, own...), err
 }
 
 func realPath(name string) (string, error) {

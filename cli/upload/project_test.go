@@ -159,7 +159,8 @@ func TestLargeProjectIsSplitIntoPartsThatFit(t *testing.T) {
 
 func TestMemberOfAWorkspaceHasItsOwnIgnoreFile(t *testing.T) {
 	req := newProject(t)
-	writeTo(t, req, "apps/api/uploads/a apps/api/kept apps/web/a uploads/a", "")
+	writeTo(t, req, "apps/api/uploads/a apps/api/kept apps/api/key.pem apps/web/a uploads/a", "")
+	writeTo(t, req, "apps/api/.dockerignore", "*.pem\n.dockerignore")
 	writeTo(t, req, "apps/api/.wasmatrixignore", "/uploads\n../web\n.wasmatrixignore")
 	p, err := readProject(req.Project, req.Module, "/app/apps/api", nil)
 	if err != nil {

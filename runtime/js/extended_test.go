@@ -1,6 +1,7 @@
 package js_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/runtime"
@@ -19,5 +20,26 @@ func TestModulesThatNeedTheHost(t *testing.T) {
 	for _, part := range []string{"fs/testdata/fs", "sqlite/testdata/sqlite", "nodehttp/testdata/http", "compression/testdata/zlib",
 		"crypto/testdata/bcrypt", "bindings/testdata/app"} {
 		jstest.Suite(t, part+".js", app)
+	}
+}
+
+// Work that a run had left in these queues blocked all later runs of its guest.
+func TestQueuesOfProvidedPackagesGoOnInAReusedGuest(t *testing.T) {
+	t.Parallel()
+	app := scheduled(`import sqlite3 from 'wasmatrix:sqlite3'; import packageOf from 'wasmatrix:argon2';
+		import { AsyncLocalStorage } from 'node:async_hooks';
+		const argon2 = packageOf('argon2', 0), local = new AsyncLocalStorage(); let db;`,
+		`db ??= new sqlite3.Database('a.db');
+		await argon2.hash('a', { memoryCost: 64 });
+		argon2.hash('a', { memoryCost: 8192 });
+		const context = (name) => local.run(name, () => new Promise((done) => db.get('SELECT 1', () => done(local.getStore()))));
+		console.log(...await Promise.all([context('a'), context('b')]))`)
+	app.Session, app.Spec.Reuse = jstest.OpenProviders(t, true).Session, true
+	app.Settings = script.Settings{Node: true, Modules: []string{script.AsyncHooks, script.SQLite3}}
+	guests := jstest.Start(t, app)
+	for range 3 {
+		if exit, output := run(t.Context(), guests); exit != succeeded || strings.TrimSpace(output) != "a b" {
+			t.Fatalf("got %+v and %q", exit, output)
+		}
 	}
 }

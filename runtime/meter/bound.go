@@ -24,7 +24,7 @@ func (e *TooManyElementsError) Error() string {
 // Compilers trust the counts in a module and allocate memory for them, though a few bytes can
 // announce four billion items. So Bound checks that all announced items exist, and limits their
 // number. It also rejects functions that would take far more time or memory to compile than their
-// size suggests. It divides the largest functions of Go first.
+// size suggests.
 //
 // The module's tables get a maximum size, so that they never have more than the given number of
 // elements in total. Beyond that, table.grow returns -1. Tables that can grow share the remaining
@@ -36,7 +36,6 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 	if !bytes.HasPrefix(wasm, header) {
 		return nil, errHeader
 	}
-	wasm = divide(wasm, dividedAbove, partBytes)
 	out := append(make([]byte, 0, len(wasm)+len(wasm)>>10), header...)
 	last := 0
 	named := false

@@ -11,9 +11,12 @@ import (
 // SDK. The compiler's memory grows with the largest function, so such a function is divided.
 const (
 	dividedAbove, partBytes = 512 << 10, 64 << 10
-	// mostDivided and mostSegments limit the memory that dividing takes.
-	mostDivided, mostSegments = 16 << 20, 1 << 20
+	// These limit the memory that dividing takes. mostDivided applies to all functions together.
+	mostDivided, mostSegments, mostSections = 32 << 20, 1 << 20, 1000
 )
+
+// Divide returns a module whose largest functions of Go are divided. It must come before [Bound].
+func Divide(wasm []byte) []byte { return divide(wasm, dividedAbove, partBytes) }
 
 // A function of Go has this form, in which local 0 is the parameter pc:
 //
@@ -60,11 +63,12 @@ func divide(wasm []byte, most, size int) []byte {
 		return wasm
 	}
 	var types, declared, bodies, added [][]byte
+	left := mostDivided
 	for _, typ := range m.types[m.importedFuncs:] {
 		body := code.sized().Bytes
 		var parts []part
-		if len(body) > most && len(body) <= mostDivided && m.params[typ] == 1 && m.returnsI32[typ] {
-			parts = readGoFunction(body).parts(size)
+		if len(body) > most && len(body) <= left && m.params[typ] == 1 && m.returnsI32[typ] {
+			parts, left = readGoFunction(body).parts(size), left-len(body)
 		}
 		if codes := codeOfParts(parts); len(codes) > 1 {
 			signature := parts[0].signature()
@@ -101,11 +105,14 @@ func divide(wasm []byte, most, size int) []byte {
 // readHead returns the sections, types and imports of a module, and a reader at its first function.
 // It returns nil if the module is malformed, or has no code.
 func readHead(wasm []byte) (m *module, code *reader) {
+	if !bytes.HasPrefix(wasm, header) {
+		return nil, nil
+	}
 	m = &module{}
 	last := 0
 	for r := readerAt(wasm, len(header)); r.More(); {
 		id, body := r.Byte(), r.sized()
-		if r.Err != nil || id != secCustom && order[id] <= last || checkCount(id, body.Bytes) != nil {
+		if r.Err != nil || len(m.sections) == mostSections || id != secCustom && order[id] <= last || checkCount(id, body.Bytes) != nil {
 			return nil, nil
 		}
 		m.sections, last = append(m.sections, section{id, body.Bytes}), max(last, order[id])
@@ -288,7 +295,7 @@ func (p part) code() (_ []byte, ok bool) {
 func (p part) addSegment(c *code, segment []byte, had, has uint32) bool {
 	var i, last, earlier instruction
 	for r, open := readerAt(segment, 0), uint32(0); r.More(); earlier, last = last, i {
-		if r.next(&i) != nil {
+		if r.next(&i) != nil || len(c.bytes) > maxBody {
 			return false
 		}
 		switch operand := readerAt(segment, i.at+1); i.op {

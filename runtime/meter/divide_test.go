@@ -57,7 +57,7 @@ func inGoForm(segments uint32, segment ...byte) []byte {
 
 func TestHugeFunctionIsDividedOrNamed(t *testing.T) {
 	nops := bytes.Repeat([]byte{0x01}, 100)
-	bounded, err := Bound(inGoForm(30_000, nops...), 100)
+	bounded, err := Bound(Divide(inGoForm(30_000, nops...)), 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,14 +65,21 @@ func TestHugeFunctionIsDividedOrNamed(t *testing.T) {
 		t.Error(err)
 	}
 	for what, unknown := range map[string][]byte{"a branch to a block": {opBr, 0}, "a read of pc": {opLocalGet, 0, 0x1a}} {
-		_, err := Bound(inGoForm(30_000, append(unknown, nops...)...), 100)
+		_, err := Bound(Divide(inGoForm(30_000, append(unknown, nops...)...)), 100)
 		if err == nil || !strings.Contains(err.Error(), `the function "endpoints.init" has`) {
 			t.Errorf("%s: got %v", what, err)
 		}
 	}
 }
 
-// Nodes call Bound in their own process for the modules of scripts.
+// A list of all these sections once took 70 times the module's size.
+func TestModuleOfEmptySectionsIsNotRead(t *testing.T) {
+	module := append(inGoForm(1), bytes.Repeat([]byte{secCustom, 1, 0}, 1<<20)...)
+	if m, _ := readHead(module); m != nil {
+		t.Errorf("it has read %d sections", len(m.sections))
+	}
+}
+
 func FuzzDivide(f *testing.F) {
 	module := inGoForm(4, opI32Const, 2, opLocalSet, 0, opI32Const, 0, opReturn)
 	for size := len(header); size <= len(module); size++ {

@@ -4,7 +4,7 @@ import { host } from '../core/host';
 import { bytesOf } from '../core/idl';
 import { utf8Decode, utf8Encode } from '../encoding';
 import { wrap } from '../node/buffer';
-import { soon } from '../node/tasks';
+import { finishInRun, soon } from '../node/tasks';
 
 declare module '../core/host' {
   interface Host {
@@ -56,6 +56,7 @@ function derive(password: Bytes, s: Settings): Promise<Uint8Array> {
     }
   });
   last = result.catch(() => {}); // the caller gets the error
+  finishInRun(last);
   return result;
 }
 

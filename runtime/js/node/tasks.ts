@@ -2,7 +2,7 @@
 
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
-import { inHandler } from '../core/run';
+import { inHandler, isProcess, waitUntil } from '../core/run';
 import { startTimer } from '../core/timers';
 import { checkFunction, type NodeError } from './errors';
 
@@ -10,6 +10,11 @@ import { checkFunction, type NodeError } from './errors';
 export function soon(f: () => void): void {
   if (inHandler()) startTimer(f, 0);
   else nextTick(f);
+}
+
+/** Lets queued work end within its run. Otherwise the queue of a reused guest would never go on. */
+export function finishInRun(work: Promise<unknown>): void {
+  if (inHandler() && !isProcess) waitUntil(work);
 }
 
 /** Gives a result to a function in a later task. For a promise, that is after it has settled. */

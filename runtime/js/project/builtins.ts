@@ -41,6 +41,8 @@ export function replacementOf(name: string, file: string, loader: Loader): unkno
   if (!replace) return undefined;
   const at = file.lastIndexOf(`/node_modules/${name}/`);
   const dir = at < 0 ? directoryOf(file) : `${file.slice(0, at)}/node_modules/${name}`;
-  replacements[dir] ??= replace(name, Number.parseInt(packageAround(dir)?.version ?? '', 10), loader);
+  const { name: installed = name, version = '' } = packageAround(dir) ?? {};
+  if (installed !== name && !/^(bcrypt|better-sqlite3$)/.test(name)) return undefined; // see aliasesToo in packages.go
+  replacements[dir] ??= replace(name, Number.parseInt(version, 10), loader);
   return replacements[dir];
 }

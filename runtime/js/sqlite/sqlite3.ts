@@ -5,7 +5,7 @@ import { startTimer } from '../core/timers';
 import { wrap } from '../node/buffer';
 import { EventEmitter } from '../node/events';
 import { resolve } from '../node/path';
-import { soon } from '../node/tasks';
+import { finishInRun, soon } from '../node/tasks';
 import { Connection, type Flavor, type Outcome } from './connection';
 import { Query } from './query';
 
@@ -100,6 +100,7 @@ class Line {
             }),
           ),
       );
+    finishInRun(this.#last);
   }
 
   get open(): Connection {
