@@ -65,12 +65,25 @@ func (g *goProject) frontEnds(embeds []string) (lines []string) {
 			continue
 		}
 		if slices.ContainsFunc(embeds, func(pattern string) bool { // a build may write elsewhere
-			return builtPages.MatchString("/"+pattern) && isBelow("/"+dir, "/"+pattern) || isMissing(pattern)
+			return isBelow("/"+dir, "/"+pattern) && g.isUntrackedBuild(pattern, dir) || isMissing(pattern)
 		}) {
 			lines = append(lines, within(dir, n.packageManager()+" install && "+n.packageManager()+" run build"))
 		}
 	}
 	return lines
+}
+
+// isUntrackedBuild reports whether a path has the name of a build that Git ignores. A build that is
+// checked in needs no tools for JavaScript.
+func (g *goProject) isUntrackedBuild(name, frontEnd string) bool {
+	build := builtPages.FindStringSubmatch("/" + name)
+	return build != nil && slices.ContainsFunc([]string{".", frontEnd}, func(dir string) bool {
+		text, _ := fs.ReadFile(g.root, path.Join(dir, ".gitignore")) // a project needs none
+		return slices.ContainsFunc(strings.Fields(string(text)), func(rule string) bool {
+			rule = strings.Trim(rule, "/*")
+			return rule == build[1] || path.Base(rule) == build[1] && isBelow(path.Join(dir, rule), name)
+		})
+	})
 }
 
 // missingTemplates returns the command that generates the code of templ, if Git doesn't have it.

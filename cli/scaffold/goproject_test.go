@@ -158,9 +158,14 @@ func TestGoProjectGetsWhatItShows(t *testing.T) {
 		"front end": {
 			sources{
 				"a.go": "package main\n//go:embed all:web/dist", "web/package.json": `{"scripts": {"build": "vite build"}}`,
-				"web/pnpm-lock.yaml": "", "web/dist/old.js": "", "docs/package.json": `{"scripts": {"build": "x"}}`,
+				"web/pnpm-lock.yaml": "", "web/dist/old.js": "", "web/.gitignore": "dist/",
+				"docs/package.json": `{"scripts": {"build": "x"}}`,
 			},
 			`build: "(cd web && pnpm install && pnpm run build)"`,
+		},
+		"front end that is checked in": {
+			sources{"a.go": "package main\n//go:embed web/dist", "web/package.json": `{"scripts": {"build": "x"}}`, "web/dist/a.js": ""},
+			`module: "." process`,
 		},
 		"templ": {
 			sources{"go.mod": "module shop\nrequire github.com/a-h/templ v0.3.1", "a.templ": ""},

@@ -83,6 +83,9 @@ func readNodeProject(dir string) (*project, error) {
 	n.recipe = n.findRecipe()
 	if err := n.followStart(); err != nil {
 		if n.Module = n.guessServer(); n.Module == "" || errors.Is(err, errNotInstalled) {
+			if members := n.patternsOf("."); len(members) > 0 {
+				err = fmt.Errorf("this is the top of a workspace: run init in the server's own directory, among %s", strings.Join(members, ", "))
+			}
 			return nil, invalid("%s: %s. Nothing was created", filepath.Join(dir, "package.json"), err)
 		}
 		if !errors.Is(err, errNoStart) {
@@ -134,7 +137,7 @@ var (
 // followStart takes the server from the start script's last command, and the steps and builds from
 // the commands before it.
 func (n *nodeProject) followStart() error {
-	scripts := only([]string{"start:prod", "start:production", "start"}, func(s string) bool { return n.manifest.Scripts[s] != "" })
+	scripts := only([]string{"start:prod", "start:production", "start", "prod"}, func(s string) bool { return n.manifest.Scripts[s] != "" })
 	if len(scripts) == 0 && n.recipe != nil {
 		n.Module = n.recipe.module
 		return nil
@@ -263,6 +266,8 @@ func (n *nodeProject) packageManager() string {
 		return "pnpm"
 	case n.has(path.Join(n.workspace, "yarn.lock")):
 		return "yarn"
+	case n.has(path.Join(n.workspace, "bun.lock")), n.has(path.Join(n.workspace, "bun.lockb")):
+		return "bun"
 	}
 	return "npm"
 }

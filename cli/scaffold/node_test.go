@@ -219,6 +219,11 @@ func TestProjectBelowAWorkspaceNeedNotBeItsMember(t *testing.T) {
 	}
 }
 
+func TestTopOfAWorkspaceNamesItsMembers(t *testing.T) {
+	got := adoptFiles(t, map[string]string{"package.json": `{"scripts": {"prod": "pnpm --filter a prod"}, "workspaces": ["apps/*"]}`})
+	wantInOrder(t, got, "run init in the server's own directory, among apps/*")
+}
+
 func TestDeployAppliesTheMigrationsOfPrisma(t *testing.T) {
 	for _, c := range []struct{ version, provider, want string }{
 		{"^7.1", "sqlite", `^# .wasmatrix … migrations: prisma/migrations … build: "npx --no-install prisma generate" … database: /app/dev.db`},
