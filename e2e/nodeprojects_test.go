@@ -147,7 +147,8 @@ func TestLargeFrameworksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
 //test:large
 func TestLargeStacksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
 	needNode22(t)
-	const migrate = `node -e "require('better-sqlite3')('dev.db').exec(fs.readFileSync('prisma/migrations/1_users/migration.sql', 'utf8'))"`
+	const migrate = `node -e "require('better-sqlite3')('dev.db')
+		.exec(fs.readFileSync('prisma/migrations/1_users/migration.sql', 'utf8'))"`
 	for name, p := range map[string]struct{ dir, prepare, start string }{
 		"sequelize": {start: "npm start"},
 		"prisma":    {prepare: "echo DATABASE_URL=file:./dev.db > .env", start: "sh -c 'eval \"$MIGRATE\" && npx tsx src/server.ts'"},
@@ -156,7 +157,8 @@ func TestLargeStacksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			app := nodeProject(t, name, "")
 			// Prisma's command would download the program that migrates.
-			app.dir, app.env = filepath.Join(app.dir, p.dir), append(app.env, "MIGRATE="+migrate, "PRISMA_SCHEMA_ENGINE_BINARY=/usr/bin/false")
+			app.env = append(app.env, "PRISMA_SCHEMA_ENGINE_BINARY=/usr/bin/false", "MIGRATE="+migrate)
+			app.dir = filepath.Join(app.dir, p.dir)
 			app.run(p.prepare)
 			url, page := app.initAndDeploy(""), pageCall{200, "GET /", "", ""}
 			if got, _ := page.send(t, url); !strings.Contains(got, "first edition") {

@@ -29,7 +29,7 @@ func CompilerPeak(module []byte) int64 {
 // of its code, and the machine code.
 func loadingPeak(module []byte) int64 { return int64(len(module)) + 5*codeSize(module, 0) }
 
-// codeSize returns the size of the functions in a module, a component or a script's imports, in bytes.
+// codeSize returns the bytes of the functions in a module, a component or a script's imports.
 func codeSize(module []byte, depth int) (size int64) {
 	if s, err := script.Read(module); err == nil && depth == 0 {
 		for _, file := range s.Imported {

@@ -34,7 +34,7 @@ func TestDNSRebindingIsBlocked(t *testing.T) {
 		c := client(t, Config{Resolver: names})
 		for _, allow := range []func(string, string) (capability.Reach, error){granted(), granted("*.example.test")} {
 			_, _, err = send(c, &capability.HTTPRequest{Method: "GET", URL: "http://rebind.example.test:" + s.port, Allow: allow})
-			want(t, err, capability.PermissionDenied, "grant http:domain:"+permission+" to allow it")
+			want(t, err, capability.PermissionDenied, "grant http:domain:"+permission+" to allow it; only named hosts are allowed")
 		}
 	}
 	if n := s.connections.Load(); n > 0 {

@@ -33,8 +33,8 @@ func TestDeployCompilesTheBytesThatItFinds(t *testing.T) {
 func TestProjectCompilesBytesWithinLimits(t *testing.T) {
 	t.Parallel()
 	const start = `const bytes = require('fs').readFileSync('code.bin');
-		const withSection = (size) => Buffer.concat([bytes, Buffer.of(0, size & 127 | 128, size >> 7 & 127 | 128, size >> 14 & 127 | 128,
-			size >> 21), Buffer.alloc(size)]);
+		const withSection = (size) => Buffer.concat([bytes,
+			Buffer.of(0, size & 127 | 128, size >> 7 & 127 | 128, size >> 14 & 127 | 128, size >> 21), Buffer.alloc(size)]);
 		process.on('uncaughtException', (error) => console.log(error.name, error.message));`
 	for source, want := range map[string]string{
 		`for (let n = 0; n < 200; n++) new WebAssembly.Module(bytes);

@@ -40,8 +40,8 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 			notes = append(notes, "the app or a package mentions "+name+", which nodes lack; that code throws if it runs")
 		}
 	}
-	compiles := s.Settings.Project
-	if !compiles && s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
+	compiles := mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module")
+	if compiles && s.Imported == nil && !s.Settings.Project {
 		notes = append(notes, compilesBytes)
 	}
 	for _, lacking := range [][2]string{
@@ -60,7 +60,7 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 			notes = append(notes, "the app or a package may notice that "+differing[1])
 		}
 	}
-	if !compiles && mentions(s.Source, "decodeBase64AsWasm") {
+	if !s.Settings.Project && mentions(s.Source, "decodeBase64AsWasm") {
 		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, or deploy a project`)
 	}
 	if mentions(s.Source, "Invalid salt revision") {

@@ -122,8 +122,8 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 		"as in tsx": {"a.ts", "ts ts ts ts ts ts ts js", files{
 			"a.ts": `for (const name of ['./config', './db', './stale.js', './view.jsx', './pages', '#own', 'member', 'built'])
 				console.log(require(name).from)`,
-			"config.ts": typed, "config.json": `{"from": "json"}`, "db.ts": typed, "db/index.js": plain, "stale.ts": typed, "stale.js": plain,
-			"view.tsx": typed, "pages/index.tsx": typed, "own.ts": typed,
+			"config.ts": typed, "config.json": `{"from": "json"}`, "db.ts": typed, "db/index.js": plain,
+			"stale.ts": typed, "stale.js": plain, "view.tsx": typed, "pages/index.tsx": typed, "own.ts": typed,
 			"package.json":                `{"name": "member", "exports": "./own.js", "imports": {"#own": "./own.js"}}`,
 			"node_modules/built/index.js": plain, "node_modules/built/index.ts": typed,
 		}},
@@ -132,7 +132,8 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 			"node_modules/sqlite3/package.json": `{"name": "@libsql/sqlite3"}`,
 		}},
 		"member of a workspace": {"api/a.js", "/app/api api", files{
-			"api/a.js": "console.log(process.cwd(), process.env.npm_package_name)", "api/package.json": `{"name": "api"}`, "pwd": "/app/api",
+			"api/a.js":         "console.log(process.cwd(), process.env.npm_package_name)",
+			"api/package.json": `{"name": "api"}`, "pwd": "/app/api",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
-// emptyEnvFile is what a program gets in place of .env. godotenv returns an error without that file.
+// emptyEnvFile is what a program gets in place of .env. godotenv fails without that file.
 const emptyEnvFile = "wasmatrix.env.example"
 
 var (
@@ -80,7 +80,7 @@ func (g *goProject) isUntrackedBuild(name, frontEnd string) bool {
 	return build != nil && slices.ContainsFunc([]string{".", frontEnd}, func(dir string) bool {
 		text, _ := fs.ReadFile(g.root, path.Join(dir, ".gitignore")) // a project needs none
 		return slices.ContainsFunc(strings.Fields(string(text)), func(rule string) bool {
-			rule = strings.Trim(rule, "/*")
+			rule = strings.TrimPrefix(strings.TrimRight(rule, "/*"), "**/")
 			return rule == build[1] || path.Base(rule) == build[1] && isBelow(path.Join(dir, rule), name)
 		})
 	})
@@ -153,14 +153,14 @@ func (g *goProject) takeData(embeds []string) error {
 	for _, name := range unsure {
 		isMounted := slices.ContainsFunc(p.files, func(mount string) bool { return strings.HasPrefix(mount, name+":") })
 		if !isMounted && !isEmbedded(name) && g.packages[name] == nil {
-			p.notef("the program doesn't get %s: add it to `files`, or copy it with `wasmatrix volume put` if the program changes it", name)
+			p.notef("the program doesn't get %s: add it to `files`, or copy it with `wasmatrix volume put` if it changes", name)
 		}
 	}
 	return err
 }
 
-// mountsWithout returns entries of `files` that leave out some paths. A directory that contains such
-// a path is replaced with its other entries.
+// mountsWithout returns entries of `files` that leave out some paths. A directory that contains
+// such a path is replaced with its other entries.
 func (g *goProject) mountsWithout(mounts, private []string) (kept []string) {
 	for _, mount := range mounts {
 		source, target, _ := strings.Cut(mount, ":")

@@ -164,7 +164,10 @@ func TestGoProjectGetsWhatItShows(t *testing.T) {
 			`build: "(cd web && pnpm install && pnpm run build)"`,
 		},
 		"front end that is checked in": {
-			sources{"a.go": "package main\n//go:embed web/dist", "web/package.json": `{"scripts": {"build": "x"}}`, "web/dist/a.js": ""},
+			sources{
+				"a.go": "package main\n//go:embed web/dist", "web/package.json": `{"scripts": {"build": "x"}}`, "web/dist/a.js": "",
+				".gitignore": "/dist",
+			},
 			`module: "." process`,
 		},
 		"templ": {
@@ -172,15 +175,20 @@ func TestGoProjectGetsWhatItShows(t *testing.T) {
 			`build: "go run github.com/a-h/templ/cmd/templ@v0.3.1 generate"`,
 		},
 		"Makefile": {
-			sources{"Makefile": "TAGS ?= a\nTAGS += b\nGO := go\nbuild: gen\n\t@$(GO) build -tags '$(TAGS)' \\\n -o $@ .\ngen:\n\tgo generate"},
+			sources{"Makefile": "TAGS ?= a\nTAGS += b\nGO := go\n" +
+				"build: gen\n\t@$(GO) build -tags '$(TAGS)' \\\n -o $@ .\ngen:\n\tgo generate"},
 			`build: "go generate" build-tags: [a, b]`,
 		},
 		"make in the Dockerfile": {
-			sources{"Dockerfile": fmt.Sprintf(image, "make T=c"), "Makefile": ".PHONY: all\nall:\n\t$(MAKE) x T=$(T)\nx:\n\tgo build -tags=${T}"},
+			sources{
+				"Dockerfile": fmt.Sprintf(image, "make T=c"),
+				"Makefile":   ".PHONY: all\nall:\n\t$(MAKE) x T=$(T)\nx:\n\tgo build -tags=${T}",
+			},
 			"build-tags: [c]",
 		},
 		"computed tags": {
-			sources{"Makefile": "ifdef A\nT = a\nendif\nL = $(L)$(L)\nbuild: build\n\tgo build -o $(L) -tags=$(T),$(shell b) .\n\tmake build"},
+			sources{"Makefile": "ifdef A\nT = a\nendif\nL = $(L)$(L)\n" +
+				"build: build\n\tgo build -o $(L) -tags=$(T),$(shell b) .\n\tmake build"},
 			"Makefile: a command computes build tags",
 		},
 		"only one listens": {

@@ -23,6 +23,9 @@ import (
 // projectDir is where a process sees its project.
 const projectDir = "/app"
 
+// startScripts are the usual names of the script for production, the likeliest first.
+var startScripts = strings.Fields("start:prod start:production start prod")
+
 var (
 	runsScript = regexp.MustCompile(`\b(node|nodemon|tsx|ts-node)\s[^&|;]*`)
 	isServer   = regexp.MustCompile(`\.listen\(|"(express|koa|fastify|@hapi/hapi|@hono/node-server|@nestjs/core|socket\.io)"`)
@@ -83,8 +86,8 @@ func readNodeProject(dir string) (*project, error) {
 	n.recipe = n.findRecipe()
 	if err := n.followStart(); err != nil {
 		if n.Module = n.guessServer(); n.Module == "" || errors.Is(err, errNotInstalled) {
-			if members := n.patternsOf("."); len(members) > 0 {
-				err = fmt.Errorf("this is the top of a workspace: run init in the server's own directory, among %s", strings.Join(members, ", "))
+			if members := strings.Join(n.patternsOf("."), ", "); members != "" {
+				err = fmt.Errorf("this is the top of a workspace: run init in the server's own directory, among %s", members)
 			}
 			return nil, invalid("%s: %s. Nothing was created", filepath.Join(dir, "package.json"), err)
 		}
@@ -137,7 +140,7 @@ var (
 // followStart takes the server from the start script's last command, and the steps and builds from
 // the commands before it.
 func (n *nodeProject) followStart() error {
-	scripts := only([]string{"start:prod", "start:production", "start", "prod"}, func(s string) bool { return n.manifest.Scripts[s] != "" })
+	scripts := only(startScripts, func(s string) bool { return n.manifest.Scripts[s] != "" })
 	if len(scripts) == 0 && n.recipe != nil {
 		n.Module = n.recipe.module
 		return nil

@@ -220,13 +220,13 @@ func TestProjectBelowAWorkspaceNeedNotBeItsMember(t *testing.T) {
 }
 
 func TestTopOfAWorkspaceNamesItsMembers(t *testing.T) {
-	got := adoptFiles(t, map[string]string{"package.json": `{"scripts": {"prod": "pnpm --filter a prod"}, "workspaces": ["apps/*"]}`})
+	got := adoptFiles(t, map[string]string{"package.json": `{"scripts": {"prod": "pnpm -F a prod"}, "workspaces": ["apps/*"]}`})
 	wantInOrder(t, got, "run init in the server's own directory, among apps/*")
 }
 
 func TestDeployAppliesTheMigrationsOfPrisma(t *testing.T) {
 	for _, c := range []struct{ version, provider, want string }{
-		{"^7.1", "sqlite", `^# .wasmatrix … migrations: prisma/migrations … build: "npx --no-install prisma generate" … database: /app/dev.db`},
+		{"^7.1", "sqlite", `^# .wasmatrix … migrations: prisma/migrations … prisma generate" … database: /app/dev.db`},
 		{"^6.2", "sqlite", "@prisma/client 6 can't work"},
 		{"7", "postgresql", "is left out … run `prisma migrate deploy` on your machine"},
 	} {
@@ -242,8 +242,9 @@ func TestDeployAppliesTheMigrationsOfPrisma(t *testing.T) {
 
 func TestDependenciesThatCannotWorkAreNamed(t *testing.T) {
 	wantInOrder(t, "^"+adoptFiles(t, map[string]string{
-		"package.json": `{"scripts": {"start": "node web"}, "dependencies": {"sharp": "1", "sqlite3": "6", "odd": "1", "bufferutil": "4"}}`,
-		"web.js":       "", "node_modules/sqlite3/binding.gyp": "", "node_modules/odd/binding.gyp": "",
+		"package.json": `{"scripts": {"start": "node web"},
+			"dependencies": {"sharp": "1", "sqlite3": "6", "odd": "1", "bufferutil": "4"}}`,
+		"web.js": "", "node_modules/sqlite3/binding.gyp": "", "node_modules/odd/binding.gyp": "",
 		"node_modules/bufferutil/binding.gyp": "",
 	}), "^# odd can't work: it is a native add-on … WebAssembly # sharp can't work … use jimp app:")
 }

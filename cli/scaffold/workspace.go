@@ -99,19 +99,21 @@ func (n *nodeProject) joinWorkspace() {
 	n.noteOtherDirectories()
 }
 
-// noteOtherDirectories names what the top of the workspace has besides its members. It may be private.
+// noteOtherDirectories names what the workspace has besides its members. It may be private.
 func (n *nodeProject) noteOtherDirectories() {
 	entries, _ := os.ReadDir(n.local(n.workspace)) // the deploy reports that
 	var others []string
+	patterns := n.patternsOf(n.workspace)
 	for _, entry := range entries {
 		name := entry.Name()
-		hasMembers := slices.ContainsFunc(n.patternsOf(n.workspace), func(pattern string) bool { return isBelow(name, path.Clean(pattern)) })
+		hasMembers := slices.ContainsFunc(patterns, func(pattern string) bool { return isBelow(name, path.Clean(pattern)) })
 		if entry.IsDir() && name[0] != '.' && name != "node_modules" && !hasMembers && !isBelow("/"+name, n.memberOf(n.workspace)) {
 			others = append(others, path.Join(n.workspace, name))
 		}
 	}
 	if len(others) > 0 && n.serverDir == "" {
-		n.notef("the whole workspace is deployed, also %.200s; list in %s what the app doesn't need", strings.Join(others, ", "), ignoreFile)
+		n.notef("the whole workspace is deployed, also %.200s; list in %s what the app doesn't need",
+			strings.Join(others, ", "), ignoreFile)
 	}
 }
 

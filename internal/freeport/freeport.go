@@ -65,8 +65,8 @@ func consecutive(tb T, ports int) int {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// free reports whether a server can listen on addr. If another goroutine starts a program during the probe, the child
-// keeps a copy of the listener open for a moment.
+// free reports whether a server can listen on addr. If another goroutine starts a program during
+// the probe, the child keeps a copy of the listener open for a moment.
 func free(addr string) bool { return canListen(addr) && !answers(addr) }
 
 func answers(addr string) bool {

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// A child has copies of all sockets of its parent until it runs its program. A copy of the listener that probed a port
-// once answered in place of a Redis server that was still starting, and then reset the connection.
+// A child has copies of all sockets of its parent until it runs its program. A copy of the
+// listener that probed a port once answered in place of a Redis server that was still starting, and
+// then reset the connection.
 func TestPortIsFreeWhileOtherTestsStartPrograms(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var starters sync.WaitGroup

@@ -204,7 +204,9 @@ func (d *disk) check(items []item) error {
 
 // checkQuota returns an error if a database is too large. All have the quota that the others show.
 func checkQuota(items []item, others []*pb.Database) error {
-	at := slices.IndexFunc(others, func(d *pb.Database) bool { return d.GetProviderId() == capability.TypeSQL && d.GetQuotaBytes() > 0 })
+	at := slices.IndexFunc(others, func(d *pb.Database) bool {
+		return d.GetProviderId() == capability.TypeSQL && d.GetQuotaBytes() > 0
+	})
 	for _, it := range items {
 		if at >= 0 && it.isDatabase && uint64(it.Size()) > others[at].GetQuotaBytes() {
 			return rpc.Errorf(rpc.InvalidRequest, "%s has %s, which exceeds the quota of %s for a database; "+
@@ -221,7 +223,8 @@ func (d *disk) noteMounts(items []item) {
 	noted := map[string]bool{"/": true, "/app": true}
 	for _, mount := range d.spec.GetFiles() {
 		dir := mount.GetPath()
-		if !noted[dir] && slices.ContainsFunc(items, func(it item) bool { return !it.IsDir() && strings.HasPrefix("/"+it.to, dir+"/") }) {
+		isBelow := func(it item) bool { return !it.IsDir() && strings.HasPrefix("/"+it.to, dir+"/") }
+		if !noted[dir] && slices.ContainsFunc(items, isBelow) {
 			d.cluster.Remark("%s is also in `files`: where both have a name, the app sees the deployed file, and not this copy", dir)
 		}
 		noted[dir] = true

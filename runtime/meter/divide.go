@@ -112,7 +112,8 @@ func readHead(wasm []byte) (m *module, code *reader) {
 	last := 0
 	for r := readerAt(wasm, len(header)); r.More(); {
 		id, body := r.Byte(), r.sized()
-		if r.Err != nil || len(m.sections) == mostSections || id != secCustom && order[id] <= last || checkCount(id, body.Bytes) != nil {
+		isInOrder := id == secCustom || order[id] > last
+		if r.Err != nil || len(m.sections) == mostSections || !isInOrder || checkCount(id, body.Bytes) != nil {
 			return nil, nil
 		}
 		m.sections, last = append(m.sections, section{id, body.Bytes}), max(last, order[id])

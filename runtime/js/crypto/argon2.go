@@ -170,7 +170,7 @@ func (b *block) add(x, y *block) {
 	b.xor(&mixed)
 }
 
-// permute mixes eight pairs of words. The first one is at an index, and the others follow at a distance.
+// permute mixes eight pairs of words. They begin at an index, with a distance between them.
 func (b *block) permute(at, distance int) {
 	p0, p1, p2, p3 := b[at:][:2], b[at+distance:][:2], b[at+2*distance:][:2], b[at+3*distance:][:2]
 	p4, p5, p6, p7 := b[at+4*distance:][:2], b[at+5*distance:][:2], b[at+6*distance:][:2], b[at+7*distance:][:2]

@@ -19,6 +19,8 @@ export interface Loader {
   realRequire(name: string): unknown;
 }
 
+const log = process.stdout as Destination;
+
 /** The message with the settings of the last logger. */
 let settings: unknown;
 
@@ -49,7 +51,7 @@ export function threadStreamWith(loader: Loader): unknown {
     async #start(filename: string, options: unknown): Promise<void> {
       let create = await loader.realImport(filename);
       for (let n = 0; n < 2 && typeof create === 'object'; n++) create = Object(create).default; // TypeScript adds a second one
-      const destination: Destination = await (create as Callback)(options);
+      const destination = (await (create as Callback)(options)) as Destination;
       destination.on('error', (error) => this.emit('error', error));
       destination.on('close', () => {
         this.closed = true;
@@ -67,7 +69,7 @@ export function threadStreamWith(loader: Loader): unknown {
     }
 
     write(line: string): boolean {
-      if (this.writableEnded) process.stdout.write(line);
+      if (this.writableEnded) log.write(line);
       else if (this.#destination) this.#destination.write(line);
       else this.#early.push(line);
       return true;
@@ -86,7 +88,7 @@ export function threadStreamWith(loader: Loader): unknown {
 
     /** The process is about to end, so lines that wait for the transport go to the log. */
     flushSync(): void {
-      for (const line of this.#early.splice(0)) process.stdout.write(line);
+      for (const line of this.#early.splice(0)) log.write(line);
       if (!this.writableEnded) this.#destination?.flushSync?.();
     }
 
