@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 )
 
 // Outgoing connections get ports from 32768 on Linux, and from 49152 elsewhere. A free port in that
@@ -16,10 +15,16 @@ const (
 	count = 20_000
 )
 
-var (
-	offset = rand.Uint32N(count)
-	next   atomic.Uint32
-)
+// Tests of several packages run at once, and a port looks free until its server has started. So a
+// process takes ports only from its own blocks. It claims a block by listening on its first port.
+const blockSize, mostBlocks = 100, 50
+
+var own struct {
+	sync.Mutex
+
+	claims []net.Listener // the block in use is the last one
+	used   int            // ports of that block
+}
 
 // T is the part of [testing.TB] that the package uses.
 type T interface {
@@ -50,8 +55,14 @@ func Host(tb T, ip string) (_ string, port int) {
 // consecutive returns the first of some ports that nothing else uses.
 func consecutive(tb T, ports int) int {
 	tb.Helper()
+	own.Lock()
+	defer own.Unlock()
 	for range count {
-		from, found := int(first+(offset+next.Add(uint32(ports))-uint32(ports))%count), 0
+		if (own.claims == nil || own.used+ports > blockSize) && !nextBlock() {
+			break
+		}
+		from, found := own.claims[len(own.claims)-1].Addr().(*net.TCPAddr).Port+own.used, 0
+		own.used += ports
 		for found < ports && free(loopback(from+found)) {
 			found++
 		}
@@ -61,6 +72,24 @@ func consecutive(tb T, ports int) int {
 	}
 	tb.Fatal("no port is free")
 	return 0
+}
+
+// nextBlock claims another block, or else uses the oldest one again. It reports whether it has one.
+func nextBlock() bool {
+	own.used = 1
+	for _, block := range rand.Perm(count / blockSize) {
+		if len(own.claims) == mostBlocks {
+			break
+		}
+		if claim, err := net.Listen("tcp", loopback(first+block*blockSize)); err == nil {
+			own.claims = append(own.claims, claim)
+			return true
+		}
+	}
+	if own.claims != nil {
+		own.claims = append(own.claims[1:], own.claims[0])
+	}
+	return own.claims != nil
 }
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

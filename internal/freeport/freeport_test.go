@@ -2,9 +2,11 @@ package freeport
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -39,6 +41,34 @@ func TestPortIsFreeWhileOtherTestsStartPrograms(t *testing.T) {
 		}
 		if err := ln.Close(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// A registry of one package and the etcd of another one once got the same ports.
+func TestProcessesGetDifferentPorts(t *testing.T) {
+	const ports, children = 990, 12
+	if os.Getenv("FREEPORT_CHILD") != "" {
+		for range ports {
+			fmt.Println(Addr(t))
+		}
+		return
+	}
+	taken := map[string]bool{}
+	for range ports {
+		taken[Addr(t)] = true
+	}
+	for range children {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "FREEPORT_CHILD=1")
+		said, err := child.Output()
+		if err != nil || strings.Count(string(said), "127.0.0.1:") != ports {
+			t.Fatalf("%v: %s", err, said)
+		}
+		for addr := range strings.FieldsSeq(string(said)) {
+			if taken[addr] {
+				t.Fatalf("two processes have got %s", addr)
+			}
 		}
 	}
 }
