@@ -191,10 +191,15 @@ func isolatedWorkerEndsFirst(t *testing.T, c *rig.Cluster, network *rig.Network)
 	var again time.Time
 	rig.Wait(t, "the job to start elsewhere", time.Minute, func() error {
 		var lines []rig.LogEntry
-		if err := other.TryJSON(&lines, "logs", workers[1].InstanceID); err != nil || len(lines) == 0 {
-			return fmt.Errorf("the other worker has printed nothing: %w", err)
+		if err := other.TryJSON(&lines, "logs", workers[1].InstanceID); err != nil {
+			return err
 		}
-		again = lines[0].Time
+		// If the isolated node led the databases, the agent first says that it can't get jobs.
+		at := slices.IndexFunc(lines, func(e rig.LogEntry) bool { return e.Line == "again" })
+		if at < 0 {
+			return fmt.Errorf("the other worker has printed only %v", lines)
+		}
+		again = lines[at].Time
 		return nil
 	})
 	rig.Hold(t, "the first attempt to be over", time.Second, func() error {
