@@ -222,33 +222,46 @@ func TestHistoryIgnoresAbandonedTransactionsAndEndsAtOldLeaders(t *testing.T) {
 	}
 }
 
-func TestDamagedHistoryIsHealedOrReported(t *testing.T) {
-	t.Parallel()
-	c := founded(t, 3)
-	var versions []version
+// threeSegments returns a cluster whose voters have a segment of the history for each version.
+func threeSegments(t *testing.T) (c *cluster, versions []version) {
+	t.Helper()
+	c = founded(t, 3)
 	for range 3 {
 		c.do("db", "CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES (randomblob(100))")
 		versions = append(versions, c.version("an insert"))
 		c.converged("db")
+		// The logs stay. A follower that is one entry behind a compacted log would get the leader's
+		// files, and those would end its own snapshot.
 		for _, n := range c.all() {
-			n.compact(t)
+			must(t, n.Current().Raft.Snapshot().Error())
 		}
 	}
-	spoil := func(n *node) {
-		if err := os.Truncate(n.segments(t)[1], 60); err != nil {
-			t.Fatal(err)
-		}
-	}
-	spoil(c.leader())
+	return c, versions
+}
+
+func (n *node) spoilSecondSegment(t *testing.T) {
+	t.Helper()
+	must(t, os.Truncate(n.segments(t)[1], 60))
+}
+
+func TestDamagedHistoryIsHealed(t *testing.T) {
+	t.Parallel()
+	c, versions := threeSegments(t)
+	c.leader().spoilSecondSegment(t)
 	c.wantVersions(versions)
 
-	spoil(c.leader())
+	c.leader().spoilSecondSegment(t)
 	if _, err := c.leader().Verify(t.Context(), damage.Now); err != nil || len(c.leader().segments(t)) != 3 {
 		t.Errorf("after a verification, it has %v: %v", c.leader().segments(t), err)
 	}
+}
 
+// This needs a cluster of its own. After an earlier repair, a good copy may still be on its way.
+func TestHistoryThatIsDamagedEverywhereIsReported(t *testing.T) {
+	t.Parallel()
+	c, versions := threeSegments(t)
 	for _, n := range c.all() {
-		spoil(n)
+		n.spoilSecondSegment(t)
 	}
 	_, err := c.leader().Verify(t.Context(), damage.Now)
 	if err == nil || !strings.Contains(err.Error(), "no other voter has sent it") {
