@@ -61,6 +61,9 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 		b.readsSettings(args.Path)
 		path, _ := filepath.Rel(b.Dir, args.Path) // both are absolute
 		path = filepath.ToSlash(path)
+		if b.Settings.Project && strings.HasPrefix(path, "../") { // the process won't have this file
+			return api.OnLoadResult{Contents: new("module.exports = {}")}, nil
+		}
 		if info, err := os.Stat(args.Path); err == nil && info.Size() > maxFile {
 			return api.OnLoadResult{}, fmt.Errorf("%s has %d MiB, and a script can import files of up to %d MiB: "+
 				"serve it as a static file, or store it as a blob", path, info.Size()>>20, maxFile>>20)

@@ -131,6 +131,11 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 			"a.js": "console.log(require('sqlite3').from)", "node_modules/sqlite3/index.js": plain,
 			"node_modules/sqlite3/package.json": `{"name": "@libsql/sqlite3"}`,
 		}},
+		"timers as Next.js groups them": {"a.js", "number first second immediate", files{
+			"a.js": `const first = setTimeout(() => { console.log('first'); setImmediate(() => console.log('immediate')) })
+				for (const end = Date.now() + 3; Date.now() < end;);
+				setTimeout(() => console.log('second'))._idleStart = first._idleStart; console.log(typeof first._idleStart)`,
+		}},
 		"member of a workspace": {"api/a.js", "/app/api api", files{
 			"api/a.js":         "console.log(process.cwd(), process.env.npm_package_name)",
 			"api/package.json": `{"name": "api"}`, "pwd": "/app/api",
@@ -154,6 +159,37 @@ func TestLinkedPackageHasItsRealPath(t *testing.T) {
 	}
 	if got := runProject(t, o, all); got != "/app/p" {
 		t.Errorf("got %q", got)
+	}
+}
+
+// Turbopack, which builds Next.js, asks for a package through a link with a hash in its name.
+func TestProvidedPackageIsFoundThroughTheLinkOfTurbopack(t *testing.T) {
+	t.Parallel()
+	const link = "better-sqlite3-90e2652d1716b047"
+	all := files{
+		"a.js":                                     "console.log(require(['" + link + "'][0]) === require('better-sqlite3'))",
+		"node_modules/better-sqlite3/index.js":     "exports.isNative = true",
+		"node_modules/better-sqlite3/package.json": `{"name": "better-sqlite3"}`,
+	}
+	o := asProject(t, "a.js", all)
+	if err := os.Symlink("better-sqlite3", filepath.Join(o.Dir, "node_modules", link)); err != nil {
+		t.Fatal(err)
+	}
+	if got := runProject(t, o, all); got != "true" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// The standalone build of Next.js lies within the sources, and lacks files that it never loads.
+func TestCheckIgnoresPackagesAboveTheProject(t *testing.T) {
+	t.Parallel()
+	o := asProject(t, "app/a.js", files{
+		"app/a.js": "require('p')", "app/node_modules/p/index.js": "exports.debug = () => require('tools')",
+		"node_modules/tools/index.js": "require('./index.js.map')", "node_modules/tools/index.js.map": "{}",
+	})
+	o.Dir = filepath.Dir(o.Entry)
+	if notes := build(t, o).Notes; len(notes) > 0 {
+		t.Errorf("the notes are %q", notes)
 	}
 }
 

@@ -3,10 +3,13 @@
 import { startTimer, stopTimer, weakenTimer } from '../core/timers';
 import type { AbortSignal } from '../events';
 import { type Callback, carry } from '../core/context';
+import { host } from '../core/host';
 import { abortError, checkFunction } from './errors';
 import { listen } from './events';
 
 export class Timeout {
+  /** Next.js gives timers the same value, so that no immediate runs between them. Here, that holds without it. */
+  _idleStart: number = Math.trunc(host.clock());
   readonly #start: () => number;
   #id: number;
   #closed = false;

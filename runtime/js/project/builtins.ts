@@ -36,7 +36,8 @@ const ownVersions = new Map<string, Replace>([
 const replacements: Record<string, unknown> = {};
 
 /** Returns the node's own version of an installed package that is native or slow, if it has one. */
-export function replacementOf(name: string, file: string, loader: Loader): unknown {
+export function replacementOf(asked: string, file: string, loader: Loader): unknown {
+  const name = asked.replace(/-[0-9a-f]{16}$/, ''); // Turbopack adds a hash, and links that name to the package
   const replace = ownVersions.get(name);
   if (!replace) return undefined;
   const at = file.lastIndexOf(`/node_modules/${name}/`);
