@@ -5,6 +5,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +14,9 @@ import (
 
 // toolDirectories hold what compilers and package managers write, not sources.
 var toolDirectories = []string{"node_modules", "target", "dist", "build", "venv", "__pycache__"}
+
+// sqliteFile matches the names of databases, which change whenever the app runs on this machine.
+var sqliteFile = regexp.MustCompile(`\.(db3?|sqlite3?)(-wal|-shm|-journal)?$`)
 
 func isToolDirectory(name string) bool {
 	return slices.Contains(toolDirectories, name) || strings.HasPrefix(name, ".") && strings.Trim(name, ".") != ""
@@ -47,7 +51,7 @@ func Walk(roots []string, skip func(path string, entry fs.DirEntry) bool) iter.S
 func (a *Source) SourceFiles(c appfile.Component, ignored []string) iter.Seq[string] {
 	others := slices.Concat(a.Artifacts(), ignored)
 	return Walk(a.Sources(c.Text("build")), func(path string, entry fs.DirEntry) bool {
-		return NoSource(entry) || slices.Contains(others, path)
+		return NoSource(entry) || sqliteFile.MatchString(entry.Name()) && !entry.IsDir() || slices.Contains(others, path)
 	})
 }
 

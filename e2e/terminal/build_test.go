@@ -19,6 +19,7 @@ components:
 	u.types(
 		line{typed: "wasmatrix deploy --build", shows: "Release 1 of stale is running."},
 		line{typed: "touch -t 200101010000 src/main.c; touch -t 200201010000 out/job.wasm; touch src/.swap; " + notes, prints: "end"},
+		line{typed: "touch app.db app.sqlite3-wal; " + notes, prints: "end"},
 		line{typed: "touch src/main.c; " + notes,
 			prints: "note: src/main.c is newer than out/job.wasm; to build the module again, run `wasmatrix deploy --build` end"},
 		// Like make and cargo, this build has nothing to do.
