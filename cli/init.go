@@ -27,8 +27,9 @@ func initCommand() *cli.Command {
 		Usage:     "create a new app, or an app file for an existing project",
 		ArgsUsage: "[DIR]",
 		Description: "Writes an app with a page, an API, a migration and a test into DIR, or else into\n" +
-			"this directory. The static template has only pages and a test. The app gets the\n" +
-			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
+			"this directory. The static template has only pages and a test, and pocketbase is\n" +
+			"a small program that embeds PocketBase. The app gets the name of the directory,\n" +
+			"and `wasmatrix dev` runs it.\n\n" +
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
 			"In an existing Go project or Node.js server project, init writes an app file\n" +
@@ -40,7 +41,7 @@ func initCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
-				Usage: "the `TEMPLATE` of the app: go, js, rust, python or static",
+				Usage: "the `TEMPLATE` of the app: go, js, rust, python, static or pocketbase",
 			},
 			&cli.StringFlag{
 				Name: "program", EnvVars: flags.Env("program"),
@@ -156,14 +157,14 @@ func askForProgram(user output.IO, programs []string) string {
 func chosenTemplate(c *cli.Context) (scaffold.Template, error) {
 	name := cmp.Or(strings.ToLower(c.String("template")), scaffold.Templates[0].Name)
 	short := map[string]string{
-		"golang": "go", "rs": "rust", "py": "python", "python3": "python", "html": "static",
+		"golang": "go", "rs": "rust", "py": "python", "python3": "python", "html": "static", "pb": "pocketbase",
 		"javascript": "js", "ts": "js", "typescript": "js", "node": "js",
 	}
 	template, ok := scaffold.Find(cmp.Or(short[name], name))
 	if ok {
 		return template, nil
 	}
-	return template, usage.Errorf(c, "--template %q: must be go, js, rust, python or static", c.String("template"))
+	return template, usage.Errorf(c, "--template %q: must be go, js, rust, python, static or pocketbase", c.String("template"))
 }
 
 func printNextSteps(w io.Writer, t scaffold.Template, app, dir string) {

@@ -67,6 +67,18 @@ func TestLargePythonTemplateWorks(t *testing.T) {
 	app.deployAfterEdit("notes.py")
 }
 
+//test:large
+func TestLargePocketBaseTemplateWorks(t *testing.T) {
+	app := initLargeApp(t, "pocketbase")
+	app.run("go mod tidy -diff && go vet ./...")
+	app.devWith("", func(url string, said *transcript) {
+		app.run(app.Test + " " + url)
+		if strings.Contains(said.String(), "WARN") {
+			t.Error("PocketBase has printed a warning")
+		}
+	})
+}
+
 // newApp is an app that `wasmatrix init` has created outside of the repository.
 type newApp struct {
 	scaffold.Template

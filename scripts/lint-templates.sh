@@ -17,7 +17,7 @@ if [[ ! $tools/installed -nt scripts/lint-templates.sh || ! $tools/installed -nt
 fi
 PATH=$tools/bin:$tools/node_modules/.bin:$PATH
 
-unformatted=$("$(go env GOROOT)/bin/gofmt" -d "$templates/go")
+unformatted=$("$(go env GOROOT)/bin/gofmt" -d "$templates/go" "$templates/pocketbase")
 [[ -z $unformatted ]] || { echo "$unformatted" >&2 && exit 1; }
 
 tsc --noEmit --allowJs --checkJs --strict --noUnusedLocals --target es2022 "$templates"/notes/public/*.js

@@ -39,6 +39,7 @@ var Templates = []Template{
 		Needs: "python3 -m venv", Test: ".venv/bin/python -m unittest", Deploy: "wasmatrix deploy --build",
 	},
 	{Name: "static", parts: []string{"common", "static"}, Test: "sh test.sh", Deploy: "wasmatrix deploy"},
+	{Name: "pocketbase", parts: []string{"pocketbase"}, Needs: "go build", Test: "sh test.sh", Deploy: "wasmatrix deploy"},
 }
 
 // Find returns the template with a name, and reports whether there is one.

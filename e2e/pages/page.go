@@ -23,6 +23,22 @@ var (
 	fence = regexp.MustCompile("^( *)```(.*)$")
 )
 
+// Follow gives each command of a page to run, with the title of its section. It returns an error if
+// the output lacks a line that the page shows.
+func Follow(path string, run func(section, command string) (output string)) error {
+	steps, err := read(path)
+	if err != nil {
+		return err
+	}
+	for _, s := range steps {
+		output := run(s.section, s.command)
+		if missing := s.missing(output); missing != "" {
+			return fmt.Errorf("%s:%d: the output of %s lacks %q:\n%s", path, s.line, s.command, missing, output)
+		}
+	}
+	return nil
+}
+
 // read returns the commands in the console blocks of a page.
 func read(path string) ([]step, error) {
 	file, err := os.Open(path)

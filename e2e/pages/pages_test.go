@@ -104,7 +104,7 @@ func TestAllCommandsAreTested(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	touring := slices.Concat(tours...)
+	touring := append(slices.Concat(tours...), guides...)
 	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*.md"} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(paths) == 0 {

@@ -12,6 +12,9 @@ var tours = [][]string{
 	},
 }
 
+// guides are the pages that download packages. Tests in e2e follow each on a cluster of its own.
+var guides = []string{"docs/pocketbase.md", "docs/nextjs.md"}
+
 // elsewhere lists the commands that don't run here, and why. The expressions match the page, the
 // section and the command.
 var elsewhere = []struct{ commands, why string }{
