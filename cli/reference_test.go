@@ -149,13 +149,31 @@ func describe(b *strings.Builder, prefix string, c *cli.Command) {
 	if c.Description != "" {
 		fmt.Fprintf(b, "\n%s\n", c.Description)
 	}
-	all, common := flagRows(c.Flags), flagRows(client.Flags())
-	own := slices.DeleteFunc(slices.Clone(all), func(row string) bool { return slices.Contains(common, row) })
-	if len(own)+len(common) == len(all) {
-		b.WriteString(flagTable(own) + "\nThe [common flags](#common-flags) apply.\n")
-	} else {
-		b.WriteString(flagTable(all))
+	own, shared := flagRows(c.Flags), ""
+	if rest, names := without(own, client.Flags()); len(names) == len(client.Flags()) {
+		own, shared = rest, "\nThe [common flags](#common-flags) apply.\n"
+	} else if len(names) >= fewestShared {
+		own, shared = rest, "\nThese [common flags](#common-flags) apply: "+strings.Join(names, ", ")+".\n"
 	}
+	if rest, names := without(own, commands()["run"].Flags); len(names) >= fewestShared && prefix+c.Name != "run" {
+		own, shared = rest, "\nThese flags of [`run`](#wasmatrix-run) apply: "+strings.Join(names, ", ")+".\n"+shared
+	}
+	b.WriteString(flagTable(own) + shared)
+}
+
+// fewestShared is the number of flags from which a link is better than their rows.
+// TestReleasedNamesStay follows such links.
+const fewestShared = 3
+
+// without returns the rows that describe none of some flags, and the names in the other rows.
+func without(rows []string, some []cli.Flag) (rest, names []string) {
+	rest = slices.Clone(rows)
+	for _, f := range some {
+		if at := slices.Index(rest, flagRow(f)); at >= 0 {
+			rest, names = slices.Delete(rest, at, at+1), append(names, "`--"+f.Names()[0]+"`")
+		}
+	}
+	return rest, names
 }
 
 func flagTable(rows []string) string {

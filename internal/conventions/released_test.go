@@ -106,7 +106,7 @@ func publishedCommands(t *testing.T) (names []string) {
 	t.Helper()
 	placeholder := regexp.MustCompile(" [^ `,]+`")
 	line := regexp.MustCompile("(?m)^## (wasmatrix .*)$|^\\| (`-[^|]*) \\| ([^|]*) \\| .* \\| ([^|]*) \\|$")
-	page, command := read(t, "docs/cli.md"), ""
+	page, command := withSharedFlags(read(t, "docs/cli.md")), ""
 	first := strings.Index(page, "\n## wasmatrix ")
 	page = strings.ReplaceAll(page[first:], "The [common flags](#common-flags) apply.", page[:first])
 	for _, m := range line.FindAllStringSubmatch(page, -1) {
@@ -125,6 +125,24 @@ func publishedCommands(t *testing.T) (names []string) {
 		}
 	}
 	return names
+}
+
+// withSharedFlags replaces each list of another section's flags with the rows in that section.
+func withSharedFlags(page string) string {
+	sections := map[string]string{}
+	for section := range strings.SplitSeq(page, "\n## ") {
+		title, _, _ := strings.Cut(section, "\n")
+		sections[strings.ToLower(strings.ReplaceAll(title, " ", "-"))] = section
+	}
+	list := regexp.MustCompile(`(?m)^These .*\(#([\w-]+)\) apply: (.*)\.$`)
+	return list.ReplaceAllStringFunc(page, func(line string) string {
+		m := list.FindStringSubmatch(line)
+		var rows []string
+		for name := range strings.SplitSeq(strings.ReplaceAll(m[2], "`", ""), ", ") {
+			rows = append(rows, regexp.MustCompile("(?m)^\\| `"+name+"[ `].*$").FindString(sections[m[1]]))
+		}
+		return strings.Join(rows, "\n")
+	})
 }
 
 // schema is the part of a JSON schema that names keys.
