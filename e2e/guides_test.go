@@ -57,14 +57,14 @@ func TestLargeGuideForNextJSWorks(t *testing.T) {
 		"Lose a host: ": func() {
 			action := regexp.MustCompile(`\$ACTION_ID_\w+`).FindString(r.types("curl " + site))
 			r.types("curl -H 'Origin: " + strings.TrimSuffix(site, "/") + "' -F '" + action + "=' -F text=Goodbye " + site)
+			if log := r.types("wasmatrix logs guestbook"); strings.Contains(log, "cannot guarantee") {
+				t.Errorf("Next.js has complained:\n%s", log)
+			}
 			r.losesHost()
 		},
 		"Move out: wasmatrix app rm": func() {
 			r.shows(`node -p "require('better-sqlite3')('../notes.db').prepare('SELECT text FROM notes').pluck().all() + ''"`,
 				"Hello,Goodbye")
-			if log := r.types("wasmatrix logs guestbook"); strings.Contains(log, "cannot guarantee") {
-				t.Errorf("Next.js has complained:\n%s", log)
-			}
 		},
 	})
 }
