@@ -440,6 +440,16 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 		{"b", "12", "", "value:b=007", "save it as text", "12"},
 		{"b STRING", "'x'", "", "value:b=007", `would store "007" as 7`, "x"},
 		{"b TEXT", "'x'", "", "value:b=007", saved, `"007"`},
+		{"b TEXT", "'x'", "", "value:b=", saved, `""`},
+		{"b INTEGER", "5", "", "value:b=", saved, ""},
+		{"b INTEGER", "5", "", "value:b=many", "is not a number", "5"},
+		{"b REAL", "9.5", "", "value:b=1,299.00", saved, "1299.0"},
+		{"b REAL", "9.5", "", "value:b=1,299", "may be 1299 or 1.299", "9.5"},
+		{"b REAL", "9.5", "", "value:b=1.0e999", "too large", "9.5"},
+		{"b BOOLEAN", "0", "", "value:b=true", saved, "1"},
+		{"b DATE", "NULL", "", "value:b=2026-03-04", saved, "2026-03-04"},
+		{"a, b INTEGER", "1, ''", "", "value:a=2", saved, `""`},
+		{"a, b REAL", "1, '1,299.00'", "", "value:a=2", saved, `"1,299.00"`},
 	} {
 		run("DROP TABLE t; CREATE TABLE t("+c.columns+"); INSERT INTO t VALUES ("+c.row+")", "200 ")
 		row := editLink.FindStringSubmatch(visit("tables"+table, nil, "Edit"))[1]
@@ -453,6 +463,10 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 			run("SELECT a, b FROM t", "newer,y")
 		}
 	}
+
+	run("DROP TABLE t; CREATE TABLE t(a REAL, b BOOLEAN, c INTEGER DEFAULT 3)", "200 ")
+	visit("row"+table, filled(visit("row"+table, nil, "A row of t"), url.Values{"value:a": {"1,299.00"}, "value:b": {"true"}}), saved)
+	run("SELECT * FROM t", "1299.0,1,3\n")
 }
 
 func TestKeysAndDirectoriesOfBlobsFromTheCommandLine(t *testing.T) {

@@ -229,11 +229,16 @@ func (r *tableRow) value(v *visit, n int) (capability.Value, error) {
 		return number, nil
 	case r.kind(v, n) == asNumber:
 		return number, rpc.Errorf(rpc.InvalidRequest, "%s: %.200q is no plain number; correct it, or save it as text", c.name, text)
-	case number.Kind != capability.Null && !exact && !c.untyped && !csvfile.IsTextType(c.declared):
-		return number, rpc.Errorf(rpc.InvalidRequest, "%s has the type %s, so SQLite would store %.200q as %s; "+
-			"enter that number, or give the column the type TEXT", c.name, c.declared, text, csvfile.Text(number))
 	}
-	return capability.Value{Kind: capability.Text, Bytes: withBreaksOf(r.values[n].Bytes, text)}, nil
+	typed := withBreaksOf(r.values[n].Bytes, text)
+	if c.untyped {
+		return capability.Value{Kind: capability.Text, Bytes: typed}, nil
+	}
+	value, err := csvfile.Entered(c.name, c.declared, string(typed))
+	if err != nil {
+		return value, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return value, nil
 }
 
 // save writes the fields that the user has changed.

@@ -13,7 +13,8 @@ type Column struct {
 	// Index is set for a first column without a name, as pandas and R write the numbers of rows.
 	Index bool
 
-	at int // in a row of the file
+	at      int  // in a row of the file
+	entered bool // its only field comes from a form
 
 	texts, blobs, numbers bool
 	others                bool // any field that is no IP address
@@ -71,5 +72,8 @@ func (c *Column) onlyNumbers() bool {
 }
 
 func (c *Column) errorf(field Field, format string, args ...any) error {
+	if c.entered {
+		return fmt.Errorf("%s: %s", c.Name, fmt.Sprintf(format, args...))
+	}
 	return fmt.Errorf("line %d, column %q: %s", field.Line, c.Name, fmt.Sprintf(format, args...))
 }

@@ -132,8 +132,11 @@ func (f *File) markOf(c *Column, all []*Conversion) (Mark, error) {
 	}
 	point, _ := parseNumber(c.ambiguous.Text, Point)
 	comma, _ := parseNumber(c.ambiguous.Text, Comma)
-	return Unknown, c.errorf(c.ambiguous, "%s may be %s or %s; add --decimal point for the first, or --decimal comma",
-		shown(c.ambiguous), point.literal, comma.literal)
+	advice := "add --decimal point for the first, or --decimal comma"
+	if c.entered {
+		advice = "enter one of these"
+	}
+	return Unknown, c.errorf(c.ambiguous, "%s may be %s or %s; %s", shown(c.ambiguous), point.literal, comma.literal, advice)
 }
 
 // HoldsText reports whether the column of the table is for text.

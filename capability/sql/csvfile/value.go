@@ -1,6 +1,7 @@
 package csvfile
 
 import (
+	"encoding/hex"
 	"fmt"
 	"math"
 	"strconv"
@@ -48,6 +49,43 @@ func Number(text string) (v capability.Value, exact bool) {
 		return capability.Value{Kind: capability.Integer, Int: whole}, !n.code
 	}
 	return capability.Value{Kind: capability.Real, Float: f}, !n.code
+}
+
+// Entered returns the value of a form's field for a column with a declared type. It reads the text
+// as the only field of a file, but returns an error where a number would lose digits, as 007 does.
+func Entered(column, declared, text string) (capability.Value, error) {
+	unchanged := capability.Value{Kind: capability.Text, Bytes: []byte(text)}
+	if IsTextType(declared) {
+		return unchanged, nil
+	}
+	field, c := Field{Text: text, Line: 1}, &Column{Name: column, entered: true}
+	c.see(field, Unknown)
+	all, err := (&File{Columns: []*Column{c}, separator: ','}).Convert([]string{declared})
+	if err != nil {
+		return capability.Value{}, err
+	}
+	literal, err := all[0].Literal(field)
+	if err != nil || literal == Null {
+		return capability.Value{}, err
+	}
+	if isBlob(literal) {
+		content, err := hex.DecodeString(literal[2 : len(literal)-1])
+		return capability.Value{Kind: capability.Blob, Bytes: content}, err
+	}
+	if literal == Quote(text) { // SQLite still converts a text that looks like a number
+		literal = text
+	}
+	number, _ := Number(literal)
+	switch {
+	case number.Kind == capability.Null && all[0].kind == asNumber:
+		return number, c.errorf(field, "%s is too large for a number", shown(field))
+	case number.Kind == capability.Null:
+		return unchanged, nil
+	case c.code.Line != 0:
+		return number, fmt.Errorf("%s has the type %s, so SQLite would store %.200q as %s; "+
+			"enter that number, or give the column the type TEXT", column, declared, text, Text(number))
+	}
+	return number, nil
 }
 
 // IsTextType reports whether a column with a declared type stores numbers as text.
