@@ -29,6 +29,8 @@ type Member struct {
 	MaxCPUMillicores uint32 `json:"max_cpu_millicores"`
 	// Null if the node hasn't reported for a while.
 	Vitals *Vitals `json:"vitals"`
+	// Null if the node hasn't reported it.
+	Disk *Disk `json:"disk"`
 }
 
 // FromMember converts a member.
@@ -50,6 +52,7 @@ func FromMember(m *pb.Member) Member {
 		MaxMemoryBytes:         m.GetLimits().GetMaxMemoryBytes(),
 		MaxCPUMillicores:       m.GetLimits().GetMaxCpuMillicores(),
 		Vitals:                 fromVitals(m.GetVitals()),
+		Disk:                   fromDisk(m.GetName(), m.GetVitals().GetDisk()),
 	}
 }
 

@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"io/fs"
-	"path/filepath"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/wake"
+	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -28,10 +30,10 @@ func (n *node) measureCopy(ctx context.Context) error {
 	for now := range wake.Every(ctx, sizeEvery) {
 		if now.After(listAt) {
 			// The files and the free space are measured together, so copying doesn't change their sum.
-			var files int64
 			free, reserve = n.budget.BeyondReserve()
-			held, files = sizeOfFiles(ctx, n.cfg.DataDir, "keys", "databases", "blobs")
-			listAt = now.Add(time.Duration(files) * restPerFile)
+			found := measureFiles(ctx, n.cfg.DataDir)
+			held, listAt = found.ofCopy, now.Add(time.Duration(found.files)*restPerFile)
+			n.ownBytes.Store(&found.taken)
 		}
 		blobs, counted := n.blobs.Bytes() // a pass waits until the keys are current
 		counting := !counted && n.replicas.Copy() != nil || n.databases.Current() == nil && n.databases.Copy() != nil
@@ -43,20 +45,29 @@ func (n *node) measureCopy(ctx context.Context) error {
 	return nil
 }
 
-// sizeOfFiles adds up the files in some directories of a parent. They come and go meanwhile, so it
-// skips those that it can't read.
-func sizeOfFiles(ctx context.Context, parent string, dirs ...string) (bytes, files int64) {
-	for _, dir := range dirs {
-		_ = filepath.WalkDir(filepath.Join(parent, dir), func(_ string, e fs.DirEntry, err error) error {
-			if err == nil && e.Type().IsRegular() {
-				if info, err := e.Info(); err == nil {
-					bytes, files = bytes+info.Size()+fileOverhead, files+1
-				}
-			}
+// fileSizes describes the files in a data directory.
+type fileSizes struct {
+	files  int64
+	taken  int64 // the bytes of the disk that all of them take
+	ofCopy int64 // the bytes that the keys, databases and blobs would take on another disk
+}
+
+// measureFiles adds up the files in a data directory. They come and go meanwhile, so it skips those
+// that it can't read.
+func measureFiles(ctx context.Context, dir string) (sum fileSizes) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
 			return ctx.Err()
-		})
-	}
-	return bytes, files
+		}
+		if info, err := e.Info(); err == nil {
+			sum.files, sum.taken = sum.files+1, sum.taken+disk.Taken(info)
+			if top, _, _ := strings.Cut(path, "/"); top == "keys" || top == "databases" || top == "blobs" {
+				sum.ofCopy += info.Size() + fileOverhead
+			}
+		}
+		return ctx.Err()
+	})
+	return sum
 }
 
 // copySizeOf returns the latest report about a node's copy, or nil.
@@ -70,8 +81,13 @@ func (n *node) copySizeOf(nodeID string) *pb.CopySize {
 // diskReport returns what this node tells the voters about its disk, or nil.
 func (n *node) diskReport() *pb.DiskBudget {
 	r := n.budget.Report()
-	if r != nil {
-		r.Copy = n.copySize.Load()
+	if r == nil {
+		return nil
+	}
+	r.Copy = n.copySize.Load()
+	if own := n.ownBytes.Load(); own != nil {
+		data := max(0, *own-r.GetHistory()-r.GetModules())
+		r.Other = new(max(0, r.GetData()-data))
 	}
 	return r
 }

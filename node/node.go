@@ -72,6 +72,7 @@ type node struct {
 	store    *modulestore.Store
 	budget   *disk.Budget
 	copySize atomic.Pointer[pb.CopySize] // nil until it is measured
+	ownBytes atomic.Pointer[int64]       // what the data directory takes of its disk
 	memory   *ram.Budget
 	logbook  *logbook.Book
 	engine   *runtime.Engine

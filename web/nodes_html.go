@@ -30,14 +30,26 @@ func nodeLoad(n api.Member) g.Node {
 	memory, cpu, v := n.CommittedMemoryBytes, n.CommittedCPUMillicores, n.Vitals
 	return h.Dl(h.Class("load"),
 		term("instances", count(n.Instances), g.If(n.MaxInstances > 0, mix(" of ", count(n.MaxInstances)))),
-		measure("memory", "reserved or planned for its instances", shareOf(memory, n.MaxMemoryBytes),
-			either(memory > 0, size(memory), "none"), g.If(n.MaxMemoryBytes > 0, mix(" of ", size(n.MaxMemoryBytes)))),
+		g.If(memory > 0, measure("memory reserved", "reserved or planned for its instances", shareOf(memory, n.MaxMemoryBytes),
+			size(memory), g.If(n.MaxMemoryBytes > 0, mix(" of ", size(n.MaxMemoryBytes))))),
+		g.Iff(v != nil, func() g.Node { return usedMemory(v) }),
 		g.If(cpu > 0, measure("CPU reserved", "sum of the CPU shares of its instances, in cores", shareOf(cpu, n.MaxCPUMillicores),
 			millicores(cpu), " of ", millicores(n.MaxCPUMillicores))),
 		g.Iff(v != nil, func() g.Node {
 			return measure("CPU used", "CPU used by the whole process, in cores", shareOf(v.CPUUsedCores, float64(v.CPUCores)),
 				cores(v.CPUUsedCores), " of ", v.CPUCores)
 		}))
+}
+
+// usedMemory shows what `wasmatrix status` counts. Nodes up to version 0.4 only report the size of
+// their process.
+func usedMemory(v *api.Vitals) g.Node {
+	used, limit := v.ResidentBytes, uint64(0)
+	if v.Memory != nil {
+		used, limit = uint64(v.Memory.UsedBytes), uint64(v.Memory.LimitBytes)
+	}
+	return measure("memory used", "used by the node, its guests and its data", shareOf(used, limit),
+		size(used), g.If(limit > 0, mix(" of ", size(limit))))
 }
 
 func showNode(n api.Member) g.Node {
@@ -49,6 +61,7 @@ func showNode(n api.Member) g.Node {
 			term("id", mono, n.NodeID),
 			term("version", n.Version),
 			vitalTerms(n.Vitals),
+			g.Iff(n.Disk != nil, func() g.Node { return term("disk", size(uint64(n.Disk.FreeBytes)), " free; ", n.Disk.Parts()) }),
 			term("gossip", mono, n.GossipAddr),
 			term("rpc", mono, n.RPCAddr),
 			term("http", mono, link((&url.URL{Scheme: "http", Host: n.HTTPAddr, Path: "/"}).String(), n.HTTPAddr)),
@@ -77,9 +90,8 @@ func memoryTerms(m *api.Memory) g.Node {
 		return g.Map(all, func(one api.Holding) g.Node { return h.Div(mix(size(uint64(one.Bytes)), " ", foreign(one.Name))) })
 	}
 	return g.Group{
-		term("memory budget", size(uint64(m.UsedBytes)), " of ", size(uint64(m.LimitBytes))),
-		term("by purpose", list(m.Parts)),
-		g.If(len(m.Apps) > 0, term("by app", list(m.Apps))),
+		term("memory by use", list(m.Parts)),
+		g.If(len(m.Apps) > 0, term("memory by app", list(m.Apps))),
 	}
 }
 

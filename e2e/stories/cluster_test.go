@@ -9,12 +9,14 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -117,7 +119,17 @@ func TestPageMetricsTracesAndEventsShowAnInstance(t *testing.T) {
 	n.Start()
 	c.WaitFormed(1)
 	run(t, n, "run", "--name", "watched", "--http", "/", greeter)
-	for path, want := range map[string]string{"/instances": "watched", "/metrics": `wasmatrix_instances{status="running"} 1`} {
+	rig.Wait(t, "the files of other programs not to count as data", patience, func() error {
+		var status api.Status
+		err := n.TryJSON(&status, "status")
+		if text := status.DiskText(); !regexp.MustCompile(` [KM]?i?B data, .* other files$`).MatchString(text) {
+			return errors.Join(err, fmt.Errorf("the disk has %q", text))
+		}
+		return err
+	})
+	for path, want := range map[string]string{
+		"/instances": "watched", "/metrics": `wasmatrix_instances{status="running"} 1`, "/": "memory used", "/nodes/n1": "other files",
+	} {
 		rig.Wait(t, path, patience, func() error {
 			_, body, err := n.Get(path)
 			return errors.Join(err, contains(body, want))

@@ -2,7 +2,12 @@
 
 package disk
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
 
 // diskSpace returns the free bytes and the size of the file system of a directory, or 0 if it can't
 // be read.
@@ -12,4 +17,12 @@ func diskSpace(dir string) (free, size uint64) {
 		return 0, 0
 	}
 	return fs.Bavail * uint64(fs.Bsize), fs.Blocks * uint64(fs.Bsize)
+}
+
+// Taken returns how much of the disk a file takes. That excludes the holes of a sparse file.
+func Taken(file os.FileInfo) int64 {
+	if stat, ok := file.Sys().(*syscall.Stat_t); ok {
+		return stat.Blocks * 512
+	}
+	return file.Size()
 }

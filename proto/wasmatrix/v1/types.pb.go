@@ -3407,6 +3407,9 @@ type DiskBudget struct {
 	Warning string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
 	// How far back the histories reach that have filled their room, by "databases", "keys" or "blobs".
 	FullHistories map[string]*durationpb.Duration `protobuf:"bytes,8,rep,name=full_histories,json=fullHistories,proto3" json:"full_histories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The part of data that is outside of the node's data directory. Not set until it is measured, and
+	// by versions up to 0.5.
+	Other *int64 `protobuf:"varint,9,opt,name=other,proto3,oneof" json:"other,omitempty"`
 	// Not set until it is measured, and by versions up to 0.4.
 	Copy          *CopySize `protobuf:"bytes,20,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3497,6 +3500,13 @@ func (x *DiskBudget) GetFullHistories() map[string]*durationpb.Duration {
 		return x.FullHistories
 	}
 	return nil
+}
+
+func (x *DiskBudget) GetOther() int64 {
+	if x != nil && x.Other != nil {
+		return *x.Other
+	}
+	return 0
 }
 
 func (x *DiskBudget) GetCopy() *CopySize {
@@ -3960,7 +3970,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +
 	"\tAppsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8d\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb2\x03\n" +
 	"\n" +
 	"DiskBudget\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
@@ -3970,11 +3980,13 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\areserve\x18\x05 \x01(\x03R\areserve\x12\x12\n" +
 	"\x04free\x18\x06 \x01(\x03R\x04free\x12\x18\n" +
 	"\awarning\x18\a \x01(\tR\awarning\x12R\n" +
-	"\x0efull_histories\x18\b \x03(\v2+.wasmatrix.v1.DiskBudget.FullHistoriesEntryR\rfullHistories\x12*\n" +
+	"\x0efull_histories\x18\b \x03(\v2+.wasmatrix.v1.DiskBudget.FullHistoriesEntryR\rfullHistories\x12\x19\n" +
+	"\x05other\x18\t \x01(\x03H\x00R\x05other\x88\x01\x01\x12*\n" +
 	"\x04copy\x18\x14 \x01(\v2\x16.wasmatrix.v1.CopySizeR\x04copy\x1a[\n" +
 	"\x12FullHistoriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\xb5\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01B\b\n" +
+	"\x06_other\"\xb5\x01\n" +
 	"\bCopySize\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\x03R\x04data\x12\x14\n" +
 	"\x05blobs\x18\x02 \x01(\x03R\x05blobs\x12\x12\n" +
@@ -4180,6 +4192,7 @@ func file_wasmatrix_v1_types_proto_init() {
 	}
 	file_wasmatrix_v1_types_proto_msgTypes[1].OneofWrappers = []any{}
 	file_wasmatrix_v1_types_proto_msgTypes[6].OneofWrappers = []any{}
+	file_wasmatrix_v1_types_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
