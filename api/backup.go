@@ -22,6 +22,8 @@ type Backup struct {
 	Error      string     `json:"error"`
 	// Whether the cluster has keys, databases, secrets or apps.
 	HasData bool `json:"has_data"`
+	// Whether the cluster is for development, and so needs no backup.
+	Unneeded bool `json:"unneeded,omitempty"`
 	// The periods that can't be restored.
 	Losses []BackupLoss `json:"losses,omitempty"`
 	// What became of a test object that the cluster tried to destroy: "protected", "locked",
@@ -41,7 +43,7 @@ type BackupLoss struct {
 // Text returns the age of the last good backup for people, or "" if there is nothing to back up.
 func (b *Backup) Text() string {
 	switch {
-	case b == nil || b.URL == "" && !b.HasData:
+	case b == nil || b.URL == "" && (!b.HasData || b.Unneeded):
 		return ""
 	case b.URL == "":
 		return "none, but the cluster has data"
@@ -70,6 +72,6 @@ func FromBackup(b *pb.BackupStatus) Backup {
 	return Backup{
 		URL: b.GetUrl(), OwnURL: b.GetOwnUrl(), Recipient: b.GetRecipient(), GoodAt: at(b.GetGoodAt()), AgeSeconds: b.GetAgeSeconds(),
 		OldestAt: at(b.GetOldestAt()), SizeBytes: b.GetSizeBytes(), Error: b.GetError(), HasData: b.GetHasData(), Losses: losses,
-		Protection: b.GetProtection().GetState(), ProtectionCheckedAt: at(b.GetProtection().GetCheckedAt()),
+		Protection: b.GetProtection().GetState(), ProtectionCheckedAt: at(b.GetProtection().GetCheckedAt()), Unneeded: b.GetUnneeded(),
 	}
 }

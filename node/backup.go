@@ -20,7 +20,7 @@ import (
 func (n *node) openBackups(context.Context) error {
 	from := backupSources{n.cfg.NodeName, n.cfg.Version, n.cluster, n.fsm, n.store, n.replicas, n.databases, n.blobs}
 	n.backups = backup.New(backup.Config{
-		NodeName: n.cfg.NodeName, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
+		NodeName: n.cfg.NodeName, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent, Unneeded: n.cfg.Development,
 		OnlyCertificates: func() bool { return n.cfg.ACME.Email != "" && n.replicas.HasOnly(autotls.Provider) },
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,

@@ -73,6 +73,8 @@ type Config struct {
 	JoinToken *identity.JoinToken
 	// Whether the node works without TLS and authentication. Its ports must then be on loopback.
 	Insecure bool
+	// Whether the node belongs to `wasmatrix dev`, whose data needs no backup.
+	Development bool
 
 	// Gossip addresses of any members. If this and the data directory are empty, the node founds a
 	// cluster.

@@ -59,6 +59,8 @@ func classed(class string, parts ...any) g.Node { return h.Span(h.Class(class), 
 
 func alarming(parts ...any) g.Node { return h.B(h.Class("bad"), mix(parts...)) }
 
+func cautioning(parts ...any) g.Node { return h.B(h.Class("warn"), mix(parts...)) }
+
 func link(address string, parts ...any) g.Node { return h.A(h.Href(address), mix(parts...)) }
 
 // liveLink returns a link that changes the filters of an open page, without loading another.

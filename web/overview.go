@@ -25,8 +25,22 @@ func loadSummary(m *moment, _ question) (summary, error) {
 	return summary{Status: status}, nil
 }
 
-// loadAttention returns the open problems of the cluster, or of the app that the page is about.
-func loadAttention(m *moment, q question) ([]api.Problem, error) {
+// attention is what the headline of the overview sums up.
+type attention struct {
+	Problems []api.Problem
+	Backup   *api.Backup
+}
+
+func loadAttention(m *moment, q question) (a attention, err error) {
+	if status, err := m.Status(); err == nil { // the summary shows the error
+		a.Backup = status.Backup
+	}
+	a.Problems, err = loadProblems(m, q)
+	return a, err
+}
+
+// loadProblems returns the open problems of the cluster, or of the app that the page is about.
+func loadProblems(m *moment, q question) ([]api.Problem, error) {
 	all, err := m.problems.get(func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(m.ctx, 2*probeTimeout)
 		defer cancel()

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	g "maragu.dev/gomponents"
@@ -23,7 +24,7 @@ func showSummary(shown summary) g.Node {
 			term("leader", either(s.Copy != nil, alarming("none"), linkToNode(s.Leader.Name))),
 			term("voters", commas(s.Voters, foreign)),
 			g.If(len(s.Copies) > 0, term("copies", either(s.LacksCopies(), alarming(s.CopiesText()), plain(s.CopiesText())))),
-			g.If(s.Backup.Text() != "", term("backup", either(s.Backup.Lacks(), alarming(s.Backup.Text()), plain(s.Backup.Text())))),
+			g.If(s.Backup.Text() != "", term("backup", either(s.Backup.Lacks(), cautioning(s.Backup.Text()), plain(s.Backup.Text())))),
 			g.If(s.BlobStorage != nil, term("blobs", plain(s.BlobStorage.Text()))),
 			term("nodes", s.Members.Alive, " alive", g.If(s.Members.Dead > 0, mix(", ", alarming(s.Members.Dead, " dead"))))),
 		g.If(s.Copy != nil, g.Map(s.Warnings, func(text string) g.Node { return notice("bad", plain(text)) })),
@@ -32,9 +33,24 @@ func showSummary(shown summary) g.Node {
 	}
 }
 
-func showAttention(all []api.Problem) g.Node {
+// showAttention adds a missing backup to the problems. It is no problem of the cluster, because that
+// would raise alerts, and fail `wasmatrix status --check`, where people have chosen to do without.
+func showAttention(a attention) g.Node {
 	headlines := map[string]string{"bad": "Cluster needs attention", "warn": "Cluster has warnings", "good": "Cluster is healthy"}
-	return problemList(all, headlines[worstOf(all)])
+	all := a.Problems
+	if a.Backup.Lacks() && !slices.ContainsFunc(all, func(p api.Problem) bool { return p.Kind == problem.Backup }) {
+		headlines["good"] += ", but has no current backup"
+		missing := api.Problem{Level: problem.Warning, Text: "The data has no backup: run `wasmatrix backup start URL`"}
+		if a.Backup.URL != "" {
+			missing.Text = "The backup lacks some of the data: see `wasmatrix backup status`"
+		}
+		afterCritical := slices.IndexFunc(all, func(p api.Problem) bool { return p.Level != problem.Critical })
+		if afterCritical < 0 {
+			afterCritical = len(all)
+		}
+		all = slices.Insert(slices.Clone(all), afterCritical, missing)
+	}
+	return problemList(all, headlines[worstOf(a.Problems)])
 }
 
 func showAppProblems(all []api.Problem) g.Node {

@@ -81,7 +81,7 @@ func (d *devCluster) start(ctx context.Context) error {
 		NodeName: name, DataDir: filepath.Join(d.dir, name), Bind: "127.0.0.1", JoinToken: &d.token,
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
 		IngressPort: ingress.Addr().(*net.TCPAddr).Port, IngressWrap: d.page.before,
-		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
+		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1, Development: true,
 		Version: d.build.Version, Commit: d.build.Commit, KeepLogs: logbook.DefaultKeep,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },
 	}

@@ -67,6 +67,8 @@ type Config struct {
 	Event    func(*pb.Event)
 	// OnlyCertificates reports whether the keys hold nothing but what ACME can issue again.
 	OnlyCertificates func() bool
+	// Unneeded is set in a cluster for development.
+	Unneeded bool
 }
 
 // Cluster is the Raft group of the metadata.

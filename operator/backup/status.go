@@ -54,7 +54,7 @@ func (s *Service) Status() *pb.BackupStatus {
 	if !s.cfg.Cluster.Leadership().Self {
 		return nil
 	}
-	status, b := &pb.BackupStatus{HasData: s.hasData()}, s.settings()
+	status, b := &pb.BackupStatus{HasData: s.hasData(), Unneeded: s.cfg.Unneeded}, s.settings()
 	if b == nil {
 		return status
 	}

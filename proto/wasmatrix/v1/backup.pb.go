@@ -479,10 +479,12 @@ type BackupStatus struct {
 	// The time of the newest entry in the storage. An idle cluster writes none.
 	WrittenAt *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
 	// The oldest time that can be restored, and the size of all objects at the last count.
-	OldestAt      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=oldest_at,json=oldestAt,proto3" json:"oldest_at,omitempty"`
-	SizeBytes     uint64                 `protobuf:"varint,13,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Losses        []*BackupLoss          `protobuf:"bytes,14,rep,name=losses,proto3" json:"losses,omitempty"`
-	Protection    *BackupProtection      `protobuf:"bytes,15,opt,name=protection,proto3" json:"protection,omitempty"`
+	OldestAt   *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=oldest_at,json=oldestAt,proto3" json:"oldest_at,omitempty"`
+	SizeBytes  uint64                 `protobuf:"varint,13,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Losses     []*BackupLoss          `protobuf:"bytes,14,rep,name=losses,proto3" json:"losses,omitempty"`
+	Protection *BackupProtection      `protobuf:"bytes,15,opt,name=protection,proto3" json:"protection,omitempty"`
+	// The cluster is for development, so it needs no backup.
+	Unneeded      bool `protobuf:"varint,16,opt,name=unneeded,proto3" json:"unneeded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +622,13 @@ func (x *BackupStatus) GetProtection() *BackupProtection {
 		return x.Protection
 	}
 	return nil
+}
+
+func (x *BackupStatus) GetUnneeded() bool {
+	if x != nil {
+		return x.Unneeded
+	}
+	return false
 }
 
 type StartBackupRequest struct {
@@ -1019,7 +1028,7 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\tunwritten\x18\x04 \x01(\bR\tunwritten\"<\n" +
 	"\fBackupClaims\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05began\x18\x02 \x03(\x03R\x05began\"\xd2\x04\n" +
+	"\x05began\x18\x02 \x03(\x03R\x05began\"\xee\x04\n" +
 	"\fBackupStatus\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x17\n" +
 	"\aown_url\x18\x02 \x01(\tR\x06ownUrl\x12\x1a\n" +
@@ -1042,7 +1051,8 @@ const file_wasmatrix_v1_backup_proto_rawDesc = "" +
 	"\x06losses\x18\x0e \x03(\v2\x18.wasmatrix.v1.BackupLossR\x06losses\x12>\n" +
 	"\n" +
 	"protection\x18\x0f \x01(\v2\x1e.wasmatrix.v1.BackupProtectionR\n" +
-	"protection\"y\n" +
+	"protection\x12\x1a\n" +
+	"\bunneeded\x18\x10 \x01(\bR\bunneeded\"y\n" +
 	"\x12StartBackupRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\astorage\x18\x02 \x01(\v2\x1b.wasmatrix.v1.BackupStorageR\astorage\x12\x1c\n" +
