@@ -22,6 +22,8 @@ type App struct {
 	Maintenance bool `json:"maintenance"`
 	// Set if the app is a preview of another one.
 	Preview *Preview `json:"preview,omitempty"`
+	// All its answers are unknown unless the request has asked for them.
+	Safety Safety `json:"safety"`
 }
 
 // Component is a part of an app.
@@ -92,7 +94,7 @@ type Change struct {
 // FromApp converts an app.
 func FromApp(a *pb.App) App {
 	app := App{Name: a.GetName(), Release: a.GetCurrent(), Components: []Component{}, Releases: []Release{},
-		Maintenance: a.GetMaintenance(), Preview: FromPreview(a.GetPreview())}
+		Maintenance: a.GetMaintenance(), Preview: FromPreview(a.GetPreview()), Safety: fromSafety(a.GetSafety())}
 	for _, c := range a.GetComponents() {
 		i := FromInstance(&pb.Instance{Spec: c.GetSpec()})
 		one := Component{

@@ -39,8 +39,11 @@ func appCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name: "ls", Usage: "list apps", ArgsUsage: " ",
-				Description: "RELEASE is the last successful release. STATE, AGE and BY describe the newest release.",
-				Flags:       client.Flags(flags.IDs()), Action: client.Action(client.Query(listApps)),
+				Description: "RELEASE is the last successful release. STATE, AGE and BY describe the newest release.\n\n" +
+					"SURVIVES says whether the app would survive the loss of any one host. HISTORY is how far back\n" +
+					"`wasmatrix app restore` can take all of its data. BACKUP is the age of the continuous backup. Notes\n" +
+					"below the table give the reason for each answer that needs attention.",
+				Flags: client.Flags(flags.IDs()), Action: client.Action(client.Query(listApps)),
 			},
 			{
 				Name: "inspect", Usage: "show the components of an app", ArgsUsage: "APP",
@@ -115,7 +118,13 @@ func appCommand() *cli.Command {
 }
 
 // namedApp returns the app that the first argument names. most is how many arguments there may be.
-func namedApp(ctx context.Context, c *client.Client, most int) (app api.App, err error) {
+func namedApp(ctx context.Context, c *client.Client, most int) (api.App, error) {
+	return findApp(ctx, c, most, c.FetchApps)
+}
+
+func findApp(
+	ctx context.Context, c *client.Client, most int, fetch func(context.Context, string) ([]api.App, error),
+) (app api.App, err error) {
 	name := c.Args().First()
 	switch {
 	case name == "":
@@ -123,7 +132,7 @@ func namedApp(ctx context.Context, c *client.Client, most int) (app api.App, err
 	case c.Args().Len() > most:
 		return app, usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(most))
 	}
-	apps, err := c.FetchApps(ctx, name)
+	apps, err := fetch(ctx, name)
 	if err != nil {
 		return app, err
 	}
@@ -134,7 +143,11 @@ func namedApp(ctx context.Context, c *client.Client, most int) (app api.App, err
 }
 
 func listApps(ctx context.Context, c *client.Client) error {
-	apps, err := c.FetchApps(ctx, "")
+	fetch := c.AssessApps
+	if c.OnlyIDs() && !c.IO.JSON {
+		fetch = c.FetchApps
+	}
+	apps, err := fetch(ctx, "")
 	switch {
 	case err != nil:
 		return err
@@ -160,10 +173,17 @@ func listApps(ctx context.Context, c *client.Client) error {
 			output.Age(newest.StartedAt, time.Now()), newest.DeployedBy, view.RouteWords(routes),
 		})
 	}
-	return output.Table(c.IO.Out, withPreviewColumns(apps, []output.Column{
+	columns := withPreviewColumns(apps, []output.Column{
 		{Heading: "APP"}, {Heading: "RELEASE"}, {Heading: "RUNNING"}, {Heading: "NEWEST"}, {Heading: "STATE", States: true},
-		{Heading: "AGE", Spare: 1}, {Heading: "BY", Least: 8, Spare: 3}, {Heading: "ROUTES", Least: 12, Spare: 2},
-	}, rows), rows)
+		{Heading: "AGE", Spare: 3}, {Heading: "BY", Least: 8, Spare: 4}, {Heading: "ROUTES", Least: 12, Spare: 2},
+	}, rows)
+	if err := output.Table(c.IO.Out, view.WithSafetyColumns(apps, columns, rows), rows); err != nil {
+		return err
+	}
+	for _, note := range view.SafetyNotes(apps) {
+		c.IO.Note("%s", note)
+	}
+	return nil
 }
 
 func releaseNumber(app api.App) string {
@@ -174,7 +194,7 @@ func releaseNumber(app api.App) string {
 }
 
 func inspectApp(ctx context.Context, c *client.Client) error {
-	app, err := namedApp(ctx, c, 1)
+	app, err := findApp(ctx, c, 1, c.AssessApps)
 	if err != nil {
 		return err
 	}
@@ -198,7 +218,7 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 			Name: fmt.Sprint("release ", r.Number), Value: r.Word() + ": " + deploy.ReleaseSummary(r),
 		})
 	}
-	if err := output.Fields(c.IO.Out, all); err != nil {
+	if err := output.Fields(c.IO.Out, append(all, view.SafetyFields(app.Safety)...)); err != nil {
 		return err
 	}
 	var rows [][]string

@@ -288,6 +288,9 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		}
 		resp.Apps = append(resp.Apps, app)
 	}
+	if req.GetSafety() && !req.GetBrief() {
+		a.assess(ctx, from.lead, resp.GetApps())
+	}
 	return resp, nil
 }
 

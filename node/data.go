@@ -24,7 +24,7 @@ func (n *node) dataService() *data.Service {
 		Log: n.cfg.Log, Queues: n.providers.Queues(), Settings: n.providers.Settings, ActiveRestore: n.fsm.ActiveRestore,
 		History: data.History{
 			View: n.replicas.View, Link: n.blobs.Link, Content: n.blobs.OpenContent, Fits: n.fitsQuota, Undoable: n.undoableBlobs,
-			EachLost: n.blobs.EachLost, Repair: n.blobs.Repair,
+			EachLost: n.blobs.EachLost, Repair: n.blobs.Repair, OfDatabases: n.databases.Reach, OfContents: n.blobs.Shortened,
 		},
 	}
 	if n.access != nil {

@@ -93,6 +93,9 @@ func (t tally) count() (all []*pb.DataCopies) {
 			} else {
 				copies.Good = append(copies.Good, m.Name)
 			}
+			if g.Name == raftcopy.Keys && len(t.Now[m.NodeID].GetBlobWarnings()) > 0 {
+				copies.LackingBlobs = append(copies.LackingBlobs, m.Name)
+			}
 		}
 		all = append(all, copies)
 	}

@@ -69,21 +69,21 @@ func (a app) Failures() []failedRequest {
 	return all[:min(len(all), fewRows)]
 }
 
-// Apps returns the app with a name, or all.
+// Apps returns the app with a name, or all. It doesn't ask for their safety.
 func (m *moment) Apps(name string) ([]api.App, error) {
 	return m.apps.get(name, func() ([]api.App, error) {
 		ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
 		defer cancel()
-		all, _, err := m.s.listApps(ctx, name)
+		all, _, err := m.s.listApps(ctx, &pb.ListAppsRequest{Name: name})
 		return all, m.s.explain(err)
 	})
 }
 
-func (s *Server) listApps(ctx context.Context, name string) ([]api.App, *pb.Copy, error) {
+func (s *Server) listApps(ctx context.Context, req *pb.ListAppsRequest) ([]api.App, *pb.Copy, error) {
 	if at := s.withoutApps.Load(); at != nil && time.Since(*at) < askOldLeader {
 		return []api.App{}, nil, nil
 	}
-	resp, err := s.cfg.Apps.ListApps(ctx, &pb.ListAppsRequest{Name: name})
+	resp, err := s.cfg.Apps.ListApps(ctx, req)
 	if rpc.UnknownMethod(err) {
 		s.withoutApps.Store(new(time.Now()))
 		err = nil
@@ -135,6 +135,19 @@ func loadApps(m *moment, q question) (appList, error) {
 
 func loadApp(m *moment, q question) (app, error) { return m.App(q.ref) }
 
+// loadSafety returns nil if the app doesn't exist, which another piece says.
+func loadSafety(m *moment, q question) (*api.Safety, error) {
+	return m.safety.get(q.ref, func() (*api.Safety, error) {
+		ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
+		defer cancel()
+		found, _, err := m.s.listApps(ctx, &pb.ListAppsRequest{Name: q.ref, Safety: true})
+		if len(found) == 0 {
+			return nil, m.s.explain(err)
+		}
+		return &found[0].Safety, nil
+	})
+}
+
 // appInstances is the first page of an app's live instances.
 type appInstances struct {
 	list
@@ -154,7 +167,7 @@ func loadAppInstances(m *moment, q question) (appInstances, error) {
 func (s *Server) apps(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
 	defer cancel()
-	all, copied, err := s.listApps(ctx, "")
+	all, copied, err := s.listApps(ctx, &pb.ListAppsRequest{Safety: true})
 	if err != nil {
 		s.fail(w, r, err)
 		return

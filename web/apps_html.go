@@ -66,6 +66,18 @@ func showApp(a app) g.Node {
 		h.Table(h.Class("components"), rows(a.Components, componentRow, "component", "running", "routes or schedule", "version")))
 }
 
+func showSafety(s *api.Safety) g.Node {
+	if s == nil {
+		return nil
+	}
+	one := func(question string, a api.Answer) g.Node {
+		return term(question, either(a.Fine(), h.B(g.Text(a.Text(age))), cautioning(a.Text(age))),
+			g.If(a.Reason != "", h.P(h.Class("muted"), withCode(a.Reason))))
+	}
+	return section("safety", h.Class("card"), heading("safety", "Safety", false), h.Dl(h.Class("answers"),
+		one("Survives the loss of a host", s.Survives), one("History for a restore", s.History), one("Age of its backup", s.Backup)))
+}
+
 func releaseError(r api.Release) g.Node {
 	return g.If(r.Error != "", said("bad", "Release ", r.Number, " failed",
 		g.If(r.FailedComponent != "", mix(" in ", foreign(r.FailedComponent))), ": ", foreign(r.Error)))

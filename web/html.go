@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	g "maragu.dev/gomponents"
@@ -54,6 +55,15 @@ func foreign(text string) g.Node { return g.El("bdi", g.Text(plain(text))) }
 func foreignCode(text string) g.Node { return g.El("bdi", h.Class("mono"), g.Text(plain(text))) }
 
 func code(text string) g.Node { return h.Code(g.Text(text)) }
+
+// withCode shows the parts of a sentence that are in backticks as code.
+func withCode(sentence string) g.Node {
+	var all g.Group
+	for n, part := range strings.Split(plain(sentence), "`") {
+		all = append(all, either(n%2 == 1, code(part), part))
+	}
+	return all
+}
 
 func classed(class string, parts ...any) g.Node { return h.Span(h.Class(class), mix(parts...)) }
 

@@ -33,6 +33,7 @@ type moment struct {
 	lists     onces[list]
 	instances onces[api.Instance]
 	apps      onces[[]api.App]
+	safety    onces[*api.Safety]
 	appLogs   onces[appLog]
 	drawn     onces[[]piece]
 

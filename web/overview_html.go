@@ -69,10 +69,7 @@ func problemList(all []api.Problem, headline string) g.Node {
 	return section("attend", h.Class("attend"), h.Data("level", worstOf(all)),
 		h.H2(h.ID("attend"), g.Attr("data-spoken"), g.Text(headline)),
 		g.If(len(all) > 0, h.Ul(g.Map(all, func(p api.Problem) g.Node {
-			var text g.Group
-			for n, part := range strings.Split(plain(p.Text), "`") {
-				text = append(text, either(n%2 == 1, code(part), part))
-			}
+			text := withCode(p.Text)
 			return h.Li(either(strings.HasPrefix(p.Link, "/"), link(p.Link, text), text))
 		}))))
 }

@@ -61,6 +61,7 @@ func views() map[string]*view {
 		"/apps": {"apps", "Apps", []part{summary, apps}},
 		"/apps/": {"app", "App", []part{
 			summary, partOf("attention", loadProblems, showAppProblems), partOf("app", loadApp, showApp),
+			partOf("safety", loadSafety, showSafety),
 			partOf("traffic", loadAppTraffic, showTraffic), partOf("errors", loadErrors, showErrors),
 			partOf("slow-work", loadSlowWork, showSlowWork),
 			partOf("app-routes", loadApp, showAppRoutes), partOf("volumes", loadVolumes, showVolumes),

@@ -44,7 +44,16 @@ func (c *Client) ListInstances(ctx context.Context, req *pb.ListInstancesRequest
 
 // FetchApps returns the app with a name, or all apps.
 func (c *Client) FetchApps(ctx context.Context, name string) ([]api.App, error) {
-	resp, err := Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: name})
+	return c.fetchApps(ctx, &pb.ListAppsRequest{Name: name})
+}
+
+// AssessApps is like FetchApps, but also asks for the safety of the apps.
+func (c *Client) AssessApps(ctx context.Context, name string) ([]api.App, error) {
+	return c.fetchApps(ctx, &pb.ListAppsRequest{Name: name, Safety: true})
+}
+
+func (c *Client) fetchApps(ctx context.Context, req *pb.ListAppsRequest) ([]api.App, error) {
+	resp, err := Ask(ctx, c, c.Apps.ListApps, req)
 	c.NoteCopy(resp.GetCopy())
 	apps := []api.App{}
 	for _, app := range resp.GetApps() {

@@ -41,6 +41,7 @@ var (
 	OneSync         = guardingData(declare("one-sync", "a leader that syncs its log while its followers do"))
 	EarlyCommits    = declare("early-commits", "the setting early-commits")
 	PlainVariables  = declare("plain-variables", "the rule plain")
+	Reach           = declare("reach", "telling how far back apps can be restored")
 )
 
 var declared []string

@@ -25,9 +25,7 @@ const (
 func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visible func(name string) bool) string {
 	nodes = slices.Clone(nodes)
 	records = VacatePreviews(nodes, records, g)
-	slices.SortFunc(nodes, func(a, b Candidate) int {
-		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.NodeID, b.NodeID))
-	})
+	slices.SortFunc(nodes, fullestFirst)
 	nodes = slices.DeleteFunc(nodes, func(c Candidate) bool { return c.Refusal != "" })
 	if len(nodes) < leastAlive { // one of two nodes moves no instances
 		return ""
@@ -36,22 +34,8 @@ func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visi
 	var needed, names []string
 	for n, lost := range nodes[:min(len(nodes), mostLosses)] {
 		others, moving := slices.Concat(nodes[:n], nodes[n+1:]), on[lost.NodeID]
-		if full, unfit := relocate([]Candidate{others[len(others)-1]}, moving, g); len(full) == 0 && !unfit {
-			continue // the emptiest node takes them all, which is quick to see in a large cluster
-		}
-		// Instances move in any order. It is worst if the small ones have spread first.
-		slices.SortFunc(moving, func(a, b *pb.Instance) int {
-			return cmp.Or(cmp.Compare(g.Planned(a), g.Planned(b)), cmp.Compare(a.GetSpec().GetName(), b.GetSpec().GetName()))
-		})
-		full := map[string]int{}
-		for _, then := range elections(others, lost) {
-			lacking, _ := relocate(then, moving, g)
-			for name, count := range lacking {
-				full[name] = max(full[name], count)
-			}
-		}
-		for name, count := range full {
-			if count == copies[name] {
+		for name, left := range tryLoss(others, lost, moving, g) {
+			if left.full == copies[name] {
 				if !visible(name) {
 					name = "other apps"
 				}
@@ -64,6 +48,55 @@ func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visi
 	}
 	return fmt.Sprintf("the loss of node %s would leave no room for %s: add a node, raise the nodes' limits, "+
 		"or reserve less memory or CPU", some(needed, " or "), some(names, ", "))
+}
+
+// Stranded returns the names that the loss of one host would leave without any instance, and why.
+// hosts has the host of each live node, by id. Unlike [CheckFailover], it also counts instances that
+// no other node could ever take.
+func Stranded(nodes []Candidate, hosts map[string]string, records []*pb.Instance, g fact.Gauge) map[string]string {
+	records = slices.DeleteFunc(slices.Clone(records), func(i *pb.Instance) bool { return hosts[i.GetNodeId()] == "" })
+	all := map[string]string{}
+	try := func(nodes []Candidate, records []*pb.Instance, previews bool) {
+		slices.SortFunc(nodes, fullestFirst)
+		on, copies := lasting(records)
+		moving, lost := map[string][]*pb.Instance{}, map[string]Candidate{}
+		for _, c := range nodes {
+			moving[hosts[c.NodeID]], lost[hosts[c.NodeID]] = append(moving[hosts[c.NodeID]], on[c.NodeID]...), c
+		}
+		for host, instances := range moving {
+			alone := onlyAmong(instances, copies, previews)
+			if len(alone) == 0 {
+				continue
+			}
+			others := slices.DeleteFunc(slices.Clone(nodes), func(c Candidate) bool { return hosts[c.NodeID] == host })
+			for name, left := range tryLoss(others, lost[host], instances, g) {
+				if alone[name] && left.all == copies[name] {
+					all[name] = fmt.Sprintf("without %s, %s", lost[host].Name, left.why)
+				}
+			}
+		}
+	}
+	try(slices.Clone(nodes), records, true)
+	nodes = slices.Clone(nodes)
+	try(nodes, VacatePreviews(nodes, records, g), false)
+	return all
+}
+
+// onlyAmong returns the names whose instances are all among some, for previews or for production.
+func onlyAmong(instances []*pb.Instance, copies map[string]int, previews bool) map[string]bool {
+	count, names := map[string]int{}, map[string]bool{}
+	for _, i := range instances {
+		name := i.GetSpec().GetName()
+		count[name]++
+		if count[name] == copies[name] && previews == (i.GetSpec().GetPreviewOf() != "") {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+func fullestFirst(a, b Candidate) int {
+	return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.NodeID, b.NodeID))
 }
 
 // lasting returns the instances that move if their node is lost, by node id, and their number by
@@ -85,19 +118,48 @@ func lasting(records []*pb.Instance) (on map[string][]*pb.Instance, copies map[s
 	return on, copies
 }
 
-// relocate places instances on the nodes, which it changes. It returns how many of each name lack
-// room, and whether an instance suits no node at all.
-func relocate(nodes []Candidate, moving []*pb.Instance, g fact.Gauge) (full map[string]int, unfit bool) {
-	full = map[string]int{}
-	for _, i := range moving {
-		_, err := occupy(nodes, i, g)
-		if none, ok := errors.AsType[*Unplaceable](err); ok && none.Full {
-			full[i.GetSpec().GetName()]++
-		} else if err != nil {
-			unfit = true
+// leftOver counts the instances of a name that no node takes.
+type leftOver struct {
+	all, full int   // the latter lack only room
+	why       error // for one of them
+}
+
+// tryLoss returns what is left over at worst if instances move to other nodes, by name. The
+// emptiest of the others comes last.
+func tryLoss(others []Candidate, lost Candidate, moving []*pb.Instance, g fact.Gauge) map[string]leftOver {
+	if len(others) > 0 && len(relocate([]Candidate{others[len(others)-1]}, moving, g)) == 0 {
+		return nil // the emptiest node takes them all, which is quick to see in a large cluster
+	}
+	// Instances move in any order, but previews last. It is worst if the small ones have spread first.
+	slices.SortFunc(moving, func(a, b *pb.Instance) int {
+		return cmp.Or(trueFirst(a.GetSpec().GetPreviewOf() == "", b.GetSpec().GetPreviewOf() == ""),
+			cmp.Compare(g.Planned(a), g.Planned(b)), cmp.Compare(a.GetSpec().GetName(), b.GetSpec().GetName()))
+	})
+	worst := map[string]leftOver{}
+	for _, then := range elections(others, lost) {
+		for name, left := range relocate(then, moving, g) {
+			worst[name] = leftOver{max(worst[name].all, left.all), max(worst[name].full, left.full), left.why}
 		}
 	}
-	return full, unfit
+	return worst
+}
+
+// relocate places instances on the nodes, which it changes. It returns what is left over, by name.
+func relocate(nodes []Candidate, moving []*pb.Instance, g fact.Gauge) map[string]leftOver {
+	all := map[string]leftOver{}
+	for _, i := range moving {
+		_, err := occupy(nodes, i, g)
+		if err == nil {
+			continue
+		}
+		left := all[i.GetSpec().GetName()]
+		left.all, left.why = left.all+1, cmp.Or(left.why, err)
+		if none, ok := errors.AsType[*Unplaceable](err); ok && none.Full {
+			left.full++
+		}
+		all[i.GetSpec().GetName()] = left
+	}
+	return all
 }
 
 func some(names []string, separator string) string {

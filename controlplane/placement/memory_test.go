@@ -114,3 +114,23 @@ func TestLackOfRoomForAFailoverIsKnownBeforehand(t *testing.T) {
 		t.Errorf("a token for another app got %q", got)
 	}
 }
+
+func TestNamesThatCannotLeaveTheirHostAreStranded(t *testing.T) {
+	h := smallHosts{fact.NewIndex()}
+	pinned := process("pinned", 0)
+	pinned.Constraints = map[string]string{"disk": "ssd"}
+	h.run("a", pinned, 0)
+	h.run("gone", pinned, 0)
+	h.run("a", process("twice", 500), 0)
+	h.run("b", process("twice", 500), 0)
+	h.run("c", process("small", 0), 8)
+	h.run("c", process("large", 300), 0)
+	got := Stranded(h.nodes("a", "b", "c"), map[string]string{"a": "1", "b": "2", "c": "3"}, h.All(), h.gauge())
+	if len(got) != 2 || !strings.Contains(got["pinned"], "b: it has no label disk") || !strings.HasPrefix(got["large"], "without c") {
+		t.Errorf("got %q", got)
+	}
+	got = Stranded(h.nodes("a", "b", "c"), map[string]string{"a": "1", "b": "1", "c": "3"}, h.All(), h.gauge())
+	if got["twice"] == "" {
+		t.Errorf("with two nodes on one host, got %q", got)
+	}
+}

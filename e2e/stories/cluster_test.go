@@ -28,6 +28,10 @@ func TestAppSurvivesItsLeaderAndThenAPowerFailure(t *testing.T) {
 	serves(t, c.Any(), "/api/store/cat", "200 stored")
 	rig.WaitReady(t, c.Nodes()...)
 	leader := c.Leader()
+	hostOf := func(n *rig.Node) string { host, _, _ := net.SplitHostPort(n.Ingress()); return host }
+	if hostOf(c.Nodes()[0]) != hostOf(c.Nodes()[1]) { // some systems have only one loopback address
+		awaitSafety(t, c.Any(), "yes ok none")
+	}
 	leader.Kill()
 	rig.Wait(t, "all instances to run elsewhere", patience, func() error {
 		all, err := c.Any().TryPS("--status", "running")
@@ -36,6 +40,11 @@ func TestAppSurvivesItsLeaderAndThenAPowerFailure(t *testing.T) {
 	})
 	hasCat(t, c.Any())
 	serves(t, c.Any(), "/api/store/dog", "200 stored")
+	awaitSafety(t, c.Any(), "no ok none")
+	rig.Wait(t, "the app's page to say why", patience, func() error {
+		_, body, err := c.Any().Get("/apps/board")
+		return errors.Join(err, contains(body, "only 2 of 3 voters have a current copy"))
+	})
 
 	for _, n := range c.Nodes() {
 		n.Kill()

@@ -2,6 +2,8 @@ package stories
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +24,36 @@ func TestDatabaseReturnsToAnEarlierMoment(t *testing.T) {
 	serves(t, nodes[1], "/api/posts", "200 []")
 	run(t, nodes[1], "sql", "--restore", "board", "--to", before.Format(time.RFC3339Nano), "--yes")
 	serves(t, nodes[2], "/api/posts", `["n1","n2","n3"]`)
+
+	// The key is the last erased change, and app ls names the time that a restore accepts.
+	run(t, nodes[0], "kv", "put", "board", "secret", "--value", "1")
+	run(t, nodes[0], "app", "erase-history", "board", "--yes")
+	run(t, nodes[0], "sql", "board", "DELETE FROM posts")
+	rig.Wait(t, "the history to begin after the erased key", patience, func() error {
+		s := awaitSafety(t, nodes[1], " ok none").History
+		restore := func(to time.Time) error {
+			return nodes[1].CLI("app", "restore", "board", "--plan", "--to", to.Format(time.RFC3339Nano)).Err()
+		}
+		return errors.Join(contains(s.Reason, "keys, blobs or files were erased"), restore(*s.Time),
+			contains(fmt.Sprint(restore(s.Time.Add(-time.Millisecond))), "reaches back only"))
+	})
+}
+
+// awaitSafety waits until the states of the only app's three answers end with a text.
+func awaitSafety(t *testing.T, n *rig.Node, want string) (s api.Safety) {
+	t.Helper()
+	rig.Wait(t, "the safety of the app", patience, func() error {
+		var apps []api.App
+		if err := n.TryJSON(&apps, "app", "ls"); err != nil || len(apps) != 1 {
+			return errors.Join(err, rig.Want("the number of apps", len(apps), 1))
+		}
+		s = apps[0].Safety
+		if !strings.HasSuffix(s.Survives.State+" "+s.History.State+" "+s.Backup.State, want) {
+			return fmt.Errorf("got %+v, want %q", s, want)
+		}
+		return nil
+	})
+	return s
 }
 
 func TestBlobsJobsAndWebSocketsWorkThroughAnyNode(t *testing.T) {
@@ -43,7 +75,10 @@ func TestBlobsJobsAndWebSocketsWorkThroughAnyNode(t *testing.T) {
 func TestBackupBringsAnAppToANewHost(t *testing.T) {
 	t.Parallel()
 	old := deployBoard(t, 1).Any()
-	hasCat(t, throughBackup(t, old, func() { serves(t, old, "/api/store/cat", "200 stored") }))
+	hasCat(t, throughBackup(t, old, func() {
+		serves(t, old, "/api/store/cat", "200 stored")
+		awaitSafety(t, old, "no ok ok")
+	}))
 }
 
 // throughBackup backs up a node and a later change, kills the node, and returns its successor.

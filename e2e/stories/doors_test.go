@@ -92,6 +92,7 @@ var doors = []door{
 	{name: "KeyService/GetKey", who: "operator admin voter token:own"},
 	{name: "KeyService/PutKey", who: "operator admin voter token:own"},
 	{name: "KeyService/DeleteKey", who: "operator admin voter token:own"},
+	{name: "DataService/GetReach", who: "voter"},
 	{name: "DataService/ListKeyBuckets", who: "operator admin voter token"},
 
 	{name: "AppService/PlanRelease", who: "viewer operator admin voter token:own"},

@@ -43,6 +43,7 @@ func TestTokenOfAnAppReachesNoOther(t *testing.T) {
 
 	lists := p.types(as+"app ls && wasmatrix ps && wasmatrix secret ls && wasmatrix sql --list && wasmatrix queue ls",
 		0, "(?s).*shop.*")
+	p.types(as+"app ls", 0, "SURVIVES +HISTORY +BACKUP … BACKUP of shop: the cluster has no continuous backup")
 	if strings.Contains(lists, "board") {
 		t.Errorf("the lists show another app:\n%s", lists)
 	}

@@ -28,7 +28,7 @@ func TestDevSaysThatItsUsualPortIsTaken(t *testing.T) {
 	u.types(
 		line{typed: "curl -s " + url, shows: "welcome"},
 		line{typed: away("wasmatrix ps -q | wc -l"), prints: "2"},
-		line{typed: away("wasmatrix kv set b k v >/dev/null && wasmatrix status | grep -c -e ^backup -e ^leader"), prints: "1"},
+		line{typed: away("wasmatrix kv put b k --value v >/dev/null && wasmatrix status | grep -c -e ^backup -e ^leader"), prints: "1"},
 	)
 	x.Type("\x03") // Ctrl+C
 	if code := x.Exited(); code != 0 {

@@ -24,7 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// History reaches the earlier states of keys and blobs.
+// History reaches the earlier states of keys, blobs and databases.
 type History struct {
 	// View and Link are those of [keys.Group] and [blobreplica.Engine].
 	View func(context.Context) (*keys.View, error)
@@ -38,6 +38,10 @@ type History struct {
 	Fits func(provider string, more int64) error
 	// Undoable returns how many bytes of deleted blobs this node can keep.
 	Undoable func() int64
+	// OfDatabases returns the reach of their history, and their owners.
+	OfDatabases func(context.Context) (history.Reach, map[history.Key]string, error)
+	// OfContents is [blobreplica.Engine.Shortened].
+	OfContents func() (map[string]time.Time, error)
 }
 
 // RestoreBuckets implements the RPC.

@@ -133,6 +133,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 		c.mark &^= wanted
 		switch has := stored.set(c.mark, 0); {
 		case c.is(surplus):
+			r.lose(c)
 		case has.is(inS3) && has != inS3|borrowed|onDisk:
 			c.mark &^= tried
 		case has.is(used):
@@ -150,6 +151,7 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 	for n, c := range newest {
 		switch size := c.size + overhead; {
 		case size > room:
+			r.lose(c)
 			if dropped := time.Unix(0, c.dropped); n < production && size <= whole && dropped.After(r.crowdedOut) {
 				r.crowdedOut = dropped
 			}
@@ -162,12 +164,25 @@ func (k *keeper) spare(ctx context.Context, view *keys.View, stored census, r *r
 			room, c.mark, r.formerLeft = room-size, c.mark|wanted, true
 		case unfound+size <= room: // it may be lost, so it displaces no older content yet
 			unfound, r.unfound = unfound+size, append(r.unfound, c.mark)
+			fallthrough
+		default:
+			r.lose(c)
 		}
 	}
 	if !r.formerLeft {
 		k.fetchedTo = f.read
 	}
 	return nil
+}
+
+// lose records that a restore can't return to the time before a content was dropped.
+func (r *report) lose(c *formerContent) {
+	if r.gone == nil {
+		r.gone = map[string]time.Time{}
+	}
+	if dropped := time.Unix(0, c.dropped); dropped.After(r.gone[c.app.Value()]) {
+		r.gone[c.app.Value()] = dropped
+	}
 }
 
 // sortForSparing puts the contents of previews last, and returns how many others there are. Recent
@@ -283,6 +298,18 @@ func (e *Engine) FullHistory() (since time.Time, full bool) {
 		since = last.crowdedOut
 	}
 	return since, !since.IsZero()
+}
+
+// Shortened returns, by app, since when the contents of its deleted blobs are kept. The app "" stands
+// for contents that several apps had. The caller must not change the map.
+func (e *Engine) Shortened() (map[string]time.Time, error) {
+	if last := e.keeper.report(); last != nil && last.history != nil { // the first pass skips the history
+		return last.gone, nil
+	}
+	if e.Used() {
+		return nil, capability.Errorf(capability.Unavailable, "the contents of blobs have not been counted yet")
+	}
+	return nil, nil
 }
 
 // Tidy asks for a pass, because the history may have changed. It makes one at once if the history

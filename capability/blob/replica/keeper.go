@@ -93,6 +93,8 @@ type report struct {
 	unfound []mark
 	// crowdedOut is when the last content was dropped whose room later ones have taken, or zero.
 	crowdedOut time.Time
+	// gone has, by app, when the last content was dropped that this node can't bring back.
+	gone map[string]time.Time
 	// history describes the deleted contents in S3. It is nil until a pass has read the history.
 	history *pb.BlobBucketUse
 	// unsettled is true if there are claims or unused contents, so that another pass has work.

@@ -329,4 +329,9 @@ func TestDeletedBlobsOfPreviewsAndOfTheLargestAppGoFirst(t *testing.T) {
 			t.Errorf("content %d, of %s, should stay: %t", number, buckets[number], want)
 		}
 	}
+	_, err = n.keeper.pass(t.Context())
+	c.must(err)
+	if apps, err := n.Shortened(); len(apps) != 2 || apps["shop"].IsZero() || apps["shop-1"].IsZero() {
+		t.Errorf("the history is shortened for %v, %v", apps, err)
+	}
 }

@@ -32,6 +32,9 @@ func TestHistoryInS3KeepsItsLimitAtTheCostOfTheBusiestApp(t *testing.T) {
 	if u.GetHistoryBytes()/size != 2 || u.GetLargestApp() != "busy" || u.GetCompleteSince() == nil {
 		t.Errorf("the status is %v", u)
 	}
+	if apps, err := nodes[0].Shortened(); len(apps) != 1 || apps["busy"].IsZero() {
+		t.Errorf("the history is shortened for %v, %v", apps, err)
+	}
 	c.sweepNow(nodes...)
 	if left := c.evict(nodes...); left != 0 {
 		t.Errorf("%d files stay on the disks instead", left)

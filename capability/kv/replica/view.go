@@ -79,6 +79,9 @@ func (v *View) Mark() Mark { return Mark{v.founding, v.index} }
 // Newest returns the time of the view's last write.
 func (v *View) Newest() time.Time { return time.Unix(0, v.newest) }
 
+// Reach returns that of the history.
+func (v *View) Reach() history.Reach { return v.history.Reach() }
+
 // Digest returns the sum of the digests of all keys. Voters with the same keys have the same sum.
 func (v *View) Digest() uint64 { return v.keys.digest }
 

@@ -56,6 +56,30 @@ func (r Reach) Since(k Key) time.Time {
 	return time.Unix(0, max(r.since, r.lost[k].GetTime(), r.cutoffs[k.app()].GetTime()))
 }
 
+// Start returns when the log begins, and reports whether it has the first change ever.
+func (r Reach) Start() (since time.Time, whole bool) { return time.Unix(0, r.since), r.after == 0 }
+
+// Shortened returns the apps whose history begins later than the log, with that time. A database
+// counts for the app after which it is named, and for its owner.
+func (r Reach) Shortened(owners map[Key]string) map[string]time.Time {
+	all := map[string]time.Time{}
+	shorten := func(app string, to int64) {
+		if at := time.Unix(0, to); to != 0 && app != "" && at.After(all[app]) {
+			all[app] = at
+		}
+	}
+	for app, c := range r.cutoffs {
+		shorten(app, c.GetTime())
+	}
+	for k, c := range r.lost {
+		shorten(k.app(), c.GetTime())
+	}
+	for k, owner := range owners {
+		shorten(owner, max(r.lost[k].GetTime(), r.cutoffs[k.app()].GetTime()))
+	}
+	return all
+}
+
 // Begin returns the entry after which the log has all changes of an app.
 func (r Reach) Begin(app string) uint64 { return max(r.after, r.cutoffs[app].GetIndex()) }
 

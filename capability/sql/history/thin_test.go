@@ -134,6 +134,10 @@ func TestPreviewsLoseTheirHistoryFirstAndThenTheLargestApp(t *testing.T) {
 	if since, full := s.Full(); !full || !since.Equal(at(s.since("shop"))) || s.since("shop") > s.last()-10 || len(s.segments) > 8 {
 		t.Errorf("with %d segments, it is full: %t, since %s", len(s.segments), full, since)
 	}
+	apps, shop := s.Reach().Shortened(map[Key]string{{Name: "shop"}: "creator"}), at(s.since("shop"))
+	if !apps["shop"].Equal(shop) || !apps["creator"].Equal(shop) || !apps["quiet"].IsZero() {
+		t.Errorf("it is shortened for %v", apps)
+	}
 }
 
 func TestLargeRecentChangeCanBeUndone(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
 // Info describes a database.
@@ -62,6 +64,20 @@ func (g *Group) SelectDeleted(ctx context.Context, keep func(*Info) bool) (kept 
 	}
 	slices.SortFunc(kept, byName)
 	return kept, nil
+}
+
+// Reach returns that of the history, and the owners of the databases that exist or have existed.
+func (g *Group) Reach(ctx context.Context) (_ history.Reach, owners map[history.Key]string, _ error) {
+	s, err := g.confirmed(ctx)
+	if err != nil {
+		return history.Reach{}, nil, err
+	}
+	reach := s.State.history.Load().Reach()
+	owners = reach.FormerOwners()
+	for _, info := range s.State.infos() {
+		owners[history.Key{Provider: info.Provider, Name: info.Name}] = info.Owner
+	}
+	return reach, owners, nil
 }
 
 func (f *fsm) exists(k key) bool {

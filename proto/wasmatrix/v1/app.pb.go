@@ -913,7 +913,9 @@ type App struct {
 	// Set if the app is a preview of another one.
 	Preview *Preview `protobuf:"bytes,20,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Its routes answer with status 503.
-	Maintenance   bool `protobuf:"varint,5,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
+	Maintenance bool `protobuf:"varint,5,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
+	// Only if it was requested. Versions up to 0.5 never set it.
+	Safety        *AppSafety `protobuf:"bytes,6,opt,name=safety,proto3" json:"safety,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -990,6 +992,148 @@ func (x *App) GetMaintenance() bool {
 	return false
 }
 
+func (x *App) GetSafety() *AppSafety {
+	if x != nil {
+		return x.Safety
+	}
+	return nil
+}
+
+// AppSafety says how well an app is protected.
+type AppSafety struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether it would survive the loss of any one host: "yes", "no" or "unknown".
+	Survives *SafetyAnswer `protobuf:"bytes,1,opt,name=survives,proto3" json:"survives,omitempty"`
+	// How far back it can be restored: "ok", "partial", "none", "stateless" or "unknown".
+	History *SafetyAnswer `protobuf:"bytes,2,opt,name=history,proto3" json:"history,omitempty"`
+	// How old its backup is: "ok", "partial", "failing", "none", "unneeded" or "unknown".
+	Backup        *SafetyAnswer `protobuf:"bytes,3,opt,name=backup,proto3" json:"backup,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppSafety) Reset() {
+	*x = AppSafety{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppSafety) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppSafety) ProtoMessage() {}
+
+func (x *AppSafety) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppSafety.ProtoReflect.Descriptor instead.
+func (*AppSafety) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AppSafety) GetSurvives() *SafetyAnswer {
+	if x != nil {
+		return x.Survives
+	}
+	return nil
+}
+
+func (x *AppSafety) GetHistory() *SafetyAnswer {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *AppSafety) GetBackup() *SafetyAnswer {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
+type SafetyAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// Why, for people. It may be empty if all is well.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The earliest time of the history, or the time up to which the backup is complete.
+	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	// How long ago that is, by the cluster's clock.
+	AgeSeconds    float64 `protobuf:"fixed64,4,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SafetyAnswer) Reset() {
+	*x = SafetyAnswer{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SafetyAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SafetyAnswer) ProtoMessage() {}
+
+func (x *SafetyAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SafetyAnswer.ProtoReflect.Descriptor instead.
+func (*SafetyAnswer) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SafetyAnswer) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *SafetyAnswer) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SafetyAnswer) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *SafetyAnswer) GetAgeSeconds() float64 {
+	if x != nil {
+		return x.AgeSeconds
+	}
+	return 0
+}
+
 // PlanReleaseRequest describes an app.
 type PlanReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1001,7 +1145,7 @@ type PlanReleaseRequest struct {
 
 func (x *PlanReleaseRequest) Reset() {
 	*x = PlanReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1157,7 @@ func (x *PlanReleaseRequest) String() string {
 func (*PlanReleaseRequest) ProtoMessage() {}
 
 func (x *PlanReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1170,7 @@ func (x *PlanReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanReleaseRequest.ProtoReflect.Descriptor instead.
 func (*PlanReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlanReleaseRequest) GetApp() string {
@@ -1058,7 +1202,7 @@ type PlanReleaseResponse struct {
 
 func (x *PlanReleaseResponse) Reset() {
 	*x = PlanReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1214,7 @@ func (x *PlanReleaseResponse) String() string {
 func (*PlanReleaseResponse) ProtoMessage() {}
 
 func (x *PlanReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1227,7 @@ func (x *PlanReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanReleaseResponse.ProtoReflect.Descriptor instead.
 func (*PlanReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlanReleaseResponse) GetRelease() *Release {
@@ -1135,7 +1279,7 @@ type StartReleaseRequest struct {
 
 func (x *StartReleaseRequest) Reset() {
 	*x = StartReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1291,7 @@ func (x *StartReleaseRequest) String() string {
 func (*StartReleaseRequest) ProtoMessage() {}
 
 func (x *StartReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1304,7 @@ func (x *StartReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartReleaseRequest.ProtoReflect.Descriptor instead.
 func (*StartReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StartReleaseRequest) GetReleaseId() string {
@@ -1269,7 +1413,7 @@ type StartReleaseResponse struct {
 
 func (x *StartReleaseResponse) Reset() {
 	*x = StartReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1425,7 @@ func (x *StartReleaseResponse) String() string {
 func (*StartReleaseResponse) ProtoMessage() {}
 
 func (x *StartReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1438,7 @@ func (x *StartReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartReleaseResponse.ProtoReflect.Descriptor instead.
 func (*StartReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StartReleaseResponse) GetRelease() *Release {
@@ -1332,7 +1476,7 @@ type RestoreAppRequest struct {
 
 func (x *RestoreAppRequest) Reset() {
 	*x = RestoreAppRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1488,7 @@ func (x *RestoreAppRequest) String() string {
 func (*RestoreAppRequest) ProtoMessage() {}
 
 func (x *RestoreAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1501,7 @@ func (x *RestoreAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreAppRequest.ProtoReflect.Descriptor instead.
 func (*RestoreAppRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RestoreAppRequest) GetReleaseId() string {
@@ -1394,7 +1538,7 @@ type RestoreAppResponse struct {
 
 func (x *RestoreAppResponse) Reset() {
 	*x = RestoreAppResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1550,7 @@ func (x *RestoreAppResponse) String() string {
 func (*RestoreAppResponse) ProtoMessage() {}
 
 func (x *RestoreAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1563,7 @@ func (x *RestoreAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreAppResponse.ProtoReflect.Descriptor instead.
 func (*RestoreAppResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RestoreAppResponse) GetKept() bool {
@@ -1447,7 +1591,7 @@ type WaitReleaseRequest struct {
 
 func (x *WaitReleaseRequest) Reset() {
 	*x = WaitReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1603,7 @@ func (x *WaitReleaseRequest) String() string {
 func (*WaitReleaseRequest) ProtoMessage() {}
 
 func (x *WaitReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1616,7 @@ func (x *WaitReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReleaseRequest.ProtoReflect.Descriptor instead.
 func (*WaitReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WaitReleaseRequest) GetApp() string {
@@ -1505,7 +1649,7 @@ type WaitReleaseResponse struct {
 
 func (x *WaitReleaseResponse) Reset() {
 	*x = WaitReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1661,7 @@ func (x *WaitReleaseResponse) String() string {
 func (*WaitReleaseResponse) ProtoMessage() {}
 
 func (x *WaitReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1674,7 @@ func (x *WaitReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReleaseResponse.ProtoReflect.Descriptor instead.
 func (*WaitReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WaitReleaseResponse) GetRelease() *Release {
@@ -1574,7 +1718,7 @@ type CancelReleaseRequest struct {
 
 func (x *CancelReleaseRequest) Reset() {
 	*x = CancelReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1730,7 @@ func (x *CancelReleaseRequest) String() string {
 func (*CancelReleaseRequest) ProtoMessage() {}
 
 func (x *CancelReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1743,7 @@ func (x *CancelReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelReleaseRequest.ProtoReflect.Descriptor instead.
 func (*CancelReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CancelReleaseRequest) GetApp() string {
@@ -1634,7 +1778,7 @@ type CancelReleaseResponse struct {
 
 func (x *CancelReleaseResponse) Reset() {
 	*x = CancelReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1790,7 @@ func (x *CancelReleaseResponse) String() string {
 func (*CancelReleaseResponse) ProtoMessage() {}
 
 func (x *CancelReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1803,7 @@ func (x *CancelReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelReleaseResponse.ProtoReflect.Descriptor instead.
 func (*CancelReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CancelReleaseResponse) GetRelease() *Release {
@@ -1680,7 +1824,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1692,7 +1836,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1705,7 +1849,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetMaintenanceRequest) GetApp() string {
@@ -1731,7 +1875,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1887,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1900,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{21}
 }
 
 // ListAppsRequest selects apps.
@@ -1765,14 +1909,16 @@ type ListAppsRequest struct {
 	// Empty for all apps.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// List only the release whose components an app has, without its changes, and count no instances.
-	Brief         bool `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`
+	Brief bool `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`
+	// Also set App.safety, unless the list is brief. That may take up to a second longer.
+	Safety        bool `protobuf:"varint,3,opt,name=safety,proto3" json:"safety,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAppsRequest) Reset() {
 	*x = ListAppsRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1930,7 @@ func (x *ListAppsRequest) String() string {
 func (*ListAppsRequest) ProtoMessage() {}
 
 func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1943,7 @@ func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsRequest.ProtoReflect.Descriptor instead.
 func (*ListAppsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListAppsRequest) GetName() string {
@@ -1814,6 +1960,13 @@ func (x *ListAppsRequest) GetBrief() bool {
 	return false
 }
 
+func (x *ListAppsRequest) GetSafety() bool {
+	if x != nil {
+		return x.Safety
+	}
+	return false
+}
+
 // ListAppsResponse lists apps, sorted by name. It is empty if no app has the requested name.
 type ListAppsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1826,7 +1979,7 @@ type ListAppsResponse struct {
 
 func (x *ListAppsResponse) Reset() {
 	*x = ListAppsResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1991,7 @@ func (x *ListAppsResponse) String() string {
 func (*ListAppsResponse) ProtoMessage() {}
 
 func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2004,7 @@ func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsResponse.ProtoReflect.Descriptor instead.
 func (*ListAppsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListAppsResponse) GetApps() []*App {
@@ -1880,7 +2033,7 @@ type EraseHistoryRequest struct {
 
 func (x *EraseHistoryRequest) Reset() {
 	*x = EraseHistoryRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2045,7 @@ func (x *EraseHistoryRequest) String() string {
 func (*EraseHistoryRequest) ProtoMessage() {}
 
 func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2058,7 @@ func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryRequest.ProtoReflect.Descriptor instead.
 func (*EraseHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EraseHistoryRequest) GetApp() string {
@@ -1932,7 +2085,7 @@ type EraseHistoryResponse struct {
 
 func (x *EraseHistoryResponse) Reset() {
 	*x = EraseHistoryResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2097,7 @@ func (x *EraseHistoryResponse) String() string {
 func (*EraseHistoryResponse) ProtoMessage() {}
 
 func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2110,7 @@ func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
 func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{23}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EraseHistoryResponse) GetPreviews() []string {
@@ -1977,7 +2130,7 @@ type Erasures struct {
 
 func (x *Erasures) Reset() {
 	*x = Erasures{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2142,7 @@ func (x *Erasures) String() string {
 func (*Erasures) ProtoMessage() {}
 
 func (x *Erasures) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2155,7 @@ func (x *Erasures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasures.ProtoReflect.Descriptor instead.
 func (*Erasures) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Erasures) GetAll() []*Erasures_Erasure {
@@ -2025,7 +2178,7 @@ type Erasures_Erasure struct {
 
 func (x *Erasures_Erasure) Reset() {
 	*x = Erasures_Erasure{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2190,7 @@ func (x *Erasures_Erasure) String() string {
 func (*Erasures_Erasure) ProtoMessage() {}
 
 func (x *Erasures_Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2203,7 @@ func (x *Erasures_Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasures_Erasure.ProtoReflect.Descriptor instead.
 func (*Erasures_Erasure) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{24, 0}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *Erasures_Erasure) GetOf() *EraseHistoryRequest {
@@ -2176,7 +2329,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
 	"KIND_ADDED\x10\x01\x12\x10\n" +
 	"\fKIND_CHANGED\x10\x02\x12\x10\n" +
-	"\fKIND_REMOVED\x10\x03\"\xf2\x01\n" +
+	"\fKIND_REMOVED\x10\x03\"\xa3\x02\n" +
 	"\x03App\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\rR\acurrent\x127\n" +
@@ -2185,7 +2338,18 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"components\x121\n" +
 	"\breleases\x18\x04 \x03(\v2\x15.wasmatrix.v1.ReleaseR\breleases\x12/\n" +
 	"\apreview\x18\x14 \x01(\v2\x15.wasmatrix.v1.PreviewR\apreview\x12 \n" +
-	"\vmaintenance\x18\x05 \x01(\bR\vmaintenance\"_\n" +
+	"\vmaintenance\x18\x05 \x01(\bR\vmaintenance\x12/\n" +
+	"\x06safety\x18\x06 \x01(\v2\x17.wasmatrix.v1.AppSafetyR\x06safety\"\xad\x01\n" +
+	"\tAppSafety\x126\n" +
+	"\bsurvives\x18\x01 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\bsurvives\x124\n" +
+	"\ahistory\x18\x02 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\ahistory\x122\n" +
+	"\x06backup\x18\x03 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\x06backup\"\x8d\x01\n" +
+	"\fSafetyAnswer\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12.\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
+	"\vage_seconds\x18\x04 \x01(\x01R\n" +
+	"ageSeconds\"_\n" +
 	"\x12PlanReleaseRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
 	"\n" +
@@ -2252,10 +2416,11 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x15SetMaintenanceRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x0e\n" +
 	"\x02on\x18\x02 \x01(\bR\x02on\"\x18\n" +
-	"\x16SetMaintenanceResponse\";\n" +
+	"\x16SetMaintenanceResponse\"S\n" +
 	"\x0fListAppsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05brief\x18\x02 \x01(\bR\x05brief\"a\n" +
+	"\x05brief\x18\x02 \x01(\bR\x05brief\x12\x16\n" +
+	"\x06safety\x18\x03 \x01(\bR\x06safety\"a\n" +
 	"\x10ListAppsResponse\x12%\n" +
 	"\x04apps\x18\x01 \x03(\v2\x11.wasmatrix.v1.AppR\x04apps\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"E\n" +
@@ -2307,7 +2472,7 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(ReleaseCause)(0),              // 0: wasmatrix.v1.ReleaseCause
 	(Change_Kind)(0),               // 1: wasmatrix.v1.Change.Kind
@@ -2319,110 +2484,117 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(*Task)(nil),                   // 7: wasmatrix.v1.Task
 	(*Change)(nil),                 // 8: wasmatrix.v1.Change
 	(*App)(nil),                    // 9: wasmatrix.v1.App
-	(*PlanReleaseRequest)(nil),     // 10: wasmatrix.v1.PlanReleaseRequest
-	(*PlanReleaseResponse)(nil),    // 11: wasmatrix.v1.PlanReleaseResponse
-	(*StartReleaseRequest)(nil),    // 12: wasmatrix.v1.StartReleaseRequest
-	(*StartReleaseResponse)(nil),   // 13: wasmatrix.v1.StartReleaseResponse
-	(*RestoreAppRequest)(nil),      // 14: wasmatrix.v1.RestoreAppRequest
-	(*RestoreAppResponse)(nil),     // 15: wasmatrix.v1.RestoreAppResponse
-	(*WaitReleaseRequest)(nil),     // 16: wasmatrix.v1.WaitReleaseRequest
-	(*WaitReleaseResponse)(nil),    // 17: wasmatrix.v1.WaitReleaseResponse
-	(*CancelReleaseRequest)(nil),   // 18: wasmatrix.v1.CancelReleaseRequest
-	(*CancelReleaseResponse)(nil),  // 19: wasmatrix.v1.CancelReleaseResponse
-	(*SetMaintenanceRequest)(nil),  // 20: wasmatrix.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil), // 21: wasmatrix.v1.SetMaintenanceResponse
-	(*ListAppsRequest)(nil),        // 22: wasmatrix.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),       // 23: wasmatrix.v1.ListAppsResponse
-	(*EraseHistoryRequest)(nil),    // 24: wasmatrix.v1.EraseHistoryRequest
-	(*EraseHistoryResponse)(nil),   // 25: wasmatrix.v1.EraseHistoryResponse
-	(*Erasures)(nil),               // 26: wasmatrix.v1.Erasures
-	nil,                            // 27: wasmatrix.v1.Release.StoppedEntry
-	nil,                            // 28: wasmatrix.v1.Provenance.StoresEntry
-	(*Erasures_Erasure)(nil),       // 29: wasmatrix.v1.Erasures.Erasure
-	nil,                            // 30: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	(*InstanceSpec)(nil),           // 31: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 32: google.protobuf.Timestamp
-	(UpdateState)(0),               // 33: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 34: wasmatrix.v1.StartFailure
-	(*Secret)(nil),                 // 35: wasmatrix.v1.Secret
-	(*Preview)(nil),                // 36: wasmatrix.v1.Preview
-	(*SetSecretRequest)(nil),       // 37: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 38: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 39: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 40: wasmatrix.v1.Copy
-	(*StartExecRequest)(nil),       // 41: wasmatrix.v1.StartExecRequest
-	(*ContinueExecRequest)(nil),    // 42: wasmatrix.v1.ContinueExecRequest
-	(*StartExecResponse)(nil),      // 43: wasmatrix.v1.StartExecResponse
-	(*ContinueExecResponse)(nil),   // 44: wasmatrix.v1.ContinueExecResponse
+	(*AppSafety)(nil),              // 10: wasmatrix.v1.AppSafety
+	(*SafetyAnswer)(nil),           // 11: wasmatrix.v1.SafetyAnswer
+	(*PlanReleaseRequest)(nil),     // 12: wasmatrix.v1.PlanReleaseRequest
+	(*PlanReleaseResponse)(nil),    // 13: wasmatrix.v1.PlanReleaseResponse
+	(*StartReleaseRequest)(nil),    // 14: wasmatrix.v1.StartReleaseRequest
+	(*StartReleaseResponse)(nil),   // 15: wasmatrix.v1.StartReleaseResponse
+	(*RestoreAppRequest)(nil),      // 16: wasmatrix.v1.RestoreAppRequest
+	(*RestoreAppResponse)(nil),     // 17: wasmatrix.v1.RestoreAppResponse
+	(*WaitReleaseRequest)(nil),     // 18: wasmatrix.v1.WaitReleaseRequest
+	(*WaitReleaseResponse)(nil),    // 19: wasmatrix.v1.WaitReleaseResponse
+	(*CancelReleaseRequest)(nil),   // 20: wasmatrix.v1.CancelReleaseRequest
+	(*CancelReleaseResponse)(nil),  // 21: wasmatrix.v1.CancelReleaseResponse
+	(*SetMaintenanceRequest)(nil),  // 22: wasmatrix.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil), // 23: wasmatrix.v1.SetMaintenanceResponse
+	(*ListAppsRequest)(nil),        // 24: wasmatrix.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),       // 25: wasmatrix.v1.ListAppsResponse
+	(*EraseHistoryRequest)(nil),    // 26: wasmatrix.v1.EraseHistoryRequest
+	(*EraseHistoryResponse)(nil),   // 27: wasmatrix.v1.EraseHistoryResponse
+	(*Erasures)(nil),               // 28: wasmatrix.v1.Erasures
+	nil,                            // 29: wasmatrix.v1.Release.StoppedEntry
+	nil,                            // 30: wasmatrix.v1.Provenance.StoresEntry
+	(*Erasures_Erasure)(nil),       // 31: wasmatrix.v1.Erasures.Erasure
+	nil,                            // 32: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	(*InstanceSpec)(nil),           // 33: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 34: google.protobuf.Timestamp
+	(UpdateState)(0),               // 35: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 36: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 37: wasmatrix.v1.Secret
+	(*Preview)(nil),                // 38: wasmatrix.v1.Preview
+	(*SetSecretRequest)(nil),       // 39: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 40: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 41: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 42: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 43: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 44: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 45: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 46: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	31, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	33, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
 	8,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	32, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	32, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	33, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	34, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	34, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	34, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	35, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	36, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
 	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
 	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	32, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	34, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
 	4,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
 	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
-	32, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
-	27, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	32, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
-	28, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	35, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	32, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	34, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	29, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
+	34, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	30, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
+	37, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	34, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
 	1,  // 18: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	31, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	33, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 20: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
 	3,  // 21: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	36, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
-	2,  // 23: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 24: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 25: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	32, // 26: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 27: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	37, // 28: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	3,  // 29: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 30: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 31: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	38, // 32: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	39, // 33: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 34: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 35: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	40, // 36: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	29, // 37: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	24, // 38: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	32, // 39: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	30, // 40: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	32, // 41: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
-	10, // 42: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	12, // 43: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	14, // 44: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	16, // 45: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	18, // 46: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	20, // 47: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	41, // 48: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	42, // 49: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	22, // 50: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	24, // 51: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	11, // 52: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	13, // 53: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	15, // 54: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	17, // 55: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	19, // 56: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	21, // 57: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	43, // 58: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	44, // 59: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	23, // 60: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	25, // 61: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	52, // [52:62] is the sub-list for method output_type
-	42, // [42:52] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	38, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	10, // 23: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
+	11, // 24: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 25: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 26: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
+	34, // 27: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
+	2,  // 28: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 29: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 30: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	34, // 31: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 32: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	39, // 33: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	3,  // 34: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 35: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 36: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	40, // 37: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	41, // 38: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 39: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 40: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	42, // 41: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	31, // 42: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	26, // 43: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	34, // 44: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	32, // 45: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	34, // 46: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
+	12, // 47: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	14, // 48: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	16, // 49: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	18, // 50: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	20, // 51: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	22, // 52: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	43, // 53: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	44, // 54: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	24, // 55: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	26, // 56: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	13, // 57: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	15, // 58: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	17, // 59: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	19, // 60: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	21, // 61: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	23, // 62: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	45, // 63: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	46, // 64: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	25, // 65: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	27, // 66: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	57, // [57:67] is the sub-list for method output_type
+	47, // [47:57] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -2438,14 +2610,14 @@ func file_wasmatrix_v1_app_proto_init() {
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()
 	file_wasmatrix_v1_app_proto_msgTypes[0].OneofWrappers = []any{}
-	file_wasmatrix_v1_app_proto_msgTypes[10].OneofWrappers = []any{}
+	file_wasmatrix_v1_app_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

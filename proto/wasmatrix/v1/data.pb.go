@@ -1904,6 +1904,169 @@ func (x *RestoreDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
 	return nil
 }
 
+type GetReachRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ask for the keys and blobs, instead of the databases.
+	Keys          bool `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReachRequest) Reset() {
+	*x = GetReachRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReachRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReachRequest) ProtoMessage() {}
+
+func (x *GetReachRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReachRequest.ProtoReflect.Descriptor instead.
+func (*GetReachRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *GetReachRequest) GetKeys() bool {
+	if x != nil {
+		return x.Keys
+	}
+	return false
+}
+
+type GetReachResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the history begins. Not set if the cluster has never had such data.
+	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
+	// The history has the first change ever, so a restore to an earlier time finds no data.
+	Whole bool `protobuf:"varint,2,opt,name=whole,proto3" json:"whole,omitempty"`
+	// The apps that have such data, or whose history has lost some, by name. The name "" stands for
+	// contents that the blobs of several apps had.
+	Apps          map[string]*AppReach `protobuf:"bytes,3,rep,name=apps,proto3" json:"apps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReachResponse) Reset() {
+	*x = GetReachResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReachResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReachResponse) ProtoMessage() {}
+
+func (x *GetReachResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReachResponse.ProtoReflect.Descriptor instead.
+func (*GetReachResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *GetReachResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *GetReachResponse) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+func (x *GetReachResponse) GetApps() map[string]*AppReach {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
+type AppReach struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the history has lost changes of the app: it has all of them since this time.
+	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
+	// The first databases that the app has created, and that aren't named after it.
+	Created       []string `protobuf:"bytes,2,rep,name=created,proto3" json:"created,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppReach) Reset() {
+	*x = AppReach{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppReach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppReach) ProtoMessage() {}
+
+func (x *AppReach) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppReach.ProtoReflect.Descriptor instead.
+func (*AppReach) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *AppReach) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *AppReach) GetCreated() []string {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
 type CompareDatabasesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The databases that are named after this app, or that it has created.
@@ -1922,7 +2085,7 @@ type CompareDatabasesRequest struct {
 
 func (x *CompareDatabasesRequest) Reset() {
 	*x = CompareDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2097,7 @@ func (x *CompareDatabasesRequest) String() string {
 func (*CompareDatabasesRequest) ProtoMessage() {}
 
 func (x *CompareDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2110,7 @@ func (x *CompareDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*CompareDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CompareDatabasesRequest) GetApp() string {
@@ -1997,7 +2160,7 @@ type CompareDatabasesResponse struct {
 
 func (x *CompareDatabasesResponse) Reset() {
 	*x = CompareDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2172,7 @@ func (x *CompareDatabasesResponse) String() string {
 func (*CompareDatabasesResponse) ProtoMessage() {}
 
 func (x *CompareDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2185,7 @@ func (x *CompareDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*CompareDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CompareDatabasesResponse) GetDatabases() []*DatabaseComparison {
@@ -2068,7 +2231,7 @@ type DatabaseComparison struct {
 
 func (x *DatabaseComparison) Reset() {
 	*x = DatabaseComparison{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2243,7 @@ func (x *DatabaseComparison) String() string {
 func (*DatabaseComparison) ProtoMessage() {}
 
 func (x *DatabaseComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2256,7 @@ func (x *DatabaseComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseComparison.ProtoReflect.Descriptor instead.
 func (*DatabaseComparison) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DatabaseComparison) GetProviderId() string {
@@ -2193,7 +2356,7 @@ type TableComparison struct {
 
 func (x *TableComparison) Reset() {
 	*x = TableComparison{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2368,7 @@ func (x *TableComparison) String() string {
 func (*TableComparison) ProtoMessage() {}
 
 func (x *TableComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2381,7 @@ func (x *TableComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableComparison.ProtoReflect.Descriptor instead.
 func (*TableComparison) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TableComparison) GetName() string {
@@ -2254,7 +2417,7 @@ type RowCount struct {
 
 func (x *RowCount) Reset() {
 	*x = RowCount{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2429,7 @@ func (x *RowCount) String() string {
 func (*RowCount) ProtoMessage() {}
 
 func (x *RowCount) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2442,7 @@ func (x *RowCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCount.ProtoReflect.Descriptor instead.
 func (*RowCount) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RowCount) GetRows() uint64 {
@@ -2311,7 +2474,7 @@ type NameChanges struct {
 
 func (x *NameChanges) Reset() {
 	*x = NameChanges{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2486,7 @@ func (x *NameChanges) String() string {
 func (*NameChanges) ProtoMessage() {}
 
 func (x *NameChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2499,7 @@ func (x *NameChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameChanges.ProtoReflect.Descriptor instead.
 func (*NameChanges) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NameChanges) GetReturned() *NameList {
@@ -2379,7 +2542,7 @@ type NameList struct {
 
 func (x *NameList) Reset() {
 	*x = NameList{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2554,7 @@ func (x *NameList) String() string {
 func (*NameList) ProtoMessage() {}
 
 func (x *NameList) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2567,7 @@ func (x *NameList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameList.ProtoReflect.Descriptor instead.
 func (*NameList) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NameList) GetFirst() []string {
@@ -2436,7 +2599,7 @@ type DatabaseSummary struct {
 
 func (x *DatabaseSummary) Reset() {
 	*x = DatabaseSummary{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2611,7 @@ func (x *DatabaseSummary) String() string {
 func (*DatabaseSummary) ProtoMessage() {}
 
 func (x *DatabaseSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2624,7 @@ func (x *DatabaseSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseSummary.ProtoReflect.Descriptor instead.
 func (*DatabaseSummary) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DatabaseSummary) GetSizeBytes() uint64 {
@@ -2503,7 +2666,7 @@ type RestoreBucketsRequest struct {
 
 func (x *RestoreBucketsRequest) Reset() {
 	*x = RestoreBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2678,7 @@ func (x *RestoreBucketsRequest) String() string {
 func (*RestoreBucketsRequest) ProtoMessage() {}
 
 func (x *RestoreBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2691,7 @@ func (x *RestoreBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBucketsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RestoreBucketsRequest) GetApp() string {
@@ -2585,7 +2748,7 @@ type RestoreBucketsResponse struct {
 
 func (x *RestoreBucketsResponse) Reset() {
 	*x = RestoreBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2597,7 +2760,7 @@ func (x *RestoreBucketsResponse) String() string {
 func (*RestoreBucketsResponse) ProtoMessage() {}
 
 func (x *RestoreBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2610,7 +2773,7 @@ func (x *RestoreBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBucketsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RestoreBucketsResponse) GetBuckets() []*BucketChange {
@@ -2648,7 +2811,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +2823,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +2836,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BucketChange) GetProviderId() string {
@@ -2743,7 +2906,7 @@ type DeleteDatabaseRequest struct {
 
 func (x *DeleteDatabaseRequest) Reset() {
 	*x = DeleteDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2918,7 @@ func (x *DeleteDatabaseRequest) String() string {
 func (*DeleteDatabaseRequest) ProtoMessage() {}
 
 func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2931,7 @@ func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DeleteDatabaseRequest) GetProviderId() string {
@@ -2802,7 +2965,7 @@ type DeleteDatabaseResponse struct {
 
 func (x *DeleteDatabaseResponse) Reset() {
 	*x = DeleteDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +2977,7 @@ func (x *DeleteDatabaseResponse) String() string {
 func (*DeleteDatabaseResponse) ProtoMessage() {}
 
 func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +2990,7 @@ func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DeleteDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
@@ -2848,7 +3011,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +3023,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +3036,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Bucket) GetProviderId() string {
@@ -2904,7 +3067,7 @@ type KeyBucket struct {
 
 func (x *KeyBucket) Reset() {
 	*x = KeyBucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3079,7 @@ func (x *KeyBucket) String() string {
 func (*KeyBucket) ProtoMessage() {}
 
 func (x *KeyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3092,7 @@ func (x *KeyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyBucket.ProtoReflect.Descriptor instead.
 func (*KeyBucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyBucket) GetProviderId() string {
@@ -2968,7 +3131,7 @@ type ListKeyBucketsRequest struct {
 
 func (x *ListKeyBucketsRequest) Reset() {
 	*x = ListKeyBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3143,7 @@ func (x *ListKeyBucketsRequest) String() string {
 func (*ListKeyBucketsRequest) ProtoMessage() {}
 
 func (x *ListKeyBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3156,7 @@ func (x *ListKeyBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyBucketsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{45}
 }
 
 type ListKeyBucketsResponse struct {
@@ -3006,7 +3169,7 @@ type ListKeyBucketsResponse struct {
 
 func (x *ListKeyBucketsResponse) Reset() {
 	*x = ListKeyBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3181,7 @@ func (x *ListKeyBucketsResponse) String() string {
 func (*ListKeyBucketsResponse) ProtoMessage() {}
 
 func (x *ListKeyBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3194,7 @@ func (x *ListKeyBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyBucketsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{43}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListKeyBucketsResponse) GetBuckets() []*KeyBucket {
@@ -3056,7 +3219,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3068,7 +3231,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3244,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{44}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeyRange) GetBucket() *Bucket {
@@ -3125,7 +3288,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3300,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3313,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{45}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StoredKey) GetKey() string {
@@ -3184,7 +3347,7 @@ type ExportKeysRequest struct {
 
 func (x *ExportKeysRequest) Reset() {
 	*x = ExportKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3359,7 @@ func (x *ExportKeysRequest) String() string {
 func (*ExportKeysRequest) ProtoMessage() {}
 
 func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[46]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3372,7 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{46}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExportKeysRequest) GetAt() *timestamppb.Timestamp {
@@ -3229,7 +3392,7 @@ type ExportKeysResponse struct {
 
 func (x *ExportKeysResponse) Reset() {
 	*x = ExportKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3241,7 +3404,7 @@ func (x *ExportKeysResponse) String() string {
 func (*ExportKeysResponse) ProtoMessage() {}
 
 func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[47]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3417,7 @@ func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysResponse.ProtoReflect.Descriptor instead.
 func (*ExportKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{47}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExportKeysResponse) GetRange() *KeyRange {
@@ -3273,7 +3436,7 @@ type DumpBlobRequest struct {
 
 func (x *DumpBlobRequest) Reset() {
 	*x = DumpBlobRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +3448,7 @@ func (x *DumpBlobRequest) String() string {
 func (*DumpBlobRequest) ProtoMessage() {}
 
 func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[48]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +3461,7 @@ func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobRequest.ProtoReflect.Descriptor instead.
 func (*DumpBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{48}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DumpBlobRequest) GetBlob() *BlobInfo {
@@ -3317,7 +3480,7 @@ type DumpBlobResponse struct {
 
 func (x *DumpBlobResponse) Reset() {
 	*x = DumpBlobResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3492,7 @@ func (x *DumpBlobResponse) String() string {
 func (*DumpBlobResponse) ProtoMessage() {}
 
 func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[49]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3505,7 @@ func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobResponse.ProtoReflect.Descriptor instead.
 func (*DumpBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{49}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DumpBlobResponse) GetData() []byte {
@@ -3363,7 +3526,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3375,7 +3538,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[50]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3388,7 +3551,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{50}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -3414,7 +3577,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3589,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[51]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3602,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{51}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -3461,7 +3624,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3636,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[52]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3649,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{52}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -3520,7 +3683,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3695,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[53]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3708,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{53}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -3564,7 +3727,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3739,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[54]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +3752,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{54}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -3611,7 +3774,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3623,7 +3786,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[55]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3636,7 +3799,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{55}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -3675,7 +3838,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3687,7 +3850,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[56]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3700,7 +3863,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{56}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -3857,7 +4020,7 @@ type ListLostContentsRequest struct {
 
 func (x *ListLostContentsRequest) Reset() {
 	*x = ListLostContentsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3869,7 +4032,7 @@ func (x *ListLostContentsRequest) String() string {
 func (*ListLostContentsRequest) ProtoMessage() {}
 
 func (x *ListLostContentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[57]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3882,7 +4045,7 @@ func (x *ListLostContentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLostContentsRequest.ProtoReflect.Descriptor instead.
 func (*ListLostContentsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{57}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{60}
 }
 
 type ListLostContentsResponse struct {
@@ -3895,7 +4058,7 @@ type ListLostContentsResponse struct {
 
 func (x *ListLostContentsResponse) Reset() {
 	*x = ListLostContentsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3907,7 +4070,7 @@ func (x *ListLostContentsResponse) String() string {
 func (*ListLostContentsResponse) ProtoMessage() {}
 
 func (x *ListLostContentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[58]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3920,7 +4083,7 @@ func (x *ListLostContentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLostContentsResponse.ProtoReflect.Descriptor instead.
 func (*ListLostContentsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{58}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListLostContentsResponse) GetBlob() *SavedBlob {
@@ -3941,7 +4104,7 @@ type RepairContentRequest struct {
 
 func (x *RepairContentRequest) Reset() {
 	*x = RepairContentRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3953,7 +4116,7 @@ func (x *RepairContentRequest) String() string {
 func (*RepairContentRequest) ProtoMessage() {}
 
 func (x *RepairContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[59]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3966,7 +4129,7 @@ func (x *RepairContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairContentRequest.ProtoReflect.Descriptor instead.
 func (*RepairContentRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{59}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RepairContentRequest) GetBlob() *BlobInfo {
@@ -3991,7 +4154,7 @@ type RepairContentResponse struct {
 
 func (x *RepairContentResponse) Reset() {
 	*x = RepairContentResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4166,7 @@ func (x *RepairContentResponse) String() string {
 func (*RepairContentResponse) ProtoMessage() {}
 
 func (x *RepairContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[60]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4179,7 @@ func (x *RepairContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairContentResponse.ProtoReflect.Descriptor instead.
 func (*RepairContentResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{60}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{63}
 }
 
 var File_wasmatrix_v1_data_proto protoreflect.FileDescriptor
@@ -4186,7 +4349,19 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x123\n" +
-	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xae\x01\n" +
+	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"%\n" +
+	"\x0fGetReachRequest\x12\x12\n" +
+	"\x04keys\x18\x01 \x01(\bR\x04keys\"\xe9\x01\n" +
+	"\x10GetReachResponse\x120\n" +
+	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
+	"\x05whole\x18\x02 \x01(\bR\x05whole\x12<\n" +
+	"\x04apps\x18\x03 \x03(\v2(.wasmatrix.v1.GetReachResponse.AppsEntryR\x04apps\x1aO\n" +
+	"\tAppsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.wasmatrix.v1.AppReachR\x05value:\x028\x01\"V\n" +
+	"\bAppReach\x120\n" +
+	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
+	"\acreated\x18\x02 \x03(\tR\acreated\"\xae\x01\n" +
 	"\x17CompareDatabasesRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1f\n" +
 	"\vprovider_id\x18\x02 \x01(\tR\n" +
@@ -4334,7 +4509,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x14RepairContentRequest\x12*\n" +
 	"\x04blob\x18\x01 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\x12\x17\n" +
 	"\x04data\x18\x02 \x01(\fB\x03\x80\x01\x01R\x04data\"\x17\n" +
-	"\x15RepairContentResponse2\xf6\x13\n" +
+	"\x15RepairContentResponse2\xc8\x14\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -4360,7 +4535,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12h\n" +
 	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
 	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
-	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12b\n" +
+	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12P\n" +
+	"\bGetReach\x12\x1d.wasmatrix.v1.GetReachRequest\x1a\x1e.wasmatrix.v1.GetReachResponse\"\x05\xa2\xbb\x18\x01\x06\x12b\n" +
 	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12o\n" +
 	"\x11CheckRestoreFence\x12&.wasmatrix.v1.CheckRestoreFenceRequest\x1a'.wasmatrix.v1.CheckRestoreFenceResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12_\n" +
 	"\rSetStoreNames\x12\".wasmatrix.v1.SetStoreNamesRequest\x1a#.wasmatrix.v1.SetStoreNamesResponse\"\x05\xa2\xbb\x18\x01\x03\x12_\n" +
@@ -4379,7 +4555,7 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Database)(nil),                  // 0: wasmatrix.v1.Database
 	(*SlowStatement)(nil),             // 1: wasmatrix.v1.SlowStatement
@@ -4408,174 +4584,184 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*GetStoreNamesRequest)(nil),      // 24: wasmatrix.v1.GetStoreNamesRequest
 	(*GetStoreNamesResponse)(nil),     // 25: wasmatrix.v1.GetStoreNamesResponse
 	(*RestoreDatabaseResponse)(nil),   // 26: wasmatrix.v1.RestoreDatabaseResponse
-	(*CompareDatabasesRequest)(nil),   // 27: wasmatrix.v1.CompareDatabasesRequest
-	(*CompareDatabasesResponse)(nil),  // 28: wasmatrix.v1.CompareDatabasesResponse
-	(*DatabaseComparison)(nil),        // 29: wasmatrix.v1.DatabaseComparison
-	(*TableComparison)(nil),           // 30: wasmatrix.v1.TableComparison
-	(*RowCount)(nil),                  // 31: wasmatrix.v1.RowCount
-	(*NameChanges)(nil),               // 32: wasmatrix.v1.NameChanges
-	(*NameList)(nil),                  // 33: wasmatrix.v1.NameList
-	(*DatabaseSummary)(nil),           // 34: wasmatrix.v1.DatabaseSummary
-	(*RestoreBucketsRequest)(nil),     // 35: wasmatrix.v1.RestoreBucketsRequest
-	(*RestoreBucketsResponse)(nil),    // 36: wasmatrix.v1.RestoreBucketsResponse
-	(*BucketChange)(nil),              // 37: wasmatrix.v1.BucketChange
-	(*DeleteDatabaseRequest)(nil),     // 38: wasmatrix.v1.DeleteDatabaseRequest
-	(*DeleteDatabaseResponse)(nil),    // 39: wasmatrix.v1.DeleteDatabaseResponse
-	(*Bucket)(nil),                    // 40: wasmatrix.v1.Bucket
-	(*KeyBucket)(nil),                 // 41: wasmatrix.v1.KeyBucket
-	(*ListKeyBucketsRequest)(nil),     // 42: wasmatrix.v1.ListKeyBucketsRequest
-	(*ListKeyBucketsResponse)(nil),    // 43: wasmatrix.v1.ListKeyBucketsResponse
-	(*KeyRange)(nil),                  // 44: wasmatrix.v1.KeyRange
-	(*StoredKey)(nil),                 // 45: wasmatrix.v1.StoredKey
-	(*ExportKeysRequest)(nil),         // 46: wasmatrix.v1.ExportKeysRequest
-	(*ExportKeysResponse)(nil),        // 47: wasmatrix.v1.ExportKeysResponse
-	(*DumpBlobRequest)(nil),           // 48: wasmatrix.v1.DumpBlobRequest
-	(*DumpBlobResponse)(nil),          // 49: wasmatrix.v1.DumpBlobResponse
-	(*CheckBucketsRequest)(nil),       // 50: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),      // 51: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),        // 52: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),       // 53: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),      // 54: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),     // 55: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),              // 56: wasmatrix.v1.SnapshotPart
-	(*ListLostContentsRequest)(nil),   // 57: wasmatrix.v1.ListLostContentsRequest
-	(*ListLostContentsResponse)(nil),  // 58: wasmatrix.v1.ListLostContentsResponse
-	(*RepairContentRequest)(nil),      // 59: wasmatrix.v1.RepairContentRequest
-	(*RepairContentResponse)(nil),     // 60: wasmatrix.v1.RepairContentResponse
-	nil,                               // 61: wasmatrix.v1.SetStoreNamesRequest.StoresEntry
-	nil,                               // 62: wasmatrix.v1.GetStoreNamesResponse.StoresEntry
-	(*timestamppb.Timestamp)(nil),     // 63: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 64: google.protobuf.Duration
-	(*BlobInfo)(nil),                  // 65: wasmatrix.v1.BlobInfo
-	(*Snapshot)(nil),                  // 66: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                  // 67: wasmatrix.v1.SavedApp
-	(*Module)(nil),                    // 68: wasmatrix.v1.Module
-	(*Omission)(nil),                  // 69: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                 // 70: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),         // 71: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),           // 72: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),            // 73: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),         // 74: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),        // 75: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),          // 76: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),           // 77: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),        // 78: wasmatrix.v1.ChangeJobsResponse
+	(*GetReachRequest)(nil),           // 27: wasmatrix.v1.GetReachRequest
+	(*GetReachResponse)(nil),          // 28: wasmatrix.v1.GetReachResponse
+	(*AppReach)(nil),                  // 29: wasmatrix.v1.AppReach
+	(*CompareDatabasesRequest)(nil),   // 30: wasmatrix.v1.CompareDatabasesRequest
+	(*CompareDatabasesResponse)(nil),  // 31: wasmatrix.v1.CompareDatabasesResponse
+	(*DatabaseComparison)(nil),        // 32: wasmatrix.v1.DatabaseComparison
+	(*TableComparison)(nil),           // 33: wasmatrix.v1.TableComparison
+	(*RowCount)(nil),                  // 34: wasmatrix.v1.RowCount
+	(*NameChanges)(nil),               // 35: wasmatrix.v1.NameChanges
+	(*NameList)(nil),                  // 36: wasmatrix.v1.NameList
+	(*DatabaseSummary)(nil),           // 37: wasmatrix.v1.DatabaseSummary
+	(*RestoreBucketsRequest)(nil),     // 38: wasmatrix.v1.RestoreBucketsRequest
+	(*RestoreBucketsResponse)(nil),    // 39: wasmatrix.v1.RestoreBucketsResponse
+	(*BucketChange)(nil),              // 40: wasmatrix.v1.BucketChange
+	(*DeleteDatabaseRequest)(nil),     // 41: wasmatrix.v1.DeleteDatabaseRequest
+	(*DeleteDatabaseResponse)(nil),    // 42: wasmatrix.v1.DeleteDatabaseResponse
+	(*Bucket)(nil),                    // 43: wasmatrix.v1.Bucket
+	(*KeyBucket)(nil),                 // 44: wasmatrix.v1.KeyBucket
+	(*ListKeyBucketsRequest)(nil),     // 45: wasmatrix.v1.ListKeyBucketsRequest
+	(*ListKeyBucketsResponse)(nil),    // 46: wasmatrix.v1.ListKeyBucketsResponse
+	(*KeyRange)(nil),                  // 47: wasmatrix.v1.KeyRange
+	(*StoredKey)(nil),                 // 48: wasmatrix.v1.StoredKey
+	(*ExportKeysRequest)(nil),         // 49: wasmatrix.v1.ExportKeysRequest
+	(*ExportKeysResponse)(nil),        // 50: wasmatrix.v1.ExportKeysResponse
+	(*DumpBlobRequest)(nil),           // 51: wasmatrix.v1.DumpBlobRequest
+	(*DumpBlobResponse)(nil),          // 52: wasmatrix.v1.DumpBlobResponse
+	(*CheckBucketsRequest)(nil),       // 53: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),      // 54: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),        // 55: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),       // 56: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),      // 57: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),     // 58: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),              // 59: wasmatrix.v1.SnapshotPart
+	(*ListLostContentsRequest)(nil),   // 60: wasmatrix.v1.ListLostContentsRequest
+	(*ListLostContentsResponse)(nil),  // 61: wasmatrix.v1.ListLostContentsResponse
+	(*RepairContentRequest)(nil),      // 62: wasmatrix.v1.RepairContentRequest
+	(*RepairContentResponse)(nil),     // 63: wasmatrix.v1.RepairContentResponse
+	nil,                               // 64: wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	nil,                               // 65: wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	nil,                               // 66: wasmatrix.v1.GetReachResponse.AppsEntry
+	(*timestamppb.Timestamp)(nil),     // 67: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 68: google.protobuf.Duration
+	(*BlobInfo)(nil),                  // 69: wasmatrix.v1.BlobInfo
+	(*Snapshot)(nil),                  // 70: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                  // 71: wasmatrix.v1.SavedApp
+	(*Module)(nil),                    // 72: wasmatrix.v1.Module
+	(*Omission)(nil),                  // 73: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                 // 74: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),         // 75: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),           // 76: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),            // 77: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),         // 78: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),        // 79: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),          // 80: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),           // 81: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),        // 82: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	63, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	63, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	64, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	63, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	67, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	67, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	68, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	67, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	63, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	67, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	63, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	67, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	63, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	63, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	63, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	63, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	67, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	67, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	67, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	67, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
 	19, // 15: wasmatrix.v1.RestoreDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
 	19, // 16: wasmatrix.v1.CheckRestoreFenceRequest.fence:type_name -> wasmatrix.v1.RestoreFence
-	61, // 17: wasmatrix.v1.SetStoreNamesRequest.stores:type_name -> wasmatrix.v1.SetStoreNamesRequest.StoresEntry
-	62, // 18: wasmatrix.v1.GetStoreNamesResponse.stores:type_name -> wasmatrix.v1.GetStoreNamesResponse.StoresEntry
-	63, // 19: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	63, // 20: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
-	29, // 21: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
-	63, // 22: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
-	34, // 23: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
-	34, // 24: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
-	30, // 25: wasmatrix.v1.DatabaseComparison.tables:type_name -> wasmatrix.v1.TableComparison
-	32, // 26: wasmatrix.v1.DatabaseComparison.files:type_name -> wasmatrix.v1.NameChanges
-	31, // 27: wasmatrix.v1.TableComparison.now:type_name -> wasmatrix.v1.RowCount
-	31, // 28: wasmatrix.v1.TableComparison.then:type_name -> wasmatrix.v1.RowCount
-	33, // 29: wasmatrix.v1.NameChanges.returned:type_name -> wasmatrix.v1.NameList
-	33, // 30: wasmatrix.v1.NameChanges.replaced:type_name -> wasmatrix.v1.NameList
-	33, // 31: wasmatrix.v1.NameChanges.deleted:type_name -> wasmatrix.v1.NameList
-	63, // 32: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
-	19, // 33: wasmatrix.v1.RestoreBucketsRequest.fence:type_name -> wasmatrix.v1.RestoreFence
-	37, // 34: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
-	32, // 35: wasmatrix.v1.BucketChange.names:type_name -> wasmatrix.v1.NameChanges
-	19, // 36: wasmatrix.v1.DeleteDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
-	63, // 37: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	41, // 38: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
-	40, // 39: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	45, // 40: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	63, // 41: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	63, // 42: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
-	44, // 43: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	65, // 44: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
-	40, // 45: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	40, // 46: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	44, // 47: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	66, // 48: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	44, // 49: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 50: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	67, // 51: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	68, // 52: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	69, // 53: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	70, // 54: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	70, // 55: wasmatrix.v1.ListLostContentsResponse.blob:type_name -> wasmatrix.v1.SavedBlob
-	65, // 56: wasmatrix.v1.RepairContentRequest.blob:type_name -> wasmatrix.v1.BlobInfo
-	2,  // 57: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 58: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 59: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 60: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 61: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 62: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	57, // 63: wasmatrix.v1.DataService.ListLostContents:input_type -> wasmatrix.v1.ListLostContentsRequest
-	59, // 64: wasmatrix.v1.DataService.RepairContent:input_type -> wasmatrix.v1.RepairContentRequest
-	16, // 65: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 66: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	38, // 67: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	71, // 68: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	72, // 69: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	73, // 70: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	74, // 71: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	46, // 72: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	50, // 73: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	52, // 74: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	54, // 75: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	27, // 76: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
-	35, // 77: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
-	48, // 78: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
-	42, // 79: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
-	20, // 80: wasmatrix.v1.DataService.CheckRestoreFence:input_type -> wasmatrix.v1.CheckRestoreFenceRequest
-	22, // 81: wasmatrix.v1.DataService.SetStoreNames:input_type -> wasmatrix.v1.SetStoreNamesRequest
-	24, // 82: wasmatrix.v1.DataService.GetStoreNames:input_type -> wasmatrix.v1.GetStoreNamesRequest
-	3,  // 83: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 84: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 85: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 86: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 87: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 88: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	58, // 89: wasmatrix.v1.DataService.ListLostContents:output_type -> wasmatrix.v1.ListLostContentsResponse
-	60, // 90: wasmatrix.v1.DataService.RepairContent:output_type -> wasmatrix.v1.RepairContentResponse
-	17, // 91: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	26, // 92: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	39, // 93: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	75, // 94: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	76, // 95: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	77, // 96: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	78, // 97: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	47, // 98: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	51, // 99: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	53, // 100: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	55, // 101: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	28, // 102: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
-	36, // 103: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
-	49, // 104: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
-	43, // 105: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
-	21, // 106: wasmatrix.v1.DataService.CheckRestoreFence:output_type -> wasmatrix.v1.CheckRestoreFenceResponse
-	23, // 107: wasmatrix.v1.DataService.SetStoreNames:output_type -> wasmatrix.v1.SetStoreNamesResponse
-	25, // 108: wasmatrix.v1.DataService.GetStoreNames:output_type -> wasmatrix.v1.GetStoreNamesResponse
-	83, // [83:109] is the sub-list for method output_type
-	57, // [57:83] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	64, // 17: wasmatrix.v1.SetStoreNamesRequest.stores:type_name -> wasmatrix.v1.SetStoreNamesRequest.StoresEntry
+	65, // 18: wasmatrix.v1.GetStoreNamesResponse.stores:type_name -> wasmatrix.v1.GetStoreNamesResponse.StoresEntry
+	67, // 19: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	67, // 20: wasmatrix.v1.GetReachResponse.since:type_name -> google.protobuf.Timestamp
+	66, // 21: wasmatrix.v1.GetReachResponse.apps:type_name -> wasmatrix.v1.GetReachResponse.AppsEntry
+	67, // 22: wasmatrix.v1.AppReach.since:type_name -> google.protobuf.Timestamp
+	67, // 23: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	32, // 24: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
+	67, // 25: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	37, // 26: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
+	37, // 27: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
+	33, // 28: wasmatrix.v1.DatabaseComparison.tables:type_name -> wasmatrix.v1.TableComparison
+	35, // 29: wasmatrix.v1.DatabaseComparison.files:type_name -> wasmatrix.v1.NameChanges
+	34, // 30: wasmatrix.v1.TableComparison.now:type_name -> wasmatrix.v1.RowCount
+	34, // 31: wasmatrix.v1.TableComparison.then:type_name -> wasmatrix.v1.RowCount
+	36, // 32: wasmatrix.v1.NameChanges.returned:type_name -> wasmatrix.v1.NameList
+	36, // 33: wasmatrix.v1.NameChanges.replaced:type_name -> wasmatrix.v1.NameList
+	36, // 34: wasmatrix.v1.NameChanges.deleted:type_name -> wasmatrix.v1.NameList
+	67, // 35: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	19, // 36: wasmatrix.v1.RestoreBucketsRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	40, // 37: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
+	35, // 38: wasmatrix.v1.BucketChange.names:type_name -> wasmatrix.v1.NameChanges
+	19, // 39: wasmatrix.v1.DeleteDatabaseRequest.fence:type_name -> wasmatrix.v1.RestoreFence
+	67, // 40: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	44, // 41: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
+	43, // 42: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	48, // 43: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	67, // 44: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	67, // 45: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
+	47, // 46: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	69, // 47: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	43, // 48: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	43, // 49: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	47, // 50: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	70, // 51: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	47, // 52: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 53: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	71, // 54: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	72, // 55: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	73, // 56: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	74, // 57: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	74, // 58: wasmatrix.v1.ListLostContentsResponse.blob:type_name -> wasmatrix.v1.SavedBlob
+	69, // 59: wasmatrix.v1.RepairContentRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	29, // 60: wasmatrix.v1.GetReachResponse.AppsEntry.value:type_name -> wasmatrix.v1.AppReach
+	2,  // 61: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 62: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 63: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 64: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 65: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 66: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	60, // 67: wasmatrix.v1.DataService.ListLostContents:input_type -> wasmatrix.v1.ListLostContentsRequest
+	62, // 68: wasmatrix.v1.DataService.RepairContent:input_type -> wasmatrix.v1.RepairContentRequest
+	16, // 69: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 70: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	41, // 71: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	75, // 72: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	76, // 73: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	77, // 74: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	78, // 75: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	49, // 76: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	53, // 77: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	55, // 78: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	57, // 79: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	30, // 80: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	38, // 81: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	51, // 82: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
+	27, // 83: wasmatrix.v1.DataService.GetReach:input_type -> wasmatrix.v1.GetReachRequest
+	45, // 84: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
+	20, // 85: wasmatrix.v1.DataService.CheckRestoreFence:input_type -> wasmatrix.v1.CheckRestoreFenceRequest
+	22, // 86: wasmatrix.v1.DataService.SetStoreNames:input_type -> wasmatrix.v1.SetStoreNamesRequest
+	24, // 87: wasmatrix.v1.DataService.GetStoreNames:input_type -> wasmatrix.v1.GetStoreNamesRequest
+	3,  // 88: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 89: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 90: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 91: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 92: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 93: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	61, // 94: wasmatrix.v1.DataService.ListLostContents:output_type -> wasmatrix.v1.ListLostContentsResponse
+	63, // 95: wasmatrix.v1.DataService.RepairContent:output_type -> wasmatrix.v1.RepairContentResponse
+	17, // 96: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	26, // 97: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	42, // 98: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	79, // 99: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	80, // 100: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	81, // 101: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	82, // 102: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	50, // 103: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	54, // 104: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	56, // 105: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	58, // 106: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	31, // 107: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	39, // 108: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	52, // 109: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
+	28, // 110: wasmatrix.v1.DataService.GetReach:output_type -> wasmatrix.v1.GetReachResponse
+	46, // 111: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
+	21, // 112: wasmatrix.v1.DataService.CheckRestoreFence:output_type -> wasmatrix.v1.CheckRestoreFenceResponse
+	23, // 113: wasmatrix.v1.DataService.SetStoreNames:output_type -> wasmatrix.v1.SetStoreNamesResponse
+	25, // 114: wasmatrix.v1.DataService.GetStoreNames:output_type -> wasmatrix.v1.GetStoreNamesResponse
+	88, // [88:115] is the sub-list for method output_type
+	61, // [61:88] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -4588,7 +4774,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[56].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[59].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -4605,7 +4791,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   63,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

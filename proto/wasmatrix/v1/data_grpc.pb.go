@@ -41,6 +41,7 @@ const (
 	DataService_CompareDatabases_FullMethodName  = "/wasmatrix.v1.DataService/CompareDatabases"
 	DataService_RestoreBuckets_FullMethodName    = "/wasmatrix.v1.DataService/RestoreBuckets"
 	DataService_DumpBlob_FullMethodName          = "/wasmatrix.v1.DataService/DumpBlob"
+	DataService_GetReach_FullMethodName          = "/wasmatrix.v1.DataService/GetReach"
 	DataService_ListKeyBuckets_FullMethodName    = "/wasmatrix.v1.DataService/ListKeyBuckets"
 	DataService_CheckRestoreFence_FullMethodName = "/wasmatrix.v1.DataService/CheckRestoreFence"
 	DataService_SetStoreNames_FullMethodName     = "/wasmatrix.v1.DataService/SetStoreNames"
@@ -104,6 +105,8 @@ type DataServiceClient interface {
 	RestoreBuckets(ctx context.Context, in *RestoreBucketsRequest, opts ...grpc.CallOption) (*RestoreBucketsResponse, error)
 	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
 	DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error)
+	// GetReach returns how far back apps can be restored. It reads no part of the history.
+	GetReach(ctx context.Context, in *GetReachRequest, opts ...grpc.CallOption) (*GetReachResponse, error)
 	// ListKeyBuckets returns the buckets of replicated keys.
 	ListKeyBuckets(ctx context.Context, in *ListKeyBucketsRequest, opts ...grpc.CallOption) (*ListKeyBucketsResponse, error)
 	// CheckRestoreFence returns an error unless a restore may still change data.
@@ -388,6 +391,16 @@ func (c *dataServiceClient) DumpBlob(ctx context.Context, in *DumpBlobRequest, o
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpBlobClient = grpc.ServerStreamingClient[DumpBlobResponse]
 
+func (c *dataServiceClient) GetReach(ctx context.Context, in *GetReachRequest, opts ...grpc.CallOption) (*GetReachResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetReachResponse)
+	err := c.cc.Invoke(ctx, DataService_GetReach_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dataServiceClient) ListKeyBuckets(ctx context.Context, in *ListKeyBucketsRequest, opts ...grpc.CallOption) (*ListKeyBucketsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListKeyBucketsResponse)
@@ -485,6 +498,8 @@ type DataServiceServer interface {
 	RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error)
 	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
 	DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error
+	// GetReach returns how far back apps can be restored. It reads no part of the history.
+	GetReach(context.Context, *GetReachRequest) (*GetReachResponse, error)
 	// ListKeyBuckets returns the buckets of replicated keys.
 	ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error)
 	// CheckRestoreFence returns an error unless a restore may still change data.
@@ -569,6 +584,9 @@ func (UnimplementedDataServiceServer) RestoreBuckets(context.Context, *RestoreBu
 }
 func (UnimplementedDataServiceServer) DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error {
 	return status.Error(codes.Unimplemented, "method DumpBlob not implemented")
+}
+func (UnimplementedDataServiceServer) GetReach(context.Context, *GetReachRequest) (*GetReachResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetReach not implemented")
 }
 func (UnimplementedDataServiceServer) ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListKeyBuckets not implemented")
@@ -938,6 +956,24 @@ func _DataService_DumpBlob_Handler(srv interface{}, stream grpc.ServerStream) er
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpBlobServer = grpc.ServerStreamingServer[DumpBlobResponse]
 
+func _DataService_GetReach_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetReachRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).GetReach(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_GetReach_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).GetReach(ctx, req.(*GetReachRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DataService_ListKeyBuckets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListKeyBucketsRequest)
 	if err := dec(in); err != nil {
@@ -1076,6 +1112,10 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RestoreBuckets",
 			Handler:    _DataService_RestoreBuckets_Handler,
+		},
+		{
+			MethodName: "GetReach",
+			Handler:    _DataService_GetReach_Handler,
 		},
 		{
 			MethodName: "ListKeyBuckets",

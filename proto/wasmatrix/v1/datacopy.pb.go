@@ -225,7 +225,9 @@ type DataCopies struct {
 	// The names of the nodes that have such a copy.
 	Good []string `protobuf:"bytes,2,rep,name=good,proto3" json:"good,omitempty"`
 	// The nodes that should have one, but don't.
-	Lacking       []*LackingCopy `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	Lacking []*LackingCopy `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	// For the keys: the nodes that lack contents of blobs, or have other trouble with them.
+	LackingBlobs  []string `protobuf:"bytes,4,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +279,13 @@ func (x *DataCopies) GetGood() []string {
 func (x *DataCopies) GetLacking() []*LackingCopy {
 	if x != nil {
 		return x.Lacking
+	}
+	return nil
+}
+
+func (x *DataCopies) GetLackingBlobs() []string {
+	if x != nil {
+		return x.LackingBlobs
 	}
 	return nil
 }
@@ -370,12 +379,13 @@ const file_wasmatrix_v1_datacopy_proto_rawDesc = "" +
 	"\x06Damage\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x14\n" +
-	"\x05state\x18\x03 \x01(\tR\x05state\"k\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\"\x90\x01\n" +
 	"\n" +
 	"DataCopies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04good\x18\x02 \x03(\tR\x04good\x123\n" +
-	"\alacking\x18\x03 \x03(\v2\x19.wasmatrix.v1.LackingCopyR\alacking\"Q\n" +
+	"\alacking\x18\x03 \x03(\v2\x19.wasmatrix.v1.LackingCopyR\alacking\x12#\n" +
+	"\rlacking_blobs\x18\x04 \x03(\tR\flackingBlobs\"Q\n" +
 	"\vLackingCopy\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
