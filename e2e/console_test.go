@@ -396,11 +396,15 @@ func filled(page string, changes url.Values) url.Values {
 func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 	t.Parallel()
 	n := product.WithJavaScript(t).Form(t, 1).Any()
-	deployPosts(t, n)
 	token, err := n.Token("operator")
 	if err != nil {
 		t.Fatal(err)
 	}
+	first := askConsole(t, n, http.Header{"Authorization": {"Bearer " + token.Reveal()}}, "", nil)
+	if !strings.Contains(first, "<title>Console") || !strings.Contains(first, "No apps.") {
+		t.Errorf("without apps, the console shows %.3000s", first)
+	}
+	deployPosts(t, n)
 	visit := func(page string, form url.Values, want string) string {
 		t.Helper()
 		got := askConsole(t, n, http.Header{"Authorization": {"Bearer " + token.Reveal()}}, "board/"+page, form)

@@ -101,6 +101,9 @@ func (s *Server) console(w http.ResponseWriter, r *http.Request) {
 		handle = page.act
 	}
 	f := s.frame(question{path: r.URL.Path, ref: app, view: &view{name: "console", title: "App"}})
+	if app == "" {
+		f.Title = "Console"
+	}
 	body, err := v.serve(app, handle)
 	if body == nil && err == nil {
 		return
@@ -138,6 +141,8 @@ func (v *visit) serve(app string, handle consoleHandler) (g.Node, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case app == "" && len(found.GetApps()) == 0:
+		return empty("No apps. Deploy one with ", code("wasmatrix deploy"), "."), nil
 	case app == "":
 		return card("apps", "Your apps", h.Ul(g.Map(found.GetApps(), func(a *pb.App) g.Node {
 			return h.Li(link("./"+url.PathEscape(a.GetName())+"/tables", foreign(a.GetName())),

@@ -41,15 +41,15 @@ func nodeLoad(n api.Member) g.Node {
 		}))
 }
 
-// usedMemory shows what `wasmatrix status` counts. Nodes up to version 0.4 only report the size of
-// their process.
+// usedMemory shows the size of the process. The budget also counts room that the node only holds
+// back. Nodes up to version 0.4 report no limit.
 func usedMemory(v *api.Vitals) g.Node {
-	used, limit := v.ResidentBytes, uint64(0)
+	var limit uint64
 	if v.Memory != nil {
-		used, limit = uint64(v.Memory.UsedBytes), uint64(v.Memory.LimitBytes)
+		limit = uint64(v.Memory.LimitBytes)
 	}
-	return measure("memory used", "used by the node, its guests and its data", shareOf(used, limit),
-		size(used), g.If(limit > 0, mix(" of ", size(limit))))
+	return measure("memory used", "memory used by the whole process", shareOf(v.ResidentBytes, limit),
+		size(v.ResidentBytes), g.If(limit > 0, mix(" of ", size(limit))))
 }
 
 func showNode(n api.Member) g.Node {
@@ -75,7 +75,6 @@ func vitalTerms(v *api.Vitals) g.Node {
 	return g.Group{
 		term("guest CPU", cores(v.GuestCPUUsedCores), " cores"),
 		term("guest memory", either(v.GuestMemoryBytes > 0, size(v.GuestMemoryBytes), "no guest runs")),
-		term("process memory", size(v.ResidentBytes)),
 		memoryTerms(v.Memory),
 		term("uptime", age(time.Duration(v.UpSeconds*float64(time.Second)))),
 		term("since start", count(v.Starts), " starts, ", count(v.Crashes), " crashes"),
@@ -90,8 +89,9 @@ func memoryTerms(m *api.Memory) g.Node {
 		return g.Map(all, func(one api.Holding) g.Node { return h.Div(mix(size(uint64(one.Bytes)), " ", foreign(one.Name))) })
 	}
 	return g.Group{
-		term("memory by use", list(m.Parts)),
-		g.If(len(m.Apps) > 0, term("memory by app", list(m.Apps))),
+		term("memory budget", size(uint64(m.UsedBytes)), " of ", size(uint64(m.LimitBytes))),
+		term("budget by use", list(m.Parts)),
+		g.If(len(m.Apps) > 0, term("budget by app", list(m.Apps))),
 	}
 }
 

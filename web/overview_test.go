@@ -30,3 +30,20 @@ func TestHeadlineAgreesWithTheLineAboutTheBackup(t *testing.T) {
 		}
 	}
 }
+
+// A node with 13 handlers had "memory none of 19 GiB", because handlers reserve nothing.
+func TestNodesShowTheMemoryThatTheyUse(t *testing.T) {
+	vitals := &pb.NodeVitals{
+		ResidentBytes: 85 << 20, MemoryBudget: &pb.MemoryBudget{Limit: 2 << 30, Purposes: map[string]int64{"node": 192 << 20}},
+	}
+	_, body := get(t, serve(t, &plainCluster{members: []*pb.Member{{Name: "a", State: "alive", Vitals: vitals}}})+"/nodes")
+	if !strings.Contains(body, "memory used</dt><dd>85 MiB of 2.0 GiB") || strings.Contains(body, "memory reserved") {
+		t.Error(body)
+	}
+}
+
+func TestRatesHaveNoThousandthsOfARequest(t *testing.T) {
+	if got := rate(0.002 / 60); got != "<0.1/min" {
+		t.Error(got)
+	}
+}

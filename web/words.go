@@ -108,6 +108,8 @@ func rate(perSecond float64) string {
 	switch {
 	case perSecond == 0:
 		return "none in the last minute"
+	case perSecond*60 < 0.1: // what is left of a request that is about to leave the last minute
+		return "<0.1/min"
 	case perSecond < 1:
 		return brief(perSecond*60) + "/min"
 	}
