@@ -469,7 +469,8 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 	}
 
 	run("DROP TABLE t; CREATE TABLE t(a REAL, b BOOLEAN, c INTEGER DEFAULT 3)", "200 ")
-	visit("row"+table, filled(visit("row"+table, nil, "A row of t"), url.Values{"value:a": {"1,299.00"}, "value:b": {"true"}}), saved)
+	entered := url.Values{"value:a": {"1,299.00"}, "value:b": {"true"}}
+	visit("row"+table, filled(visit("row"+table, nil, "A row of t"), entered), saved)
 	run("SELECT * FROM t", "1299.0,1,3\n")
 }
 

@@ -33,8 +33,8 @@ func showSummary(shown summary) g.Node {
 	}
 }
 
-// showAttention adds a missing backup to the problems. It is no problem of the cluster, because that
-// would raise alerts, and fail `wasmatrix status --check`, where people have chosen to do without.
+// showAttention adds a missing backup to the problems. It is no problem of the cluster, because
+// that would raise alerts, and fail `wasmatrix status --check`, where people do without a backup.
 func showAttention(a attention) g.Node {
 	headlines := map[string]string{"bad": "Cluster needs attention", "warn": "Cluster has warnings", "good": "Cluster is healthy"}
 	all := a.Problems

@@ -51,8 +51,8 @@ func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visi
 }
 
 // Stranded returns the names that the loss of one host would leave without any instance, and why.
-// hosts has the host of each live node, by id. Unlike [CheckFailover], it also counts instances that
-// no other node could ever take.
+// hosts has the host of each live node, by id. Unlike [CheckFailover], it also counts instances
+// that no other node could ever take.
 func Stranded(nodes []Candidate, hosts map[string]string, records []*pb.Instance, g fact.Gauge) map[string]string {
 	records = slices.DeleteFunc(slices.Clone(records), func(i *pb.Instance) bool { return hosts[i.GetNodeId()] == "" })
 	all := map[string]string{}

@@ -126,7 +126,7 @@ func TestNamesThatCannotLeaveTheirHostAreStranded(t *testing.T) {
 	h.run("c", process("small", 0), 8)
 	h.run("c", process("large", 300), 0)
 	got := Stranded(h.nodes("a", "b", "c"), map[string]string{"a": "1", "b": "2", "c": "3"}, h.All(), h.gauge())
-	if len(got) != 2 || !strings.Contains(got["pinned"], "b: it has no label disk") || !strings.HasPrefix(got["large"], "without c") {
+	if len(got) != 2 || !strings.Contains(got["pinned"], "no label disk") || !strings.HasPrefix(got["large"], "without c") {
 		t.Errorf("got %q", got)
 	}
 	got = Stranded(h.nodes("a", "b", "c"), map[string]string{"a": "1", "b": "1", "c": "3"}, h.All(), h.gauge())

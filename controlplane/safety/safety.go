@@ -304,7 +304,7 @@ func timeOf(t *timestamppb.Timestamp) time.Time {
 	return t.AsTime()
 }
 
-// backup describes the continuous backup. The cluster doesn't know which snapshots people have kept.
+// backup describes the continuous backup. The cluster doesn't know which snapshots still exist.
 func backup(f Facts, app *pb.App, u usage) *pb.SafetyAnswer {
 	const see = "; see `wasmatrix backup status`"
 	b := f.Backup

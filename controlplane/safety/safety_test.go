@@ -44,7 +44,8 @@ func newWorld() *world {
 }
 
 func (w *world) grant(id, kind, backend string, permissions ...string) {
-	w.Providers = append(w.Providers, &pb.Provider{ProviderId: id, ProviderType: kind, Config: map[string]string{"backend": backend}})
+	config := map[string]string{"backend": backend}
+	w.Providers = append(w.Providers, &pb.Provider{ProviderId: id, ProviderType: kind, Config: config})
 	w.Places[id] = []string{"a", "b", "c"}
 	w.spec.Grants = append(w.spec.Grants, &pb.Grant{CapabilityId: id, ProviderType: kind, Permissions: permissions})
 }
@@ -92,12 +93,18 @@ func TestAppSurvivesOnlyIfEachPartIsChecked(t *testing.T) {
 		"no: the cluster has only 2 voters":   func(w *world) { w.Voters = w.Voters[:2] },
 		"no: the voters a, b are on the same": func(w *world) { w.Hosts["b"] = "1" },
 		"no: only 2 of 3 voters have a current copy of the databases (c: it is catching up)": (*world).lag,
-		"no: only 2 of 3 voters have a current copy of the metadata (b: it doesn't answer)":  func(w *world) { delete(w.Hosts, "b") },
-		"no: only 2 of 3 voters have a current copy of the metadata (a: its disk":            func(w *world) { w.BadDisks = []string{"a"} },
-		"no: only 2 # data without a grant":                                                  func(w *world) { w.stateless(); w.lag(); w.shorten("databases", "shop", 1) },
-		"no: only 2 # a volume":                                                              func(w *world) { w.stateless(); w.lag(); w.spec.Volume = "/data" },
-		"no: shop.api can't move: full":                                                      func(w *world) { w.Stranded = map[string]string{"shop.api": "full"} },
-		"no: no instance of shop.api runs":                                                   func(w *world) { w.app.Components[0].Running = 0 },
+		"no: only 2 of 3 voters have a current copy of the metadata (b: it doesn't answer)": func(w *world) {
+			delete(w.Hosts, "b")
+		},
+		"no: only 2 of 3 voters have a current copy of the metadata (a: its disk": func(w *world) { w.BadDisks = []string{"a"} },
+		"no: only 2 # data without a grant": func(w *world) {
+			w.stateless()
+			w.lag()
+			w.shorten("databases", "shop", 1)
+		},
+		"no: only 2 # a volume":            func(w *world) { w.stateless(); w.lag(); w.spec.Volume = "/data" },
+		"no: shop.api can't move: full":    func(w *world) { w.Stranded = map[string]string{"shop.api": "full"} },
+		"no: no instance of shop.api runs": func(w *world) { w.app.Components[0].Running = 0 },
 		"no: shop.api has the restart policy never": func(w *world) {
 			w.spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}
 		},
@@ -113,18 +120,25 @@ func TestAppSurvivesOnlyIfEachPartIsChecked(t *testing.T) {
 
 func TestHistoryReachesAsFarAsItsShortestPart(t *testing.T) {
 	check(t, func(s api.Safety) api.Answer { return s.History }, map[string]func(*world){
-		"100h0m0s: .":                              func(*world) {},
-		"100h0m0s: . # another app":                func(w *world) { w.shorten("keys", "blog", 1) },
-		"1h0m0s: . # no data before the app":       (*world).deployedRecently,
-		"3h0m0s: earlier changes of its databases": func(w *world) { w.shorten("keys", "shop", 5); w.shorten("databases", "shop", 3) },
-		"2h0m0s: earlier changes of its keys":      func(w *world) { w.shorten("keys", "shop", 2); w.shorten("databases", "shop", 3) },
-		"4h0m0s # contents of several apps":        func(w *world) { w.shorten("keys", "", 4) },
+		"100h0m0s: .":                        func(*world) {},
+		"100h0m0s: . # another app":          func(w *world) { w.shorten("keys", "blog", 1) },
+		"1h0m0s: . # no data before the app": (*world).deployedRecently,
+		"3h0m0s: earlier changes of its databases": func(w *world) {
+			w.shorten("keys", "shop", 5)
+			w.shorten("databases", "shop", 3)
+		},
+		"2h0m0s: earlier changes of its keys": func(w *world) { w.shorten("keys", "shop", 2); w.shorten("databases", "shop", 3) },
+		"4h0m0s # contents of several apps":   func(w *world) { w.shorten("keys", "", 4) },
 		"6h0m0s # a restore always reads the keys": func(w *world) {
 			w.spec.Grants, w.Reaches["keys"].Since = w.spec.GetGrants()[:1], hoursAgo(6)
 		},
-		"100h0m0s # the first key is recent":                 func(w *world) { w.Reaches["keys"].Since, w.Reaches["keys"].Whole = hoursAgo(6), true },
-		"100h0m0s (partial): a restore skips provider pg.":   (*world).postgres,
-		"100h0m0s (partial): a restore skips database users": func(w *world) { w.grant("more", "sql", "raft:", "sql:database:users") },
+		"100h0m0s # the first key is recent": func(w *world) {
+			w.Reaches["keys"].Since, w.Reaches["keys"].Whole = hoursAgo(6), true
+		},
+		"100h0m0s (partial): a restore skips provider pg.": (*world).postgres,
+		"100h0m0s (partial): a restore skips database users": func(w *world) {
+			w.grant("more", "sql", "raft:", "sql:database:users")
+		},
 		"100h0m0s: . # it has created that database": func(w *world) {
 			w.grant("more", "sql", "raft:", "sql:database:users")
 			w.Reaches["databases"].Apps["shop"] = &pb.AppReach{Created: []string{"users"}}
@@ -142,7 +156,9 @@ func TestBackupCountsOnlyIfItHasTheApp(t *testing.T) {
 		"2s (partial): the backup lacks the data of provider pg": (*world).postgres,
 		"2s (failing): the backup reports an error":              func(w *world) { w.Backup.Error = "secret" },
 		"2m0s (failing): the backup is behind":                   func(w *world) { w.Backup.AgeSeconds = 120 },
-		"failing: the backup has never":                          func(w *world) { w.Backup.GoodAt, w.Backup.Error = nil, "secret" },
+		"failing: the backup has never": func(w *world) {
+			w.Backup.GoodAt, w.Backup.Error = nil, "secret"
+		},
 		"failing: the app isn't in the backup": func(w *world) {
 			w.deployedRecently()
 			w.Backup.GoodAt, w.Backup.AgeSeconds = hoursAgo(2), 7200

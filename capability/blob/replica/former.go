@@ -300,8 +300,8 @@ func (e *Engine) FullHistory() (since time.Time, full bool) {
 	return since, !since.IsZero()
 }
 
-// Shortened returns, by app, since when the contents of its deleted blobs are kept. The app "" stands
-// for contents that several apps had. The caller must not change the map.
+// Shortened returns, by app, since when the contents of its deleted blobs are kept. The app ""
+// stands for contents that several apps had. The caller must not change the map.
 func (e *Engine) Shortened() (map[string]time.Time, error) {
 	if last := e.keeper.report(); last != nil && last.history != nil { // the first pass skips the history
 		return last.gone, nil

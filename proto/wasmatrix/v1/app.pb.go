@@ -1063,6 +1063,7 @@ func (x *AppSafety) GetBackup() *SafetyAnswer {
 	return nil
 }
 
+// SafetyAnswer is one part of AppSafety.
 type SafetyAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`

@@ -2013,6 +2013,7 @@ func (x *GetReachResponse) GetApps() map[string]*AppReach {
 	return nil
 }
 
+// AppReach describes the part of a history that belongs to one app.
 type AppReach struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if the history has lost changes of the app: it has all of them since this time.
