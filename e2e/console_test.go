@@ -401,7 +401,7 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := askConsole(t, n, http.Header{"Authorization": {"Bearer " + token.Reveal()}}, "", nil)
-	if !strings.Contains(first, "<title>Console") || !strings.Contains(first, "No apps.") {
+	if !strings.Contains(first, "<h1>Console") || !strings.Contains(first, "No apps.") {
 		t.Errorf("without apps, the console shows %.3000s", first)
 	}
 	deployPosts(t, n)
