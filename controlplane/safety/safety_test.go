@@ -14,8 +14,8 @@ import (
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
-func hoursAgo(n time.Duration) *timestamppb.Timestamp {
-	return timestamppb.New(noon.Add(-n * time.Hour))
+func hoursAgo(n int) *timestamppb.Timestamp {
+	return timestamppb.New(noon.Add(-time.Duration(n) * time.Hour))
 }
 
 // world is a healthy cluster of three hosts, and an app with a database and blobs.
@@ -59,7 +59,7 @@ func (w *world) deployedRecently() {
 	w.app.Releases = []*pb.Release{{Number: 1, StartedAt: hoursAgo(1)}}
 }
 
-func (w *world) shorten(group, app string, hours time.Duration) {
+func (w *world) shorten(group, app string, hours int) {
 	w.Reaches[group].Apps[app] = &pb.AppReach{Since: hoursAgo(hours)}
 }
 

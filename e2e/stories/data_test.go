@@ -77,7 +77,7 @@ func TestBackupBringsAnAppToANewHost(t *testing.T) {
 	old := deployBoard(t, 1).Any()
 	hasCat(t, throughBackup(t, old, func() {
 		serves(t, old, "/api/store/cat", "200 stored")
-		awaitSafety(t, old, "no ok ok")
+		awaitSafety(t, old, "no "+api.OK+" "+api.OK)
 	}))
 }
 

@@ -45,7 +45,7 @@ func (f *File) Convert(types []string) ([]*Conversion, error) {
 		if all[n] = (&Conversion{file: f, column: c}); types == nil {
 			all[n].choose()
 		} else {
-			all[n].follow(types[n])
+			all[n].follow(types[n]) //nolint:gosec // there is a type for each column
 		}
 	}
 	for _, v := range all {
