@@ -149,6 +149,10 @@ func describe(b *strings.Builder, prefix string, c *cli.Command) {
 	if c.Description != "" {
 		fmt.Fprintf(b, "\n%s\n", c.Description)
 	}
+	if prefix+c.Name == "agent" {
+		b.WriteString("\nThe [node configuration](configuration.md#settings) lists its flags.\n")
+		return
+	}
 	own, shared := flagRows(c.Flags), ""
 	if rest, names := without(own, client.Flags()); len(names) == len(client.Flags()) {
 		own, shared = rest, "\nThe [common flags](#common-flags) apply.\n"

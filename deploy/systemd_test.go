@@ -60,20 +60,20 @@ func TestUnitExposureDoesNotGrow(t *testing.T) {
 }
 
 func TestDeploymentsUseExistingFlagsAndVariables(t *testing.T) {
-	reference := read(t, "../docs/cli.md")
+	reference := read(t, "../docs/cli.md") + read(t, "../docs/configuration.md")
 	variable := regexp.MustCompile(`WASMATRIX_[A-Z_]+`)
 	flag := regexp.MustCompile(`wasmatrix agent((?: --[a-z-]+(?:[= ][^-\s]\S*)?)+)`)
 	for _, file := range files(t) {
 		content := read(t, file)
 		for _, name := range variable.FindAllString(content, -1) {
 			if !strings.Contains(reference, name) {
-				t.Errorf("%s uses %s, which is not in docs/cli.md", file, name)
+				t.Errorf("%s uses %s, which is not in the manual", file, name)
 			}
 		}
 		for _, m := range flag.FindAllStringSubmatch(content, -1) {
 			for _, name := range regexp.MustCompile(`--[a-z-]+`).FindAllString(m[1], -1) {
 				if !strings.Contains(reference, name) {
-					t.Errorf("%s uses the flag %s, which is not in docs/cli.md", file, name)
+					t.Errorf("%s uses the flag %s, which is not in the manual", file, name)
 				}
 			}
 		}

@@ -107,6 +107,7 @@ func publishedCommands(t *testing.T) (names []string) {
 	placeholder := regexp.MustCompile(" [^ `,]+`")
 	line := regexp.MustCompile("(?m)^## (wasmatrix .*)$|^\\| (`-[^|]*) \\| ([^|]*) \\| .* \\| ([^|]*) \\|$")
 	page, command := withSharedFlags(read(t, "docs/cli.md")), ""
+	page = strings.Replace(page, "The [node configuration](configuration.md#settings) lists its flags.", flagsOfAgent(t), 1)
 	first := strings.Index(page, "\n## wasmatrix ")
 	page = strings.ReplaceAll(page[first:], "The [common flags](#common-flags) apply.", page[:first])
 	for _, m := range line.FindAllStringSubmatch(page, -1) {
@@ -125,6 +126,20 @@ func publishedCommands(t *testing.T) (names []string) {
 		}
 	}
 	return names
+}
+
+// flagsOfAgent returns the settings of a node as rows of docs/cli.md.
+func flagsOfAgent(t *testing.T) string {
+	t.Helper()
+	var rows []string
+	for _, m := range matches(t, "docs/configuration.md", "(?m)^\\| [^|]* \\| (\\w+) \\| (.*) \\| `(--[\\w-]+)` \\| (`\\w+`) \\|") {
+		kind, defaultAndMeaning, name, variable := m[1], m[2], m[3], m[4]
+		if kind != "boolean" {
+			name += " VALUE"
+		}
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |", name, defaultAndMeaning, variable))
+	}
+	return strings.Join(rows, "\n")
 }
 
 // withSharedFlags replaces each list of another section's flags with the rows in that section.
