@@ -127,7 +127,8 @@ func (t *timing) recordRun(what string, e end) {
 			entry.Detail.Steps = t.detail(entry.Took).GetSteps()
 		}
 	}
-	if _, stopped := errors.AsType[*stopRequest](e.err); e.failed() && !stopped && !errors.Is(e.err, errLeaving) {
+	_, stopped := errors.AsType[*stopRequest](e.err)
+	if planned := stopped || errors.Is(e.err, errLeaving) || e.why == errHeld.Error(); e.failed() && !planned {
 		entry.Level = logbook.Error
 	}
 	t.out.log.Add(&entry)

@@ -35,6 +35,7 @@ components:
 	p.types("head -c 700000 /dev/urandom >in && wasmatrix exec -i shop.web -- copy <in | cmp - in", 0, "")
 	p.types("wasmatrix exec --run-timeout 1ms shop.web -- wait", 4, "ran longer than 1ms")
 	p.types("(wasmatrix ps -a -o json; wasmatrix events -o json; wasmatrix logs shop) | grep hunter2", 1, "")
+	p.types("wasmatrix logs --errors shop >errors && grep 'it was paused' errors", 1, "^$")
 
 	waiting := p.command("exec wasmatrix exec shop.web -- wait three")
 	out, err := waiting.StdoutPipe()
