@@ -167,8 +167,8 @@ func TestProvidedPackageIsFoundThroughTheLinkOfTurbopack(t *testing.T) {
 	t.Parallel()
 	const link = "better-sqlite3-90e2652d1716b047"
 	all := files{
-		"a.js":                                     "console.log(require(['" + link + "'][0]) === require('better-sqlite3'))",
-		"node_modules/better-sqlite3/index.js":     "exports.isNative = true",
+		"a.js":                                 "console.log(require(['" + link + "'][0]) === require('better-sqlite3'))",
+		"node_modules/better-sqlite3/index.js": "exports.isNative = true",
 		"node_modules/better-sqlite3/package.json": `{"name": "better-sqlite3"}`,
 	}
 	o := asProject(t, "a.js", all)
