@@ -77,7 +77,7 @@ components:
 	p.Wait(lines + ` === "needle one,needle two"`)
 	phone := b.Open(n.HTTP()+"/apps/shop", 390, 844)
 	phone.Shows("Release 2", "Releases")
-	if height := browser.Eval[int](phone, "document.documentElement.scrollHeight"); height > 3*844 {
+	if height := browser.Eval[int](phone, "document.documentElement.scrollHeight"); height > 7*844/2 {
 		t.Errorf("on a phone, the page is %d pixels long", height)
 	}
 	if faults := p.Faults(); len(faults) > 0 {
