@@ -133,6 +133,10 @@ func TestBackendsAreShownWithoutSecrets(t *testing.T) {
 			backend += "name:"
 		}
 		backend += around.Draw(t, "before") + secret + around.Draw(t, "after") + "@"
+		_, servers, _ := strings.Cut(backend, "://")
+		if login, rest, _ := strings.Cut(servers, "@"); strings.Contains(rest, ","+login+"@") {
+			t.Skip("as in token@a,token@b, these are servers with the same login, and the secret is a host")
+		}
 		backend += rapid.SampledFrom([]string{"h:1", "h:1,i:2", "h:1,j:x@i:2", "[::1]:1"}).Draw(t, "hosts")
 		if rapid.Bool().Draw(t, "with a query") {
 			backend += "/0?password=" + secret
