@@ -17,6 +17,7 @@ class SqliteError extends Error {
 SqliteError.prototype.name = 'SqliteError';
 
 const flavor: Flavor = {
+  driver: 'better-sqlite3',
   failure: (message, _, name) => new SqliteError(message, name),
   unbindable: (value) =>
     typeof value === 'bigint'

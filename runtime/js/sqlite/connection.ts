@@ -28,7 +28,7 @@ export interface Outcome {
 
 declare module '../core/host' {
   interface Host {
-    sqliteOpen(path: string, create: boolean): number;
+    sqliteOpen(path: string, create: boolean, driver: string): number;
     sqliteRun(connection: number, text: string, values: Bound[], readOnly: boolean, functions: string): Outcome;
     sqliteAnswer(connection: number, result: Bound[]): Outcome;
     sqliteNext(result: number): [cells: Cell[], rest: number];
@@ -39,6 +39,8 @@ declare module '../core/host' {
 
 /** What differs between the APIs. */
 export interface Flavor {
+  /** Selects the defaults of a connection in internal/sqlitedriver. */
+  driver: string;
   failure(message: string, code: number, name: string): Error;
   unbindable(value: unknown, position: number): Error;
   blob(bytes: Uint8Array): Uint8Array;
@@ -82,7 +84,7 @@ export class Connection {
 
   #connect(): number {
     if (this.#handle === undefined) {
-      this.#handle = host.sqliteOpen(this.path, !this.mustExist);
+      this.#handle = host.sqliteOpen(this.path, !this.mustExist, this.flavor.driver);
       connected.add(this);
       for (const setting of this.#settings) this.run(setting);
     }

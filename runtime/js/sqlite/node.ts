@@ -15,6 +15,7 @@ const reasons: Record<number, string | undefined> = {
 };
 
 const flavor: Flavor = {
+  driver: 'node:sqlite',
   failure: (message, errcode) =>
     Object.assign(nodeError(Error, 'ERR_SQLITE_ERROR', message), {
       errcode,

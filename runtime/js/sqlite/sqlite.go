@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/sqlitedriver"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
@@ -54,7 +55,8 @@ func (c *connection) close() {
 	}
 }
 
-// open takes an absolute path, or "" for a database in memory, and whether to create the file.
+// open takes an absolute path, or "" for a database in memory, whether to create the file, and the
+// name of the driver.
 func open(c *native.Call) (_ any, err error) {
 	path, create, all := c.Text(0), c.Bool(1), native.State[connections](c.Run)
 	if len(all.All) >= capability.MaxProcessConnections {
@@ -62,6 +64,7 @@ func open(c *native.Call) (_ any, err error) {
 	}
 	all.last = max(all.last, 1) + 1 // D1 has the first
 	conn := &connection{Connection: capability.Connection{Number: all.last, CapabilityID: capability.TypeSQL}}
+	conn.state.Settings = sqlitedriver.Defaults(c.Text(2))
 	switch {
 	case c.Loading:
 		return nil, errors.New("a script can't run statements while it loads: use a handler or a migration, or set process: true")

@@ -23,6 +23,7 @@ function failure(result: string, message: string): Error {
 }
 
 const flavor: Flavor = {
+  driver: 'sqlite3',
   failure: (message, code) => failure(results[code & 0xff] ?? 'ERROR', message),
   unbindable: () => new TypeError('Data type is not supported'),
   blob: wrap,

@@ -59,6 +59,14 @@ async function statements(db) {
   await call(db, 'wait');
 }
 
+// Version 0.6 enforced foreign keys, so replacing a parent deleted its children.
+async function defaults(db) {
+  await call(db, 'exec', 'CREATE TABLE users (id PRIMARY KEY, state); CREATE TABLE orders (user REFERENCES users ON DELETE CASCADE)');
+  await call(db, 'exec', "INSERT INTO users VALUES (1, 'new'); INSERT INTO orders VALUES (1), (1), (2)");
+  await call(db, 'run', 'INSERT OR REPLACE INTO users VALUES (1, "active")');
+  await call(db, 'get', 'SELECT count(*) AS orders, (SELECT state FROM users) AS state FROM orders');
+}
+
 // Sequelize has a connection for each transaction.
 async function locks(db) {
   const other = new sqlite3.Database(file);
@@ -79,7 +87,7 @@ async function locks(db) {
 
 const db = new sqlite3.Database(file, async (error) => {
   print(error, db.open, db.mode, sqlite3.OPEN_CREATE, sqlite3.CONSTRAINT, sqlite3.NOTADB);
-  for (const part of [values, rows, statements, locks]) await part(db);
+  for (const part of [values, rows, statements, defaults, locks]) await part(db);
   const readOnly = new sqlite3.Database(file, sqlite3.OPEN_READONLY);
   await new Promise((done) => readOnly.run('DELETE FROM t', (error) => done(print(error.code))));
   await new Promise((done) => new sqlite3.Database('/none/a.db', (error) => done(print(error.code, error.errno))));
