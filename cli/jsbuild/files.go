@@ -61,7 +61,7 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 		b.readsSettings(args.Path)
 		path, _ := filepath.Rel(b.Dir, args.Path) // both are absolute
 		path = filepath.ToSlash(path)
-		if b.Settings.Project && strings.HasPrefix(path, "../") { // the process won't have this file
+		if b.Settings.Project && isAbove(path) { // the process won't have this file
 			return api.OnLoadResult{Contents: new("module.exports = {}")}, nil
 		}
 		if info, err := os.Stat(args.Path); err == nil && info.Size() > maxFile {

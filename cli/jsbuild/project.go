@@ -59,9 +59,11 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	if start.Mode = "production"; b.Development {
 		start.Mode = "development"
 	}
-	if start.Links, err = b.links(built); err != nil {
+	imports, err := b.ownImports(built)
+	if err != nil {
 		return nil, err
 	}
+	start.Links, result.Notes = linksOf(imports), append(result.Notes, importsFromAbove(imports)...)
 	code, err := new(Translator).Translate(b.entry)
 	if err != nil {
 		return nil, invalid("read the module: %w", err)
@@ -105,9 +107,11 @@ func (b *bundler) lacksDependency(m api.Message) bool {
 	return match != nil && manifest.Dependencies[packageOf(match[1])] != ""
 }
 
-// links returns the files that TypeScript imports by the paths of tsconfig.json. It returns an
-// error if the project imports a file outside of it.
-func (b *bundler) links(built api.BuildResult) (map[string]map[string]string, error) {
+// fileImport is an import of one file by another. Both paths are relative to the project.
+type fileImport struct{ importer, name, file string }
+
+// ownImports returns the files that the project's own files import.
+func (b *bundler) ownImports(built api.BuildResult) (imports []fileImport, _ error) {
 	var meta struct {
 		Inputs map[string]struct {
 			Imports []struct{ Path, Original string }
@@ -116,21 +120,47 @@ func (b *bundler) links(built api.BuildResult) (map[string]map[string]string, er
 	if err := json.Unmarshal([]byte(cmp.Or(built.Metafile, "{}")), &meta); err != nil {
 		return nil, fmt.Errorf("bundle %s: read esbuild's report: %w", b.Entry, err)
 	}
-	links := map[string]map[string]string{}
 	for _, file := range slices.Sorted(maps.Keys(meta.Inputs)) {
-		if isInPackage("/"+file) || strings.HasPrefix(file, "../") {
+		if isInPackage("/"+file) || isAbove(file) {
 			continue
 		}
-		own := map[string]string{}
 		for _, i := range meta.Inputs[file].Imports {
-			switch _, isFile := meta.Inputs[i.Path]; {
-			case !isFile, strings.ContainsAny(i.Path, ":*"):
-			case strings.HasPrefix(i.Path, "../"):
-				return nil, invalid("%s imports %s, which is outside of the project: name a directory that contains both", file, i.Path)
-			case needsCompiler(file) && packageOf(i.Original) != "" && !isInPackage("/"+i.Path):
-				own[i.Original], links[path.Join(ProjectPath, file)] = path.Join(ProjectPath, i.Path), own
+			if _, isFile := meta.Inputs[i.Path]; isFile && !strings.ContainsAny(i.Path, ":*") {
+				imports = append(imports, fileImport{file, i.Original, i.Path})
 			}
 		}
 	}
-	return links, nil
+	return imports, nil
+}
+
+func isAbove(relative string) bool { return strings.HasPrefix(relative, "../") }
+
+// linksOf returns the files that TypeScript imports by the paths of tsconfig.json.
+func linksOf(imports []fileImport) map[string]map[string]string {
+	links := map[string]map[string]string{}
+	for _, i := range imports {
+		if !needsCompiler(i.importer) || packageOf(i.name) == "" || isInPackage("/"+i.file) || isAbove(i.file) {
+			continue
+		}
+		importer := path.Join(ProjectPath, i.importer)
+		if links[importer] == nil {
+			links[importer] = map[string]string{}
+		}
+		links[importer][i.name] = path.Join(ProjectPath, i.file)
+	}
+	return links
+}
+
+// importsFromAbove returns a note if the project imports files that the process won't have. That is
+// no error, because the import may be optional, or run only in development.
+func importsFromAbove(imports []fileImport) []string {
+	above := slices.DeleteFunc(slices.Clone(imports), func(i fileImport) bool { return !isAbove(i.file) })
+	if len(above) == 0 {
+		return nil
+	}
+	note := fmt.Sprintf("%s imports %s, which is outside of the project", above[0].importer, above[0].file)
+	if len(above) > 1 {
+		note += fmt.Sprintf(" (the first of %d such imports)", len(above))
+	}
+	return []string{note + "; that import fails if it runs, unless the project is a directory that contains both"}
 }

@@ -193,11 +193,27 @@ func TestCheckIgnoresPackagesAboveTheProject(t *testing.T) {
 	}
 }
 
+// Version 0.6 refused a project that loads a tool from above it only in development.
+func TestImportFromAboveTheProjectIsANote(t *testing.T) {
+	t.Parallel()
+	o := asProject(t, "app/a.js", files{
+		"app/a.js":                    "try { require('../b'), require('tools') } catch (e) { console.log(e.code) }",
+		"b.js":                        "",
+		"node_modules/tools/index.js": "require('./index.js.map')", "node_modules/tools/index.js.map": "{}",
+	})
+	o.Dir = filepath.Dir(o.Entry)
+	const want = "a.js imports ../b.js, which is outside of the project (the first of 2 such imports)"
+	if notes := build(t, o).Notes; len(notes) != 1 || !strings.HasPrefix(notes[0], want) {
+		t.Errorf("the notes are %q", notes)
+	}
+	if got := runProject(t, o, nil); got != "MODULE_NOT_FOUND" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestProjectThatCannotStartIsRefused(t *testing.T) {
-	for source, want := range map[string]string{
-		"require('express')": "npm install", "let = = 1": "Unexpected", "require('../b')": "outside of the project",
-	} {
-		o := asProject(t, "app/a.js", files{"app/a.js": source, "b.js": "", "package.json": `{"dependencies": {"express": "5"}}`})
+	for source, want := range map[string]string{"require('express')": "npm install", "let = = 1": "Unexpected"} {
+		o := asProject(t, "app/a.js", files{"app/a.js": source, "package.json": `{"dependencies": {"express": "5"}}`})
 		o.Dir = filepath.Dir(o.Entry)
 		if _, err := jsbuild.Build(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", source, err, want)
