@@ -11,13 +11,11 @@ import (
 	"strings"
 
 	"github.com/evanw/esbuild/pkg/api"
-
-	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 // The namespaces of the files that stand for packages.
 const (
-	replaced = "replaced" // the node has its API; the path is the name, a space, and the major version
+	replaced = "replaced" // the node has its API; the path is that of a [replacement]
 	addOn    = "add-on"   // throws
 )
 
@@ -40,48 +38,9 @@ func ReadManifest(dir string) (m Manifest, err error) {
 	return m, err
 }
 
-const sameHashes, replicated = "which computes the same hashes natively", "whose files are replicated databases"
-
-// ownVersions has the packages that the node provides; see also runtime/js/project/builtins.ts.
-var ownVersions = map[string]struct {
-	module, how string
-	isVersioned bool // the module is a function of the package's name and major version
-}{
-	"bcrypt": {script.Bcrypt, sameHashes, true}, "bcryptjs": {script.Bcrypt, sameHashes, true},
-	"argon2": {script.Argon2, sameHashes, true}, "@node-rs/argon2": {script.Argon2, sameHashes, true},
-	"better-sqlite3": {script.BetterSQLite, replicated, false}, "sqlite3": {script.SQLite3, replicated, false},
-}
-
-// aliasesToo matches the names that version 0.5 replaced, whatever was installed under them.
-var aliasesToo = regexp.MustCompile(`^(bcrypt|better-sqlite3$)`)
-
-// Provides reports whether nodes have their own version of a package.
-func Provides(name string) bool { return ownVersions[name].module != "" }
-
 // setUpPackages replaces the packages that are slow or native, and the loaders of other add-ons.
 func (b *bundler) setUpPackages(build api.PluginBuild) {
-	names := "^(" + strings.Join(slices.Sorted(maps.Keys(ownVersions)), "|") + ")$"
-	build.OnResolve(api.OnResolveOptions{Filter: names}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		// Libraries such as Knex ask for all drivers, but only the installed one is meant.
-		dir := installedIn(args.Path, args.ResolveDir)
-		if b.Alias[args.Path] != "" || dir == "" {
-			return api.OnResolveResult{}, nil
-		}
-		m, err := ReadManifest(dir)
-		if m.Name != "" && m.Name != args.Path && !aliasesToo.MatchString(args.Path) { // another package is installed under that name
-			return api.OnResolveResult{}, nil
-		}
-		major, _, _ := strings.Cut(m.Version, ".")
-		return api.OnResolveResult{Path: args.Path + " " + major, Namespace: replaced}, err
-	})
-	build.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: replaced}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
-		name, major, _ := strings.Cut(args.Path, " ")
-		source := fmt.Sprintf("module.exports = require(%q)", ownVersions[name].module)
-		if ownVersions[name].isVersioned {
-			source += fmt.Sprintf("(%q, +%q)", name, major)
-		}
-		return api.OnLoadResult{Contents: &source, ResolveDir: b.Dir}, nil
-	})
+	b.setUpProvided(build)
 	const loaders = `^(bindings|node-gyp-build(-optional-packages)?|(@mapbox/)?node-pre-gyp|sharp)$`
 	build.OnResolve(api.OnResolveOptions{Filter: loaders}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		switch {
@@ -130,8 +89,7 @@ func installedIn(name, from string) string {
 // replacements returns notes on the packages that don't run as they are installed.
 func replacements(out bundle) (notes []string) {
 	for _, path := range modulesIn(out, replaced) {
-		name, _, _ := strings.Cut(path, " ")
-		notes = append(notes, name+" gets the node's own version, "+ownVersions[name].how)
+		notes = append(notes, parseReplacement(path).note())
 	}
 	addOns := modulesIn(out, addOn)
 	for input := range maps.Keys(out.Inputs) {

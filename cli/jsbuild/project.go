@@ -36,6 +36,7 @@ type projectStart struct {
 	IsModule     bool                         `json:"isModule"`
 	Translations string                       `json:"translations"`
 	Links        map[string]map[string]string `json:"links"`
+	Signatures   []signature                  `json:"signatures"`
 }
 
 // buildProject returns the script of a project.
@@ -56,6 +57,7 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 	start := projectStart{Dir: ProjectPath, Entry: ProjectPath + b.inGuest(b.entry), Translations: TranslationsPath}
+	start.Signatures = signatures
 	if start.Mode = "production"; b.Development {
 		start.Mode = "development"
 	}

@@ -21,9 +21,15 @@ func asProject(t *testing.T, entry string, all files) jsbuild.Options {
 	return o
 }
 
-// runProject returns the output of a project with some files, which was deployed 7 seconds after
-// the start of 1970.
+// runProject returns the output of a project in one line.
 func runProject(t *testing.T, o jsbuild.Options, all files) string {
+	t.Helper()
+	return strings.Join(strings.Fields(projectOutput(t, o, all)), " ")
+}
+
+// projectOutput returns the output of a project with some files, which was deployed 7 seconds after
+// the start of 1970.
+func projectOutput(t *testing.T, o jsbuild.Options, all files) string {
 	t.Helper()
 	translations := files{}
 	for name := range all {
@@ -38,7 +44,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 	mounts := map[string]string{jsbuild.ProjectPath: o.Dir, jsbuild.TranslationsPath: dirOf(project(t, translations))}
 	for where, dir := range mounts {
 		var packed bytes.Buffer
-		if _, err := (guestfiles.Packing{Timeless: true}).Pack(&packed, dir, 1<<20); err != nil {
+		if _, err := (guestfiles.Packing{Timeless: true}).Pack(&packed, dir, 1<<30); err != nil {
 			t.Fatal(err)
 		}
 		image, err := guestfiles.Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))
@@ -48,7 +54,7 @@ func runProject(t *testing.T, o jsbuild.Options, all files) string {
 		app.Spec.Files = append(app.Spec.Files, guestfiles.Mount{Path: where, Image: image, Deployed: 7e9})
 	}
 	_, got := jstest.OpenProviders(t, true).RunProcess(t.Context(), t, app)
-	return strings.Join(strings.Fields(got), " ")
+	return got
 }
 
 //nolint:dupword // scripts and their output

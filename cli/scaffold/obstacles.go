@@ -37,9 +37,10 @@ func (n *nodeProject) noteObstacles() {
 		at := slices.IndexFunc(obstacles, func(o struct{ packages, advice string }) bool {
 			return slices.Contains(strings.Fields(o.packages), name)
 		})
+		dir := n.installed(name)
 		if at >= 0 {
 			n.notef("%s can't work: %s", name, obstacles[at].advice)
-		} else if n.has(n.installed(name)+"/binding.gyp") && !jsbuild.Provides(name) && !slices.Contains(optionalAddOns, name) {
+		} else if n.has(dir+"/binding.gyp") && !jsbuild.Provides(name, n.local(dir)) && !slices.Contains(optionalAddOns, name) {
 			n.notef("%s can't work: %suse a package in JavaScript or WebAssembly", name, isNative)
 		}
 	}

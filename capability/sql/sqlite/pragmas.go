@@ -48,6 +48,8 @@ func (c *Conn) authorizePragma(schema, name, value string) sqlite3.AuthorizerRet
 	case name == "data_version" && c.stepping && schema == "": // FTS5 asks with a schema
 		return c.deny("pragma_data_version is not available; use the statement PRAGMA data_version")
 	case !p.sets:
+	case isForEncryption(name):
+		return c.deny("PRAGMA %.40s needs encryption, which replicated databases lack; encrypt the disks of the nodes instead", name)
 	case tunes:
 		return sqlite3.AUTH_IGNORE
 	case name == "defer_foreign_keys" && c.InTransaction(): // it ends with the transaction

@@ -8,7 +8,7 @@ import { invalidType, nodeError } from '../node/errors';
 import { resolve, workingDirectory } from '../node/path';
 import process from '../node/process';
 import url, { fileURLToPath } from '../node/url';
-import { bare, isBuiltin, loadBuiltin, replacementOf } from './builtins';
+import { bare, isBuiltin, loadBuiltin, replacementOf, type Signature } from './builtins';
 import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation';
 import { directoryOf, fileAt, findModule, packagePaths, readJSON, readText, type Search } from './resolve';
 import { type Loader, threadOfTransports } from './transports';
@@ -23,6 +23,8 @@ export interface Project {
   translations: string;
   /** The files for the imports of TypeScript, by importer and name. They follow tsconfig.json. */
   links: Record<string, Record<string, string> | undefined>;
+  /** Projects of version 0.6 have none. */
+  signatures?: Signature[];
 }
 
 let project: Project;
@@ -154,7 +156,7 @@ const loader: Loader = { realImport: (name) => importLater(name, main), realRequ
 function fromNode(name: string, file: string, parent?: Module | null): unknown {
   if (name.endsWith('worker_threads') && parent?.filename?.includes('/pino-abstract-transport/')) return threadOfTransports;
   if (file.endsWith('.wasm')) return (loadModule('wasmatrix:wasm') as Callback)(file.slice(project.dir.length + 1));
-  return file[0] === '/' ? replacementOf(name, file, loader) : loadBuiltin(file);
+  return file[0] === '/' ? replacementOf(name, file, loader, project.signatures) : loadBuiltin(file);
 }
 
 /** Returns the one instance of a file. A module that throws is forgotten. */

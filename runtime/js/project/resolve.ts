@@ -14,7 +14,7 @@ declare module '../core/host' {
 /** A value in the exports or imports of a package. */
 type Target = string | null | Target[] | { [key: string]: Target };
 
-interface Manifest {
+export interface Manifest {
   dir: string;
   name?: string;
   version?: string;
@@ -53,7 +53,7 @@ export function readJSON(file: string): unknown {
 
 const manifests = new Map<string, Manifest>();
 
-function manifestIn(dir: string): Manifest | undefined {
+export function manifestIn(dir: string): Manifest | undefined {
   const file = join(dir, 'package.json');
   if (!manifests.has(dir) && fileAt(file)) {
     const { name, version, main, exports, imports } = readJSON(file) as Manifest;

@@ -4,6 +4,7 @@ import type { Callback } from '../core/context';
 import { wrap } from '../node/buffer';
 import { withoutNew } from '../node/callable';
 import { Connection, type Flavor, type Outcome } from './connection';
+import { keyMethods } from './encryption';
 import type { Query } from './query';
 
 class SqliteError extends Error {
@@ -240,5 +241,6 @@ for (const name of ['aggregate', 'backup', 'loadExtension', 'serialize', 'table'
     throw new TypeError(`wasmatrix's replicated databases lack ${name}() of better-sqlite3`);
   });
 }
+Object.assign(Database.prototype, keyMethods);
 
 export default Object.assign(withoutNew(Database), { SqliteError });

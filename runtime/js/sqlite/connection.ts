@@ -5,6 +5,7 @@ import { host } from '../core/host';
 import { bytesOf } from '../core/idl';
 import { cleanups, inHandler } from '../core/run';
 import { resolve } from '../node/path';
+import { refuseKeyIn } from './encryption';
 import { Query } from './query';
 import { drop, dropWith } from './rest';
 
@@ -78,6 +79,7 @@ export class Connection {
     private readonly readOnly: boolean,
     private readonly mustExist = readOnly,
   ) {
+    refuseKeyIn(file);
     this.path = file === '' || /^(file:)?:memory:|[?&]mode=memory/.test(file) ? '' : pathOf(file);
     if (inHandler()) this.#connect();
   }
