@@ -9,7 +9,7 @@ import (
 
 func TestProvidedPackagesGiveWhatTheNativeOnesGive(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"sqlite3", "argon2"} {
+	for _, name := range []string{"sqlite3", "argon2", "passwords"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			read := func(ending string) string {
@@ -20,7 +20,7 @@ func TestProvidedPackagesGiveWhatTheNativeOnesGive(t *testing.T) {
 				return string(text)
 			}
 			all := files{"a.js": read(".js")}
-			for _, installed := range []string{"sqlite3", "argon2", "@node-rs/argon2"} {
+			for _, installed := range []string{"sqlite3", "argon2", "@node-rs/argon2", "bcrypt", "bcryptjs"} {
 				all["node_modules/"+installed+"/package.json"] = `{"version": "2.0.0"}`
 				all["node_modules/"+installed+"/index.js"] = "throw new Error('a native add-on')"
 			}
@@ -34,6 +34,43 @@ func TestProvidedPackagesGiveWhatTheNativeOnesGive(t *testing.T) {
 			}
 		})
 	}
+}
+
+// In Node.js, these calls are slow, but they neither end the process nor block other logins.
+func TestCostlyPasswordsAndHashesHarmNoOtherCall(t *testing.T) {
+	t.Parallel()
+	all := files{"a.js": `const [argon2, bcrypt, bcryptjs] = [require('argon2'), require('bcrypt'), require('bcryptjs')];
+		const show = (promise) => promise.then(String, (error) => error.message).then(console.log);
+		(async () => {
+			const [stored, old] = [await argon2.hash('a', { memoryCost: 32, timeCost: 1 }), bcrypt.hashSync('a', 4)];
+			await show(argon2.verify(stored, { length: 2e8 }));
+			await show(argon2.verify(stored + ','.repeat(1e6), 'a'));
+			await show(argon2.verify(stored.replace('m=32', 'm=4000000000'), 'a'));
+			await show(argon2.verify(stored.replace('t=1', 't=4000000000'), 'a'));
+			await show(bcryptjs.compare('\ud800'.repeat(2e7), old));
+			show(argon2.verify(stored.replace('t=1', 't=16000000'), 'a'));
+			show(bcrypt.compare('a', old.replace('$04$', '$31$')));
+			await show(Promise.all([argon2.verify(stored, 'a'), bcrypt.compare('a', old)]));
+			process.exit();
+		})()`}
+	for _, name := range []string{"argon2", "bcrypt", "bcryptjs"} {
+		all["node_modules/"+name+"/index.js"] = ""
+	}
+	lines := strings.Split(projectOutput(t, asProject(t, "a.js", all), all), "\n")
+	for n, want := range []string{"a length of at most", "characters", "raise --memory", "time cost of at most", "false", "true,true"} {
+		if n >= len(lines) || !strings.Contains(lines[n], want) {
+			t.Fatalf("line %d lacks %q: %q", n+1, want, lines)
+		}
+	}
+}
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 func TestLinesOfATransportSurviveAnEarlyExit(t *testing.T) {

@@ -9,10 +9,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// The variants and versions of Argon2.
+// The variants of Argon2, and its older version. As in the reference implementation, any other
+// number means the current version.
 const (
 	argon2d, argon2i, argon2id = 0, 1, 2
-	argon2Old, argon2Current   = 0x10, 0x13
+	argon2Old                  = 0x10
 )
 
 const (
@@ -42,11 +43,13 @@ func beginArgon2(c *native.Call) (any, error) {
 	kib := c.Int(6)
 	a := &argon2{variant: c.Int(4), version: c.Int(5), passes: c.Int(7), lanes: c.Int(8), length: c.Int(9)}
 	switch {
-	case a.variant < argon2d || a.variant > argon2id || a.version != argon2Old && a.version != argon2Current:
-		return nil, native.RangeError("Argon2 has no type %d with the version %d", a.variant, a.version)
+	case a.variant < argon2d || a.variant > argon2id:
+		return nil, native.RangeError("Argon2 has no type %d", a.variant)
 	case len(c.Bytes(1)) < 8 || a.length < 4 || a.length > maxDerived:
 		return nil, native.RangeError("Argon2 needs a salt of at least 8 bytes, and gives 4 to %d bytes", maxDerived)
-	case a.passes < 1 || a.passes >= 1<<24 || a.lanes < 1 || a.lanes >= 1<<24 || kib < 2*argon2Slices*a.lanes:
+	case a.passes >= 1<<24:
+		return nil, native.RangeError("Argon2 takes a time cost of at most %d, not %d", 1<<24-1, a.passes)
+	case a.passes < 1 || a.lanes < 1 || a.lanes >= 1<<24 || kib < 2*argon2Slices*a.lanes:
 		return nil, native.RangeError("Argon2 needs a time cost and a parallelism from 1, and a memory cost of 8 times the parallelism")
 	case kib > (c.MemoryLimit-c.Held())/argon2Block:
 		return nil, native.RangeError("Argon2 needs %d MiB with this memory cost, but %d MiB are left: raise --memory",
