@@ -20,7 +20,7 @@ import (
 // update keeps the old one.
 
 const (
-	// checkWithin is how long an instance may take until its check path answers.
+	// checkWithin is how long an instance may take until its check path answers, by default.
 	checkWithin = time.Minute
 	// recheckWithin is the same for new secrets of an instance that has passed its check before.
 	recheckWithin = 5 * time.Second
@@ -30,9 +30,17 @@ const (
 	tryWithin = 10 * time.Second
 )
 
+// startTimeout returns the instance's --start-timeout, or else a default.
+func (i *instance) startTimeout(usual time.Duration) time.Duration {
+	return cmp.Or(i.rec.Load().GetSpec().GetStartTimeout().AsDuration(), usual)
+}
+
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-func (hs *handlers) check(ctx context.Context, i *instance, r *requests, tryFirst bool, within time.Duration) error {
+// The time limit counts from began.
+func (hs *handlers) check(
+	ctx context.Context, i *instance, r *requests, tryFirst bool, began time.Time, within time.Duration,
+) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
 		if !tryFirst {
@@ -46,7 +54,7 @@ func (hs *handlers) check(ctx context.Context, i *instance, r *requests, tryFirs
 	}
 	i.checking.Store(true)
 	defer i.checking.Store(false)
-	for began := time.Now(); ; {
+	for {
 		status, err := hs.ask(ctx, i, r, http.MethodGet, spec.GetHttpCheck())
 		switch {
 		case err == nil && status >= 200 && status < 400:
@@ -57,8 +65,12 @@ func (hs *handlers) check(ctx context.Context, i *instance, r *requests, tryFirs
 			err = fmt.Errorf("status %d", status)
 		}
 		if time.Since(began) > within {
-			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w",
-				spec.GetHttpCheck(), within, err)
+			advice := "; if the start needs longer, raise --start-timeout"
+			if i.requests.Load() != nil { // it has started, and gets new secrets
+				advice = ""
+			}
+			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w%s",
+				spec.GetHttpCheck(), within, err, advice)
 		}
 		retry.Pause(ctx, checkEvery)
 	}

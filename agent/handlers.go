@@ -53,7 +53,8 @@ func (s *supervisor) answerRequests() end {
 			err = s.agent.handlers.tryServer(s.instance, r)
 		}
 		if err == nil {
-			err = s.agent.handlers.check(s.ctx, s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin)
+			tryFirst := s.rec.Load().GetSpec().GetTryFirst() && !s.relocated
+			err = s.agent.handlers.check(s.ctx, s.instance, r, tryFirst, time.Now(), s.startTimeout(checkWithin))
 		}
 		if err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// listenWithin is how long a process may take until it accepts connections. It may migrate first.
+	// listenWithin is how long a process may take until it accepts connections, by default. It may
+	// migrate first.
 	listenWithin = 5 * time.Minute
 	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests
 	// have as long to finish.
@@ -29,8 +30,6 @@ const (
 	// A process is restarted after it has failed this many checks in a row, within hangsAfter.
 	failedChecks, hangsAfter = 3, 30 * time.Second
 )
-
-var errNotListening = rpc.Errorf(rpc.InvalidRequest, "it has not listened on a TCP port within %s", listenWithin)
 
 // process is one run of a guest with --process.
 type process struct {
@@ -187,15 +186,20 @@ func (p *process) awaitServer(first bool) error {
 	slow := time.AfterFunc(exitWithin,
 		func() { p.out.remark("requests wait, because the program doesn't listen on a TCP port yet") })
 	defer slow.Stop()
+	spec, began, within := p.rec.Load().GetSpec(), time.Now(), p.startTimeout(listenWithin)
 	select {
 	case <-p.guest.Listening():
 		slow.Stop()
 	case <-p.asked.Done():
 		return context.Cause(p.asked)
-	case <-time.After(listenWithin):
-		return errNotListening
+	case <-time.After(within):
+		return rpc.Errorf(rpc.InvalidRequest,
+			"it has not listened on a TCP port within %s; if the start needs longer, raise --start-timeout", within)
 	}
-	err := p.handlers.check(p.asked, p.instance, p.served, first && p.rec.Load().GetSpec().GetTryFirst(), checkWithin)
+	if !fact.HasStartTimeout(spec) {
+		began, within = time.Now(), checkWithin
+	}
+	err := p.handlers.check(p.asked, p.instance, p.served, first && spec.GetTryFirst(), began, within)
 	return causeOr(p.asked, err)
 }
 

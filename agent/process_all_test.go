@@ -84,10 +84,19 @@ type leased struct {
 
 func (p leased) start(t *testing.T, change func(*pb.InstanceSpec)) leased {
 	t.Helper()
+	p, err := p.launch(t, evaluates, change)
+	p.must(err)
+	p.answers("globalThis.kept = 'kept'", "kept")
+	return p
+}
+
+// launch runs a script as a process, and returns the outcome of its start.
+func (p leased) launch(t *testing.T, source string, change func(*pb.InstanceSpec)) (leased, error) {
+	t.Helper()
 	p.host = new(*p.host)
 	p.t, p.id = t, newID()
 	module, err := (&script.Script{
-		Source: []byte(evaluates), Settings: script.Settings{Process: true, Node: true, NodeTimers: true},
+		Source: []byte(source), Settings: script.Settings{Process: true, Node: true, NodeTimers: true},
 	}).Module()
 	p.must(err)
 	s := withPolicy(spec(p.push(module)), always, 0, minBackoff)
@@ -103,14 +112,15 @@ func (p leased) start(t *testing.T, change func(*pb.InstanceSpec)) leased {
 		p.contact.granted(time.Now(), time.Hour, []string{p.id})
 		return len(started) > 0
 	})
-	p.must(<-started)
+	if err := <-started; err != nil {
+		return p, err
+	}
 	i := p.find(p.id)
 	t.Cleanup(func() {
 		i.stop(errStopped)
 		<-i.done
 	})
-	p.answers("globalThis.kept = 'kept'", "kept")
-	return p
+	return p, nil
 }
 
 func (p leased) must(err error) {
@@ -193,10 +203,31 @@ func (p leased) takeVolume() {
 	p.must(volume.NewWriter().Take(p.t.Context(), conn.Run))
 }
 
-func TestProcessBehindItsGate(t *testing.T) {
-	t.Parallel()
+// nodeForProcesses returns a node on which a test can start processes.
+func nodeForProcesses(t *testing.T) leased {
+	t.Helper()
 	node := leased{stores: &stores{SQL: sqltest.Open(t)}}
 	node.host = newHost(t, "n1", nil, func(c *Config) { c.Providers = node.stores })
+	return node
+}
+
+func TestStartTimeoutLimitsListeningAndTheCheck(t *testing.T) {
+	t.Parallel()
+	node := nodeForProcesses(t)
+	for _, source := range []string{
+		"setInterval(() => {}, 1000)",
+		"process.getBuiltinModule('http').createServer((q, r) => r.writeHead(503).end()).listen(1)",
+	} {
+		_, err := node.launch(t, source, func(s *pb.InstanceSpec) { s.HttpCheck, s.StartTimeout = "/", durationpb.New(time.Second) })
+		if err == nil || !strings.Contains(err.Error(), "within 1s") || !strings.Contains(err.Error(), "raise --start-timeout") {
+			t.Errorf("%s: got %v", source, err)
+		}
+	}
+}
+
+func TestProcessBehindItsGate(t *testing.T) {
+	t.Parallel()
+	node := nodeForProcesses(t)
 	for name, run := range map[string]func(leased){
 		"it continues with its memory and requests":  leased.continues,
 		"it starts anew after another writer":        leased.startsAnew,

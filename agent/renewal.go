@@ -157,7 +157,7 @@ func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) 
 		return err
 	}
 	tryFirst := i.rec.Load().GetSpec().GetHttpCheck() == "" && hs.tryRoute(i, old) == nil
-	if err := hs.check(i.ctx, i, r, tryFirst, recheckWithin); err != nil {
+	if err := hs.check(i.ctx, i, r, tryFirst, time.Now(), recheckWithin); err != nil {
 		hs.finishRequests(r, 0)
 		return err
 	}

@@ -56,6 +56,8 @@ type Instance struct {
 	// Whether a guest answers one request after another.
 	HTTPReuse bool   `json:"http_reuse"`
 	HTTPCheck string `json:"http_check"`
+	// Time limit to listen and to pass that check, or 0 for the defaults.
+	StartTimeoutSeconds float64 `json:"start_timeout_seconds"`
 	// The paths that warm its guests, and why they are not warm; empty if they are.
 	Warm    []string `json:"warm"`
 	NotWarm string   `json:"not_warm"`
@@ -208,7 +210,8 @@ func FromInstance(i *pb.Instance) Instance {
 		NotRestored:       i.GetNotRestored(),
 		ReadyNodes:        append([]string{}, i.GetReadyNodes()...),
 
-		PreviousModuleHash: spec.GetPrevious().GetModuleHash(),
+		PreviousModuleHash:  spec.GetPrevious().GetModuleHash(),
+		StartTimeoutSeconds: spec.GetStartTimeout().AsDuration().Seconds(),
 
 		CPUMillicores:     spec.GetCpuMillicores(),
 		CPUHard:           spec.GetCpuHard(),

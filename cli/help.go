@@ -28,7 +28,7 @@ var commandGroups = []group{
 
 var instanceFlagGroups = []group{
 	{"Instances", "name count process project env secret capability constraint objects attach instance-id"},
-	{"HTTP", "http* static* redirect header basic-auth rate-limit warm"},
+	{"HTTP", "http* start-timeout static* redirect header basic-auth rate-limit warm"},
 	{"Files", "files scratch volume* database early-commits"},
 	{"Schedules and jobs", "schedule queue on-message concurrency attempts"},
 	{"Limits", "memory cpu* fuel run-timeout"},

@@ -206,6 +206,7 @@ func TestInvalidSpecsAreRejectedWithAReason(t *testing.T) {
 	if err := ValidateSpec(limited); err != nil {
 		t.Fatalf("a good spec with limits of computing: %v", err)
 	}
+	routes := []*pb.HTTPRoute{{Path: "/"}}
 	for want, spoil := range map[string]func(*pb.InstanceSpec){
 		"name":           func(s *pb.InstanceSpec) { s.Name = "../etc" },
 		"not an id":      func(s *pb.InstanceSpec) { s.Name = "0198c0de-0000-7000-8000-000000000001" },
@@ -215,6 +216,9 @@ func TestInvalidSpecsAreRejectedWithAReason(t *testing.T) {
 		"backoff":        func(s *pb.InstanceSpec) { s.RestartPolicy.Backoff = durationpb.New(-1) },
 		"at most 1000":   func(s *pb.InstanceSpec) { s.CpuMillicores = 1001 },
 		"cpu hard":       func(s *pb.InstanceSpec) { s.CpuHard = true },
+		"time to start":  func(s *pb.InstanceSpec) { s.StartTimeout = durationpb.New(1) },
+		"timeout -2ns":   func(s *pb.InstanceSpec) { s.Http, s.StartTimeout = routes, durationpb.New(-2) },
+		"to 24h0m0s":     func(s *pb.InstanceSpec) { s.Http, s.StartTimeout = routes, durationpb.New(maxStart+1) },
 		"run timeout -":  func(s *pb.InstanceSpec) { s.RunTimeout = durationpb.New(-1) },
 		"run timeout 8":  func(s *pb.InstanceSpec) { s.RunTimeout = durationpb.New(MaxRun + 1) },
 		"run timeout: ":  func(s *pb.InstanceSpec) { s.RunTimeout = &durationpb.Duration{Nanos: 1e9} },

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -89,6 +90,12 @@ func withHTTPDefaults(s *pb.InstanceSpec) {
 	}
 }
 
+// maxStart is the longest start timeout.
+const maxStart = 24 * time.Hour
+
+// HasStartTimeout reports whether a spec sets its own time to listen and to pass its check.
+func HasStartTimeout(s *pb.InstanceSpec) bool { return s.GetStartTimeout().AsDuration() != 0 }
+
 func validateHTTP(s *pb.InstanceSpec) error {
 	if !ServesHTTP(s) {
 		if s.GetHttpReuse() {
@@ -96,6 +103,10 @@ func validateHTTP(s *pb.InstanceSpec) error {
 		}
 		if s.GetHttpCheck() != "" {
 			return fmt.Errorf("only guests that serve HTTP requests can be checked (--http-check): add a route, such as --http /api")
+		}
+		if HasStartTimeout(s) {
+			return fmt.Errorf("only guests that serve HTTP requests have a time to start (--start-timeout): " +
+				"add a route, such as --http /api, or limit the whole run with --run-timeout")
 		}
 		if len(s.GetWarm()) > 0 {
 			return fmt.Errorf("only guests that serve HTTP requests can be warmed (--warm): add a route, such as --http /api")
@@ -117,6 +128,9 @@ func validateHTTP(s *pb.InstanceSpec) error {
 		if err := validateOwnPath(s, "check path", check); err != nil {
 			return err
 		}
+	}
+	if d := s.GetStartTimeout().AsDuration(); d < 0 || d > maxStart {
+		return fmt.Errorf("start timeout %s: want from 0s (the default) to %s", d, maxStart)
 	}
 	if err := validateWarm(s); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -28,7 +29,12 @@ func httpFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name: "http-check", EnvVars: flags.Env("http-check"),
 			Usage: "readiness check: a new instance gets requests once this `PATH` returns status 2xx or 3xx, and fails if that " +
-				"takes over a minute",
+				"takes longer than --start-timeout",
+		},
+		&cli.GenericFlag{
+			Name: "start-timeout", Value: flags.Duration(0), EnvVars: flags.Env("start-timeout"),
+			Usage: "the `TIME` that a new instance may take to listen and to pass its --http-check. 0s means 5m to listen, " +
+				"and then 1m for the check",
 		},
 		&cli.StringSliceFlag{
 			Name: "warm", EnvVars: flags.Env("warm"),
@@ -42,6 +48,12 @@ func httpFlags() []cli.Flag {
 func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.HttpReuse, spec.HttpCheck = c.Bool("http-reuse"), c.String("http-check")
 	spec.Warm = c.StringSlice("warm")
+	switch timeout := c.Duration("start-timeout"); {
+	case timeout < 0:
+		return usage.Errorf(c, "--start-timeout %s: must not be negative", timeout)
+	case timeout > 0:
+		spec.StartTimeout = durationpb.New(timeout)
+	}
 	for _, text := range c.StringSlice("http") {
 		if strings.EqualFold(strings.TrimPrefix(strings.TrimSpace(text), "@"), "internal") {
 			text = fact.Internal + "/"

@@ -45,6 +45,7 @@ var FieldsOf = map[string]string{
 	"rate-limit": "rate_limit",
 
 	"early-commits":   "early_commits",
+	"start-timeout":   "start_timeout",
 	"static":          "static",
 	"static-fallback": "static_fallback",
 }

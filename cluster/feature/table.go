@@ -42,6 +42,7 @@ var (
 	EarlyCommits    = declare("early-commits", "the setting early-commits")
 	PlainVariables  = declare("plain-variables", "the rule plain")
 	Reach           = declare("reach", "telling how far back apps can be restored")
+	StartTimeout    = declare("start-timeout", "the setting start-timeout")
 )
 
 var declared []string

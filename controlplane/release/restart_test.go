@@ -2,8 +2,10 @@ package release
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -59,5 +61,13 @@ func TestExecGetsNoRevokedPermission(t *testing.T) {
 	spec, err := h.ExecSpec("web", nil, w.records, allProven)
 	if err != nil || len(spec.GetGrants()[0].GetPermissions()) != 1 || spec.GetRunTimeout().AsDuration() != fact.ExecTimeout {
 		t.Errorf("got %v, %v", spec, err)
+	}
+}
+
+func TestExecHasNoStartTimeout(t *testing.T) {
+	h, w := deployedProcess()
+	w.instances[0].Spec.StartTimeout = durationpb.New(time.Hour)
+	if spec, err := h.ExecSpec("web", nil, w.records, allProven); err != nil || fact.HasStartTimeout(spec) {
+		t.Errorf("got %v, %v; a run without routes can't have that setting", spec, err)
 	}
 }

@@ -665,7 +665,10 @@ type InstanceSpec struct {
 	// The path of the SQLite file that is the app's own database; empty for the first one that a process opens.
 	DatabaseFile string `protobuf:"bytes,60,opt,name=database_file,json=databaseFile,proto3" json:"database_file,omitempty"`
 	// The process continues while its commits are stored, and its output waits for them.
-	EarlyCommits  bool `protobuf:"varint,61,opt,name=early_commits,json=earlyCommits,proto3" json:"early_commits,omitempty"`
+	EarlyCommits bool `protobuf:"varint,61,opt,name=early_commits,json=earlyCommits,proto3" json:"early_commits,omitempty"`
+	// How long a new instance with routes may take to listen and to pass its http_check. If it is unset
+	// or zero, a process has 5 minutes to listen, and the check has one minute.
+	StartTimeout  *durationpb.Duration `protobuf:"bytes,62,opt,name=start_timeout,json=startTimeout,proto3" json:"start_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1062,6 +1065,13 @@ func (x *InstanceSpec) GetEarlyCommits() bool {
 		return x.EarlyCommits
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetStartTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.StartTimeout
+	}
+	return nil
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3624,7 +3634,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xf3\x11\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xb3\x12\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3686,7 +3696,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"preview_of\x18; \x01(\tR\tpreviewOf\x12#\n" +
 	"\rdatabase_file\x18< \x01(\tR\fdatabaseFile\x12#\n" +
-	"\rearly_commits\x18= \x01(\bR\fearlyCommits\x1a6\n" +
+	"\rearly_commits\x18= \x01(\bR\fearlyCommits\x12>\n" +
+	"\rstart_timeout\x18> \x01(\v2\x19.google.protobuf.DurationR\fstartTimeout\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -4124,65 +4135,66 @@ var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	38, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
 	39, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
-	9,  // 15: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
-	0,  // 16: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
-	3,  // 17: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	51, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	51, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	51, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	51, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	51, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
-	13, // 23: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
-	19, // 24: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	50, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
-	17, // 26: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	16, // 27: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
-	15, // 28: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	40, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	41, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	51, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	51, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	51, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	51, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
-	4,  // 35: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
-	7,  // 36: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	50, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
-	19, // 38: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	51, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	42, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	43, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
-	23, // 42: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
-	5,  // 43: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	51, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	50, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	50, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	28, // 47: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	50, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	26, // 49: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	33, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
-	32, // 51: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	44, // 52: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
-	12, // 53: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 54: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	51, // 55: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	50, // 56: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	50, // 57: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	50, // 58: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	33, // 59: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
-	32, // 60: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	45, // 61: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 62: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	46, // 63: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	47, // 64: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
-	48, // 65: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
-	49, // 66: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
-	34, // 67: wasmatrix.v1.DiskBudget.copy:type_name -> wasmatrix.v1.CopySize
-	50, // 68: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	50, // 15: wasmatrix.v1.InstanceSpec.start_timeout:type_name -> google.protobuf.Duration
+	9,  // 16: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
+	0,  // 17: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
+	3,  // 18: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
+	51, // 19: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	51, // 20: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	51, // 21: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	51, // 22: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	51, // 23: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	13, // 24: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
+	19, // 25: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
+	50, // 26: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	17, // 27: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	16, // 28: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
+	15, // 29: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
+	40, // 30: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	41, // 31: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	51, // 32: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	51, // 33: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	51, // 34: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	51, // 35: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	4,  // 36: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
+	7,  // 37: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
+	50, // 38: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	19, // 39: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
+	51, // 40: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	42, // 41: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	43, // 42: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	23, // 43: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
+	5,  // 44: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
+	51, // 45: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	50, // 46: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	50, // 47: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	28, // 48: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	50, // 49: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	26, // 50: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	33, // 51: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 52: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	44, // 53: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	12, // 54: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 55: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	51, // 56: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	50, // 57: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	50, // 58: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	50, // 59: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	33, // 60: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 61: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	45, // 62: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 63: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	46, // 64: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	47, // 65: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
+	48, // 66: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
+	49, // 67: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	34, // 68: wasmatrix.v1.DiskBudget.copy:type_name -> wasmatrix.v1.CopySize
+	50, // 69: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
