@@ -35,7 +35,8 @@ func TestLargeRealForksGetTheProvidedPackage(t *testing.T) {
 		if got := strings.Join(strings.Fields(output), ""); got != strings.Repeat("1", 9) {
 			t.Errorf("got %s", output)
 		}
-		if all := strings.Join(notes, "\n"); strings.Count(all, "gets the node's own version") != 11 || strings.Contains(all, "add-on") {
+		all := strings.Join(notes, "\n")
+		if strings.Count(all, "gets the node's own version") != 11 || strings.Contains(all, "add-on") {
 			t.Errorf("the notes are\n%s", all)
 		}
 	})

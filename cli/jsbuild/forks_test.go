@@ -78,11 +78,12 @@ func TestForksAndAliasesGetTheProvidedPackage(t *testing.T) {
 		import Ciphers from './vendor/ciphers/lib/index.js'; import portable from 'portable';
 		import hasher from 'hasher'; import argon2 from 'own-argon2'; import older from 'bcrypt'; import { genSaltSync } from 'newer';
 		const variant = (salt) => salt.slice(1, 3);
-		console.log(store === modern, Database === store.Database, new Ciphers(':memory:').prepare('SELECT 7').pluck().get(),
-			portable.from, variant(hasher.genSaltSync()), argon2.defaults.memoryCost, variant(older.genSaltSync()), variant(genSaltSync()))`)
+		console.log(store === modern && Database === store.Database, new Ciphers(':memory:').prepare('SELECT 7').pluck().get(),
+			portable.from, variant(hasher.genSaltSync()), argon2.defaults.memoryCost,
+			variant(older.genSaltSync()), variant(genSaltSync()))`)
 	inBothForms(t, asProject(t, "a.mjs", all), all, func(t *testing.T, output string, notes []string) {
 		t.Helper()
-		if want := "true true 7 js 2b 65536 2a 2b\n"; output != want {
+		if want := "true 7 js 2b 65536 2a 2b\n"; output != want {
 			t.Errorf("got %q, want %q", output, want)
 		}
 		const note = "@editor/store gets the node's own version of sqlite3, whose files are replicated databases"

@@ -57,7 +57,8 @@ func TestCostlyPasswordsAndHashesHarmNoOtherCall(t *testing.T) {
 		all["node_modules/"+name+"/index.js"] = ""
 	}
 	lines := strings.Split(projectOutput(t, asProject(t, "a.js", all), all), "\n")
-	for n, want := range []string{"a length of at most", "characters", "raise --memory", "time cost of at most", "false", "true,true"} {
+	wanted := []string{"a length of at most", "characters", "raise --memory", "time cost of at most", "false", "true,true"}
+	for n, want := range wanted {
 		if n >= len(lines) || !strings.Contains(lines[n], want) {
 			t.Fatalf("line %d lacks %q: %q", n+1, want, lines)
 		}
