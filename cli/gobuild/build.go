@@ -75,10 +75,38 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 	if err != nil {
 		return err
 	}
-	if done := 0; opts.Progress != nil {
+	forks := forksIn(p)
+	if len(forks) == 0 {
+		return opts.compileListed(ctx, tool, files, p, kind, target)
+	}
+	standIns, changed, withStandIns := replaceForks(ctx, tool, files, forks, more)
+	if withStandIns == nil {
+		withStandIns = opts.compileListed(ctx, tool, standIns, changed, kind, target)
+	}
+	switch {
+	case withStandIns == nil:
+		opts.note("%s is a fork of a driver for SQLite, and gets our driver, which has no encryption", pathsOf(forks))
+	case !errors.Is(withStandIns, ErrCompile) || opts.compileListed(ctx, tool, files, p, kind, target) != nil:
+		return withStandIns
+	default: // the program may use another database
+		opts.note("%s can't open a database; with our driver in its place, %.400s",
+			pathsOf(forks), strings.ReplaceAll(withStandIns.Error(), "\n", " "))
+	}
+	return nil
+}
+
+func (o *Options) note(format string, args ...any) {
+	if o.Note != nil {
+		o.Note(format, args...)
+	}
+}
+
+// compileListed compiles a program with its files for the tag cgo, or else without them.
+func (o *Options) compileListed(ctx context.Context, tool *toolchain, files overlay, p *program, kind Kind, target string) error {
+	if done := 0; o.Progress != nil {
 		tool.compiling = func(name string) {
 			done++
-			opts.Progress(done, max(done, len(p.packages)), name)
+			o.Progress(done, max(done, len(p.packages)), name)
 		}
 	}
 	tagged, taggedFiles, withTag := withCgoTag(ctx, tool, files, p)
@@ -87,14 +115,15 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 	}
 	if tagged != nil {
 		if withTag = compileAs(ctx, tool, taggedFiles, tagged, kind, target); withTag == nil {
-			opts.noteLeftOut(tool, tagged, nil)
+			o.noteLeftOut(tool, tagged, nil)
 			return nil
 		} else if !errors.Is(withTag, ErrCompile) {
 			return withTag
 		}
 	}
-	if err = compileAs(ctx, tool, files, p, kind, target); err == nil {
-		opts.noteLeftOut(tool, p, withTag)
+	err := compileAs(ctx, tool, files, p, kind, target)
+	if err == nil {
+		o.noteLeftOut(tool, p, withTag)
 	} else if withTag != nil && withTag.Error() != err.Error() {
 		err = fmt.Errorf("%w\nwith the files for the tag cgo, %w", err, withTag)
 	}

@@ -39,6 +39,9 @@ var switches = map[string]string{
 }
 
 func (s *Settings) read(d Driver, file string, options url.Values) error {
+	if err := refuseEncryption(options); err != nil {
+		return err
+	}
 	if Locate != nil {
 		return s.readOfProcess(d, file, options)
 	}
