@@ -1,6 +1,5 @@
 // node:zlib. Go's compressors give other bytes than zlib's, which decompress to the same.
 
-import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
 import { Buffer } from '../node/buffer';
@@ -33,7 +32,7 @@ const constants: Record<string, number> = Object.freeze({
   ...numbered('BROTLI_PARAM_', 'MODE QUALITY LGWIN LGBLOCK DISABLE_LITERAL_CONTEXT_MODELING SIZE_HINT'),
   ...numbered('BROTLI_MODE_', 'GENERIC TEXT FONT'),
   ...{ Z_BEST_COMPRESSION: 9, Z_DEFAULT_LEVEL: -1, Z_DEFAULT_MEMLEVEL: 8, Z_DEFAULT_CHUNK: 16384, Z_MIN_CHUNK: 64 },
-  ...{ Z_DEFAULT_WINDOWBITS: 15, Z_MIN_WINDOWBITS: 8, Z_MAX_WINDOWBITS: 15 },
+  ...{ Z_MAX_CHUNK: Infinity, Z_DEFAULT_WINDOWBITS: 15, Z_MIN_WINDOWBITS: 8, Z_MAX_WINDOWBITS: 15 },
   ...{ BROTLI_MIN_QUALITY: 0, BROTLI_MAX_QUALITY: 11, BROTLI_DEFAULT_QUALITY: 11, BROTLI_DEFAULT_WINDOW: 22 },
 });
 
@@ -45,12 +44,21 @@ interface Options extends Omit<StreamOptions, 'flush'> {
   flush?: number;
   finishFlush?: number;
   maxOutputLength?: number;
+  pledgedSrcSize?: number;
+  info?: boolean;
 }
 
 const empty: Uint8Array = new Uint8Array(0);
 const gzipMark = 0x1f;
 /** Go's level that refers to no earlier bytes, and so fits any window. */
 const huffmanOnly = -2;
+
+/** The messages of errors, by a part of the host's. */
+const texts = {
+  incomplete: 'unexpected end of file',
+  'invalid header': 'incorrect header check',
+  'excessive input': 'wasmatrix lacks a way to skip the bytes that follow Brotli data: cut them off first',
+};
 
 function inputOf(data: unknown): Uint8Array {
   if (typeof data !== 'string' && !isBufferSource(data))
@@ -72,11 +80,14 @@ class Codec {
     readonly compress: boolean,
     readonly options: Options,
   ) {
-    const { level = -1, windowBits, params, dictionary = empty } = options;
+    const { windowBits, params, dictionary = empty } = options;
+    const level = options.level === undefined || Number.isNaN(options.level) ? -1 : options.level;
     if (format !== 'brotli') checkInteger('options.level', level, -1, 9);
     this.#level =
       format === 'brotli' ? (params?.[constants.BROTLI_PARAM_QUALITY] ?? -1) : (windowBits || 15) < 15 ? huffmanOnly : level;
     this.#dictionary = inputOf(dictionary);
+    if (format === 'brotli' && this.#dictionary.length > 0)
+      throw new TypeError('wasmatrix has no dictionaries for Brotli: remove the option dictionary');
   }
 
   get finish(): number {
@@ -109,12 +120,7 @@ class Codec {
     } catch (error) {
       const { message } = error as Error;
       const code = message.includes('incomplete') ? 'Z_BUF_ERROR' : 'Z_DATA_ERROR';
-      const text =
-        code === 'Z_BUF_ERROR'
-          ? 'unexpected end of file'
-          : message.includes('invalid header')
-            ? 'incorrect header check'
-            : message;
+      const text = Object.entries(texts).find(([ofGo]) => message.includes(ofGo))?.[1] ?? message;
       throw Object.assign(nodeError(Error, code, text), { errno: codes[code] });
     }
   }
@@ -124,6 +130,9 @@ class Codec {
     const { finishFlush = this.finish } = this.options;
     try {
       yield* this.convert(input, this.compress ? finishFlush : this.finish);
+      const endsStream = input === empty && this.compress && this.format === 'zstd'; // a single call knows the size itself
+      if (endsStream && this.used !== (this.options.pledgedSrcSize ?? this.used))
+        throw nodeError(Error, 'ZSTD_error_srcSize_wrong', 'Src size is incorrect');
     } catch (error) {
       if (finishFlush === this.finish || Object(error).code !== 'Z_BUF_ERROR') throw error;
     } finally {
@@ -137,23 +146,25 @@ class Codec {
   }
 }
 
-function convertAll(codec: Codec, data: unknown): Buffer {
+function collect(codec: Codec, output: Iterable<Uint8Array>): Buffer {
   const { maxOutputLength = Infinity } = codec.options;
   const pieces: Uint8Array[] = [];
   let size = 0;
-  for (const piece of codec.conclude(inputOf(data))) {
+  for (const piece of output) {
     size += piece.length;
     if (size > maxOutputLength)
       throw nodeError(RangeError, 'ERR_BUFFER_TOO_LARGE', `Cannot create a Buffer larger than ${maxOutputLength} bytes`);
     pieces.push(piece);
   }
-  return Buffer.concat(pieces);
+  return size === 0 ? Buffer.alloc(0) : Buffer.concat(pieces); // minizlib replaces concat, and expects a first piece
 }
 
 /** The empty chunks that stand for a flush, with its kind. */
 const flushes = new WeakMap<Uint8Array, number>();
 
 class ZlibBase extends Transform {
+  /** minizlib, which the package tar uses, replaces this method while it calls _processChunk. */
+  _handle: { close(): void } | null = { close: () => this.#codec.close() };
   readonly #codec: Codec;
   /** Goes on with output that waits for a reader. */
   #resume: (() => void) | undefined;
@@ -165,6 +176,16 @@ class ZlibBase extends Transform {
 
   get bytesWritten(): number {
     return this.#codec.used;
+  }
+
+  get _closed(): boolean {
+    return !this._handle;
+  }
+
+  /** Converts a chunk at once, past the stream. */
+  _processChunk(chunk: unknown, flush = this.#codec.finish): Buffer {
+    const codec = this.#codec;
+    return collect(codec, flush === codec.finish ? codec.conclude(inputOf(chunk)) : codec.convert(inputOf(chunk), flush));
   }
 
   #emit(pieces: Generator<Uint8Array>, done: Done): void {
@@ -203,6 +224,7 @@ class ZlibBase extends Transform {
 
   override _destroy(error: unknown, done: Done): void {
     this.#codec.close();
+    this._handle = null;
     done(error);
   }
 
@@ -234,7 +256,7 @@ class ZlibBase extends Transform {
 const zlib: Record<string, unknown> = {
   ...constants,
   constants,
-  codes,
+  codes: Object.freeze(codes),
   crc32: (data: unknown, before = 0) => host.compressionCRC(inputOf(data), before),
 };
 
@@ -247,7 +269,14 @@ export function offer(name: string, format: string, compress: boolean): void {
       }
     },
   );
-  const call: Callback = (data, options) => convertAll(codecOf(options), data);
+  const call = (data: unknown, options?: Options): object => {
+    if (options?.info) {
+      const engine = new type(options);
+      return { buffer: engine._processChunk(data), engine };
+    }
+    const codec = codecOf(options);
+    return collect(codec, codec.conclude(inputOf(data)));
+  };
   const verb = name[0].toLowerCase() + name.slice(1);
   Object.assign(zlib, { [name]: type, [`create${name}`]: type, [`${verb}Sync`]: call, [verb]: withCallback(call) });
 }

@@ -115,6 +115,11 @@ export function hasListeners(target: EventTarget, type: string): boolean {
   return listOf(target, type).length > 0;
 }
 
+/** Returns the listeners of an event, for node:events. */
+export function callbacksOf(target: EventTarget, type: string): EventListener[] {
+  return listOf(target, type).map((listener) => listener.handler ?? listener.callback);
+}
+
 /** Dispatches an event of our own. It returns false if a listener has canceled the event. */
 export function fire(target: EventTarget, event: Event): boolean {
   return dispatch(target, event, true);

@@ -1,14 +1,15 @@
 // The synchronous calls for descriptors and contents. Each export is a function of node:fs.
 
 import { Buffer } from '../node/buffer';
+import { isEncoding } from '../node/encodings';
 import { checkInteger, invalidType, invalidValue } from '../node/errors';
 import process from '../node/process';
 import type { Sink } from '../node/stream_base';
 import { constants as c } from './constants';
-import { atPaths, host, type Options, ofFile, optionsOf, type Path } from './host';
+import { atPaths, host, type Info, type Options, ofFile, optionsOf, type Path } from './host';
 import { beforeChange, finishReadsOf } from './loading';
-import { dataOf, type Position, partOf } from './parts';
-import { Stats } from './stats';
+import { dataOf, type Position, partOf, secondsOf } from './parts';
+import { type Stats, statsOf } from './stats';
 
 function flagsOf(given: string | number): number {
   if (typeof given === 'number') return given | 0;
@@ -34,7 +35,14 @@ export function close(fd: number): void {
 }
 
 export const fsync = (fd: number): void => (fd === 1 || fd === 2 ? undefined : ofFile('fsync', fd, host.fsSync));
-export const fstat = (fd: number, options?: Options): Stats => new Stats(ofFile('fstat', fd, host.fsInfo), options?.bigint);
+
+/** Standard input and output look like pipes. */
+const ofPipe = (): Info => [3, 0, 0, 1, 0, 0, 0, 0];
+
+export function fstat(fd: number, options?: Options): Stats {
+  return statsOf(ofFile('fstat', fd, fd < 3 ? ofPipe : host.fsInfo), options?.bigint);
+}
+
 export const fchmod = (fd: number): void => void fstat(fd);
 export { fchmod as fchown, fsync as fdatasync };
 
@@ -45,7 +53,7 @@ export function ftruncate(fd: number, size = 0): void {
 }
 
 export function futimes(fd: number, ...times: unknown[]): void {
-  const [accessed, modified] = times.map((time) => Math.round(Number(time) * (time instanceof Date ? 1e3 : 1e6)));
+  const [accessed, modified] = times.map((time) => Math.round(secondsOf(time) * 1e6));
   if (!Number.isSafeInteger(accessed + modified))
     throw invalidType('time', 'an instance of Date or an Time in seconds', times[0]);
   ofFile('futime', fd, () => host.fsTouch(fd, accessed, modified));
@@ -59,7 +67,8 @@ export function read(fd: number, buffer: unknown, ...range: unknown[]): number {
 
 export function write(fd: number, data: unknown, ...rest: unknown[]): number {
   const position = typeof rest[0] === 'number' ? rest[0] : null;
-  const part = typeof data === 'string' ? partOf(dataOf('data', data, rest[1]), [{ position }]) : partOf(data, rest);
+  const encoding = isEncoding(rest[1]) ? rest[1] : undefined;
+  const part = typeof data === 'string' ? partOf(dataOf('data', data, encoding), [{ position }]) : partOf(data, rest);
   beforeChange(fd);
   if (fd !== 1 && fd !== 2) return ofFile('write', fd, () => host.fsWrite(fd, ...part));
   ((fd === 1 ? process.stdout : process.stderr) as Sink).write(part[0]);

@@ -1,14 +1,16 @@
 // The functions of package jsfs, and the arguments and errors of all calls.
 
+import { host } from '../core/host';
 import { decode, isEncoding } from '../node/encodings';
 import { abortError, checkInteger, invalidType, invalidValue, type NodeError } from '../node/errors';
 import { resolve } from '../node/path';
+import { soon } from '../node/tasks';
 import { fileURLToPath } from '../node/url';
 import type { AbortSignal } from '../events';
 import { URL } from '../url';
 import { errorNumbers } from './constants';
 
-export { host } from '../core/host';
+export { host };
 
 /** The kind is that of package files, and times are in microseconds. */
 export type Info = [
@@ -44,8 +46,18 @@ declare module '../core/host' {
 
 export type Path = string | Uint8Array | URL;
 
+/** Replacing wrong bytes would give different files the same name. */
+function decodePath(bytes: Uint8Array): string {
+  if (host.nodeIsUTF8(bytes)) return decode(bytes);
+  throw failure(
+    { code: 'EINVAL', message: "wasmatrix lacks file names that aren't UTF-8" },
+    'open',
+    decode(bytes).replaceAll('\0', ''),
+  );
+}
+
 export function textOf(path: unknown): string {
-  const text = path instanceof URL ? fileURLToPath(path) : path instanceof Uint8Array ? decode(path) : path;
+  const text = path instanceof URL ? fileURLToPath(path) : path instanceof Uint8Array ? decodePath(path) : path;
   if (typeof text !== 'string') throw invalidType('path', 'of type string or an instance of Buffer or URL', path);
   if (text.includes('\0')) throw invalidValue('path', text);
   return text;
@@ -100,4 +112,13 @@ export function optionsOf<T extends Options>(given: T | string | null | undefine
   if (encoding && encoding !== 'buffer' && !isEncoding(encoding)) throw invalidValue('encoding', encoding);
   if (signal?.aborted) throw abortError(signal);
   return options;
+}
+
+/** Does some work at once, or in the next task if it has a signal. The caller can then still abort it. */
+export function abortably<T>(options: Options | string | undefined, work: () => T): T | Promise<Awaited<T>> {
+  if (!optionsOf(options).signal) return work();
+  return new Promise<void>(soon).then(() => {
+    optionsOf(options); // throws if the signal is aborted
+    return work() as Awaited<T>;
+  });
 }

@@ -1,15 +1,19 @@
 // node:fs.
 
 import type { Callback } from '../core/context';
+import { callable } from '../node/callable';
+import { checkFunction } from '../node/errors';
 import { lacks } from '../node/lacking';
 import { soon, withCallback, withPromise } from '../node/tasks';
 import { constants } from './constants';
 import * as content from './content';
-import { absolute, host } from './host';
+import { Dir } from './dir';
+import { abortably, absolute, host } from './host';
 import * as names from './names';
+import { secondsOf } from './parts';
 import { promises, transfers } from './promises';
 import { readFile } from './reads';
-import { Dirent, Stats } from './stats';
+import { Dirent, initStats, Stats } from './stats';
 import * as streams from './streams';
 
 const promisified = Symbol.for('nodejs.util.promisify.custom');
@@ -21,6 +25,9 @@ for (const [name, f] of Object.entries<Callback>({ ...content, ...names })) {
 }
 
 fs.readFile = withCallback(readFile);
+for (const [name, write] of Object.entries({ writeFile: content.writeFile, appendFile: content.appendFile })) {
+  fs[name] = withCallback((file, data, options) => abortably(options, () => write(file, data, options)));
+}
 
 for (const [name, f] of Object.entries(transfers)) {
   fs[name] = Object.assign(
@@ -39,12 +46,17 @@ function existsSync(path: unknown): boolean {
   }
 }
 
+function exists(path: unknown, done: Callback): void {
+  checkFunction('cb', done);
+  soon(() => done(existsSync(path)));
+}
+
 const { close } = fs;
 
 export default Object.assign(fs, streams, {
-  ...{ Dirent, Stats, constants, promises, existsSync, F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4 },
+  Stats: callable('Stats', Stats, initStats),
+  _toUnixTimestamp: secondsOf,
+  ...{ Dir, Dirent, constants, promises, existsSync, F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4 },
   close: (fd: number, done?: Callback) => (done === undefined ? content.close(fd) : close(fd, done)),
-  exists: Object.assign((path: unknown, done: Callback) => soon(() => done(existsSync(path))), {
-    [promisified]: withPromise(existsSync),
-  }),
+  exists: Object.assign(exists, { [promisified]: withPromise(existsSync) }),
 });

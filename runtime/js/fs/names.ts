@@ -4,15 +4,16 @@ import { Buffer } from '../node/buffer';
 import { type NodeError, nodeError } from '../node/errors';
 import paths from '../node/path';
 import { constants } from './constants';
-import { copyFile } from './content';
+import { copyFile, utimes } from './content';
+import { Dir } from './dir';
 import { absolute, atPaths, failure, host, type Options, optionsOf, type Path, textOf } from './host';
-import { Dirent, Stats } from './stats';
+import { Dirent, type Stats, statsOf } from './stats';
 
 const optional = { throwIfNoEntry: false };
 
 function look(syscall: string, path: Path, options?: Options): Stats | undefined {
   try {
-    return new Stats(
+    return statsOf(
       atPaths(syscall, [path], (at) => host.fsLookup(at, syscall !== 'lstat')),
       options?.bigint,
     );
@@ -114,21 +115,11 @@ export function readdir(given: Path, options?: Options | string): Dirent[] | str
   );
 }
 
-export function opendir(given: Path, options?: Options): object {
-  const entries = entriesOf(textOf(given), options?.recursive).values();
-  const readSync = (): Dirent | null => entries.next().value ?? null;
-  const later = (call: () => unknown) => (done?: (error: null, result: unknown) => void) =>
-    Promise.try(call).then(done?.bind(undefined, null));
-  return {
-    ...{ path: textOf(given), readSync, read: later(readSync), closeSync(): void {}, close: later(() => {}) },
-    async *[Symbol.asyncIterator](): AsyncGenerator<Dirent> {
-      yield* entries;
-    },
-  };
-}
+export const opendir = (path: Path, options?: Options): Dir => new Dir(textOf(path), entriesOf(textOf(path), options?.recursive));
 
 function needsRecursive(path: Path): Error {
-  return nodeError(Error, 'ERR_FS_EISDIR', `Path is a directory, which needs the option recursive: ${textOf(path)}`);
+  const message = `Path is a directory, which needs the option recursive: ${textOf(path)}`;
+  return Object.assign(nodeError(Error, 'ERR_FS_EISDIR', message), { path: textOf(path) });
 }
 
 export function rm(path: Path, options?: Options): void {
@@ -140,7 +131,13 @@ export function rm(path: Path, options?: Options): void {
   if (found) change(found.isDirectory() ? 'rmdir' : 'unlink', path);
 }
 
-type CopyOptions = Options & { dereference?: boolean; errorOnExist?: boolean; filter?(from: string, to: string): unknown };
+interface CopyOptions extends Options {
+  dereference?: boolean;
+  errorOnExist?: boolean;
+  preserveTimestamps?: boolean;
+  verbatimSymlinks?: boolean;
+  filter?(from: string, to: string): unknown;
+}
 
 export function cp(source: Path, target: Path, options: CopyOptions = {}): void {
   const [from, to] = [textOf(source), textOf(target)];
@@ -159,8 +156,10 @@ export function cp(source: Path, target: Path, options: CopyOptions = {}): void 
     if (options.errorOnExist) throw failure({ code: 'EEXIST', message: 'file already exists' }, 'cp', to);
   } else if (found.isSymbolicLink()) {
     rm(to, { force: true });
-    symlink(paths.resolve(from, '..', readlink(from)), to);
+    symlink(options.verbatimSymlinks ? readlink(from) : paths.resolve(from, '..', readlink(from)), to);
   } else {
+    if (lstat(to, optional)?.isSymbolicLink() && stat(to, optional)?.ino !== found.ino) unlink(to); // its target must stay as it is
     copyFile(from, to);
+    if (options.preserveTimestamps) utimes(to, found.atime, found.mtime);
   }
 }

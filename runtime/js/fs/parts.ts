@@ -23,3 +23,10 @@ export function partOf(buffer: unknown, [first, second, third]: unknown[]): [Uin
   checkInteger('position', typeof position === 'bigint' ? Number(position) : position, -1, Number.MAX_SAFE_INTEGER);
   return [bytes.subarray(offset, offset + length), Number(position)];
 }
+
+/** Returns the time in an argument of utimes. A negative number stands for the present. */
+export function secondsOf(time: unknown): number {
+  const seconds = time instanceof Date ? time.getTime() / 1000 : Number(time);
+  if (!Number.isFinite(seconds)) throw invalidType('time', 'an instance of Date or a time in seconds', time);
+  return typeof time === 'number' && time < 0 ? Date.now() / 1000 : seconds;
+}

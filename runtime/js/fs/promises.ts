@@ -1,6 +1,7 @@
 // node:fs/promises.
 
 import type { Callback } from '../core/context';
+import { loadModule } from '../core/modules';
 import { Buffer } from '../node/buffer';
 import { EventEmitter } from '../node/events';
 import { lacks } from '../node/lacking';
@@ -8,10 +9,10 @@ import { readableToWeb } from '../node/stream_web';
 import { withPromise } from '../node/tasks';
 import { constants } from './constants';
 import * as content from './content';
-import { failure, type Options, optionsOf, type Path } from './host';
+import { abortably, failure, type Options, optionsOf, type Path } from './host';
 import * as names from './names';
 import { read, readFile, readv } from './reads';
-import { createReadStream, createWriteStream } from './streams';
+import { createReadStream, createWriteStream, type Handle } from './streams';
 
 /** Adds the buffer to the arguments of a read that leaves it out. */
 export function withBuffer(args: unknown[]): [unknown, ...unknown[]] {
@@ -31,6 +32,7 @@ export const transfers: Record<string, Callback> = {
 /** Also takes streams and other iterables. */
 async function writeFile(file: unknown, data: unknown, given?: Options | string): Promise<void> {
   const [options, write] = [optionsOf(given), withPromise(content.writeFile)];
+  if (options.signal) await abortably(options, () => {});
   const iterates =
     typeof data === 'object' &&
     !ArrayBuffer.isView(data) &&
@@ -50,6 +52,10 @@ async function appendFile(file: unknown, data: unknown, given?: Options | string
 }
 
 class FileHandle extends EventEmitter {
+  declare read: Handle['read'];
+  declare write: Handle['write'];
+  declare sync: Handle['sync'];
+
   constructor(public fd: number) {
     super();
   }
@@ -71,6 +77,11 @@ class FileHandle extends EventEmitter {
 
   createWriteStream(options?: object): object {
     return createWriteStream('', { ...options, fd: this });
+  }
+
+  readLines(options?: object): object {
+    const readline = loadModule('node:readline') as { createInterface(options: object): object };
+    return readline.createInterface({ input: this.createReadStream(options), crlfDelay: Infinity });
   }
 
   readableWebStream(): object {

@@ -1,7 +1,7 @@
 // The reads behind callbacks, promises and streams. They return a promise only if they must wait.
 
 import * as content from './content';
-import { type Options, optionsOf, type Path } from './host';
+import { abortably, type Options, optionsOf, type Path } from './host';
 import { afterLoading } from './loading';
 import { type Position, partOf } from './parts';
 
@@ -21,6 +21,10 @@ export function readv(fd: number, buffers: unknown[], at?: Position): Soon<objec
 }
 
 export function readFile(file: unknown, options?: Options | string): Soon<Uint8Array | string> {
+  return abortably(options, () => readWhole(file, options));
+}
+
+function readWhole(file: unknown, options?: Options | string): Soon<Uint8Array | string> {
   const { flag = 'r' } = optionsOf(options);
   const given: unknown = Object(file).fd ?? file;
   const fd = typeof given === 'number' ? given : content.open(file as Path, flag);

@@ -5,7 +5,7 @@ import { type Callback, carry } from '../core/context';
 import { report as reportUncaught } from '../core/errors';
 import type { AbortSignal } from '../events';
 import { Buffer } from '../node/buffer';
-import { checkFunction, checkInteger, invalidType } from '../node/errors';
+import { checkFunction, checkInteger, invalidType, invalidValue, nodeError } from '../node/errors';
 import events, { EventEmitter, listen } from '../node/events';
 import paths from '../node/path';
 import { soon } from '../node/tasks';
@@ -15,9 +15,9 @@ import fs from '../fs';
 import { constants as c } from './constants';
 import { absolute, atPaths, host, type Options, optionsOf, type Path } from './host';
 import { realpath, stat } from './names';
-import { Stats } from './stats';
+import { type Stats, statsOf } from './stats';
 
-type WatchOptions = Options & { persistent?: boolean; interval?: number };
+type WatchOptions = Options & { persistent?: boolean; interval?: number; ignore?: unknown };
 type Kind = 'rename' | 'change';
 
 const watchers = new Set<FSWatcher>();
@@ -25,6 +25,7 @@ const watchers = new Set<FSWatcher>();
 class FSWatcher extends EventEmitter {
   readonly #path: string;
   readonly #options: WatchOptions;
+  readonly #ignored: ((name: string) => unknown)[];
   readonly #waiting: [Kind, string][] = [];
 
   constructor(path: Path, options: WatchOptions, signal?: AbortSignal) {
@@ -32,6 +33,7 @@ class FSWatcher extends EventEmitter {
     atPaths('watch', [path], (at) => host.fsLookup(at, true));
     this.#path = realpath(path);
     this.#options = options;
+    this.#ignored = [options.ignore ?? []].flat().map(matcherOf);
     watchers.add(this);
     hold(this, options.persistent ?? true);
     const close = (): void => this.close();
@@ -43,6 +45,7 @@ class FSWatcher extends EventEmitter {
   static notify(watcher: FSWatcher, kind: Kind, file: string): void {
     const name = file === watcher.#path ? paths.basename(file) : below(watcher.#path, file);
     if (!name || (name.includes('/') && !watcher.#options.recursive)) return;
+    if (watcher.#ignored.some((matches) => matches(name))) return;
     const last = watcher.#waiting.at(-1);
     if (kind === 'change' && last?.[0] === kind && last[1] === name) return;
     if (watcher.#waiting.push([kind, name]) === 1) soon(watcher.#deliver);
@@ -73,6 +76,25 @@ class FSWatcher extends EventEmitter {
   close(): void {
     if (watchers.delete(this.unref())) soon(() => this.emit('close'));
   }
+}
+
+const wildcards: Record<string, string | undefined> = { '**/': '(.*/)?', '**': '.*', '*': '[^/]*', '?': '[^/]' };
+
+/** Takes an entry of the option ignore. A pattern without a slash applies in each directory. */
+function matcherOf(given: unknown): (name: string) => unknown {
+  if (typeof given === 'function') return given as Callback;
+  if (given instanceof RegExp) return (name) => given.test(name);
+  if (typeof given !== 'string') throw invalidType('options.ignore', 'one of type string, function or RegExp', given);
+  if (given === '') throw invalidValue('options.ignore', given);
+  if (/^!|[[{(]/.test(given))
+    throw nodeError(
+      TypeError,
+      'ERR_OPTION_NOT_IMPLEMENTED',
+      `wasmatrix lacks patterns such as ${given}; use *, ** and ?, or a RegExp`,
+    );
+  const source = given.replace(/\*\*\/?|\W/g, (sign) => wildcards[sign] ?? `\\${sign}`);
+  const pattern = new RegExp(`^${source}$`);
+  return (name) => pattern.test(given.includes('/') ? name : paths.basename(name));
 }
 
 /** Returns the path of a file in a directory, or '' if it is elsewhere. */
@@ -112,9 +134,8 @@ class StatWatcher extends EventEmitter {
   constructor(path: string, { bigint, interval = 5007, persistent = true }: WatchOptions) {
     super();
     checkInteger('interval', interval, 0, 2 ** 31 - 1);
-    const missing = new Stats([0, 0, 0, 0, 0, 0, 0, 0], bigint);
+    const missing = statsOf([0, 0, 0, 0, 0, 0, 0, 0], bigint);
     Object.assign(missing, { dev: missing.size, mode: missing.size, blksize: missing.size });
-    Object.defineProperty(missing, 'isFile', { value: () => false });
     const look = (): Stats => stat(path, { bigint, throwIfNoEntry: false }) ?? missing;
     let last = look();
     const poll = (): void => {

@@ -36,6 +36,7 @@ function join(input?: Writable, output?: Readable, work?: Promise<unknown>): Dup
   if (writable) finished(input!, { readable: false }, failed);
   if (readable) {
     output!.pause().on('data', (chunk) => both.push(chunk) || output!.pause());
+    output!.once('end', () => both.push(null));
     finished(output!, { writable: false }, (error) => failed(error) || both.push(null));
   }
   if (readable && !writable) both.read(0); // a source may have failed already

@@ -17,7 +17,6 @@ export const throwing: Names = {
   'dns/promises': dns,
   domain: 'createDomain',
   events: 'EventEmitterAsyncResource',
-  fs: 'Dir',
   'fs/promises': 'lchmod',
   http2: 'getDefaultSettings getPackedSettings getUnpackedSettings performServerHandshake',
   inspector: 'waitForDebugger',

@@ -48,6 +48,14 @@ func TestFurtherExportsBehaveAsInNode(t *testing.T) {
 	compareUses(t, run(t, "import './testdata/uses.js'"))
 }
 
+// Node.js 25.8 passes these checks, too.
+func TestModulesGiveTheResultsOfNode(t *testing.T) {
+	t.Parallel()
+	if output := run(t, "import './testdata/results.js'"); output != "done\n" {
+		t.Error(output)
+	}
+}
+
 func TestOtherProgramsAreMissing(t *testing.T) {
 	t.Parallel()
 	const logged = "wasmatrix can't start other programs, so the app is told that no-such-tool is missing\n"

@@ -2,11 +2,12 @@
 
 import type { Callback } from '../core/context';
 import { AbortController, type AbortSignal } from '../events';
-import { abortError, checkFunction, checkInteger } from '../node/errors';
+import { abortError, checkFunction, checkInteger, outOfRange } from '../node/errors';
 import { addAbortSignal } from '../node/stream_base';
-import { type Readable, readableFrom } from '../node/stream_readable';
+import { Readable } from '../node/stream';
+import { readableFrom } from '../node/stream_readable';
 
-export type Options = { signal?: AbortSignal; concurrency?: number };
+export type Options = { signal?: AbortSignal; concurrency?: number; highWaterMark?: number };
 
 export const abortable = <T extends Readable>(stream: T, options?: Options): T =>
   options?.signal ? addAbortSignal(options.signal, stream) : stream;
@@ -23,15 +24,24 @@ export function resultsOf(source: Readable, f: Callback, options?: Options): Asy
     done || controller.signal.aborted ? undefined : { chunk, value: await f(chunk, { signal: controller.signal }) };
   return (async function* () {
     const chunks = abortable(source, options)[Symbol.asyncIterator]();
-    const running: Promise<Result | undefined>[] = [];
+    const results: Promise<Result | undefined>[] = [];
+    const mostResults = concurrency + (options?.highWaterMark ?? concurrency - 1);
+    let running = 0;
+    const startCalls = (): void => {
+      for (; running < Math.min(concurrency, mostCalls) && results.length < mostResults; running++) {
+        results.push(chunks.next().then(call));
+        results.at(-1)!.then(afterCall, () => {}); // an error is thrown in its turn
+      }
+    };
+    const afterCall = (result: Result | undefined): void => {
+      running--;
+      if (result) startCalls();
+    };
     options?.signal?.addEventListener('abort', abort);
     try {
-      for (;;) {
-        while (running.length < Math.min(concurrency, mostCalls)) {
-          running.push(chunks.next().then(call));
-          running.at(-1)!.catch(() => {}); // it is thrown in its turn
-        }
-        const result = await running.shift();
+      for (; ; results.shift()) {
+        startCalls();
+        const result = await results[0];
         if (options?.signal?.aborted) throw abortError(options.signal);
         if (!result) return;
         yield result;
@@ -39,7 +49,7 @@ export function resultsOf(source: Readable, f: Callback, options?: Options): Asy
     } finally {
       options?.signal?.removeEventListener('abort', abort);
       abort();
-      if (!source._readableState.endEmitted) source.destroy(abortError());
+      if (!source._readableState.endEmitted) source.on('error', () => {}).destroy(abortError());
     }
   })();
 }
@@ -53,7 +63,17 @@ function operator(generate: (results: AsyncGenerator<Result>) => AsyncIterable<u
   };
 }
 
+/** Adds the option signal to an operator of handlers. */
+function counting(plain: Callback): Callback {
+  return function (this: Readable, count: unknown, options?: Options) {
+    if (Number(count) < 0) throw outOfRange('number', '>= 0', count);
+    return abortable(plain.call(this, Number(count)) as Readable, options);
+  };
+}
+
 export const operators = {
+  drop: counting(Reflect.get(Readable.prototype, 'drop')),
+  take: counting(Reflect.get(Readable.prototype, 'take')),
   map: operator(async function* (results) {
     for await (const { value } of results) yield value;
   }),

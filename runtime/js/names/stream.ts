@@ -64,9 +64,11 @@ Object.assign(Readable.prototype, operators, {
   },
 });
 
+const isDone = (stream: Closable): unknown => stream._readableState?.endEmitted ?? stream._writableState?.finished;
+
 Object.assign(Closable.prototype, {
   [Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')](this: Closable): Promise<void> {
-    const reason = (this._readableState?.endEmitted ?? this._writableState?.finished) ? null : abortError();
+    const reason = isDone(this) ? null : abortError();
     this.destroy(reason);
     return new Promise((resolve, reject) =>
       finished(this, {}, (error) => (error && error !== reason ? reject(error) : resolve())),
@@ -76,6 +78,6 @@ Object.assign(Closable.prototype, {
 
 export default {
   compose,
-  destroy: (stream: Closable, error: unknown = abortError()) => void stream.destroy(error),
+  destroy: (stream: Closable, error?: unknown) => void stream.destroy(error ?? (isDone(stream) ? null : abortError())),
   isDestroyed: (stream?: Closable) => (typeof stream?.on === 'function' ? Boolean(stream.destroyed) : null),
 };

@@ -3,6 +3,7 @@
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { checkFunction, checkString, invalidValue, type NodeError, nodeError } from '../node/errors';
+import { lacks } from '../node/lacking';
 import { callBack, systemError } from './wire';
 
 declare module '../core/host' {
@@ -67,7 +68,12 @@ const types = {
   reverse: 'PTR',
 };
 const queries: Record<string, Callback> = { resolve };
-for (const [method, type] of Object.entries(types)) queries[method] = (name, options) => resolve(name, type, options);
+for (const [method, type] of Object.entries(types)) {
+  queries[method] = (name, options) => {
+    checkString('name', name);
+    return resolve(name, type, options);
+  };
+}
 
 function withCallback(query: Callback): Callback {
   const call = (...args: unknown[]): void => {
@@ -87,7 +93,8 @@ function setServers(): never {
 function moduleWith(adapt: (query: Callback) => Callback): object {
   const methods = Object.fromEntries(Object.entries(queries).map(([name, query]) => [name, adapt(query)]));
   class Resolver {}
-  Object.assign(Resolver.prototype, methods, { setServers });
+  const lacking = 'cancel getServers resolveAny resolveCaa resolveNaptr resolvePtr resolveSoa resolveTlsa setLocalAddress';
+  Object.assign(Resolver.prototype, lacks('dns', lacking), methods, { setServers });
   const codes = 'NODATA NOTFOUND NOTIMP SERVFAIL CONNREFUSED REFUSED TIMEOUT'.split(' ').map((name) => [name, `E${name}`]);
   return {
     ...methods,

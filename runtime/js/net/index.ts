@@ -6,7 +6,8 @@ import { lacks } from '../node/lacking';
 import { Server } from './server';
 import { connect, Socket } from './socket';
 
-const isIP = (text: unknown): number => host.netFamily(`${text}`);
+/** Go allows any character in the zone of an address. */
+const isIP = (text: unknown): number => (/%.*[^a-z\d.:-]/is.test(`${text}`) ? 0 : host.netFamily(`${text}`));
 const [socket, server] = [withoutNew(Socket), withoutNew(Server)];
 
 export default {

@@ -4,11 +4,11 @@ import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { isProcess } from '../core/run';
-import { invalidType, nodeError } from '../node/errors';
+import { checkSignal, invalidType, nodeError } from '../node/errors';
 import { EventEmitter, listen } from '../node/events';
 import { hold } from '../process/alive';
 import { freePort, serverForClients, servers } from './ports';
-import { portOf, Socket, targetOf } from './socket';
+import { portOf, Socket, type Target, targetOf } from './socket';
 import { joinAddress, splitAddress, systemError, type Wire } from './wire';
 
 interface Options {
@@ -35,7 +35,13 @@ export class Server extends EventEmitter {
   listen(...args: unknown[]): this {
     if (this.listening)
       throw nodeError(Error, 'ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
-    const [target, listening] = targetOf(args);
+    const [target, listening] = targetOf<Target & { fd?: number }>(args);
+    if (target.fd !== undefined && target.port === undefined && !target.path) {
+      const error = systemError('EINVAL', 'listen', 'wasmatrix lacks sockets as descriptors; listen on a port');
+      nextTick(() => this.emit('error', error));
+      return this;
+    }
+    if (target.signal) checkSignal(target.signal);
     const port = target.path || portOf(target.port ?? 0) || freePort();
     this.#host = target.host === 'localhost' ? '127.0.0.1' : target.host || '::';
     if (listening) this.once('listening', listening);
@@ -47,7 +53,8 @@ export class Server extends EventEmitter {
     this.#port = port;
     servers.set(port, this);
     hold(this, !this.#weak);
-    if (target.signal) listen(target.signal, 'abort', () => this.close());
+    if (target.signal?.aborted) nextTick(() => this.close());
+    else if (target.signal) listen(target.signal, 'abort', () => this.close());
     if (isProcess && serverForClients() === this) host.processListen();
     else if (isProcess)
       host.print(
@@ -62,7 +69,9 @@ export class Server extends EventEmitter {
   _accept(wire: Wire, peer: string): void {
     if (this.#connections >= (this.maxConnections ?? Infinity)) {
       wire.close();
-      this.emit('drop');
+      const { address: remoteAddress, port: remotePort, family: remoteFamily } = splitAddress(peer);
+      const local = { localAddress: '127.0.0.1', localPort: this.#port, localFamily: 'IPv4' };
+      this.emit('drop', { ...local, remoteAddress, remotePort, remoteFamily });
       return;
     }
     const socket = Object.assign(new Socket(this.#options), { server: this });
@@ -74,6 +83,12 @@ export class Server extends EventEmitter {
     });
     socket._open(wire, `127.0.0.1:${this.#port}`, peer);
     this.emit('connection', socket);
+  }
+
+  [Symbol.for('nodejs.rejection')](error: unknown, event: string, socket: Socket): void {
+    if (event === 'connection') socket.destroy(error);
+    else if (event === 'error') throw error;
+    else this.emit('error', error);
   }
 
   #closeIfDrained(): void {

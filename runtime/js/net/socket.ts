@@ -7,6 +7,7 @@ import { startTimer } from '../core/timers';
 import { Buffer } from '../node/buffer';
 import { encode } from '../node/encodings';
 import { checkFunction, invalidType, type NodeError, nodeError, outOfRange } from '../node/errors';
+import { lacks } from '../node/lacking';
 import { Duplex } from '../node/stream';
 import { addAbortSignal, type Done, type Options } from '../node/stream_base';
 import { initDuplex } from '../node/stream_duplex';
@@ -22,6 +23,8 @@ export interface Target extends Options {
   path?: string | null;
   timeout?: number;
   lookup?: Callback;
+  family?: number;
+  hints?: number;
   localAddress?: string;
   localPort?: number;
   blockList?: unknown;
@@ -75,8 +78,10 @@ export class Socket extends Duplex {
   /** The calls of the stream that wait for the connection. */
   #early: (() => void)[] = [];
 
-  constructor(options?: Options) {
+  constructor(options?: Options & { onread?: unknown }) {
     super({ ...streamOptions, allowHalfOpen: Boolean(options?.allowHalfOpen), highWaterMark: options?.highWaterMark });
+    if (options?.onread)
+      throw nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', 'wasmatrix lacks the option onread of sockets; listen for data');
     if (options?.signal) addAbortSignal(options.signal, this);
   }
 
@@ -96,7 +101,8 @@ export class Socket extends Duplex {
       );
     if (!target.lookup || host.netFamily(name) !== 0) return this.#dial(name, port);
     checkFunction('options.lookup', target.lookup);
-    target.lookup(name, { all: true }, (error: unknown, found?: string | { address: string }[]) => {
+    const wanted = { family: target.family, hints: target.hints ?? 0, all: true };
+    target.lookup(name, wanted, (error: unknown, found?: string | { address: string }[]) => {
       const address = `${typeof found === 'string' ? found : found?.[0]?.address}`;
       this.emit('lookup', error, address, host.netFamily(address), name);
       if (error || !host.netFamily(address))
@@ -199,7 +205,8 @@ export class Socket extends Duplex {
 
   #write(chunks: Chunk[], done: Done): void {
     this.#timer?.refresh();
-    if (this.connecting) this.#early.push(() => this.#write(chunks, done));
+    // The callback must come after the event connect.
+    if (this.connecting) this.#early.push(() => this.#write(chunks, (error) => nextTick(() => done(error))));
     else if (this._handle) this.#send(this._handle, chunks, done);
     else done(nodeError(Error, 'ERR_SOCKET_CLOSED', 'Socket is closed'));
   }
@@ -249,6 +256,7 @@ export class Socket extends Duplex {
   }
 
   resetAndDestroy(): this {
+    if (!this._handle && !this.connecting) return this.destroy(nodeError(Error, 'ERR_SOCKET_CLOSED', 'Socket is closed'));
     if (this._handle instanceof Pipe) this._handle.close(systemError('ECONNRESET', 'read'));
     return this.destroy();
   }
@@ -305,6 +313,8 @@ export class Socket extends Duplex {
     return this.readable ? (this.writable ? 'open' : 'readOnly') : this.writable ? 'writeOnly' : 'closed';
   }
 }
+
+Object.assign(Socket.prototype, lacks('net', 'getTypeOfService setTypeOfService'));
 
 export function connect(...args: unknown[]): Socket {
   const [target] = targetOf(args);

@@ -10,7 +10,7 @@ import { type ContextOptions, defaults, extraRoots, SecureContext } from './cont
 import { Socket, type Target, targetOf } from './socket';
 import { Connection, callBack, type Handshake, joinAddress, type Wire } from './wire';
 
-type Certificate = { subjectaltname?: string; subject?: { CN?: string } };
+type Certificate = { subjectaltname?: string; subject?: { CN?: string | string[] } };
 
 export interface SecureOptions extends Target, ContextOptions {
   socket?: Socket;
@@ -21,24 +21,18 @@ export interface SecureOptions extends Target, ContextOptions {
   checkServerIdentity?(name: string, certificate: Certificate): Error | undefined;
 }
 
-function checkServerIdentity(name: string, { subjectaltname = '', subject }: Certificate): Error | undefined {
-  const plain = name.toLowerCase().replace(/\.$/, '');
-  const wanted = host.netFamily(name)
+/** Unlike in Node.js, a wildcard must be a whole label. */
+function checkServerIdentity(name: string, cert: Certificate): Error | undefined {
+  const { subjectaltname = '', subject } = cert;
+  const plain = `${name}`.toLowerCase().replace(/\.$/, '');
+  const wanted = host.netFamily(plain)
     ? [`ip address:${plain}`]
     : [`dns:${plain}`, `dns:${plain.replace(/^[^.]+(?=\..+\.)/, '*')}`];
-  if (!subjectaltname.includes('DNS:') && subject?.CN && wanted.includes(`dns:${subject.CN.toLowerCase()}`)) return undefined;
-  if (
-    subjectaltname
-      .toLowerCase()
-      .split(', ')
-      .some((one) => wanted.includes(one))
-  )
-    return undefined;
-  return nodeError(
-    Error,
-    'ERR_TLS_CERT_ALTNAME_INVALID',
-    `Hostname/IP does not match certificate's altnames: ${name} is not in ${subjectaltname}`,
-  );
+  const commonNames = subjectaltname.includes('DNS:') ? [] : [subject?.CN || []].flat().map((one) => `DNS:${one}`);
+  if ([...subjectaltname.split(', '), ...commonNames].some((one) => wanted.includes(one.toLowerCase()))) return undefined;
+  const reason = `${name} is not in ${subjectaltname}`;
+  const error = nodeError(Error, 'ERR_TLS_CERT_ALTNAME_INVALID', `Hostname/IP does not match certificate's altnames: ${reason}`);
+  return Object.assign(error, { reason, host: name, cert });
 }
 
 export function trustsAll(options: SecureOptions): boolean {

@@ -29,12 +29,12 @@ function part(bytes: Uint8Array, name: string, start: unknown = 0, end: unknown 
 }
 
 class Bytes extends Uint8Array<ArrayBufferLike> {
-  get parent(): ArrayBufferLike {
-    return this.buffer;
+  get parent(): ArrayBufferLike | undefined {
+    return this instanceof Bytes ? this.buffer : undefined;
   }
 
-  get offset(): number {
-    return this.byteOffset;
+  get offset(): number | undefined {
+    return this instanceof Bytes ? this.byteOffset : undefined;
   }
 
   override toString(encoding?: unknown, start?: number, end?: number): string {
@@ -43,7 +43,7 @@ class Bytes extends Uint8Array<ArrayBufferLike> {
   }
 
   override toLocaleString(): string {
-    return this.toString();
+    return decode(this);
   }
 
   toJSON(): { type: 'Buffer'; data: number[] } {
@@ -73,7 +73,8 @@ class Bytes extends Uint8Array<ArrayBufferLike> {
     return host.nodeCompare(part(this, 'source', sourceStart, sourceEnd), part(target, 'target', targetStart, targetEnd));
   }
 
-  copy(target: unknown, targetStart = 0, sourceStart = 0, sourceEnd = this.length): number {
+  copy(view: unknown, targetStart = 0, sourceStart = 0, sourceEnd = this.length): number {
+    const target = view instanceof Uint8Array || !ArrayBuffer.isView(view) ? view : wrap(view);
     checkBytes('target', target);
     if (targetStart < 0) throw outOfRange('targetStart', '>= 0', targetStart);
     if (sourceStart < 0 || sourceStart > this.length) throw outOfRange('sourceStart', `>= 0 && <= ${this.length}`, sourceStart);
@@ -119,27 +120,45 @@ class Bytes extends Uint8Array<ArrayBufferLike> {
   }
 
   override indexOf(value: unknown, from?: unknown, encoding?: unknown): number {
-    const wanted = needle(value, typeof from === 'string' ? from : encoding);
-    const start = Math.min(Math.max(position(this, from, 0), 0), this.length);
-    const found = host.nodeIndex(this.subarray(start), wanted);
-    return found < 0 ? found : start + found;
+    return firstIndex(this, value, from, encoding);
   }
 
   override lastIndexOf(value: unknown, from?: unknown, encoding?: unknown): number {
-    const wanted = needle(value, typeof from === 'string' ? from : encoding);
-    const start = position(this, from, this.length);
-    return start < 0 && wanted.length > 0 ? -1 : host.nodeLastIndex(this.subarray(0, Math.max(start, 0) + wanted.length), wanted);
+    const [wanted, unit] = needle(value, typeof from === 'string' ? from : encoding);
+    let start = position(this, from, this.length);
+    if (wanted.length === 0) return Math.min(Math.max(start, 0), this.length);
+    while (start >= 0 && wanted.length >= unit) {
+      const found = host.nodeLastIndex(this.subarray(0, start + wanted.length), wanted);
+      if (found < 0 || found % unit === 0) return found;
+      start = found - 1;
+    }
+    return -1;
   }
 
   override includes(value: unknown, from?: unknown, encoding?: unknown): boolean {
-    return this.indexOf(value, from, encoding) >= 0;
+    return firstIndex(this, value, from, encoding) >= 0;
   }
 }
 
-function needle(value: unknown, encoding: unknown): Uint8Array {
-  if (typeof value === 'number') return Uint8Array.of(value);
-  if (typeof value === 'string') return encode(value, encoding);
-  if (value instanceof Uint8Array) return value;
+function firstIndex(bytes: Uint8Array, value: unknown, from: unknown, encoding: unknown): number {
+  const [wanted, unit] = needle(value, typeof from === 'string' ? from : encoding);
+  let start = Math.min(Math.max(position(bytes, from, 0), 0), bytes.length);
+  if (wanted.length === 0) return start;
+  for (start -= start % unit; wanted.length >= unit; start++) {
+    const found = host.nodeIndex(bytes.subarray(start), wanted);
+    if (found < 0) break;
+    start += found;
+    if (start % unit === 0) return start;
+  }
+  return -1;
+}
+
+/** Returns the bytes to search for, and the size of the characters. A match can't begin within a character. */
+function needle(value: unknown, encoding: unknown): [Uint8Array, number] {
+  if (typeof value === 'number') return [Uint8Array.of(value), 1];
+  const unit = isEncoding(encoding) && encodingOf(encoding) === 'utf16le' ? 2 : 1;
+  if (typeof value === 'string') return [encode(value, encoding), unit];
+  if (value instanceof Uint8Array) return [value, unit];
   throw invalidType('value', 'one of type number or string or an instance of Buffer or Uint8Array', value);
 }
 
@@ -172,7 +191,7 @@ function from(value: unknown, encodingOrOffset?: unknown, length?: number): Buff
     const plain: unknown = object.valueOf?.() ?? value;
     if (plain !== value && (typeof plain === 'string' || typeof plain === 'object')) return from(plain, encodingOrOffset, length);
     if (typeof object.length === 'number') return new Bytes(value as ArrayBuffer);
-    if (object.length !== undefined || value instanceof DataView) return alloc(0);
+    if (object.length !== undefined || isMemory(Reflect.get(value, 'buffer'))) return alloc(0);
     if (object.type === 'Buffer' && Array.isArray(object.data)) return from(object.data);
     const text = object[Symbol.toPrimitive]?.('string');
     if (typeof text === 'string') return from(text, encodingOrOffset);
@@ -192,11 +211,11 @@ function concat(list: readonly Uint8Array[], length?: number): Buffer {
   let total = 0;
   for (let n = 0; n < list.length; n++) {
     checkBytes(`list[${n}]`, list[n]);
-    total += list[n].length;
+    total += list[n].byteLength;
   }
   const joined = alloc(list.length === 0 ? 0 : (length ?? total));
-  for (let n = 0, at = 0; n < list.length && at < joined.length; at += list[n++].length) {
-    joined.set(at + list[n].length > joined.length ? list[n].subarray(0, joined.length - at) : list[n], at);
+  for (let n = 0, at = 0; n < list.length && at < joined.length; at += list[n++].byteLength) {
+    joined.set(at + list[n].byteLength > joined.length ? list[n].subarray(0, joined.length - at) : list[n], at);
   }
   return joined;
 }

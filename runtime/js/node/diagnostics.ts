@@ -2,6 +2,7 @@
 
 import type { Callback } from '../core/context';
 import { report } from '../core/errors';
+import { nextTick } from '../core/ticks';
 import { checkFunction, invalidType } from './errors';
 
 type Name = string | symbol;
@@ -55,10 +56,22 @@ class Channel {
     return [...this.#stores].reduce(
       (inner, [store, transform]) =>
         () =>
-          store.run(transform(message), inner),
+          runInStore(store, transform, message, inner),
       run,
     )();
   }
+}
+
+/** A transform that fails must not keep the traced function from running. */
+function runInStore(store: Store, transform: Callback, message: unknown, f: Callback): unknown {
+  let value: unknown;
+  try {
+    value = transform(message);
+  } catch (error) {
+    nextTick(() => report(error));
+    return f();
+  }
+  return store.run(value, f);
 }
 
 const channels = new Map<Name, Channel>();
@@ -91,7 +104,7 @@ function tracingChannel(name: string | ByStage<Channel>): object {
         all.end.publish(trace);
       }
     });
-  const afterwards = (trace: Trace, f: () => unknown = () => {}): unknown => {
+  const afterwards = (trace: Trace, f: () => unknown): unknown => {
     try {
       return all.asyncStart.runStores(trace, f);
     } finally {
@@ -120,7 +133,10 @@ function tracingChannel(name: string | ByStage<Channel>): object {
             (result) => noted(trace, result),
             (error) => failed(trace, error),
           )
-          .finally(() => afterwards(trace)),
+          .finally(() => {
+            all.asyncStart.publish(trace);
+            all.asyncEnd.publish(trace);
+          }),
       );
     },
 

@@ -41,6 +41,10 @@ export function checkFunction(name: string, value: unknown): void {
   if (typeof value !== 'function') throw invalidType(name, 'function', value);
 }
 
+export function checkSignal(signal: unknown): void {
+  if (!('aborted' in Object(signal))) throw invalidType('signal', 'an instance of AbortSignal', signal);
+}
+
 export function checkString(name: string, value: unknown): asserts value is string {
   if (typeof value !== 'string') throw invalidType(name, 'string', value);
 }

@@ -1,6 +1,7 @@
 import { inspect } from '../console';
 import { host } from '../core/host';
-import type { AbortSignal } from '../events';
+import { AbortSignal, type EventTarget } from '../events';
+import { callbacksOf } from '../events/target';
 import { callable } from './callable';
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
@@ -12,6 +13,7 @@ type Listener = Callback & { listener?: Callback };
 const errorMonitor = Symbol('events.errorMonitor');
 const captureRejectionSymbol = Symbol.for('nodejs.rejection');
 const captures = Symbol('captures');
+const limit = Symbol('limit');
 const warned = Symbol('warned');
 
 /** Its methods also work on objects whose constructor has not called this one. */
@@ -67,10 +69,8 @@ export class EventEmitter {
     const list = listOf(this, name);
     if (list.length === 0 && name === 'error') throw unhandled(args[0]);
     for (let n = 0; n < list.length; n++) {
-      const result = list[n].apply(this, args) as PromiseLike<unknown> | undefined;
-      if (this[captures] && typeof result?.then === 'function') {
-        result.then(undefined, (error) => nextTick(() => rejected(this, error, name, args)));
-      }
+      const result = list[n].apply(this, args);
+      if (this[captures] && result) capture(this, result as PromiseLike<unknown>, name, args);
     }
     return list.length > 0;
   }
@@ -107,7 +107,7 @@ Object.assign(EventEmitter.prototype, { addListener: EventEmitter.prototype.on, 
 
 export function initEmitter(emitter: EventEmitter, options?: { captureRejections?: boolean }): void {
   if (!Object.hasOwn(emitter, '_events')) emitter._events = Object.create(null);
-  if (options?.captureRejections ?? events.captureRejections) emitter[captures] = true;
+  if (options?.captureRejections || EventEmitter.prototype[captures]) emitter[captures] = true;
 }
 
 const none: Listener[] = [];
@@ -158,11 +158,27 @@ function unhandled(error: unknown): Error {
   return Object.assign(nodeError(Error, 'ERR_UNHANDLED_ERROR', `Unhandled error. (${inspect(error)})`), { context: error });
 }
 
+function capture(emitter: EventEmitter, result: PromiseLike<unknown>, name: Name, args: unknown[]): void {
+  try {
+    const { then } = result;
+    if (typeof then === 'function') then.call(result, undefined, (error) => nextTick(() => rejected(emitter, error, name, args)));
+  } catch (error) {
+    emitter.emit('error', error);
+  }
+}
+
 function rejected(emitter: EventEmitter, error: unknown, name: Name, args: unknown[]): void {
   const handler: unknown = Reflect.get(emitter, captureRejectionSymbol);
-  if (typeof handler === 'function') handler.call(emitter, error, name, ...args);
-  else if (name === 'error') throw error;
-  else emitter.emit('error', error);
+  if (typeof handler === 'function') {
+    handler.call(emitter, error, name, ...args);
+    return;
+  }
+  emitter[captures] = false; // a listener for errors that fails itself must not be called again
+  try {
+    emitter.emit('error', error);
+  } finally {
+    emitter[captures] = true;
+  }
 }
 
 interface Target {
@@ -256,21 +272,33 @@ function on(
   };
 }
 
+function getEventListeners(source: EventEmitter | EventTarget, name: Name): unknown[] {
+  return 'listeners' in source ? source.listeners(name) : callbacksOf(source, name as string);
+}
+
+/** An EventTarget only remembers its limit, and never warns. */
+type Limited = Target & { [limit]?: number };
+
 const statics = {
   defaultMaxListeners: 10,
-  captureRejections: false,
   errorMonitor,
   captureRejectionSymbol,
   once,
   on,
-  listenerCount: (emitter: EventEmitter, name: Name): number => emitter.listenerCount(name),
-  getEventListeners: (emitter: EventEmitter, name: Name): Callback[] => emitter.listeners(name),
-  getMaxListeners: (source: EventEmitter | Target): number => ('on' in source ? source.getMaxListeners() : 0),
+  getEventListeners,
+  listenerCount: (source: EventEmitter | EventTarget, name: Name): number => getEventListeners(source, name).length,
 
-  /** An EventTarget has no limit here. */
-  setMaxListeners(count: number, ...sources: (EventEmitter | Target)[]): void {
+  getMaxListeners(source: EventEmitter | Limited): number {
+    if ('on' in source) return source.getMaxListeners();
+    return source[limit] ?? (source instanceof AbortSignal ? 0 : events.defaultMaxListeners);
+  },
+
+  setMaxListeners(count: number, ...sources: (EventEmitter | Limited)[]): void {
     if (sources.length === 0) events.defaultMaxListeners = count;
-    for (const source of sources) if ('on' in source) source.setMaxListeners(count);
+    for (const source of sources) {
+      if ('on' in source) source.setMaxListeners(count);
+      else source[limit] = count;
+    }
   },
 
   addAbortListener(signal: AbortSignal, listener: Callback): object {
@@ -280,5 +308,13 @@ const statics = {
 };
 
 const events: typeof statics = Object.assign(callable('EventEmitter', EventEmitter, initEmitter), statics);
+
+// The default also applies to emitters whose constructor has not called ours.
+Object.defineProperty(events, 'captureRejections', {
+  enumerable: true,
+  configurable: true,
+  get: () => EventEmitter.prototype[captures] ?? false,
+  set: (value) => void Reflect.set(EventEmitter.prototype, captures, value),
+});
 
 export default Object.assign(events, { EventEmitter: events });

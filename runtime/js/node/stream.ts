@@ -31,10 +31,10 @@ Object.assign(Readable.prototype, {
     for await (const chunk of source) yield* (await f(chunk)) as AsyncIterable<unknown>;
   }),
   drop: operator(async function* (source, count: number) {
-    for await (const chunk of source) if (count-- <= 0) yield chunk;
+    for await (const chunk of source) if (!(count-- > 0)) yield chunk;
   }),
   take: operator(async function* (source, count: number) {
-    if (count <= 0) return;
+    if (!(count > 0)) return;
     for await (const chunk of source) {
       yield chunk;
       if (--count <= 0) return;
@@ -53,8 +53,14 @@ Object.assign(Readable.prototype, {
 const stagesOf = (given: unknown[]): unknown[] => (given.length === 1 && Array.isArray(given[0]) ? given[0] : given);
 
 export const promises = {
-  finished(stream: Stream, options: Sides = {}): Promise<void> {
-    return new Promise((resolve, reject) => finished(stream, options, (error) => (error ? reject(error) : resolve())));
+  finished(stream: Stream, options?: Sides & { cleanup?: boolean }): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stop = finished(stream, options ?? {}, (error) => {
+        if (options?.cleanup) stop();
+        if (error) reject(error);
+        else resolve();
+      });
+    });
   },
 
   pipeline(...stages: unknown[]): Promise<unknown> {
@@ -107,7 +113,10 @@ export default Object.assign(stream, {
   Writable: Object.assign(callable('Writable', Writable, initWritable), { fromWeb: writableFromWeb, toWeb: writableToWeb }),
   Duplex: Object.assign(callable('Duplex', Duplex, initDuplex), {
     fromWeb: duplexFromWeb,
-    toWeb: (duplex: Duplex) => ({ readable: readableToWeb(duplex), writable: writableToWeb(duplex) }),
+    toWeb: (duplex: Duplex, options?: { readableType?: 'bytes'; type?: 'bytes' }) => ({
+      readable: readableToWeb(duplex, { type: options?.readableType ?? options?.type }),
+      writable: writableToWeb(duplex),
+    }),
   }),
   Transform: callable('Transform', Transform, initTransform),
   PassThrough: callable('PassThrough', PassThrough, initTransform),

@@ -3,7 +3,7 @@
 import type { AbortSignal } from '../events';
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
-import { abortError, checkInteger, nodeError } from './errors';
+import { abortError, checkInteger, checkSignal, nodeError } from './errors';
 import { EventEmitter, initEmitter, listen } from './events';
 import type { ReadableState } from './stream_readable';
 import type { WritableState } from './stream_writable';
@@ -43,10 +43,10 @@ export class State {
   errored: unknown = null;
   errorEmitted = false;
 
-  constructor(options: Options, side: 'readable' | 'writable') {
+  constructor(options: Options, side: 'readable' | 'writable', isDuplex: boolean) {
     this.objectMode = Boolean(options.objectMode || options[`${side}ObjectMode`]);
     const fallback = this.objectMode ? highWaterMarks.objects : highWaterMarks.bytes;
-    this.highWaterMark = options.highWaterMark ?? options[`${side}HighWaterMark`] ?? fallback;
+    this.highWaterMark = options.highWaterMark ?? (isDuplex ? options[`${side}HighWaterMark`] : undefined) ?? fallback;
     checkInteger('options.highWaterMark', this.highWaterMark, 0, Number.MAX_SAFE_INTEGER);
     this.emitClose = options.emitClose !== false;
     this.autoDestroy = options.autoDestroy !== false;
@@ -61,12 +61,27 @@ export class Stream extends EventEmitter {
 
   pipe<T extends Sink>(target: T, options?: { end?: boolean }): T {
     const source = this as { pause?(): void; resume?(): void };
+    const stopAll = (): unknown => stops.map((stop) => stop());
+    const failed = (emitter: EventEmitter) => (error: unknown) => {
+      stopAll();
+      if (emitter.listenerCount?.('error') === 0) throw error;
+    };
     const stops = [
       listen(this, 'data', (chunk) => target.write(chunk) === false && source.pause?.()),
-      listen(this, 'end', () => options?.end !== false && target.end?.()),
       listen(target, 'drain', () => source.resume?.()),
+      listenFirst(this, 'error', failed(this)),
+      listenFirst(target, 'error', failed(target)),
     ];
-    target.once('close', () => stops.map((stop) => stop()));
+    if (options?.end !== false) {
+      let ended = false; // end may emit close at once
+      const onlyFirst = (method: 'end' | 'destroy') => () => {
+        if (ended) return;
+        ended = true;
+        target[method]?.();
+      };
+      stops.push(listen(this, 'end', onlyFirst('end')), listen(this, 'close', onlyFirst('destroy')));
+    }
+    stops.push(listen(this, 'end', stopAll), listen(this, 'close', stopAll), listen(target, 'close', stopAll));
     target.emit('pipe', this);
     return target;
   }
@@ -75,7 +90,15 @@ export class Stream extends EventEmitter {
 export interface Sink extends EventEmitter {
   write(chunk: unknown): boolean;
   end?(): unknown;
+  destroy?(error?: unknown): unknown;
   writableNeedDrain?: boolean;
+}
+
+/** Like listen, but the listener runs before the others. Old emitters lack the method for that. */
+export function listenFirst(emitter: EventEmitter, name: string, listener: Callback): () => void {
+  if (emitter.prependListener) emitter.prependListener(name, listener);
+  else emitter.on(name, listener);
+  return () => void emitter.removeListener(name, listener);
 }
 
 /** A stream with at least one side. */
@@ -149,6 +172,7 @@ export function initStream(stream: Closable, options: Options, methods: Method[]
 }
 
 export function addAbortSignal<T extends Closable>(signal: AbortSignal, stream: T): T {
+  checkSignal(signal);
   const abort = (): void => void stream.destroy(abortError(signal));
   if (signal.aborted) abort();
   else stream.once('close', listen(signal, 'abort', abort));
@@ -183,12 +207,13 @@ function emitError(stream: Stream, error: unknown): void {
 }
 
 /** Reports an error of a stream, and destroys the stream unless its options forbid that. */
-export function fail(stream: Closable, error: unknown): void {
+export function fail(stream: Closable, error: unknown, emitsNow = false): void {
   const state = stateOf(stream);
   if (state.destroyed) return;
   if (state.autoDestroy) return void stream.destroy(error);
   noteError(stream, error);
-  nextTick(() => emitError(stream, error));
+  if (emitsNow) emitError(stream, error);
+  else nextTick(() => emitError(stream, error));
 }
 
 function close(stream: Closable, reason: unknown, callback?: Done): void {

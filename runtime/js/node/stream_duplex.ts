@@ -16,13 +16,13 @@ export class Duplex extends (Readable as new (options?: Options) => Both) {
   }
 }
 
-const { constructor: _, ...writing } = Object.getOwnPropertyDescriptors(Writable.prototype);
+const { constructor: _, pipe: _pipe, ...writing } = Object.getOwnPropertyDescriptors(Writable.prototype);
 Object.defineProperties(Duplex.prototype, writing);
 
 export function initDuplex(stream: Duplex, given?: Options): void {
   const options = given ?? {};
-  stream._readableState = new ReadableState(options);
-  stream._writableState = new WritableState(options);
+  stream._readableState = new ReadableState(options, true);
+  stream._writableState = new WritableState(options, true);
   stream.allowHalfOpen = options.allowHalfOpen !== false;
   if (options.readable === false) Object.assign(stream._readableState, { ended: true, endEmitted: true });
   if (options.writable === false) Object.assign(stream._writableState, { ending: true, finalCalled: true, finished: true });
@@ -69,21 +69,28 @@ export class Transform extends Duplex {
   }
 }
 
+function flush(this: Transform, done: Done): void {
+  const flushed: Transformed = (error, result) => {
+    if (error) return done(error);
+    if (result !== undefined && result !== null) this.push(result);
+    this.push(null);
+    done();
+  };
+  if (this._flush) this._flush(flushed);
+  else flushed();
+}
+
+Transform.prototype._final = flush;
+
+/** A subclass or the options may replace _final, and the output must still end. */
+function flushAfterFinal(this: Transform): void {
+  if (this._final !== flush) flush.call(this, (error) => error && this.destroy(error));
+}
+
 export function initTransform(stream: Transform, options?: Options): void {
   initDuplex(stream, options);
   stream._readableState.sync = false;
-  const final = stream._final; // that of a subclass or of the options
-  stream._final = (done) => {
-    const flushed: Transformed = (error, result) => {
-      if (error) return done(error);
-      if (result !== undefined && result !== null) stream.push(result);
-      stream.push(null);
-      done();
-    };
-    const flush: Done = (error) => (error || !stream._flush ? flushed(error) : stream._flush(flushed));
-    if (final) final.call(stream, flush);
-    else flush();
-  };
+  stream.on('prefinish', flushAfterFinal);
 }
 
 export class PassThrough extends Transform {

@@ -11,6 +11,8 @@ export interface Sides {
   signal?: AbortSignal;
 }
 
+export const prematureClose = (): Error => nodeError(Error, 'ERR_STREAM_PREMATURE_CLOSE', 'Premature close');
+
 /** Calls done once, when a stream has ended or failed. The result removes the listeners. */
 export function finished(stream: Stream & Sides, options: Sides, done: Done): () => void {
   if (isReadableStream(stream)) return finished(eventsOf(stream), options, done);
@@ -35,7 +37,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   };
   const closed = (): void => {
     const isEarly = toFinish || (toEnd && !(reading?.ended && reading.length === 0));
-    settle(state?.errored ?? (isEarly && nodeError(Error, 'ERR_STREAM_PREMATURE_CLOSE', 'Premature close')));
+    settle(state?.errored ?? (isEarly && prematureClose()));
   };
   const check = (): unknown => !toEnd && !toFinish && !closes && settle();
   const stops = [

@@ -5,7 +5,7 @@ import { nextTick } from '../core/ticks';
 import { abortError, nodeError } from './errors';
 import { listen } from './events';
 import { Closable, type Done, type Sink } from './stream_base';
-import { finished } from './stream_finished';
+import { finished, prematureClose } from './stream_finished';
 import { type Readable, readableFrom } from './stream_readable';
 import { duplexFromWeb, readableFromWeb, writableFromWeb } from './stream_web';
 
@@ -34,6 +34,8 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
   let open = 0;
   let ended = false;
   let result: unknown;
+  /** The caller may go on to read the last stream, and must then get its errors. */
+  let releaseLast: (() => void) | undefined;
   const settle = (error?: unknown): void => {
     if (ended || (!error && --open > 0)) return;
     ended = true;
@@ -41,7 +43,10 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
     if (error) {
       controller.abort();
       destroyAll(streams, error, () => done(error, result));
-    } else nextTick(() => done(undefined, result));
+    } else {
+      releaseLast?.();
+      nextTick(() => done(undefined, result));
+    }
   };
   const { signal } = options;
   const stopSignal = signal && listen(signal, 'abort', () => settle(abortError(signal)));
@@ -63,7 +68,13 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
   };
   const watch = (stream: Closable, readable: boolean, writable: boolean, next?: unknown): void => {
     streams.push(stream);
-    finished(stream, { readable, writable }, expect(typeof next === 'function'));
+    const report = expect(typeof next === 'function');
+    // The last function may leave its loop over the source early. Then only its own result counts.
+    const mayBeLeft = typeof next === 'function' && stages.length === 2;
+    const stop = finished(stream, { readable, writable }, (error) =>
+      report(mayBeLeft && (error as Error | undefined)?.name === 'AbortError' ? undefined : error),
+    );
+    releaseLast = next === undefined && (stream as Readable).readable ? stop : undefined;
   };
 
   let previous: unknown;
@@ -93,15 +104,22 @@ export function connect(stages: unknown[], options: PipelineOptions, done: Callb
       previous = stage;
     } else {
       const source = isStream(previous) ? (previous as Readable) : readableFrom(previous as Iterable<unknown>);
-      if (source !== previous) watch(source, true, false);
+      if (source !== previous) watch(source, true, false, stage);
       // The output of the process has no end.
       const end = !isLast || (options.end !== false && typeof (stage as Sink).end === 'function');
       if (end) watch(stage as Closable, !isLast, true, stages[n + 1]);
+      if (end) onEarlyClose(source, stage as Sink, () => aborted || settle(prematureClose()));
       previous = source.pipe(stage as Sink, { end });
     }
   }
   if (signal?.aborted) settle(abortError(signal));
   return previous;
+}
+
+/** A target that somebody else has ended reports no error, and its source would wait forever. */
+function onEarlyClose(source: Readable, target: Sink, report: () => void): void {
+  if (source._readableState?.endEmitted) return;
+  source.once('end', listen(target, 'close', report));
 }
 
 /** Calls done when the written files have closed, so that it can delete them. Other targets may never close. */

@@ -4,7 +4,7 @@ import { nextTick } from '../core/ticks';
 import { encodingOf } from './encodings';
 import { abortError, invalidType, nodeError, notImplemented } from './errors';
 import { listen } from './events';
-import { Closable, closeIfDone, constructed, fail, initStream, type Options, type Sink, State } from './stream_base';
+import { Closable, closeIfDone, constructed, fail, initStream, listenFirst, type Options, type Sink, State } from './stream_base';
 import { finished } from './stream_finished';
 import { StringDecoder } from './string_decoder';
 
@@ -33,13 +33,13 @@ export class ReadableState extends State {
   encoding: string | null = null;
   readonly defaultEncoding: string;
   pipes: Sink[] = [];
-  /** The functions that remove the listeners of each pipe. */
-  readonly unpipers = new Map<Sink, () => void>();
+  /** The functions that remove the listeners of each pipe, in the same order. */
+  readonly unpipers: (() => void)[] = [];
   /** The targets that are full. */
   readonly awaitDrain = new Set<Sink>();
 
-  constructor(options: Options) {
-    super(options, 'readable');
+  constructor(options: Options, isDuplex = false) {
+    super(options, 'readable', isDuplex);
     this.defaultEncoding = encodingOf(options.defaultEncoding);
     if (options.encoding) {
       this.decoder = new StringDecoder(options.encoding);
@@ -65,7 +65,7 @@ export class Readable extends Closable {
     state.reading = false;
     if (chunk === null) end(this);
     else if (state.ended && !state.objectMode && !(chunk as Buffer | undefined)?.length) return false;
-    else if (state.ended) fail(this, nodeError(Error, 'ERR_STREAM_PUSH_AFTER_EOF', 'stream.push() after EOF'));
+    else if (state.ended) fail(this, nodeError(Error, 'ERR_STREAM_PUSH_AFTER_EOF', 'stream.push() after EOF'), true);
     else if (state.destroyed || state.errored) return false;
     else add(this, chunk, encoding, false);
     return !state.ended && (state.length < state.highWaterMark || state.length === 0);
@@ -158,27 +158,39 @@ export class Readable extends Closable {
 
   override pipe<T extends Sink>(target: T, options?: { end?: boolean }): T {
     const state = this._readableState;
+    let stopDraining: (() => void) | undefined;
     const wait = (): void => {
+      stopDraining ??= listen(target, 'drain', () => drained(this, target));
       state.awaitDrain.add(target);
       this.pause();
+    };
+    const pass = (chunk: unknown): void => {
+      try {
+        if (target.write(chunk) === false && state.pipes.includes(target)) wait();
+      } catch (error) {
+        if (!target.destroy) throw error;
+        target.destroy(error);
+      }
     };
     const unpipe = (): void => void this.unpipe(target);
     const finish = (): void => void (options?.end === false ? unpipe() : target.end?.());
     const failed = (error: unknown): void => {
       unpipe();
-      if (target.listenerCount('error') === 0) target.emit('error', error);
+      if (target.listenerCount('error') > 0) return;
+      const other = target instanceof Closable && (target._writableState ?? target._readableState);
+      if (other && !other.errorEmitted) fail(target as unknown as Closable, error, true);
+      else target.emit('error', error);
     };
-    target.prependListener('error', failed);
     const stops = [
-      () => void target.removeListener('error', failed),
-      listen(this, 'data', (chunk) => target.write(chunk) === false && state.unpipers.has(target) && wait()),
+      () => stopDraining?.(),
+      listenFirst(target, 'error', failed),
+      listen(this, 'data', pass),
       listen(this, 'end', finish),
-      listen(target, 'drain', () => drained(this, target)),
       listen(target, 'close', unpipe),
       listen(target, 'finish', unpipe),
     ];
     state.pipes.push(target);
-    state.unpipers.set(target, () => stops.map((stop) => stop()));
+    state.unpipers.push(() => stops.map((stop) => stop()));
     if (state.endEmitted) nextTick(finish);
     target.emit('pipe', this);
     if (target.writableNeedDrain) wait();
@@ -188,10 +200,11 @@ export class Readable extends Closable {
 
   unpipe(target?: Sink): this {
     const state = this._readableState;
-    for (const each of state.pipes.filter((pipe) => target === undefined || pipe === target)) {
-      state.unpipers.get(each)?.();
-      state.unpipers.delete(each);
-      state.pipes = state.pipes.filter((pipe) => pipe !== each);
+    for (const each of target === undefined ? [...state.pipes] : [target]) {
+      const at = state.pipes.indexOf(each);
+      if (at < 0) continue;
+      state.unpipers.splice(at, 1)[0]?.();
+      state.pipes = state.pipes.toSpliced(at, 1);
       if (state.pipes.length === 0) this.pause();
       drained(this, each);
       each.emit('unpipe', this);
@@ -200,7 +213,7 @@ export class Readable extends Closable {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<unknown> {
-    return this.iterator();
+    return Object.assign(this.iterator(), { stream: this });
   }
 
   async *iterator(options?: { destroyOnReturn?: boolean }): AsyncGenerator<unknown> {
@@ -242,6 +255,7 @@ export class Readable extends Closable {
 Object.assign(Readable.prototype, { addListener: Readable.prototype.on, off: Readable.prototype.removeListener });
 
 const getters = {
+  readableBuffer: 'buffer',
   readableDidRead: 'dataEmitted',
   readableEncoding: 'encoding',
   readableEnded: 'endEmitted',
@@ -365,8 +379,12 @@ function end(stream: Readable): void {
     state.length += state.objectMode ? 1 : rest.length;
   }
   state.ended = true;
-  if (state.sync) announce(stream);
-  else emitReadable(stream);
+  if (state.sync) {
+    announce(stream);
+    return;
+  }
+  state.emittedReadable = true;
+  emitReadable(stream);
 }
 
 /** Tells the readers soon that there is something to read. */

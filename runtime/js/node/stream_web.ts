@@ -46,18 +46,26 @@ export function duplexFromWeb(pair: { readable: web.ReadableStream; writable: we
   return new Duplex({ allowHalfOpen: false, ...options, ...adapter(pair.readable, pair.writable) });
 }
 
-export function readableToWeb(stream: Readable): web.ReadableStream {
+export function readableToWeb(stream: Readable, options?: { type?: 'bytes'; strategy?: object }): web.ReadableStream {
   const { objectMode, highWaterMark } = stream._readableState;
+  const type = options?.type;
+  const size = (chunk: unknown): number => (objectMode ? 1 : (chunk as Uint8Array).length);
   let cancelled = false;
   return new web.ReadableStream<unknown>(
     {
+      type,
       start(controller) {
         stream.pause().on('data', (chunk: unknown) => {
           if (cancelled) return;
           controller.enqueue(!objectMode && chunk instanceof Uint8Array ? new Uint8Array(chunk) : chunk);
           if ((controller.desiredSize ?? 0) <= 0) stream.pause();
         });
-        finished(stream, { writable: false }, (error) => cancelled || (error ? controller.error(error) : controller.close()));
+        finished(stream, { writable: false }, (error) => {
+          if (cancelled) return;
+          if (error) return controller.error(error);
+          controller.close();
+          Reflect.get(controller, 'byobRequest')?.respond(0);
+        });
       },
       pull: () => void stream.resume(),
       cancel(reason) {
@@ -65,7 +73,7 @@ export function readableToWeb(stream: Readable): web.ReadableStream {
         stream.destroy(reason);
       },
     },
-    { highWaterMark, size: (chunk) => (objectMode ? 1 : (chunk as Uint8Array).length) },
+    options?.strategy ?? (type ? { highWaterMark } : { highWaterMark, size }),
   );
 }
 

@@ -42,10 +42,18 @@ export class WritableState extends State {
   readonly decodeStrings: boolean;
   defaultEncoding: string;
 
-  constructor(options: Options) {
-    super(options, 'writable');
+  constructor(options: Options, isDuplex = false) {
+    super(options, 'writable', isDuplex);
     this.decodeStrings = options.decodeStrings !== false;
     this.defaultEncoding = encodingOf(options.defaultEncoding);
+  }
+
+  getBuffer(): Write[] {
+    return [...this.buffered];
+  }
+
+  get bufferedRequestCount(): number {
+    return this.buffered.length;
   }
 
   sizeOf(chunk: unknown): number {
@@ -111,6 +119,11 @@ export class Writable extends Closable {
     return this;
   }
 
+  override pipe<T>(target: T): T {
+    fail(this, nodeError(Error, 'ERR_STREAM_CANNOT_PIPE', 'Cannot pipe, not readable'), true);
+    return target;
+  }
+
   cork(): void {
     this._writableState.corked++;
   }
@@ -144,6 +157,7 @@ export class Writable extends Closable {
 }
 
 const getters = {
+  writableBuffer: 'buffered',
   writableCorked: 'corked',
   writableEnded: 'ending',
   writableFinished: 'finished',
@@ -174,8 +188,9 @@ export function writeWhenConstructed(stream: Writable): void {
 
 function convert(state: WritableState, chunk: unknown, given: string | undefined): Write {
   if (chunk === null) throw nullChunk();
+  if (state.objectMode) return { chunk, encoding: given! };
   const encoding = given || state.defaultEncoding;
-  if (state.objectMode || (typeof chunk === 'string' && !state.decodeStrings)) return { chunk, encoding };
+  if (typeof chunk === 'string' && !state.decodeStrings) return { chunk, encoding };
   if (typeof chunk === 'string') return { chunk: Buffer.from(chunk, encoding), encoding: 'buffer' };
   if (ArrayBuffer.isView(chunk)) return { chunk: Buffer.isBuffer(chunk) ? chunk : wrap(chunk), encoding: 'buffer' };
   throw invalidType('chunk', 'of type string or an instance of Buffer, TypedArray, or DataView', chunk);

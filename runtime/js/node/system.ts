@@ -37,7 +37,7 @@ export const os = {
   version: () => '',
   endianness: () => 'LE',
   hostname: () => process.env.HOSTNAME ?? 'localhost',
-  tmpdir: () => process.env.TMPDIR ?? '/tmp',
+  tmpdir: () => (process.env.TMPDIR || process.env.TMP || process.env.TEMP || '/tmp').replace(/(?!^)\/$/, ''),
   uptime: process.uptime,
   loadavg: () => [0, 0, 0],
   totalmem: () => host.processMemory()[1],

@@ -15,6 +15,7 @@ import { gateway, SecureGateway } from './gateway';
 export interface AgentOptions extends SecureOptions {
   keepAlive?: boolean;
   maxSockets?: number;
+  maxTotalSockets?: number;
   socketPath?: string;
   /** The request asks for another protocol. */
   switches?: boolean;
@@ -29,9 +30,10 @@ export class Agent extends EventEmitter {
   declare keepAlive: boolean;
   declare maxSockets: number;
   declare maxTotalSockets: number;
+  declare totalSocketCount: number;
   declare sockets: Record<string, Socket[]>;
   declare freeSockets: Record<string, Socket[]>;
-  /** The requests that wait because of maxSockets. */
+  /** The requests that wait because of maxSockets or maxTotalSockets. */
   declare requests: Record<string, (() => void)[]>;
 
   constructor(options?: AgentOptions) {
@@ -39,8 +41,9 @@ export class Agent extends EventEmitter {
     initAgent(this, options);
   }
 
-  getName({ host, port }: AgentOptions = {}): string {
-    return `${host || 'localhost'}:${port ?? ''}:`;
+  getName({ host, port, localAddress, family, socketPath }: AgentOptions = {}): string {
+    const more = [family === 4 || family === 6 ? family : '', socketPath].filter(Boolean);
+    return [host || 'localhost', port, localAddress, ...more].join(':');
   }
 
   addRequest(request: ClientRequest, given: AgentOptions): void {
@@ -49,20 +52,24 @@ export class Agent extends EventEmitter {
     options.servername ??= options.siteName;
     const name = this.getName(options);
     const begin = (): void => this.createSocket(request, options, (error, socket) => request.onSocket(socket, error));
-    if ((this.sockets[name]?.length ?? 0) < this.maxSockets) begin();
+    if (hasRoom(this, name)) begin();
     else add(this.requests, name, begin);
   }
 
   createSocket(_request: ClientRequest, options: AgentOptions, done: Callback): void {
     const name = this.getName(options);
     obtain(this.createConnection.bind(this), options, (error, socket?: Socket) => {
-      if (socket) add(this.sockets, name, socket);
-      socket?.once('close', () => {
-        remove(this.sockets, name, socket);
-        const next = this.requests[name]?.[0];
-        remove(this.requests, name, next);
-        next?.();
-      });
+      if (socket) {
+        add(this.sockets, name, socket);
+        this.totalSocketCount++;
+        const release = (): void => {
+          socket.off('close', release).off('agentRemove', release);
+          remove(this.sockets, name, socket);
+          this.totalSocketCount--;
+          beginNext(this, name);
+        };
+        socket.on('close', release).on('agentRemove', release);
+      }
       done(error, socket);
     });
   }
@@ -97,7 +104,8 @@ export function initAgent(agent: Agent, options?: AgentOptions): void {
   Object.assign(agent, { options: { ...options }, protocol: 'http:', defaultPort: 80, keepAlive: Boolean(options?.keepAlive) });
   Object.assign(agent, {
     maxSockets: options?.maxSockets || Infinity,
-    maxTotalSockets: Infinity,
+    maxTotalSockets: options?.maxTotalSockets || Infinity,
+    totalSocketCount: 0,
     sockets: {},
     freeSockets: {},
     requests: {},
@@ -107,6 +115,19 @@ export function initAgent(agent: Agent, options?: AgentOptions): void {
 export function initSecureAgent(agent: SecureAgent, options?: AgentOptions): void {
   initAgent(agent, options);
   Object.assign(agent, { protocol: 'https:', defaultPort: 443 });
+}
+
+function hasRoom(agent: Agent, name: string): boolean {
+  return (agent.sockets[name]?.length ?? 0) < agent.maxSockets && !(agent.totalSocketCount >= agent.maxTotalSockets);
+}
+
+/** Gives the place of a closed socket to a waiting request, if possible for the same server. */
+function beginNext(agent: Agent, freed: string): void {
+  const name = agent.requests[freed] ? freed : Object.keys(agent.requests).find((other) => hasRoom(agent, other));
+  if (name === undefined) return;
+  const next = agent.requests[name][0];
+  remove(agent.requests, name, next);
+  next();
 }
 
 /** Reports whether the node can't make a request. Apps use lookup to keep requests from some addresses. */

@@ -22,7 +22,9 @@ export interface RequestOptions extends AgentOptions {
   headers?: object;
   auth?: string;
   setHost?: boolean;
+  setDefaultHeaders?: boolean;
   maxHeaderSize?: number;
+  insecureHTTPParser?: boolean;
   agent?: Agent | false;
   createConnection?: Callback;
   _defaultAgent: Agent;
@@ -45,10 +47,11 @@ export class ClientRequest extends OutgoingMessage {
   readonly method: string;
   readonly host: string;
   readonly reusedSocket = false;
-  path: string;
   res: IncomingMessage | null = null;
   aborted = false;
   readonly #parser: Parser;
+  #path = '';
+  #timedOut = false;
   #stops: (() => void)[] = [];
   #failed = false;
 
@@ -70,7 +73,10 @@ export class ClientRequest extends OutgoingMessage {
         head: (head) => this.#receive(head),
         body: (chunk) => void (this.res!.push(chunk) || this.socket!.pause()),
         end: (trailers) => this.#complete(trailers),
-        error: (error) => void this.socket!.destroy(error),
+        error: (error) => {
+          if (options.insecureHTTPParser) (error as Error).message += '; wasmatrix lacks insecureHTTPParser';
+          this.socket!.destroy(error);
+        },
       },
       true,
       options.maxHeaderSize,
@@ -93,13 +99,22 @@ export class ClientRequest extends OutgoingMessage {
     clientChannels.created.publish({ request: this });
   }
 
+  get path(): string {
+    return this.#path;
+  }
+
+  /** Proxies assign it later, and a line break would then add headers. */
+  set path(path: string) {
+    if (/[^!-\xff]/.test(path))
+      throw nodeError(TypeError, 'ERR_UNESCAPED_CHARACTERS', 'Request path contains unescaped characters');
+    this.#path = path;
+  }
+
   #check(usual: Agent): void {
     if (this.agent && typeof this.agent.addRequest !== 'function')
       throw invalidType('options.agent', 'one of Agent-like Object, undefined, or false', this.agent);
     checkString('options.hostname', this.host);
     validateHeaderName(this.method, 'Method');
-    if (/[^!-\xff]/.test(this.path))
-      throw nodeError(TypeError, 'ERR_UNESCAPED_CHARACTERS', 'Request path contains unescaped characters');
     if (/[\s/?#@\\]/.test(this.host))
       throw nodeError(TypeError, 'ERR_INVALID_CHAR', `Invalid character in host ${JSON.stringify(this.host)}`);
     // The agents of proxies have a getter, which looks for Node's own files in the stack.
@@ -112,11 +127,13 @@ export class ClientRequest extends OutgoingMessage {
   #setHeaders({
     headers,
     auth,
-    setHost,
+    setDefaultHeaders = true,
+    setHost = setDefaultHeaders,
     port: given,
     defaultPort = this.protocol === 'https:' ? 443 : 80,
   }: RequestOptions): number {
     const port = portOf(given || defaultPort);
+    if (!setDefaultHeaders) this._omitsDefaults = true;
     for (const [name, value] of fieldsOf(headers ?? {})) this[Array.isArray(headers) ? 'appendHeader' : 'setHeader'](name, value);
     if (setHost !== false && !this.hasHeader('host'))
       this.setHeader('Host', joinAddress(this.host, port === defaultPort ? '' : port).replace(/:$/, ''));
@@ -141,17 +158,24 @@ export class ClientRequest extends OutgoingMessage {
       listen(socket, 'error', (failure) => this.#fail(failure)),
       listen(socket, 'close', () => this.#closed(this.errored)),
       listen(socket, 'drain', () => this._drained()),
-      listen(socket, 'timeout', () => this.destroyed || [this, this.res].map((each) => each?.emit('timeout'))),
+      listen(socket, 'timeout', () => this.destroyed || this.#timeOut()),
       listen(socket, 'end', () => {
         this.#parser.finish();
         socket.destroy();
       }),
     ];
     nextTick(() => {
-      if (this.closed) return;
+      if (this.closed || this.destroyed) return void socket.destroy(this.errored);
       this.#stops.push(listen(socket, 'data', (chunk) => this.#parser.feed(chunk)));
       this._attach(socket);
     });
+  }
+
+  /** As in Node.js, the request gets this event only once. */
+  #timeOut(): void {
+    if (!this.#timedOut) this.emit('timeout');
+    this.#timedOut = true;
+    this.res?.emit('timeout');
   }
 
   #receive(head: Head): void {
@@ -188,6 +212,7 @@ export class ClientRequest extends OutgoingMessage {
     endMessage(response, []);
     for (const stop of this.#stops) stop();
     socket._readableState.flowing = null;
+    Object.assign(socket, { _httpMessage: null }).emit('agentRemove');
     if (!this.emit(event, response, socket, rest)) socket.destroy();
     this._close();
   }
@@ -209,6 +234,10 @@ export class ClientRequest extends OutgoingMessage {
     this.#parser.stop();
     this.res?._dump();
     return super.destroy(error);
+  }
+
+  [Symbol.for('nodejs.rejection')](error: unknown): void {
+    this.destroy(error);
   }
 
   clearTimeout(): void {

@@ -1,6 +1,7 @@
 // A request that a server gets, or a response that a client gets.
 
 import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import type { Socket } from '../net/socket';
 import { nodeError } from '../node/errors';
 import { Readable } from '../node/stream';
@@ -74,7 +75,8 @@ export class IncomingMessage extends Readable {
       // A server can still answer after it has left a loop over the body.
       if (!this.method || (error as Error | null)?.name !== 'AbortError') this.socket?.destroy?.(error);
     }
-    done(this.listenerCount('error') > 0 ? error : null);
+    if (error) nextTick(() => done(this.listenerCount('error') > 0 ? error : null));
+    else done();
   }
 }
 

@@ -13,6 +13,7 @@ import { checkCharacters, fields, fieldsOf, validateHeaderName, WithHeaders } fr
 
 const waiting = Symbol('waiting');
 const needsDrain = Symbol('needsDrain');
+const counted = Symbol('counted');
 const flushed = Symbol('flushed');
 
 export class OutgoingMessage extends WithHeaders {
@@ -26,6 +27,10 @@ export class OutgoingMessage extends WithHeaders {
   declare useChunkedEncodingByDefault: boolean;
   declare shouldKeepAlive: boolean;
   declare outputSize: number;
+  /** The app sets it to get an error if the body doesn't have the length in the head. */
+  declare strictContentLength?: boolean;
+  /** The head gets no headers for the connection and for the end of the body. */
+  declare _omitsDefaults?: boolean;
   declare _headerSent: boolean;
   declare _hasBody: boolean;
   declare _contentLength: number | null;
@@ -33,6 +38,8 @@ export class OutgoingMessage extends WithHeaders {
   /** What was written before there was a socket. */
   declare [waiting]: [Uint8Array, Done | undefined][];
   declare [needsDrain]: boolean;
+  /** The bytes of the body so far, with strictContentLength. */
+  declare [counted]?: number;
   declare [flushed]: boolean;
 
   constructor() {
@@ -55,8 +62,8 @@ export class OutgoingMessage extends WithHeaders {
     }
     if (this.sendDate && !all.date) head += `Date: ${new Date().toUTCString()}\r\n`;
     const framing = frame(this);
-    if (!all.connection) head += `Connection: ${this.shouldKeepAlive ? 'keep-alive' : 'close'}\r\n`;
-    else if (/\bclose\b/i.test(`${all.connection[1]}`)) this.shouldKeepAlive = false;
+    if (all.connection) this.shouldKeepAlive &&= !/\bclose\b/i.test(`${all.connection[1]}`);
+    else if (!this._omitsDefaults) head += `Connection: ${this.shouldKeepAlive ? 'keep-alive' : 'close'}\r\n`;
     this._header = `${head}${framing}\r\n`;
   }
 
@@ -95,6 +102,7 @@ export class OutgoingMessage extends WithHeaders {
       else if (done) this.once('finish', done);
       return this;
     }
+    if (this.strictContentLength) checkLength(this, bytes, true);
     if (!this._header) {
       this._contentLength = bytes.length;
       this._implicitHeader();
@@ -217,13 +225,22 @@ function frame(message: OutgoingMessage): string {
   const all = message[fields];
   const coding = all['transfer-encoding'];
   if (coding) message.chunkedEncoding = message._hasBody && /\bchunked\b/i.test(`${coding[1]}`);
-  if (coding || all['content-length'] || !message._hasBody) return '';
+  if (coding || all['content-length'] || !message._hasBody || message._omitsDefaults) return '';
   if (!message.useChunkedEncodingByDefault) {
     message.shouldKeepAlive = false;
     return '';
   }
   message.chunkedEncoding = message._contentLength === null || 'trailer' in all;
   return message.chunkedEncoding ? 'Transfer-Encoding: chunked\r\n' : `Content-Length: ${message._contentLength}\r\n`;
+}
+
+function checkLength(message: OutgoingMessage, bytes: Uint8Array, isLast: boolean): void {
+  const { 'content-length': field, 'transfer-encoding': coding } = message[fields];
+  if (!field || coding || !message._hasBody) return;
+  const [size, wanted] = [(message[counted] ?? 0) + bytes.length, Number(field[1])];
+  if (size > wanted || (isLast && size < wanted))
+    throw nodeError(Error, 'ERR_HTTP_CONTENT_LENGTH_MISMATCH', `The body has ${size} bytes, but Content-Length is ${wanted}`);
+  message[counted] = size;
 }
 
 function bytesOf(chunk: unknown, encoding?: unknown): Uint8Array {
@@ -242,6 +259,7 @@ function write(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolea
     if (!message.destroyed) nextTick(() => message.emit('error', error));
     return false;
   }
+  if (message.strictContentLength) checkLength(message, bytes, false);
   if (!message._header) message._implicitHeader();
   if (!message._hasBody) return send(message, nothing, done);
   if (!message.chunkedEncoding || bytes.length === 0) return send(message, bytes, done);

@@ -17,6 +17,11 @@ process.env = new Proxy(process.env, {
 });
 setLocalZone(process.env.TZ);
 
+// The engine lacks these. The bundler's code for `using` falls back to the same symbols.
+for (const name of ['dispose', 'asyncDispose']) {
+  if (!(name in Symbol)) Object.defineProperty(Symbol, name, { value: Symbol.for(`Symbol.${name}`) });
+}
+
 // The fetch of undici calls this. Observers get no entries for resources.
 Object.assign(Reflect.get(globalThis, 'performance'), { markResourceTiming(): void {} });
 

@@ -1,0 +1,243 @@
+// Each of these calls once gave another result than in Node.js, most of them without an error. The program prints the checks that fail.
+
+const assert = require('node:assert/strict');
+const events = require('node:events');
+const fs = require('node:fs');
+const http = require('node:http');
+const net = require('node:net');
+const { PassThrough, Readable, Stream, Transform, Writable, promises: { finished, pipeline } } = require('node:stream');
+const { text } = require('node:stream/consumers');
+const zlib = require('node:zlib');
+
+const { once } = events;
+const dir = fs.mkdtempSync(`${require('node:os').tmpdir()}/results`);
+const sink = (chunks = []) => new Writable({ write: (chunk, _, done) => (chunks.push(`${chunk}`), done()) });
+const turn = () => new Promise(setImmediate);
+
+async function withServer(server, use) {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  try {
+    await use({ host: '127.0.0.1', port: server.address().port });
+  } finally {
+    server.close().closeAllConnections?.();
+  }
+}
+
+const checks = {
+  'a search in UTF-16 finds only whole characters'() {
+    const bytes = Buffer.from('\u6100\u0100a\u6100\u0100', 'utf16le');
+    assert.deepEqual([bytes.indexOf('a', 0, 'utf16le'), bytes.lastIndexOf('a', 'utf16le'), bytes.includes('a', 6, 'ucs2')], [4, 4, false]);
+  },
+
+  'copy fills any typed array'() {
+    const target = new Uint16Array(1);
+    assert.deepEqual([Buffer.of(1, 1, 1).copy(target), target[0]], [2, 257]);
+  },
+
+  'node:events sees the listeners of an EventTarget'() {
+    const target = new EventTarget();
+    target.addEventListener('a', turn);
+    events.setMaxListeners(3, target);
+    assert.deepEqual([events.getEventListeners(target, 'a'), events.getMaxListeners(target)], [[turn], 3]);
+  },
+
+  async 'a pipe reports what its target throws as an error of the target'() {
+    const target = Readable.from([{}]).pipe(sink());
+    assert.equal((await once(target, 'error'))[0].code, 'ERR_INVALID_ARG_TYPE');
+  },
+
+  async 'unpipe removes one of two pipes to the same target'() {
+    const [source, chunks] = [new PassThrough(), []];
+    const target = source.pipe(source.pipe(sink(chunks)));
+    source.unpipe(target).write('a');
+    await turn();
+    source.unpipe(target).resume().write('b');
+    await turn();
+    assert.deepEqual(chunks, ['a']);
+  },
+
+  'the pipe of an old stream destroys its target if the source closes early'() {
+    const source = new Stream();
+    const target = source.pipe(sink());
+    source.emit('close');
+    assert.deepEqual([target.destroyed, source.listenerCount('data')], [true, 0]);
+  },
+
+  async 'a pipeline fails if somebody else ends its target'() {
+    const [source, target] = [new PassThrough(), sink()];
+    const piped = pipeline(source, target);
+    target.end();
+    await assert.rejects(piped, { code: 'ERR_STREAM_PREMATURE_CLOSE' });
+    assert(source.destroyed);
+  },
+
+  async 'the function of a pipeline may leave its loop'() {
+    const first = await pipeline(Readable.from(['a', 'b', 'c']), async (source) => {
+      for await (const chunk of source) return chunk;
+    });
+    assert.equal(first, 'a');
+  },
+
+  async 'pipeline and finished leave later errors to the caller'() {
+    const [last, cleaned] = [new PassThrough(), sink().end()];
+    await pipeline(['a'], last);
+    await finished(cleaned, { cleanup: true });
+    assert.deepEqual([last.listenerCount('error'), cleaned.listenerCount('error')], [0, 0]);
+  },
+
+  async 'a Transform flushes although _final is replaced after its constructor'() {
+    const stream = new Transform({ flush: (done) => done(null, 'rest') });
+    stream._final = (done) => done();
+    assert.equal(await text(stream.end()), 'rest');
+  },
+
+  async 'map begins the next call when any call has ended'() {
+    const third = Promise.withResolvers();
+    const call = (n) => (n === 1 ? third.promise : (n === 3 && third.resolve(1), n));
+    assert.deepEqual(await Readable.from([1, 2, 3]).map(call, { concurrency: 2 }).toArray(), [1, 2, 3]);
+  },
+
+  async 'take converts its count, and follows its signal'() {
+    assert.deepEqual(await Readable.from([1, 2]).take('many').toArray(), []);
+    await assert.rejects(Readable.from([1]).take(1, { signal: AbortSignal.abort() }).toArray(), { name: 'AbortError' });
+  },
+
+  async 'toWeb can make a stream of bytes'() {
+    const reader = Readable.toWeb(new PassThrough().end('a'), { type: 'bytes' }).getReader({ mode: 'byob' });
+    assert.deepEqual([...(await reader.read(new Uint8Array(4))).value], [97]);
+    assert((await reader.read(new Uint8Array(4))).done);
+  },
+
+  'cp replaces a link, and not the file behind it'() {
+    fs.writeFileSync(`${dir}/new`, 'new');
+    fs.writeFileSync(`${dir}/kept`, 'kept');
+    fs.utimesSync(`${dir}/new`, 1000, 1000);
+    fs.symlinkSync('kept', `${dir}/link`);
+    fs.cpSync(`${dir}/new`, `${dir}/link`, { preserveTimestamps: true, filter: () => true });
+    assert.deepEqual([fs.readFileSync(`${dir}/kept`, 'utf8'), fs.lstatSync(`${dir}/link`).mtimeMs], ['kept', 1e6]);
+  },
+
+  'names that are not UTF-8 never stand for the same file'() {
+    const [one, other] = [0xfe, 0xff].map((byte) => Buffer.concat([Buffer.from(`${dir}/`), Buffer.of(byte)]));
+    try {
+      fs.writeFileSync(one, '');
+    } catch (error) {
+      assert.match(error.message, /lacks file names that aren't UTF-8/);
+    }
+    assert(!fs.existsSync(other));
+  },
+
+  async 'the streams of files use the option fs, and inherited options'() {
+    const written = [];
+    const write = (_fd, bytes, _offset, _length, _position, done) => (written.push(`${bytes.subarray(0, 1)}`), done(null, 1, bytes));
+    const own = { open: (...args) => args.at(-1)(null, 99), close: (_fd, done) => done(), write };
+    await finished(fs.createWriteStream(`${dir}/absent`, { __proto__: { fs: own } }).end('ab'));
+    assert.deepEqual([written, fs.existsSync(`${dir}/absent`)], [['a', 'b'], false]);
+  },
+
+  async 'a short chunk of a file keeps no large buffer'() {
+    fs.writeFileSync(`${dir}/short`, 'a\nb');
+    const [chunk] = await fs.createReadStream(`${dir}/short`, { highWaterMark: 1 << 20 }).toArray();
+    assert(chunk.buffer.byteLength < 1 << 20);
+    assert.deepEqual(await Array.fromAsync((await fs.promises.open(`${dir}/short`)).readLines()), ['a', 'b']);
+  },
+
+  async 'a write can be aborted after its call'() {
+    const controller = new AbortController();
+    const writing = fs.promises.writeFile(`${dir}/aborted`, 'a', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(writing, { name: 'AbortError' });
+  },
+
+  async 'a Dir closes, and copied Stats know their kind'() {
+    const opened = fs.opendirSync(dir);
+    await opened[Symbol.asyncDispose]();
+    assert(opened instanceof fs.Dir);
+    assert.throws(() => opened.readSync(), { code: 'ERR_DIR_CLOSED' });
+    assert(Object.assign(Object.create(fs.Stats.prototype), fs.statSync(dir)).isDirectory());
+    assert(!fs.fstatSync(1).isDirectory());
+  },
+
+  async 'watch follows the option ignore'() {
+    const watcher = fs.watch(dir, { ignore: ['*.log', /tmp$/] });
+    for (const name of ['a.log', 'a.tmp', 'alog']) fs.writeFileSync(`${dir}/${name}`, '');
+    const [, name] = await once(watcher, 'change');
+    watcher.close();
+    assert.equal(name, 'alog');
+  },
+
+  async 'zlib has the options info and pledgedSrcSize, and what the package tar calls'() {
+    const engine = new zlib.Gzip();
+    const parts = [engine._processChunk(Buffer.from('a'), zlib.constants.Z_FINISH), Buffer.alloc(3)];
+    const unpacked = zlib.gunzipSync(Buffer.concat(parts), { info: true });
+    assert.deepEqual([`${unpacked.buffer}`, unpacked.engine.bytesWritten], ['a', parts[0].length]);
+    const packer = zlib.createZstdCompress({ pledgedSrcSize: 3 });
+    packer.write('ab', () => packer.end());
+    await assert.rejects(text(packer), { code: 'ZSTD_error_srcSize_wrong' });
+  },
+
+  'a path that is assigned later cannot add headers': () =>
+    withServer(http.createServer((request, response) => response.end(request.url)), async (address) => {
+      const request = http.request(address);
+      request.path = '/later';
+      try {
+        assert.throws(() => (request.path = '/ HTTP/1.1\r\nEvil: yes'), { code: 'ERR_UNESCAPED_CHARACTERS' });
+      } finally {
+        request.end();
+      }
+      assert.equal(await text((await once(request, 'response'))[0]), '/later');
+    }),
+
+  'an agent keeps to maxTotalSockets': () =>
+    withServer(http.createServer((_, response) => response.end()), async ({ port }) => {
+      const agent = new http.Agent({ maxTotalSockets: 1 });
+      const requests = ['127.0.0.1', 'localhost'].map((host) => http.get({ host, port, agent, family: 4 }, (response) => response.resume()));
+      const { totalSocketCount } = agent;
+      await Promise.all(requests.map((request) => once(request, 'response')));
+      assert.equal(totalSocketCount, 1);
+    }),
+
+  'a request can do without default headers, and check its length': () =>
+    withServer(http.createServer((request, response) => response.end(request.rawHeaders.join())), async (address) => {
+      const request = http.request({ ...address, method: 'POST', setDefaultHeaders: false, headers: { host: 'a', 'content-length': 1 } });
+      request.strictContentLength = true;
+      request.write('a');
+      try {
+        assert.throws(() => request.write('b'), { code: 'ERR_HTTP_CONTENT_LENGTH_MISMATCH' });
+      } finally {
+        request.end();
+      }
+      assert.equal(await text((await once(request, 'response'))[0]), 'host,a,content-length,1');
+    }),
+
+  'an upgraded socket leaves its agent': () =>
+    withServer(http.createServer().on('upgrade', (_, socket) => socket.end('HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: a\r\n\r\n')), async (address) => {
+      const agent = new http.Agent({ maxSockets: 1 });
+      const [, socket] = await once(http.get({ ...address, agent, headers: { connection: 'upgrade', upgrade: 'a' } }), 'upgrade');
+      const held = Object.keys(agent.sockets);
+      socket.destroy();
+      assert.deepEqual(held, []);
+    }),
+
+  'a server says whom it has dropped'() {
+    const server = Object.assign(net.createServer(), { maxConnections: 0 });
+    return withServer(server, async (address) => {
+      net.connect(address).on('error', () => {});
+      assert.equal((await once(server, 'drop'))[0].remoteAddress, '127.0.0.1');
+    });
+  },
+};
+
+// A check that waits forever lets the process end, and is then the last one.
+let current;
+process.on('exit', () => console.log(current ?? 'done'));
+process.on('uncaughtException', (error) => console.log(`${current}: ${error}`));
+
+(async () => {
+  for (const [name, check] of Object.entries(checks)) {
+    current = name;
+    await Promise.try(check).catch((error) => console.log(`${name}: ${error}`));
+  }
+  current = undefined;
+  fs.rmSync(dir, { recursive: true });
+})();
