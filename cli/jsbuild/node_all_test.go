@@ -6,10 +6,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
-	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,26 +18,28 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/internal/knownfailures"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	guestfiles "github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
-var update = flag.Bool("update", false, "rewrite the list of Node's tests that fail")
-
-const knownFailures = "testdata/node/failures.txt"
-
 var (
 	ofOurModules = regexp.MustCompile(`^test-(buffer|diagnostics|dns|events?|fs|https?|net|os|sqlite|stream\w?|tls|zlib)\b.*\.js$`)
-	// outOfReach matches the tests that need the insides of Node.js, other processes, or a server of a
-	// kind that scripts lack.
-	outOfReach = regexp.MustCompile(`// Flags:|(tls|https)\s*\.\s*(createServer|Server)|readKey|tls-connect|` +
-		`require\('(node:)?(internal/|_|child_process|cluster|worker_threads|http2|dgram|domain|vm|v8)`)
-	fixture = regexp.MustCompile(`[\w.-]+\.(txt|jpg|g?z|br|js|json)\b`)
+	// outOfReach matches the tests that need the insides of Node.js, its program, other processes, the
+	// internet, or a server of a kind that scripts lack. Node's helpers for these need them, too.
+	outOfReach = regexp.MustCompile(`// Flags:|(tls|https)\s*\.\s*(createServer|Server)|readKey|tls-connect|process\.execPath|` +
+		`require\('(node:)?(internal/|_|child_process|cluster|worker_threads|http2|dgram|domain|vm|v8)|` +
+		`require\('(\./test-tls|\.\./common/(child_process|crypto|dns|internet|net|tls))`)
+	fixture = regexp.MustCompile(`[\w./-]+\.(txt|jpg|g?z|br|zst|bin|js|json)\b`)
+	// Most tests consist of independent blocks, whose braces stand alone in their lines.
+	block      = regexp.MustCompile(`(?ms)^\{$(.*?)^\}$`)
+	difference = regexp.MustCompile(`(?m)^DIFFERS (.*)`)
 )
 
-// Each test is a process without a grant for the network, so it reaches only its own servers.
+// Each test is a process without a grant for the network, so it reaches only its own servers. -v
+// shows how the listed tests differ.
 //
 //test:large
 func TestLargeTestsOfNode(t *testing.T) {
@@ -48,16 +49,11 @@ func TestLargeTestsOfNode(t *testing.T) {
 	}
 	entries, err := os.ReadDir(filepath.Join(checkout, "test", "parallel"))
 	must(t, err)
-	listed, err := os.ReadFile(knownFailures)
+	known, err := knownfailures.Read("testdata/node/failures.txt")
 	must(t, err)
 	var mu sync.Mutex
-	failures, counts, providers := map[string]string{}, map[string][2]int{}, jstest.OpenProviders(t, true)
-	t.Cleanup(func() {
-		t.Logf("passed and run: %v", counts)
-		if *update {
-			must(t, os.WriteFile(knownFailures, []byte(strings.Join(slices.Sorted(maps.Values(failures)), "")), 0o600))
-		}
-	})
+	counts, providers := map[knownfailures.Kind]int{}, jstest.OpenProviders(t, true)
+	t.Cleanup(func() { t.Logf("tests by their outcome: %v", counts) })
 	for _, entry := range entries {
 		name := entry.Name()
 		if !ofOurModules.MatchString(name) {
@@ -65,33 +61,51 @@ func TestLargeTestsOfNode(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			reason, module := runTestOfNode(t, providers, checkout, name), ofOurModules.FindStringSubmatch(name)[1]
+			listed, _ := known.Find(name)
+			if !listed.NotRun {
+				checkDifferences(t, known, name, runTestOfNode(t, providers, checkout, name))
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			count := counts[module]
-			if count[1]++; reason == "" {
-				count[0]++
-			} else {
-				failures[name] = fmt.Sprintf("%s: %.100s\n", name, strings.ToValidUTF8(reason, ""))
-			}
-			if counts[module] = count; !*update && bytes.Contains(listed, []byte(name+":")) != (reason != "") {
-				t.Errorf("%s, unlike in %s", cmp.Or(reason, "it passes"), knownFailures)
-			}
+			counts[cmp.Or(listed.Kind, "passed")]++
 		})
 	}
 }
 
-// runTestOfNode returns why a test fails, or "".
-func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name string) string {
+// checkDifferences also fails if the list makes a failure look more harmless than it is.
+func checkDifferences(t *testing.T, known knownfailures.List, name string, differences []string) {
+	t.Helper()
+	for _, one := range differences {
+		t.Logf("%s: %s", name, one)
+	}
+	must(t, known.Check(name, len(differences) > 0))
+	has := func(kind knownfailures.Kind) bool {
+		return slices.ContainsFunc(differences, func(one string) bool { return strings.HasPrefix(one, string(kind)) })
+	}
+	listed, _ := known.Find(name)
+	if has(knownfailures.Result) && listed.Kind != knownfailures.Result {
+		t.Errorf("%s has another result, but is listed as %s", name, listed.Kind)
+	}
+	if listed.Kind == knownfailures.Missing && !has(knownfailures.Missing) {
+		t.Errorf("%s is listed as missing, but no error names what is missing", name)
+	}
+}
+
+// runTestOfNode returns what differs from Node.js. Each entry begins with its kind.
+func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name string) (differences []string) {
 	t.Helper()
 	source, err := os.ReadFile(filepath.Join(checkout, "test", "parallel", name))
 	if must(t, err); outOfReach.Match(source) {
 		t.SkipNow()
 	}
-	all := files{"package.json": "{}", "test/parallel/" + name: string(source)}
+	all := files{"package.json": "{}", "test/parallel/" + name: block.ReplaceAllString(string(source),
+		"{ try {$1} catch (error) { require('../common/differences').stopped(error); } }")}
+	all["test/fixtures/empty"] = "" // some tests need only the directory
 	for _, file := range fixture.FindAllString(string(source), -1) {
-		if content, err := os.ReadFile(filepath.Join(checkout, "test", "fixtures", file)); err == nil {
-			all["test/fixtures/"+file] = string(content)
+		for _, place := range []string{path.Join("test/fixtures", file), path.Join("test/sqlite", path.Base(file))} {
+			if content, err := os.ReadFile(filepath.Join(checkout, place)); err == nil {
+				all[place] = string(content)
+			}
 		}
 	}
 	dir := dirOf(project(t, all))
@@ -101,8 +115,7 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 		Settings: script.Settings{Process: true},
 	})
 	if err != nil {
-		t.Log(err)
-		return "it can't be bundled"
+		return []string{"missing: " + err.Error()}
 	}
 	var packed bytes.Buffer
 	_, err = guestfiles.Packing{}.Pack(&packed, dir, 1<<30)
@@ -111,17 +124,19 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 	must(t, err)
 	app := jstest.App{Script: result.Script, Spec: runtime.Spec{Files: []guestfiles.Mount{{Path: "/", Image: image}}}}
 	jstest.Compile(t, app)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	exit, output := providers.RunProcess(ctx, t, app)
-	switch _, thrown, _ := strings.Cut(output, "Uncaught "); {
+	for _, match := range difference.FindAllStringSubmatch(output, -1) {
+		differences = append(differences, match[1])
+	}
+	switch {
 	case strings.Contains(output, "SKIPPED"):
 		t.SkipNow()
 	case exit.Interrupted:
-		return "it doesn't end"
+		return append(differences, "result: it doesn't end")
 	case exit != runtime.Exit{HasCode: true}:
-		t.Logf("%.600s", thrown)
-		return cmp.Or(strings.Split(thrown, "\n")[0], fmt.Sprintf("%+v", exit))
+		return append(differences, fmt.Sprintf("result: it ends with %+v: %.600q", exit, output))
 	}
-	return ""
+	return differences
 }

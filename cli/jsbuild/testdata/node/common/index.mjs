@@ -1,0 +1,2 @@
+export const skipIfSQLiteMissing = () => {};
+export { mustCall } from './index.js';
