@@ -4,7 +4,6 @@ import (
 	"errors"
 	"iter"
 	"os"
-	"slices"
 )
 
 // A small write that makes a file longer adds this many zeros. The next writes replace them, so
@@ -34,11 +33,12 @@ func (l *Log) Append(records []byte) error {
 		return err
 	}
 	end := l.size + int64(len(records))
-	if end > l.length && len(records) < smallWrite {
-		records = append(slices.Clip(records), make([]byte, max(0, min(padding, l.PadUpTo-end)))...)
-	}
-	l.length = max(l.length, l.size+int64(len(records)))
+	pads := end > l.length && len(records) < smallWrite
+	l.length = max(l.length, end)
 	_, err := l.File.WriteAt(records, l.size)
+	if err == nil && pads {
+		err = l.pad(min(end+padding, l.PadUpTo))
+	}
 	if err == nil {
 		err = l.sync()
 	}
@@ -47,6 +47,21 @@ func (l *Log) Append(records []byte) error {
 		l.size = end
 	}
 	return err
+}
+
+// pad adds zeros up to a length, one page at a time. Linux keeps the pages of one write together in
+// its cache, and counts all of them as written whenever one changes.
+func (l *Log) pad(length int64) error {
+	const page = 4 << 10
+	zeros := make([]byte, page)
+	for l.length < length {
+		n, err := l.File.WriteAt(zeros[:min(page-l.length%page, length-l.length)], l.length)
+		l.length += int64(n)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Size returns the size of the records.
