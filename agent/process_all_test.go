@@ -340,8 +340,10 @@ func (p leased) awaitsFiles() {
 		}
 	}
 	defer p.stores.hang()()
-	p.answers("fs.appendFileSync('log', ' second'), fs.readFileSync('log')", "first second")
 	p.answers("fs.writeSync(fs.openSync('open', 'w'), 'part')", "4")
+	if got, err := p.ask(http.MethodGet, "fs.appendFileSync('log', ' second'), fs.readFileSync('log')"); got != "first second" {
+		p.t.Errorf("a reader that writes a log got %q, %v", got, err)
+	}
 }
 
 func (p leased) storesParts() {
@@ -356,14 +358,19 @@ func (p leased) storesParts() {
 			p.t.Errorf("after %s, the database has %d bytes, want %d", after, stored.Int, size)
 		}
 	}
-	for n, method := range []string{http.MethodPost, http.MethodPatch, http.MethodPut} {
-		_, err := p.ask(method, "fs.appendFileSync('parts', 'x')")
-		p.must(err)
-		want(int64(n+1), method)
+	size := int64(0)
+	for _, method := range []string{http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete} {
+		for _, code := range []string{"fs.appendFileSync('parts', 'x')", "fs.writeSync(fs.openSync('parts', 'a'), 'x')"} {
+			_, err := p.ask(method, code)
+			p.must(err)
+			size++
+			want(size, method+" with "+code)
+		}
 	}
-	p.answers("fs.writeSync(fs.openSync('parts', 'a'), 'x')", "1")
+	_, err := p.ask(http.MethodGet, "fs.writeSync(fs.openSync('parts', 'a'), 'x')")
+	p.must(err)
 	p.lapse()
-	want(4, "the request for clearance")
+	want(size+1, "the request for clearance")
 }
 
 func (p leased) losesFile() {

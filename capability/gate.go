@@ -38,7 +38,7 @@ type Gate struct {
 // increase.
 type Changes interface {
 	// Unstored returns the number of the last such change, or 0 if it is stored. It must not wait.
-	// Short appends to files count only if withLogs is set.
+	// Short appends, and those to open files, count only if withLogs is set.
 	Unstored(withLogs bool) uint64
 	// AwaitStored waits until all changes up to a number are stored.
 	AwaitStored(ctx context.Context, upTo uint64) error

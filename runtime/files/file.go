@@ -114,13 +114,16 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 }
 
 // Append is like Write, for a file that was opened for appending. at is the end of the file. A few
-// bytes after earlier content count as the entry of a log, for which most responses don't wait.
+// bytes after earlier content count as the entry of a log, for which readers don't wait.
 func (h *File) Append(b []byte, at int64) (int, error) {
 	changed := h.changed
 	n, err := h.Write(b, at)
 	h.logged += n
 	if at > 0 && h.logged <= mostLogged {
 		h.changed = changed
+	}
+	if n > 0 && h.node.stored != 0 {
+		h.fs.disk.Volume.Appended()
 	}
 	return n, err
 }

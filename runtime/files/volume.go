@@ -47,6 +47,9 @@ type Volume interface {
 	// Closed notes that the guest has closed a file. If the guest has changed more than the end of a
 	// log, responses wait for the file.
 	Closed(file uint64, changed bool)
+	// Appended notes that the last write was an append. The responses to requests that may change
+	// something wait for it, even if the file stays open.
+	Appended()
 
 	// Sync waits until all changes are stored, and SyncClosed until names and closed files are. Any
 	// goroutine may call them.

@@ -36,8 +36,6 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
 	c.written = 0
-	// The last part of a resumable upload looks like the entry of a log.
-	c.withLogs = r.Method == http.MethodPut || r.Method == http.MethodPatch
 	o := &output{conn: c, ctx: ctx}
 	switch {
 	case ctx.Value(checkKey{}) != nil:
@@ -45,6 +43,7 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 	case r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions:
 		o.reads, o.passed = true, c.guest.awaited
 	}
+	c.withLogs = !o.reads // the record of an append-only store looks like the entry of a log
 	return o
 }
 

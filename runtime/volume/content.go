@@ -25,6 +25,8 @@ const cleanBytes, dirtyBytes = 32 << 20, 32 << 20
 
 // chunk is a part of a file in memory. Bytes after its data are zero.
 type chunk struct {
+	growth
+
 	file *file
 	at   int64
 	data []byte
@@ -107,7 +109,7 @@ func (v *Volume) Write(number uint64, b []byte, at int64) (written int, _ error)
 		if err := v.growLocked(f, size); err != nil {
 			return written, err
 		}
-		c.data = overwrite(c.data, from, part)
+		c.data, c.edited = overwrite(c.data, from, part), c.edited || from < c.had
 		for page := from / pageSize; page*pageSize < from+len(part); page++ {
 			c.pages |= 1 << page
 		}

@@ -5,7 +5,8 @@
 //
 // Names and small contents are rows, and each mebibyte of a large file is a blob. The process's
 // node collects changes in memory, and stores all of them in one transaction. So after a crash, a
-// volume is as it was at one moment. One writer has it at a time: see writer.go.
+// volume is as it was at one moment. One writer has it at a time: see writer.go. An append
+// changes only its own bytes in the database: see append.go.
 //
 // The writer enforces the volume's size, and the quotas of the providers don't apply. It also
 // refuses a write for which the disks have no room: see room.go.

@@ -107,6 +107,8 @@ func (v *Volume) addLocked(c *chunk, failure error) error {
 	if c.file.chunks == nil {
 		c.file.chunks = map[int64]*chunk{}
 	}
+	c.data = c.data[:min(int64(len(c.data)), max(0, c.file.size-c.at))] // the last page may have room for appends
+	c.had, c.base = len(c.data), len(c.data)
 	c.file.chunks[c.at] = c
 	v.cache.file(c)
 	return nil

@@ -21,6 +21,9 @@ import (
 const (
 	// gatherFor is how long changes wait for more, and retryAfter the pause after a failure.
 	gatherFor, retryAfter = 200 * time.Millisecond, 500 * time.Millisecond
+	// gatherLogsFor applies while only logs and open files have changed. Each batch rewrites some
+	// blocks of the database, however little it has. All changes must be stored within a second.
+	gatherLogsFor = 700 * time.Millisecond
 	// patience is how long failures last before the guest gets errors. An election takes less.
 	patience = 15 * time.Second
 	// mostPages is how many changed pages of a chunk become rows. With more, the chunk becomes a
@@ -115,12 +118,21 @@ func (v *Volume) gather(ctx context.Context, measuring <-chan time.Time) bool {
 			return false
 		}
 	}
-	select {
-	case <-v.hurry:
-	case <-time.After(gatherFor):
-	case <-ctx.Done():
+	if v.pause(ctx, gatherFor) && v.due.Load() == 0 {
+		v.pause(ctx, gatherLogsFor-gatherFor)
 	}
 	return ctx.Err() == nil
+}
+
+// pause waits for more changes. It reports false if somebody can't wait for that long.
+func (v *Volume) pause(ctx context.Context, length time.Duration) bool {
+	select {
+	case <-time.After(length):
+		return true
+	case <-v.hurry:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // begin returns the next batch, or nil if all is stored.
@@ -164,25 +176,25 @@ func (b *batch) add(values ...any) {
 }
 
 // addChunk adds the changes of a chunk. One that is filled bit by bit becomes a blob at its end, so
-// an append writes each byte twice.
+// an append writes each byte at least twice.
 func (b *batch) addChunk(c *chunk, w Writer) {
 	pages, number := c.pages, c.file.number
 	if c.whole {
 		pages = math.MaxUint64 >> (64 - (len(c.data)+pageSize-1)/pageSize)
 	}
-	asBlob := bits.OnesCount64(pages) > mostPages || len(c.data) == chunkSize && pages>>63 == 1
+	asBlob := c.becomesBlob(pages)
 	if asBlob || c.whole {
 		b.add("cut", number, c.at, c.at+chunkSize)
+		c.base, c.tailEnd = len(c.data), 0
 	}
 	if asBlob {
 		b.blobs = append(b.blobs, &upload{file: number, at: c.at, key: w.prefix() + rand.Text(), data: slices.Clone(c.data)})
 		b.bytes, pages = b.bytes+int64(len(c.data)), 0
 	}
-	b.bytes += int64(min(len(c.data), bits.OnesCount64(pages)*pageSize))
 	for ; pages != 0; pages &= pages - 1 {
-		from := bits.TrailingZeros64(pages) * pageSize
-		b.add("content", number, c.at+int64(from), 1, slices.Clone(c.data[from:min(from+pageSize, len(c.data))]))
+		b.addPage(c, bits.TrailingZeros64(pages)*pageSize)
 	}
+	c.had, c.edited = len(c.data), false
 	c.pages, c.whole, c.storing, b.chunks = 0, false, true, append(b.chunks, c)
 }
 

@@ -13,9 +13,11 @@ import (
 type Run func(context.Context, capability.Statement) (capability.Result, error)
 
 // schema is the stored format. A row of contents has a page at its offset, or the blob of a whole
-// chunk. Pages cover the blob, and all else up to the file's size is zero.
+// chunk. Pages cover the blob, and all else up to the file's size is zero. The last page may go on
+// with zeros: see append.go.
 //
-// The view takes changes of all kinds, so that a synced file needs one statement.
+// The view takes changes of all kinds, so that a synced file needs one statement. Patches have a
+// trigger of their own, which a writer adds to the volumes of version 0.6 and earlier.
 const schema = `
 CREATE TABLE IF NOT EXISTS writer (number INTEGER NOT NULL, batch INTEGER NOT NULL, open INTEGER NOT NULL,
   reserved INTEGER NOT NULL, reserved_by INTEGER NOT NULL);
@@ -41,6 +43,12 @@ CREATE TRIGGER IF NOT EXISTS changed INSTEAD OF INSERT ON changes BEGIN
   DELETE FROM contents WHERE new.what = 'cut' AND file = new.id AND at >= new.a AND at < new.b;
   REPLACE INTO contents SELECT new.id, new.a, new.b, new.c WHERE new.what = 'content';
   INSERT OR IGNORE INTO garbage (blob) SELECT new.a WHERE new.what = 'garbage';
+END;
+CREATE TRIGGER IF NOT EXISTS patched INSTEAD OF INSERT ON changes WHEN new.what = 'patch' BEGIN
+  SELECT raise(ABORT, 'the last page of a file is missing') WHERE NOT EXISTS (
+    SELECT 1 FROM contents WHERE file = new.id AND at = new.a AND is_page = 1 AND length(data) >= new.b + length(new.c));
+  UPDATE contents SET data = CAST(substr(data, 1, new.b) || new.c || substr(data, new.b + length(new.c) + 1) AS BLOB)
+    WHERE file = new.id AND at = new.a AND is_page = 1;
 END;
 `
 

@@ -49,7 +49,7 @@ type Volume struct {
 	wake, hurry chan struct{}
 	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
 	// due is the last change that responses wait for, or 0 if that is stored. It changes under mu.
-	// logsDue is the same for all closed files, including logs.
+	// logsDue is the same for all closed files and all appends.
 	due, logsDue atomic.Uint64
 
 	together sync.Mutex // taken before mu
@@ -272,10 +272,19 @@ func (v *Volume) Closed(number uint64, changed bool) {
 		v.closed = max(v.closed, f.changed)
 	}
 	if v.stored < v.closed {
-		v.logsDue.Store(v.closed)
+		v.logsDue.Store(max(v.logsDue.Load(), v.closed))
 	}
 	if changed && v.stored < v.changed {
 		v.due.Store(v.changed)
+	}
+}
+
+// Appended implements [files.Volume].
+func (v *Volume) Appended() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.stored < v.changed {
+		v.logsDue.Store(v.changed)
 	}
 }
 
