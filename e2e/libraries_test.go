@@ -96,7 +96,7 @@ func TestLargeLibrariesOfGoWork(t *testing.T) {
 		name, result, _ := strings.Cut(strings.TrimSpace(line), " ")
 		results[name] = strings.TrimPrefix(result, "works")
 	}
-	wantFailures(t, results, readTestdata(t, "golibraries", "failures.txt"), 40)
+	wantFailures(t, results, readTestdata(t, "golibraries", "failures.txt"), 45)
 }
 
 // wantFailures compares the failure of each library, or "", with a list of names and reasons.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -143,6 +144,10 @@ func (o *Options) noteLeftOut(tool *toolchain, p *program, cause error) {
 		o.Note("as with CGO_ENABLED=0, the build leaves out %s; check that the program works without that code",
 			strings.Join(names, ", "))
 	}
+	for _, d := range p.dummies {
+		o.Note("package %s does without %s, because its code for Linux can't run in a process; "+
+			"check that the program doesn't depend on that", d.importPath, strings.Join(d.lacks, " and "))
+	}
 	if cause != nil {
 		o.Note("with the files for the tag cgo, %.400s", strings.ReplaceAll(cause.Error(), "\n", " "))
 	}
@@ -169,7 +174,7 @@ func compileAs(ctx context.Context, tool *toolchain, files overlay, p *program, 
 // serveFunction is in the table of a module's functions unless the linker has found it unused.
 const serveFunction = "net/http.(*Server).Serve\x00"
 
-// compile runs the compiler until it succeeds, or no port is left to try.
+// compile builds a program. If it fails with replaced dummies, it is built with them.
 func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, kind Kind, target string) error {
 	switch {
 	case p.handles && kind == Command:
@@ -177,14 +182,53 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 	case p.handles && kind == Process:
 		return invalid("%s calls wasmhttp.Handle, but a process has its own server: call http.ListenAndServe in main", tool.shown)
 	}
-	args := []string{"-v", "-o", target, "-trimpath", "-buildvcs=false"} // the same source gives the same hash
-	if kind == Server {
-		args = append(args, "-buildmode=c-shared")
+	var dummies []dummy
+	if kind == Process {
+		var err error
+		if dummies, err = findDummies(tool, drivers, p); err != nil {
+			return tool.failed(err)
+		}
 	}
-	a := attempt{tool: tool, program: p, kind: kind, ports: ports{stubs: kind == Process, system: map[string]int{}}, preempts: true}
-	a.ports.tags = tool.tags
+	for {
+		a := newAttempt(tool, p, kind, dummies)
+		err := a.run(ctx, drivers, target)
+		if err == nil {
+			p.dummies = slices.DeleteFunc(dummies, func(d dummy) bool {
+				return a.ports.onLinux(d.importPath) || d.extra && a.ports.system[d.importPath] == 0
+			})
+			return nil
+		}
+		if ctx.Err() != nil || !keepDummies(dummies, a.failed) {
+			return err
+		}
+	}
+}
+
+// attempt is a series of runs of the compiler, in which packages get the files of further systems.
+type attempt struct {
+	tool     *toolchain
+	program  *program
+	kind     Kind
+	ports    ports
+	preempts bool
+	failed   map[string]string // the errors of the last run, by package
+}
+
+func newAttempt(tool *toolchain, p *program, kind Kind, dummies []dummy) *attempt {
+	a := &attempt{tool: tool, program: p, kind: kind, preempts: true}
+	a.ports = ports{stubs: kind == Process, system: map[string]int{}, tags: tool.tags}
 	if kind == Process {
 		a.ports.useInotify(p)
+		a.ports.replace(dummies)
+	}
+	return a
+}
+
+// run runs the compiler until it succeeds, or no port is left to try.
+func (a *attempt) run(ctx context.Context, drivers overlay, target string) error {
+	args := []string{"-v", "-o", target, "-trimpath", "-buildvcs=false"} // the same source gives the same hash
+	if a.kind == Server {
+		args = append(args, "-buildmode=c-shared")
 	}
 	unported := map[string]string{} // the errors of each package with its own files
 	for {
@@ -192,33 +236,25 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 		if err := a.prepare(ctx, files); err != nil {
 			return err
 		}
-		_, err := tool.runWith(ctx, files, "build", append(args, ".")...)
+		_, err := a.tool.runWith(ctx, files, "build", append(args, ".")...)
 		failure, ok := errors.AsType[*failure](err)
 		if !ok {
 			return err
 		}
-		failed, output := errorsByPackage(failure.output), failure.output
-		for name, text := range failed {
+		output := failure.output
+		a.failed = errorsByPackage(output)
+		for name, text := range a.failed {
 			if a.ports.system[name] == 0 {
 				unported[name] = text
 			}
 			output = strings.Replace(output, text, strings.TrimSpace(cmp.Or(unported[name], text))+"\n", 1)
 		}
-		if failed["runtime"] != "" && a.preempts {
+		if a.failed["runtime"] != "" && a.preempts {
 			a.preempts = false
-		} else if !a.ports.next(p, failed) {
-			return invalid("%s %w:\n%s", tool.shown, ErrCompile, explain(p, strings.TrimSpace(output)))
+		} else if !a.ports.next(a.program, a.failed) {
+			return invalid("%s %w:\n%s", a.tool.shown, ErrCompile, explain(a.program, strings.TrimSpace(output)))
 		}
 	}
-}
-
-// attempt is one run of the compiler.
-type attempt struct {
-	tool     *toolchain
-	program  *program
-	kind     Kind
-	ports    ports
-	preempts bool
 }
 
 // prepare completes the overlay.

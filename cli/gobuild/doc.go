@@ -10,6 +10,7 @@
 //   - The usual SQLite drivers are replaced: see drivers.go.
 //   - Plain Go behind the tag cgo is built: see cgo.go.
 //   - Packages that don't compile for WASI get what other systems have: see port.go and stubs.go.
+//   - In a process, packages with a dummy for WASI get their files for Linux: see dummies.go.
 //
 // The package doesn't upload or start what it builds. docs/go.md describes the result for users.
 package gobuild

@@ -31,6 +31,8 @@ type ports struct {
 	system  map[string]int // by import path: the index of its system, plus 1
 	tags    []string
 	inotify bool // see useInotify
+	// replaced are the dummies that get their files for Linux, and those of no further system.
+	replaced []string
 }
 
 // fsnotifyPaths are the import paths of fsnotify. Its files for WASI only return errors.
@@ -52,6 +54,20 @@ func (ps *ports) useInotify(p *program) {
 			}})
 		}
 	}
+}
+
+// replace gives dummies their files for Linux, if a process can run them.
+func (ps *ports) replace(dummies []dummy) {
+	for _, d := range dummies {
+		if d.portable && !ps.onLinux(d.importPath) {
+			ps.system[d.importPath] = slices.Index(systems, linux) + 1
+			ps.replaced = append(ps.replaced, d.importPath)
+		}
+	}
+}
+
+func (ps *ports) onLinux(importPath string) bool {
+	return ps.system[importPath] == slices.Index(systems, linux)+1
 }
 
 // next chooses what to try after the errors of some packages. It reports false if one of them has
@@ -92,6 +108,9 @@ func lackingNames(p *program, pkg *listed, errors string) (all []*listed) {
 
 // advance gives a package the next system for which it has other files, if there is one.
 func (ps *ports) advance(pkg *listed) bool {
+	if slices.Contains(ps.replaced, pkg.ImportPath) {
+		return false
+	}
 	n := slices.IndexFunc(systems[ps.system[pkg.ImportPath]:], func(system [2]string) bool {
 		other := ps.filesFor(pkg, system)
 		return pkg.Module != nil && len(other.GoFiles) > 0 && !slices.Contains(other.Imports, "syscall/js") &&

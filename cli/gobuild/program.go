@@ -21,6 +21,8 @@ type program struct {
 	hasSDK bool
 	// handles says that the program calls wasmhttp.Handle, so its main function doesn't run.
 	handles bool
+	// dummies are those that the compiled program still has.
+	dummies []dummy
 }
 
 // listed is a package as `go list` describes it.

@@ -41,7 +41,7 @@ func (c check) result() (text string) {
 
 func main() {
 	log.Fatal(http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		for _, all := range []map[string]check{computing, connecting} {
+		for _, all := range []map[string]check{computing, connecting, locking} {
 			for _, name := range slices.Sorted(maps.Keys(all)) {
 				fmt.Fprintln(w, name, all[name].result())
 			}

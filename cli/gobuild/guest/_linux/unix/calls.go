@@ -36,6 +36,7 @@ func Setrlimit(resource int, l *Rlimit) error {
 	return syscall.Setrlimit(resource, (*syscall.Rlimit)(l))
 }
 func Sync()                               { syscall.Sync() }
+func Unlink(path string) error            { return syscall.Unlink(path) }
 func Umask(mask int) int                  { return syscall.Umask(mask) }
 func Write(fd int, b []byte) (int, error) { return syscall.Write(fd, b) }
 
@@ -46,6 +47,22 @@ const ENODEV, ENOMEM, ESPIPE, ESRCH = syscall.ENODEV, syscall.ENOMEM, syscall.ES
 
 func Mmap(fd int, offset int64, length, prot, flags int) ([]byte, error) {
 	return syscall.Mmap(fd, offset, length, prot, flags)
+}
+
+// Open translates the flags to which WASI gives other values.
+func Open(path string, flags int, mode uint32) (int, error) {
+	const same = O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_DSYNC
+	if flags&^(same|O_SYNC|O_DIRECTORY|O_NOFOLLOW|O_CLOEXEC|O_NOCTTY|O_NONBLOCK) != 0 {
+		return -1, EINVAL
+	}
+	translated := flags & same // O_DSYNC is a part of O_SYNC, and has its value for WASI
+	if flags&O_DIRECTORY != 0 {
+		translated |= syscall.O_DIRECTORY
+	}
+	if flags&O_NOFOLLOW != 0 {
+		translated |= syscall.O_NOFOLLOW
+	}
+	return syscall.Open(path, translated, mode)
 }
 
 // Msync has nothing to write, because no mapping can change a file. It syncs the other writes.
