@@ -61,6 +61,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"npx knex migrate:latest && node web": `step-1: module: "node_modules/knex/cli.js" args: ["migrate:latest"] … release-step`,
 		"tsc -p x && mkdir -p a && node web":  `build: "npm run build && npx --no-install tsc -p x" … mkdir: [/app/a]`,
 		"node -r dotenv/config -r ./a web":    `NODE_OPTIONS: "--require ./a"`,
+		"node --max-http-header-size 9 web":   `NODE_OPTIONS: "--max-http-header-size=9"`,
 		"node --expose-gc web":                "--expose-gc of node is left out",
 		"node --env-file vars web":            "app-secrets: [KEY] … --env-file vars ignored: vars",
 		"KEY=$KEY dotenv -e vars -- node web": "reads $KEY … app-secrets: [KEY]",

@@ -258,6 +258,8 @@ func (n *nodeProject) takeOptions(env map[string]string, options []option) (envF
 				envFiles = append(envFiles, o.value)
 			}
 		case builtInHook.MatchString(o.value), o.name == "--enable-source-maps":
+		case o.name == "--max-http-header-size":
+			kept = append(kept, o.name+"="+o.value)
 		case !loads || strings.Contains(o.value, " "):
 			n.notef("the option %s of node is left out", o.name)
 		case o.name == "--import":

@@ -39,7 +39,9 @@ export const http: Record<string, unknown> & { globalAgent: Agent } = {
   Server: server,
   createServer: server,
   globalAgent: new Agent(),
-  maxHeaderSize,
+  get maxHeaderSize() {
+    return maxHeaderSize();
+  },
   validateHeaderName,
   validateHeaderValue,
   STATUS_CODES: statusTexts,

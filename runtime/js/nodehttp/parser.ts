@@ -2,6 +2,7 @@
 
 import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
+import { isProcess } from '../core/run';
 import { concat } from '../http/payload';
 import { decode } from '../node/encodings';
 import { nodeError } from '../node/errors';
@@ -22,7 +23,21 @@ export interface Head {
 }
 
 export const [unknown, chunked] = [-1, -2];
-export const maxHeaderSize = 16 << 10;
+/** The most that a node takes from a client. */
+const ingressLimit = 64 << 10;
+let headerLimit: number | undefined;
+
+/** Returns the limit for heads, which NODE_OPTIONS can change. */
+export function maxHeaderSize(): number {
+  if (headerLimit !== undefined) return headerLimit;
+  const variables = host.environment();
+  const options = variables.find((_, n) => n % 2 === 1 && variables[n - 1] === 'NODE_OPTIONS') ?? '';
+  const given = [...options.matchAll(/--max[-_]http[-_]header[-_]size[\s=]+"?(\d+)/g)].at(-1);
+  headerLimit = given ? Number(given[1]) : 16 << 10;
+  if (isProcess && headerLimit > ingressLimit)
+    host.print(2, `Warning: --max-http-header-size is ${headerLimit}, but a node refuses requests with more than 64 KiB of headers`);
+  return headerLimit;
+}
 
 declare module '../core/host' {
   interface Host {
@@ -53,7 +68,7 @@ export class Parser {
   constructor(
     private readonly listener: Listener,
     private readonly isResponse: boolean,
-    private readonly limit = maxHeaderSize,
+    private readonly limit = maxHeaderSize(),
   ) {}
 
   get buffered(): number {

@@ -23,6 +23,7 @@ export class Server extends NetServer {
   keepAliveTimeout = 5000;
   headersTimeout = 60_000;
   requestTimeout = 300_000;
+  maxHeaderSize: number | undefined;
   readonly _options: Options;
   /** The connections that speak HTTP. */
   readonly _clients = new Set<Client>();
@@ -31,6 +32,7 @@ export class Server extends NetServer {
     super({ allowHalfOpen: true });
     if (options && Object(options) !== options) throw invalidType('options', 'object', options);
     this._options = { IncomingMessage, ServerResponse, ...(typeof options === 'object' && options) };
+    this.maxHeaderSize = this._options.maxHeaderSize;
     const listener = typeof options === 'function' ? options : requested;
     if (listener) this.on('request', listener);
     this.on('connection', (socket: Socket) => this._clients.add(new Client(this, socket)));
@@ -77,12 +79,12 @@ class Client implements Listener {
     readonly server: Server,
     readonly socket: Socket,
   ) {
-    const parser = new Parser(this, false, server._options.maxHeaderSize);
+    const parser = new Parser(this, false, server.maxHeaderSize || undefined);
     this.#parser = parser;
     this.#stops = [
       listen(socket, 'data', (chunk) => {
         parser.feed(chunk);
-        if (parser.paused && parser.buffered > maxHeaderSize) socket.pause();
+        if (parser.paused && parser.buffered > maxHeaderSize()) socket.pause();
       }),
       listen(socket, 'end', () => socket.end()),
       listen(socket, 'drain', () => this.#response?._drained()),

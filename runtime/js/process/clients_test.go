@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 
@@ -18,8 +19,9 @@ type recorder struct{ *httptest.ResponseRecorder }
 
 func (recorder) Accept() (io.ReadWriteCloser, error) { return nil, http.ErrNotSupported }
 
-// express-session sets a secure cookie only on such a socket, unless the app trusts a proxy.
-func TestSocketOfAProjectIsEncryptedForHTTPS(t *testing.T) {
+// serve runs the server of a project while a client visits it, and returns its output.
+func serve(t *testing.T, source string, env map[string]string, visit func(*live.Guest)) string {
+	t.Helper()
 	process, ended := &runtime.Process{Guest: live.New()}, make(chan struct{})
 	var client sync.WaitGroup
 	defer client.Wait()
@@ -31,19 +33,56 @@ func TestSocketOfAProjectIsEncryptedForHTTPS(t *testing.T) {
 			return
 		}
 		defer process.Post(live.Terminate, 0)
-		for _, scheme := range []string{"https", "http", "HTTPS , http", "http, https"} {
-			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)
-			r.Header.Set("X-Forwarded-Proto", scheme)
-			if err := process.Serve(t.Context(), recorder{httptest.NewRecorder()}, r); err != nil {
-				t.Error(err)
-			}
-		}
+		visit(process.Guest)
 	})
 	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{
-		Source:   `require('node:http').createServer((q, r) => r.end(console.log(q.socket.encrypted))).listen(1)`,
-		Settings: script.Settings{Project: true}, Spec: runtime.Spec{Process: process},
+		Source: source, Settings: script.Settings{Project: true}, Spec: runtime.Spec{Process: process, Env: env},
+	})
+	return output
+}
+
+// get sends a request with one header, and returns the status of its response.
+func get(t *testing.T, process *live.Guest, name, value string) int {
+	t.Helper()
+	r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody), recorder{httptest.NewRecorder()}
+	r.Header.Set(name, value)
+	if err := process.Serve(t.Context(), w, r); err != nil {
+		t.Error(err)
+	}
+	return w.Code
+}
+
+// express-session sets a secure cookie only on such a socket, unless the app trusts a proxy.
+func TestSocketOfAProjectIsEncryptedForHTTPS(t *testing.T) {
+	const source = `require('node:http').createServer((q, r) => r.end(console.log(q.socket.encrypted))).listen(1)`
+	output := serve(t, source, nil, func(process *live.Guest) {
+		for _, scheme := range []string{"https", "http", "HTTPS , http", "http, https"} {
+			get(t, process, "X-Forwarded-Proto", scheme)
+		}
 	})
 	if want := "true\nundefined\ntrue\nundefined\n"; output != want {
 		t.Errorf("got %q, want %q", output, want)
+	}
+}
+
+func TestOptionOfNodeSetsTheLimitForHeaders(t *testing.T) {
+	const source = `const http = require('node:http');
+		http.createServer((q, r) => r.end()).listen(1, () => console.log(http.maxHeaderSize))`
+	for _, test := range []struct {
+		options, output string
+		status          int
+	}{
+		{"", "16384\n", http.StatusRequestHeaderFieldsTooLarge},
+		{"--max-http-header-size=1 --max_http_header_size 32768 --trace-warnings", "32768\n", http.StatusOK},
+		{"--max-http-header-size=100000", "is 100000, but a node refuses", http.StatusOK},
+	} {
+		output := serve(t, source, map[string]string{"NODE_OPTIONS": test.options}, func(process *live.Guest) {
+			if got := get(t, process, "Cookie", strings.Repeat("x", 30_000)); got != test.status {
+				t.Errorf("with %q: status %d, want %d", test.options, got, test.status)
+			}
+		})
+		if !strings.Contains(output, test.output) {
+			t.Errorf("with %q: the output is %q, want %q", test.options, output, test.output)
+		}
 	}
 }
