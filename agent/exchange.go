@@ -49,6 +49,8 @@ type exchange struct {
 	left    bool        // the response has ended, so its connection may have another request
 	last    *time.Timer // ends the guest if it goes on for too long after that; may be nil
 
+	departed time.Time // when the client of a process has left, or zero; guarded likewise
+
 	webSocket *websocket.Conn // nil unless the guest has accepted one
 }
 
@@ -63,8 +65,8 @@ func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exc
 		x.request = new(*request)
 		x.request.Body = x.upload
 	}
-	ctx := request.Context() // ends with the response
-	if r.goesOn {
+	ctx := request.Context()                          // ends with the response
+	if r.goesOn || r.process != nil && !x.isCheck() { // see abandon and Outlast
 		ctx = context.WithoutCancel(ctx)
 	}
 	x.ctx, x.cancel = context.WithCancelCause(ctx)
@@ -90,6 +92,28 @@ func (x *exchange) abandon() {
 // OutlastClient lets a script go on if its client leaves, as it would after its response. Scripts
 // call it when they listen for that.
 func (x *exchange) OutlastClient() { x.outlasts.Store(true) }
+
+// Outlast implements [live.Visitor].
+func (x *exchange) Outlast(wait func() bool) {
+	x.among.mu.Lock()
+	x.departed = time.Now()
+	x.among.mu.Unlock()
+	if wait() {
+		x.cancel(context.Cause(x.request.Context()))
+	}
+}
+
+// Inform implements [live.Visitor].
+func (x *exchange) Inform(status int, header http.Header) {
+	if to, ok := x.ResponseWriter.(informer); ok {
+		to.Inform(status, header)
+	}
+}
+
+// informer is a response that can have others before it.
+type informer interface {
+	Inform(status int, header http.Header)
+}
 
 // over returns why the guest should end before it has finished its response, or nil.
 func (x *exchange) over() error {

@@ -42,7 +42,7 @@ func (u *unanswered) noteEnd(x *exchange) {
 	if x.isCheck() || u.noteResponse(x) {
 		return
 	}
-	now, path := time.Now(), x.request.URL.Path
+	now, path := cmp.Or(x.departed, time.Now()), x.request.URL.Path
 	if x.blobStatus != 0 { // the node sends that response later
 		*u = unanswered{answered: now}
 		return

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
@@ -47,6 +48,9 @@ func TestProcessIsStuckIfRequestsWaitAndNoneIsAnswered(t *testing.T) {
 				defer r.end(x)
 				x.request.Pattern = "/"
 				r.start(x)
+				context.AfterFunc(ctx, func() { // as package live does; this time doesn't count
+					x.Outlast(func() bool { return retry.Pause(x.ctx, 2*s) })
+				})
 				select {
 				case <-time.After(v.answers):
 					x.WriteHeader(http.StatusOK)

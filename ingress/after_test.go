@@ -59,7 +59,7 @@ func TestGuestsLoseTheirConnectionWithTheResponse(t *testing.T) {
 			if err == nil {
 				t.Errorf("%s: the guest has read a body that was not sent", name)
 			}
-		case <-time.After(stall / 2):
+		case <-time.After(maxPause / 2):
 			t.Fatalf("%s: the guest still reads", name)
 		}
 	}

@@ -157,7 +157,7 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	case resp.StatusCode == http.StatusSwitchingProtocols && link != nil:
 		rpc.Uncount(link)
 		return resp, nil
-	case resp.StatusCode != notAnswered:
+	case resp.StatusCode != notAnswered || resp.Header[errorHeader] == nil:
 		return resp, nil
 	}
 	_ = resp.Body.Close() // it is empty

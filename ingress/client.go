@@ -36,11 +36,8 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 			"addr", r.RemoteAddr)
 	}
 	for name := range r.Header {
-		// Some programs take X_Forwarded_For for X-Forwarded-For.
-		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-		known := strings.HasPrefix(plain, "x-forwarded-") || slices.Contains(addressHeaders, plain) ||
-			strings.HasPrefix(plain, "cf-") && cloudflareHeaders.MatchString(plain)
-		if plain == "forwarded" || isOfNodes(name) || known && (!trusted || strings.Contains(name, "_")) {
+		plain := plainName(name)
+		if plain == "forwarded" || isOfNodes(name) || describesClient(plain) && (!trusted || strings.Contains(name, "_")) {
 			delete(r.Header, name)
 		}
 	}
@@ -62,6 +59,16 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 		r.RemoteAddr = netip.AddrPortFrom(s.sender(path), 0).String() // its port is unknown
 	}
 	return trusted
+}
+
+// plainName returns the name of a header in lower case, and with hyphens. Some programs take
+// X_Forwarded_For for X-Forwarded-For.
+func plainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "-")) }
+
+// describesClient reports whether proxies describe their client in the header with a plain name.
+func describesClient(plain string) bool {
+	return plain == "forwarded" || strings.HasPrefix(plain, "x-forwarded-") || slices.Contains(addressHeaders, plain) ||
+		strings.HasPrefix(plain, "cf-") && cloudflareHeaders.MatchString(plain)
 }
 
 // forwardedHost returns the value of X-Forwarded-Host for guests. Many proxies pass on what their

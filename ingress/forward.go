@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +17,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -34,7 +32,7 @@ const aboutRequest = "Wasmatrix-Request"
 const longBody = "Wasmatrix-Long-Body"
 
 // notAnswered is the status of a response that has an error in the header errorHeader, and not a
-// guest's answer. Guests can't use it. The error is a google.rpc.Status in Base64.
+// guest's answer. Guests can't set that header. The error is a google.rpc.Status in Base64.
 const (
 	notAnswered = 999
 	errorHeader = "Wasmatrix-Error"
@@ -48,6 +46,8 @@ const (
 	callConns = 768
 	// nodeSilence is how long a node may take to acknowledge a request, before it counts as lost.
 	nodeSilence = 5 * time.Second
+	// guestPause replaces nodeSilence where a guest may pause while it reads.
+	guestPause = time.Minute
 	// lossCheck is how often a long request checks that its node is still there.
 	lossCheck = time.Second
 	// After a move, an agent gives the requests of a process 10 seconds to finish, and others 30.
@@ -68,10 +68,20 @@ var (
 
 // forward lets an instance on another node answer a request.
 func (s *Server) forward(to *target, w *response, r *http.Request) error {
-	node := s.peerOf(to)
-	ctx, cancel := context.WithCancel(r.Context())
+	node, p := s.peerOf(to), &passage{w: w}
+	ctx := r.Context()
+	if to.process {
+		ctx = context.WithoutCancel(ctx) // see awaitDeparture
+	}
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(lossCheck, func() {
+		if to.process {
+			defer context.AfterFunc(r.Context(), func() {
+				p.awaitDeparture(ctx)
+				cancel()
+			})()
+		}
 		node.check() // after a broken link, the transport would try each idle connection in turn
 		s.awaitLoss(ctx, to)
 		cancel()
@@ -84,35 +94,26 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		return err
 	}
 	defer leave()
-	out, over := passOn(to, r).WithContext(ctx), node.short
+	out, over := passOn(to, r), node.short
 	if w.redirects > 0 {
 		out.Header.Set(redirectsHeader, strconv.Itoa(w.redirects))
 	}
 	if w.awaitsShown() {
 		out.Header.Set(shownHeader, "1")
 	}
-	var link net.Conn
 	if w.upgrade.asked {
 		out.Header.Set(upgradeHeader, "websocket")
 	}
-	if w.upgrade.wanted() {
-		over, out = node.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-			GotConn: func(got httptrace.GotConnInfo) { link = got.Conn },
-		}))
-	}
-	if long, ok := out.Body.(*lentBody); ok {
-		over, out = node.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-			Got1xxResponse: func(int, textproto.MIMEHeader) error {
-				long.ask()
-				return nil
-			},
-		}))
+	if p.long, _ = out.Body.(*lentBody); p.long != nil {
 		defer func() {
 			cancel()
-			long.takeBack(w)
+			p.long.takeBack(w)
 		}()
 	}
-	resp, err := over.RoundTrip(out)
+	if w.upgrade.wanted() || p.long != nil {
+		over = node.long
+	}
+	resp, err := p.send(ctx, over, out)
 	switch {
 	case errors.Is(err, errUnsent) || rpc.CodeOf(err) == rpc.ResourceExhausted:
 		return err
@@ -122,22 +123,23 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	defer func() { _ = resp.Body.Close() }() // errors of reading matter
 	node.noteAnswer()
 	w.takeShown(resp.Header)
-	if resp.StatusCode == notAnswered {
+	if resp.StatusCode == notAnswered && resp.Header[errorHeader] != nil {
 		return readError(resp.Header.Get(errorHeader))
 	}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		defer context.AfterFunc(ctx, func() { _ = resp.Body.Close() })() // the transport has let go of it
 		leave()
-		return relay(w, resp, link)
+		return relay(w, resp, p.link)
 	}
 	maps.Copy(w.Header(), resp.Header)
 	if resp.Header["Content-Type"] == nil {
 		w.Header()["Content-Type"] = nil // the other node has decided that
 	}
+	fact.AnnounceTrailers(w.Header(), resp.Trailer)
 	w.WriteHeader(resp.StatusCode)
 	buffer := buffers.Get().(*[copied]byte) //nolint:forcetypeassert // it holds nothing else
 	defer buffers.Put(buffer)
-	if _, err := io.CopyBuffer(w, resp.Body, buffer[:]); err != nil {
+	if _, err := io.CopyBuffer(p, resp.Body, buffer[:]); err != nil {
 		return fmt.Errorf("%w: %w", errLost, err)
 	}
 	for name, values := range resp.Trailer {
@@ -183,9 +185,9 @@ var buffers = sync.Pool{New: func() any { return new([copied]byte) }}
 func passOn(to *target, r *http.Request) *http.Request {
 	url := *r.URL
 	url.Scheme, url.Host = "http", to.addr
-	// Two slashes would begin a host, and only HTTP/2 can carry a space.
-	if raw := url.RawPath; strings.HasPrefix(r.RequestURI, raw) && !strings.HasPrefix(raw, "//") && !strings.Contains(raw, " ") {
-		url.Opaque = raw // as the client has sent it
+	url.Opaque, url.RawQuery = fact.SentPath(r.URL), strings.ReplaceAll(url.RawQuery, " ", "%20")
+	if strings.HasPrefix(url.Opaque, "//") { // that would begin a host
+		url.Opaque = "//" + url.Host + url.Opaque
 	}
 	header := maps.Clone(r.Header)
 	header[aboutRequest] = []string{to.instanceID, r.Pattern, r.RemoteAddr, r.Proto, r.Host}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
@@ -28,6 +29,7 @@ const (
 	// shortBody is how much of a body is read before a guest starts. So a slow client can't occupy a
 	// guest with a short request, and the request can be passed on again. A client that waits for
 	// permission to send a longer body (Expect: 100-continue) gets it, whatever the guest does.
+	// Processes differ; see streamsToProcess.
 	shortBody = 64 << 10
 	// mostAttempts limits how many instances are asked to take a request.
 	mostAttempts = 3
@@ -46,6 +48,7 @@ const (
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, answer := time.Now(), s.newResponse(w, r)
 	asked, other, peer := websocket.Asked(r), websocket.AskedOpaque(r), r.RemoteAddr // identify changes them
+	takesTrailers := httpguts.HeaderValuesContainsToken(r.Header["Te"], "trailers")
 	to, err := s.route(r)
 	trusted := s.identify(r)
 	answer.upgrade = upgrade{asked: asked, app: to.app, route: to, began: began}
@@ -57,7 +60,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer answer.close()
 	request := r
 	if to.process {
+		answer.process = true
 		answer.upgrade.offer(r, other)
+		if takesTrailers { // gRPC demands it
+			r.Header.Set("Te", "trailers")
+		}
 	} else {
 		r.URL.RawQuery = asBrowsers.Replace(r.URL.RawQuery)
 	}
@@ -159,6 +166,9 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 	// Given the writer, the reader would set a header while another goroutine writes the response
 	// (CVE-2026-97054). WriteHeader closes the connection of a body that wasn't read to its end.
 	long := &body{from: http.MaxBytesReader(nil, r.Body, limit), response: w}
+	if w.streamsToProcess(r) {
+		return w.stream(r, long)
+	}
 	short, err := io.ReadAll(io.LimitReader(long, shortBody+1))
 	if err != nil {
 		return nil, bodyError(err)
@@ -171,6 +181,28 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 	long.from = long.short
 	r.Body, r.ContentLength = long, int64(len(short))
 	return r, nil
+}
+
+// streamsToProcess reports whether a process gets a request before any of its body is read. It may
+// refuse the body, or answer each chunk. Only a short body of a known length is read first.
+func (w *response) streamsToProcess(r *http.Request) bool {
+	if !w.process || links.IsSigned(r) || w.upgrade.other != "" {
+		return false
+	}
+	return r.ContentLength < 0 || r.ContentLength > shortBody || len(r.Trailer) > 0 || r.Header["Expect"] != nil
+}
+
+// stream returns the request for a process that reads the body from the client.
+func (w *response) stream(r *http.Request, from *body) (next *http.Request, err error) {
+	if r.Header["Expect"] != nil && r.ProtoAtLeast(1, 1) {
+		next, err = w.readOnDemand(r, from.from)
+	} else {
+		next, err = w.readLater(r, from)
+	}
+	if err == nil && len(r.Trailer) > 0 { // only HTTP/2 has them beside a length
+		next.ContentLength = -1
+	}
+	return next, err
 }
 
 var errTooLarge = &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the request body exceeds %d MiB", maxBody>>20)}
@@ -215,7 +247,11 @@ func (s *Server) pass(to *route, w *response, r *http.Request) error {
 			return err
 		}
 		patience = max(patience, to.patience(err))
-		if !to.held.wait(r.Context(), t, began.Add(patience)) {
+		ctx := r.Context()
+		if to.process && !isHarmless(r) { // a client may leave once it has sent its request
+			ctx = context.WithoutCancel(ctx)
+		}
+		if !to.held.wait(ctx, t, began.Add(patience)) {
 			return err
 		}
 	}

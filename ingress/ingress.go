@@ -247,7 +247,7 @@ func (s *Server) serverFor(h http.Handler) *http.Server {
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
 		Handler: h, Protocols: protocols, ReadHeaderTimeout: headTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHead,
-		ErrorLog: s.debugLog(),
+		ErrorLog: s.debugLog(), ConnContext: withConn,
 	}
 }
 

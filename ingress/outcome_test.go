@@ -96,7 +96,7 @@ func (test outcomeTest) run(t *testing.T) (got string, logged entry) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := conn.SetDeadline(time.Now().Add(stall / 2)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(maxPause / 2)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, "GET /a%20b?secret HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); err != nil {

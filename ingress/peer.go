@@ -66,8 +66,8 @@ func (s *Server) peerOf(to *target) *peer {
 		maps.DeleteFunc(s.peers.all, func(_ Node, old *peer) bool { return old.isForgotten() })
 		p = &peer{Node: node, cfg: &s.cfg, searched: time.Now()}
 		p.short = p.newTransport(s.peers.requests, nodeSilence, func() { p.long.CloseIdleConnections() })
-		p.long = p.newTransport(s.peers.requests, stall, p.short.CloseIdleConnections)
-		p.calls = p.newTransport(s.peers.calls, stall, func() {})
+		p.long = p.newTransport(s.peers.requests, guestPause, p.short.CloseIdleConnections)
+		p.calls = p.newTransport(s.peers.calls, guestPause, func() {})
 		s.peers.all[node] = p
 	}
 	return p

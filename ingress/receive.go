@@ -3,12 +3,10 @@ package ingress
 import (
 	"context"
 	"encoding/base64"
-	"io"
 	"maps"
 	"net"
 	"net/http"
 	"strconv"
-	"sync"
 
 	"go.opentelemetry.io/otel/propagation"
 	grpcstatus "google.golang.org/grpc/status"
@@ -25,15 +23,10 @@ func (s *Server) RunForNodes(ctx context.Context, ln net.Listener) error {
 	server := &http.Server{
 		Handler: http.HandlerFunc(s.answer), MaxHeaderBytes: 2 * maxHead, ErrorLog: s.debugLog(),
 		ReadHeaderTimeout: 2 * nodeConnIdle, // the other node should close unused connections first
-		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-			return context.WithValue(ctx, connKey{}, conn)
-		},
+		ConnContext:       withConn,
 	}
 	return run(ctx, server, func() error { return server.Serve(ln) })
 }
-
-// connKey is the key of a context for the connection from another node.
-type connKey struct{}
 
 // The number of values of [aboutRequest].
 const aboutClient, aboutCall = 5, 8
@@ -91,6 +84,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header)))
 	}
 	answer := s.newResponse(w, r)
+	answer.patience = maxNodePause
 	answer.redirects, _ = strconv.Atoi(r.Header.Get(redirectsHeader)) // 0 if there is none
 	delete(r.Header, redirectsHeader)
 	answer.upgrade.offer(r, websocket.AskedOpaque(r))
@@ -139,22 +133,8 @@ func (w *response) askForBody(r *http.Request) (*http.Request, error) {
 	if r.Trailer == nil {
 		r.Trailer = http.Header{} // see prepare
 	}
-	w.ask = sync.OnceFunc(func() { w.ResponseWriter.WriteHeader(http.StatusContinue) })
-	w.header = http.Header{} // the guest may change it meanwhile
-	return w.readLater(r, &body{from: asked{r.Body, w.ask}, response: w})
-}
-
-// asked is a body that the other node sends on request.
-type asked struct {
-	io.Reader
-
-	ask func()
-}
-
-// Read implements [io.Reader].
-func (a asked) Read(p []byte) (int, error) {
-	a.ask()
-	return a.Reader.Read(p) //nolint:wrapcheck // io.Reader
+	w.mustAsk = true
+	return w.readOnDemand(r, r.Body)
 }
 
 // sendError tells another node why no guest has answered.
@@ -164,7 +144,7 @@ func (w *response) sendError(err error) {
 		panic(failed) // it has only valid texts
 	}
 	clear(w.Header())
-	w.ask = nil // another instance may get the body
-	w.Header().Set(errorHeader, base64.StdEncoding.EncodeToString(sent))
+	w.mustAsk = false // another instance may get the body
+	w.failure = base64.StdEncoding.EncodeToString(sent)
 	w.WriteHeader(notAnswered)
 }

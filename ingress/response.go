@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,18 +14,14 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 )
 
 const (
-	// stall is how long a client may pause while it sends a body or receives a response.
-	stall = time.Minute
-	// perByte is how long a client may take for a byte of a body on average, until the response
-	// begins.
-	perByte = time.Second / 500
 	// neverBlocks is how much of a response fits into the server's buffer, in bytes.
 	neverBlocks = 2 << 10
+	// piece is how many bytes of a response are written at once. Each piece is a sign of progress.
+	piece = 32 << 10
 )
 
 // response writes a guest's response to the client. It removes what guests must not set, and sends
@@ -48,8 +43,13 @@ type response struct {
 	redirect   string      // what another guest shall answer, or ""
 	redirects  int         // how often that has happened
 	silent     bool        // the response has no body
-	ask        func()      // asks another node for the body of the request; may be nil
 	header     http.Header // until the response begins; nil for that of ResponseWriter
+
+	patience time.Duration // how long the client may take nothing
+	process  bool          // a process answers, and this node has received the request
+	failure  string        // the value of errorHeader, or ""
+	asking   sync.Once     // sends status 100
+	mustAsk  bool          // another node sends the body only after status 100
 
 	preview, cookie string // see FromPreview
 
@@ -66,18 +66,19 @@ type response struct {
 	writeStopped atomic.Bool
 	sending      atomic.Bool // the guest's response
 	interrupted  atomic.Bool // writes were stopped while the client was waiting
+	pieces       atomic.Uint64
 
-	mu       sync.Mutex  // held while the client's connection is written
-	waiting  bool        // a part of the response waits for the flusher
-	extended time.Time   // when the deadline for writes was last extended
-	unwatch  func() bool // stops watching for the client to go away
-	closed   bool
-	flushed  bool  // the client has the beginning of the response
-	sent     int64 // of written, what was flushed
+	mu      sync.Mutex  // held while the client's connection is written
+	waiting bool        // a part of the response waits for the flusher
+	unwatch func() bool // stops watching for the client to go away
+	closed  bool
+	flushed bool  // the client has the beginning of the response
+	sent    int64 // of written, what was flushed
 
 	reading  sync.Mutex // held while the body is read from the connection
 	deadline sync.Mutex // held while deadlines are set, and guards ended
-	ended    bool       // the connection may have another request
+	ended    bool       // the guest has lost the connection
+	released bool       // the connection may have another request; guarded by deadline
 	// readStopped is set when the guest must not read more of the body. It is guarded by deadline.
 	readStopped bool
 
@@ -90,7 +91,7 @@ type response struct {
 
 func (s *Server) newResponse(w http.ResponseWriter, r *http.Request) *response {
 	response := &response{
-		ResponseWriter: w, request: r, server: s, control: *http.NewResponseController(w), status: http.StatusOK,
+		ResponseWriter: w, request: r, server: s, control: *http.NewResponseController(w), status: http.StatusOK, patience: maxPause,
 	}
 	response.bodyRead.Store(r.ContentLength == 0)
 	return response
@@ -128,26 +129,49 @@ func (w *response) Header() http.Header {
 	return w.ResponseWriter.Header()
 }
 
+// Inform sends a response that comes before the real one, such as early hints.
+func (w *response) Inform(status int, header http.Header) {
+	if w.begun || !w.request.ProtoAtLeast(1, 1) {
+		return
+	}
+	removeHop(header)
+	w.watchWrites(func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		sent := w.ResponseWriter.Header()
+		later := maps.Clone(sent)
+		clear(sent)
+		maps.Copy(sent, header)
+		w.ResponseWriter.WriteHeader(status)
+		clear(sent)
+		maps.Copy(sent, later)
+	})
+}
+
 // WriteHeader implements [http.ResponseWriter].
 func (w *response) WriteHeader(status int) {
 	if w.begun {
 		return
 	}
-	if w.ask != nil {
-		w.ask() // afterwards, that is impossible
+	if w.mustAsk && w.wantsBody() {
+		w.ask()
 	}
+	w.asking.Do(func() {}) // afterwards, that is impossible
 	maps.Copy(w.ResponseWriter.Header(), w.header)
 	w.header = nil
 	w.begun, w.status = true, status
 	w.silent = status == http.StatusNoContent || status == http.StatusNotModified
+	announced := w.Header()["Trailer"]
 	removeHop(w.Header())
+	if announced != nil {
+		w.Header()["Trailer"] = announced
+	}
 	w.addOwnHeaders()
 	if !w.bodyRead.Load() && w.request.ProtoMajor == 1 {
 		w.Header().Set("Connection", "close") // the rest of the body must not pass for the next request
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.extendLocked()
 	w.ResponseWriter.WriteHeader(status)
 	if _, typed := w.Header()["Content-Type"]; typed { // otherwise the server guesses it from the body
 		w.flushSoonLocked() // the body may begin much later
@@ -162,36 +186,42 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.silent {
 		return len(p), nil
 	}
+	for written := 0; ; {
+		n, err := w.writePiece(p[written:min(len(p), written+piece)])
+		if written += n; err != nil || written == len(p) {
+			return written, err
+		}
+	}
+}
+
+func (w *response) writePiece(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.request.Context().Err(); err != nil {
+	if err := w.request.Context().Err(); err != nil && !w.mayStillListen() {
 		return 0, err
 	}
 	w.sending.Store(true)
-	w.extendLocked()
 	if w.writeStopped.Load() {
 		return 0, errStopped
 	}
-	if w.unwatch == nil && w.written+int64(len(p)) > neverBlocks {
+	if w.unwatch == nil && !w.process && w.written+int64(len(p)) > neverBlocks {
 		w.unwatch = context.AfterFunc(w.request.Context(), func() {
 			_ = w.SetWriteDeadline(time.Unix(1, 0)) // it never fails for a connection
 		})
 	}
+	w.flushSoonLocked() // if this write blocks, the flush watches it
 	n, err := w.ResponseWriter.Write(p)
 	if w.request.Method != http.MethodHead {
 		w.written += int64(n)
 	}
-	w.flushSoonLocked()
+	w.pieces.Add(1)
 	return n, err
 }
 
-// extendLocked lets the client pause for another stall. Setting the deadline for each write would
-// take longer than most writes.
-func (w *response) extendLocked() {
-	if now := time.Now(); now.Sub(w.extended) > time.Second {
-		w.extended = now
-		_ = w.control.SetWriteDeadline(now.Add(stall)) // every connection has deadlines
-	}
+// mayStillListen reports whether a client whose request has ended gets the response anyway. It may
+// have closed only its own side of the connection. A process decides itself what that means.
+func (w *response) mayStillListen() bool {
+	return w.process && w.request.ProtoMajor == 1 && w.request.Context().Value(http.ServerContextKey) != nil
 }
 
 func (w *response) flushSoonLocked() {
@@ -202,12 +232,14 @@ func (w *response) flushSoonLocked() {
 }
 
 func (w *response) flush() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.waiting = false
-	if !w.closed {
-		w.flushLocked()
-	}
+	w.watchWrites(func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.waiting = false
+		if !w.closed {
+			w.flushLocked()
+		}
+	})
 }
 
 func (w *response) flushLocked() {
@@ -230,18 +262,37 @@ func (w *response) close() {
 		_ = w.control.SetReadDeadline(time.Unix(1, 0)) // ends the pending read
 		w.reading.Lock()
 	}
+	if !w.bodyRead.Load() && w.request.ProtoMajor == 1 { // the server waits for the rest before it closes
+		_ = w.control.SetReadDeadline(time.Now().Add(headTime)) // every connection has deadlines
+	}
 	w.reading.Unlock()
+	w.writeEnd()
+	w.deadline.Lock()
+	defer w.deadline.Unlock()
+	w.released = true
+}
+
+// writeEnd prepares the end of the response, which the server writes after the handler.
+func (w *response) writeEnd() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.writeStopped.Load() {
-		w.extendLocked() // the server still has to write the end of the response
+	trailers := takeTrailers(w.Header())
+	// Without a flush, the server may set Content-Length, which rules out trailers. And after a long
+	// response, the buffers of a slow client are full.
+	if trailers != nil || w.written > 2*piece {
+		w.watchWrites(w.flushLocked)
 	}
-	if trailers := takeTrailers(w.Header()); len(trailers) > 0 {
-		w.flushLocked() // or else the server may set Content-Length, which rules out trailers
-		for name, values := range trailers {
-			if httpguts.ValidTrailerHeader(name) {
-				w.Header()[http.TrailerPrefix+name] = values
-			}
+	if !w.writeStopped.Load() {
+		_ = w.control.SetWriteDeadline(time.Now().Add(w.patience)) // every connection has deadlines
+	}
+	for _, list := range w.Header()["Trailer"] { // the server would repeat headers of these names
+		for name := range strings.SplitSeq(list, ",") {
+			w.Header().Del(strings.TrimSpace(name))
+		}
+	}
+	for name, values := range trailers {
+		if httpguts.ValidTrailerHeader(name) {
+			w.Header()[http.TrailerPrefix+name] = values
 		}
 	}
 	w.closed = true
@@ -254,30 +305,18 @@ func (w *response) close() {
 }
 
 // takeTrailers removes the trailers from the header of a response, where [http.TrailerPrefix] marks
-// them.
-func takeTrailers(h http.Header) http.Header {
-	taken := http.Header{}
+// them. It returns nil if there are none.
+func takeTrailers(h http.Header) (taken http.Header) {
 	for key, values := range h {
 		if name, found := strings.CutPrefix(key, http.TrailerPrefix); found {
+			if taken == nil {
+				taken = http.Header{}
+			}
 			taken[name] = values
 			delete(h, key)
 		}
 	}
 	return taken
-}
-
-// readLater returns a copy of a request whose body is read while the response is written. The
-// server keeps the original. Its body tells the server not to close the connection at once if the
-// guest has not read everything, because the client would lose the response.
-func (w *response) readLater(r *http.Request, from *body) (*http.Request, error) {
-	if w.request.ProtoMajor == 1 {
-		if err := w.control.EnableFullDuplex(); err != nil {
-			return nil, err
-		}
-	}
-	r = r.WithContext(r.Context())
-	r.Body = from
-	return r, nil
 }
 
 // SetWriteDeadline ends pending and later writes of the guest. [http.ResponseController] calls it.
@@ -292,74 +331,4 @@ func (w *response) SetWriteDeadline(at time.Time) error {
 		return w.control.SetWriteDeadline(at)
 	}
 	return nil // the error message still has to be written
-}
-
-// stopReading ends pending and later reads of the body.
-func (w *response) stopReading() {
-	if w.bodyRead.Load() { // the server waits for the end of the connection, which would end the request
-		return
-	}
-	w.deadline.Lock()
-	defer w.deadline.Unlock()
-	w.readStopped = true
-	if !w.ended {
-		_ = w.control.SetReadDeadline(time.Unix(1, 0)) // every connection has deadlines
-	}
-}
-
-// mayRead reports whether the body may be read, and lets the client pause for a time.
-func (w *response) mayRead(pause time.Duration) bool {
-	w.deadline.Lock()
-	defer w.deadline.Unlock()
-	if w.ended || w.readStopped {
-		return false
-	}
-	_ = w.control.SetReadDeadline(time.Now().Add(pause)) // every connection has deadlines
-	return true
-}
-
-// body is the body of a request. If the client stalls, reading fails.
-type body struct {
-	from     io.Reader
-	short    *bytes.Reader // the whole body, if it is short
-	response *response
-	behind   time.Duration // how far the client is behind the slowest rate
-}
-
-var errStopped = errors.New("the request was interrupted")
-
-// Read implements [io.Reader].
-func (b *body) Read(p []byte) (int, error) {
-	if b.short != nil {
-		return b.short.Read(p)
-	}
-	b.response.reading.Lock()
-	defer b.response.reading.Unlock()
-	if b.response.sending.Load() { // both sides may stream, with little to say
-		b.behind = 0
-	}
-	began := time.Now()
-	if !b.response.mayRead(stall - b.behind) {
-		return 0, errStopped
-	}
-	n, err := b.from.Read(p)
-	if b.behind += time.Since(began); b.behind >= stall && errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fact.ErrSlowClient
-	}
-	b.behind = max(0, b.behind-time.Duration(n)*perByte)
-	if err != nil {
-		b.response.bodyRead.Store(errors.Is(err, io.EOF))
-		b.response.bodyTooLarge.Store(errors.Is(bodyError(err), errTooLarge))
-		// The server now waits for the end of the connection, which may take longer.
-		_ = b.response.control.SetReadDeadline(time.Time{})
-	}
-	return n, err //nolint:wrapcheck // io.Reader
-}
-
-// Close implements [io.Closer]. It ends pending reads.
-func (b *body) Close() error {
-	if b.short == nil {
-		b.response.stopReading()
-	}
-	return nil
 }

@@ -141,7 +141,7 @@ func TestResponsesMayPauseBeforeTheirEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "hello")
-			time.Sleep(5 * stall)
+			time.Sleep(5 * maxPause)
 		})
 		resp, err := client.Get("http://x/")
 		if err != nil {
@@ -185,7 +185,7 @@ func TestGuestsDoNotWriteToClientsThatAreGone(t *testing.T) {
 		if err == nil {
 			t.Error("the whole response was written")
 		}
-	case <-time.After(stall / 2):
+	case <-time.After(maxPause / 2):
 		t.Error("the guest is still writing")
 	}
 }

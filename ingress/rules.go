@@ -66,6 +66,10 @@ func (w *response) addOwnHeaders() {
 	if w.cookie != "" {
 		h["Set-Cookie"] = append(slices.Clip(h["Set-Cookie"]), w.cookie)
 	}
+	delete(h, errorHeader)
+	if w.failure != "" {
+		h.Set(errorHeader, w.failure)
+	}
 	if w.tellShown {
 		h.Set(shownHeader, w.shown)
 	}

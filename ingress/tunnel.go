@@ -83,7 +83,7 @@ func (s *Server) tunnel(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer leave()
-	far, err := rpc.DialPort(to.addr, stall)
+	far, err := rpc.DialPort(to.addr, guestPause)
 	if err != nil {
 		return err
 	}

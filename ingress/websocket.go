@@ -102,7 +102,7 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 	}
 	rpc.Uncount(raw)
 	w.upgrade.place.leave()
-	_ = raw.SetWriteDeadline(time.Now().Add(stall)) // every connection has deadlines
+	_ = raw.SetWriteDeadline(time.Now().Add(maxPause)) // every connection has deadlines
 	if _, err := raw.Write(acceptance); err != nil {
 		_ = raw.Close() // the guest learns from its first read that the client is gone
 	}

@@ -113,6 +113,9 @@ type limitedConn struct {
 	release func()
 }
 
+// NetConn returns the wrapped connection, whose progress package stall follows.
+func (c *limitedConn) NetConn() net.Conn { return c.Conn }
+
 // Close closes the connection, so that the caller may open another.
 func (c *limitedConn) Close() error {
 	defer c.release()

@@ -27,6 +27,11 @@ type Conn struct {
 	shut     bool   // the guest writes no more
 	deaf     bool   // nor does it read
 
+	sending   bool // more of a request's body will follow
+	left      bool // nothing will follow that request
+	unheard   bool // the guest's writes fail, but it can still read
+	withdrawn bool // the node has taken the request back
+
 	mark     capability.Mark // of the gate, at the guest's last write
 	withLogs bool            // mark includes the entries of logs
 }
@@ -113,11 +118,34 @@ func (c *Conn) progress() int64 {
 	return c.received
 }
 
+// withdraw closes the connection and reports true if the guest has read nothing since it had made
+// some progress. It then never will.
+func (c *Conn) withdraw(progress int64) bool {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	if c.received != progress {
+		return false
+	}
+	c.in, c.withdrawn = nil, true
+	c.closeLocked()
+	return true
+}
+
+func (c *Conn) setSending(sending bool) {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	c.sending = sending
+	c.changed.Broadcast()
+	if c.left {
+		c.wakeLocked()
+	}
+}
+
 // Receive gives the guest bytes. It returns 0 at their end, or [ErrPending].
 func (c *Conn) Receive(b []byte) (int, error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
-	if len(c.in) == 0 && !c.closed {
+	if len(c.in) == 0 && !c.closed && (!c.left || c.sending) {
 		c.waits = true
 		return 0, ErrPending
 	}
@@ -134,7 +162,7 @@ func (c *Conn) Receive(b []byte) (int, error) {
 func (c *Conn) Send(b []byte) (int, error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
-	if c.closed || c.shut {
+	if c.closed || c.shut || c.unheard {
 		return 0, ErrClosed
 	}
 	if len(c.out) == window {

@@ -3,7 +3,6 @@ package live
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +11,11 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"net/http/httputil"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 const (
@@ -35,6 +35,15 @@ type Response interface {
 	Accept() (io.ReadWriteCloser, error)
 }
 
+// Visitor is a [Response] to a real client.
+type Visitor interface {
+	// Inform sends a response that comes before the real one.
+	Inform(status int, header http.Header)
+	// Outlast is called when the client has left. It calls wait, and ends the context of Serve if
+	// that reports true.
+	Outlast(wait func() bool)
+}
+
 // client is a connection for the requests from one IP address, which the guest sees as its peer.
 // [http.Transport] would need two goroutines for each, and can't tell what the guest has read.
 type client struct {
@@ -43,12 +52,16 @@ type client struct {
 	ip      string
 	limited io.LimitedReader
 	reader  *bufio.Reader
+
+	visitor      Visitor // of the current request; may be nil
+	abort, leave func()  // Close and depart, so that requests needn't allocate them
 }
 
-// Serve passes a request to the guest in HTTP/1.1, and its response to w. If ctx ends, the guest
-// sees a client that leaves.
+// Serve passes a request to the guest in HTTP/1.1, and its response to w. If ctx ends, the
+// connection breaks. If w is a [Visitor] and only the request's context ends, the guest gets all
+// that its client has sent, and then the end of the stream.
 func (g *Guest) Serve(ctx context.Context, w Response, r *http.Request) error {
-	long := r.ContentLength < 0 || r.ContentLength > shortBody
+	long := r.ContentLength < 0 || r.ContentLength > shortBody || expectsContinue(r)
 	head := headOf(r)
 	if !long && r.ContentLength > 0 {
 		if _, err := io.CopyN(head, r.Body, r.ContentLength); err != nil {
@@ -68,21 +81,28 @@ func (g *Guest) Serve(ctx context.Context, w Response, r *http.Request) error {
 		return ErrUnseen
 	}
 	c := &client{Conn: conn, ip: ip, limited: io.LimitedReader{R: conn}}
-	c.reader = bufio.NewReaderSize(&c.limited, 1<<10)
+	c.reader, c.abort, c.leave = bufio.NewReaderSize(&c.limited, 1<<10), c.Close, c.depart
 	return c.serve(ctx, w, r, head.Bytes(), long)
 }
 
-var ownHeaders = map[string]bool{"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Expect": true}
+var ownHeaders = map[string]bool{"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Expect": true, "Trailer": true}
 
 func headOf(r *http.Request) *bytes.Buffer {
 	head := bytes.NewBuffer(make([]byte, 0, 512))
-	head.WriteString(r.Method + " " + targetOf(r) + " HTTP/1.1\r\nHost: " + r.Host + "\r\n")
+	for _, part := range [...]string{r.Method, " ", targetOf(r), " HTTP/1.1\r\nHost: ", r.Host, "\r\n"} {
+		head.WriteString(part)
+	}
 	_ = r.Header.WriteSubset(head, ownHeaders) // a buffer takes everything
 	switch {
 	case r.ContentLength < 0:
-		head.WriteString("Transfer-Encoding: chunked\r\n")
+		framing := http.Header{"Transfer-Encoding": {"chunked"}}
+		fact.AnnounceTrailers(framing, r.Trailer)
+		_ = framing.Write(head) // likewise
 	case r.ContentLength > 0 || r.Header["Content-Length"] != nil:
 		fmt.Fprintf(head, "Content-Length: %d\r\n", r.ContentLength)
+	}
+	if expectsContinue(r) {
+		head.WriteString("Expect: 100-continue\r\n")
 	}
 	if r.Header["Sec-Websocket-Key"] != nil && r.Header["Upgrade"] == nil { // the ingress has removed these two
 		head.WriteString("Connection: Upgrade\r\nUpgrade: websocket\r\n")
@@ -91,13 +111,13 @@ func headOf(r *http.Request) *bytes.Buffer {
 	return head
 }
 
-// targetOf returns the path and the query as the client has sent them. For a path with a character
-// such as |, package url would escape that one, and turn %2F into a slash.
+// targetOf returns the path and the query as the client has sent them.
 func targetOf(r *http.Request) string {
-	if raw := r.URL.RawPath; raw != "" && strings.HasPrefix(r.RequestURI, raw) && !strings.Contains(r.RequestURI, " ") {
-		return delimiters.Replace(raw) + r.RequestURI[len(raw):]
+	target := r.URL.RequestURI()
+	if sent := fact.SentPath(r.URL); sent != "" {
+		target = delimiters.Replace(sent) + strings.TrimPrefix(target, r.URL.EscapedPath())
 	}
-	return r.URL.RequestURI()
+	return strings.ReplaceAll(target, " ", "%20") // only HTTP/2 can carry a space
 }
 
 // delimiters escapes what routes take for a part of a name, but some servers for its end. To these,
@@ -105,31 +125,38 @@ func targetOf(r *http.Request) string {
 var delimiters = strings.NewReplacer("#", "%23", `\`, "%5C")
 
 func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []byte, long bool) error {
-	stop, reusable := context.AfterFunc(ctx, c.Close), false
-	var sending sync.WaitGroup
+	before, out := c.progress(), c.outputFor(ctx, r)
+	var up *upload // nil for a short body
+	if _, err := c.Write(head); err == nil && long {
+		up = c.beginUpload(r)
+	}
+	intact, stayed, reusable := context.AfterFunc(ctx, c.abort), func() bool { return true }, false
+	if c.visitor, _ = w.(Visitor); c.visitor != nil && !out.check {
+		stayed = context.AfterFunc(r.Context(), c.leave)
+	}
 	defer func() {
-		if stop() && reusable {
+		if r.Context().Err() != nil {
+			c.deliverRest()
+		}
+		isIntact, hasStayed := intact(), stayed()
+		if isIntact && hasStayed && reusable {
+			c.visitor = nil
 			c.guest.putIdle(c)
 			return
 		}
-		if c.Close(); long {
-			_ = r.Body.Close() // ends a pending read
-			sending.Wait()
-		}
+		c.Close()
+		up.end()
 	}()
-	before, out := c.progress(), c.outputFor(ctx, r)
-	if _, err := c.Write(head); err == nil && long {
-		sending.Go(func() { c.sendBody(r) })
-	}
-	resp, err := c.readHead(r) //nolint:bodyclose // Close would read all of it
+	resp, err := c.readHead(r, out, up) //nolint:bodyclose // Close would read all of it
 	switch {
-	case err != nil && !long && ctx.Err() == nil && c.progress() == before:
+	case err != nil && !long && ctx.Err() == nil && c.withdraw(before):
 		return ErrUnseen
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("it has closed the connection without a response")
 	case err != nil:
 		return fmt.Errorf("read its response: %w", err)
 	}
+	body := up.before(resp, out.bodyOf(resp))
 	if err := out.pass(); err != nil {
 		return fmt.Errorf("its response is withheld: %w", err)
 	}
@@ -137,37 +164,27 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return c.relay(w, out)
 	}
-	err = respond(w, resp, out.bodyOf(resp))
+	err = respond(w, resp, body)
 	reusable = err == nil && !long && !resp.Close && c.reader.Buffered() == 0
 	return err
 }
 
-// sendBody sends a long body. The guest may answer and close before its end.
-func (c *client) sendBody(r *http.Request) {
-	var err error
-	if r.ContentLength > 0 {
-		_, err = io.CopyN(c, r.Body, r.ContentLength)
-	} else {
-		chunks := httputil.NewChunkedWriter(c)
-		if _, err = io.Copy(chunks, r.Body); err == nil {
-			if err = cmp.Or(chunks.Close(), r.Trailer.Write(c)); err == nil {
-				_, err = io.WriteString(c, "\r\n")
-			}
-		}
-	}
-	if err != nil && !errors.Is(err, ErrClosed) {
-		c.Close() // the guest must not take a part for the whole
-	}
-}
-
-// readHead returns the next response that isn't only informational.
-func (c *client) readHead(r *http.Request) (*http.Response, error) {
+// readHead returns the next response that isn't only informational, and passes the others on.
+func (c *client) readHead(r *http.Request, out *output, up *upload) (*http.Response, error) {
 	c.limited.N = maxHead
 	for {
 		resp, err := http.ReadResponse(c.reader, r)
-		if err != nil || resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
+		switch {
+		case err != nil || resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols:
 			c.limited.N = math.MaxInt64
 			return resp, err
+		case resp.StatusCode == http.StatusContinue:
+			up.start()
+		case c.visitor != nil && resp.StatusCode > http.StatusContinue:
+			if err := out.pass(); err != nil {
+				return nil, err
+			}
+			c.visitor.Inform(resp.StatusCode, resp.Header)
 		}
 	}
 }
@@ -176,6 +193,7 @@ var buffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
 
 func respond(w http.ResponseWriter, resp *http.Response, body io.Reader) error {
 	w.Header()["Content-Type"] = resp.Header["Content-Type"] // also if it is nil, so that none is guessed
+	fact.AnnounceTrailers(w.Header(), resp.Trailer)
 	w.WriteHeader(resp.StatusCode)
 	buffer, _ := buffers.Get().(*[16 << 10]byte)
 	defer buffers.Put(buffer)
