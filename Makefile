@@ -49,6 +49,10 @@ CHAOS_FLAGS  ?=
 SOAK_TIME  ?= 30m
 SOAK_FLAGS ?=
 
+# `make conversations CONVERSATIONS=1 CONVERSATIONS_SEED=4711` repeats one conversation.
+CONVERSATIONS      ?= 100000
+CONVERSATIONS_SEED ?= $(shell date +%s)000000
+
 # `make sim SIM_SEED=4711 SIM_RUNS=1` repeats a schedule. See e2e/sim/sim_test.go for SIM_FLAGS.
 SIM_RUNS  ?= 500
 SIM_SEED  ?= 0
@@ -60,7 +64,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -344,6 +348,10 @@ storms: setup
 
 availability: ## check that apps answer while a fault lasts, for each fault and role; ROWS=disk/app-host selects some
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 2 -v -run 'Lasts/$(ROWS)' ./e2e/availability
+
+conversations: setup ## compare random HTTP conversations with a process and with the native server
+	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/conversations \
+		-conversations.count $(CONVERSATIONS) -conversations.seed $(CONVERSATIONS_SEED)
 
 soak: setup ## run a month's work on three small hosts in 30 minutes
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)
