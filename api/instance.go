@@ -58,6 +58,8 @@ type Instance struct {
 	HTTPCheck string `json:"http_check"`
 	// Time limit to listen and to pass that check, or 0 for the defaults.
 	StartTimeoutSeconds float64 `json:"start_timeout_seconds"`
+	// Limit for the body of a request, or 0 for the default.
+	HTTPMaxBodyBytes uint64 `json:"http_max_body_bytes"`
 	// The paths that warm its guests, and why they are not warm; empty if they are.
 	Warm    []string `json:"warm"`
 	NotWarm string   `json:"not_warm"`
@@ -205,6 +207,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Headers:           notNil(spec.GetHeaders()),
 		Redirect:          spec.GetRedirect(),
 		BasicAuth:         spec.GetBasicAuth(),
+		HTTPMaxBodyBytes:  spec.GetHttpMaxBodyBytes(),
 		RateLimit:         spec.GetRateLimit(),
 		Replaces:          append([]string{}, spec.GetReplaces()...),
 		NotRestored:       i.GetNotRestored(),

@@ -261,6 +261,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
 			route.Secrets = route.GetSecrets() || len(i.GetSpec().GetSecrets()) > 0
+			route.MaxBodyBytes = max(route.GetMaxBodyBytes(), i.GetSpec().GetHttpMaxBodyBytes())
 			route.Redirects, route.Preview = i.GetSpec().GetRedirect() != "", i.GetSpec().GetPreviewOf() != ""
 			// New static files also have the scripts of old pages, but old ones lack those of new pages.
 			outdated := slices.Contains(newest[route.GetName()+" "+fact.RouteText(r)].GetEarlierFiles(), i.GetSpec().GetModuleHash())

@@ -216,6 +216,8 @@ func TestInvalidSpecsAreRejectedWithAReason(t *testing.T) {
 		"backoff":        func(s *pb.InstanceSpec) { s.RestartPolicy.Backoff = durationpb.New(-1) },
 		"at most 1000":   func(s *pb.InstanceSpec) { s.CpuMillicores = 1001 },
 		"cpu hard":       func(s *pb.InstanceSpec) { s.CpuHard = true },
+		"needs a route":  func(s *pb.InstanceSpec) { s.HttpMaxBodyBytes = 1 },
+		"most 1024GiB":   func(s *pb.InstanceSpec) { s.Http, s.HttpMaxBodyBytes = routes, largestMaxBody+1 },
 		"time to start":  func(s *pb.InstanceSpec) { s.StartTimeout = durationpb.New(1) },
 		"timeout -2ns":   func(s *pb.InstanceSpec) { s.Http, s.StartTimeout = routes, durationpb.New(-2) },
 		"to 24h0m0s":     func(s *pb.InstanceSpec) { s.Http, s.StartTimeout = routes, durationpb.New(maxStart+1) },

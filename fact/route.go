@@ -97,6 +97,9 @@ const maxStart = 24 * time.Hour
 func HasStartTimeout(s *pb.InstanceSpec) bool { return s.GetStartTimeout().AsDuration() != 0 }
 
 func validateHTTP(s *pb.InstanceSpec) error {
+	if err := validateMaxBody(s); err != nil {
+		return err
+	}
 	if !ServesHTTP(s) {
 		if s.GetHttpReuse() {
 			return fmt.Errorf("only guests that serve HTTP requests can be reused (--http-reuse): add a route, such as --http /api")

@@ -55,9 +55,11 @@ func (a asked) Read(p []byte) (int, error) {
 // 100 could mingle with early hints.
 func (w *response) ask() {
 	w.asking.Do(func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.ResponseWriter.WriteHeader(http.StatusContinue)
+		w.watchWrites(func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.ResponseWriter.WriteHeader(http.StatusContinue)
+		})
 	})
 }
 
@@ -126,7 +128,8 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	if err != nil {
 		b.response.bodyRead.Store(errors.Is(err, io.EOF))
-		b.response.bodyTooLarge.Store(errors.Is(bodyError(err), errTooLarge))
+		_, tooLarge := errors.AsType[*http.MaxBytesError](err)
+		b.response.bodyTooLarge.Store(tooLarge)
 	}
 	// The server now waits for the end of the connection, which may take longer. With HTTP/2, the
 	// deadline would also pass while the guest pauses.

@@ -24,8 +24,6 @@ import (
 )
 
 const (
-	// maxBody limits the body of a request in bytes.
-	maxBody = 128 << 20
 	// shortBody is how much of a body is read before a guest starts. So a slow client can't occupy a
 	// guest with a short request, and the request can be passed on again. A client that waits for
 	// permission to send a longer body (Expect: 100-continue) gets it, whatever the guest does.
@@ -53,6 +51,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	trusted := s.identify(r)
 	answer.upgrade = upgrade{asked: asked, app: to.app, route: to, began: began}
 	answer.id, answer.rules, answer.hides = tag(r), to.headers, to.secrets
+	answer.maxBody = cmp.Or(to.maxBody, answer.maxBody)
 	completed := false
 	span := trace.SpanFromContext(r.Context()) // records nothing
 	defer func() { s.finish(to, answer, began, err, completed, span) }()
@@ -89,7 +88,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler) // the client must notice that the response is incomplete
 		}
 		if answer.bodyTooLarge.Load() { // without a length, that shows only when a guest reads it
-			err = errTooLarge
+			err = answer.tooLarge()
 		}
 		answer.fail(err)
 	}
@@ -144,7 +143,7 @@ func (e *statusError) Error() string { return e.text }
 
 // prepare checks a request and reads a short body. It returns the request for the guest.
 func prepare(r *http.Request, w *response) (*http.Request, error) {
-	limit := int64(maxBody)
+	limit := w.maxBody
 	if links.IsSigned(r) {
 		limit = math.MaxInt64 // no guest gets it, and the URL has a limit of its own
 	}
@@ -154,7 +153,7 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 	case strings.ContainsRune(r.URL.Path, 0):
 		return nil, &statusError{http.StatusBadRequest, "the path contains a zero byte"}
 	case r.ContentLength > limit:
-		return nil, errTooLarge
+		return nil, w.tooLarge()
 	case r.ContentLength == 0:
 		w.none.body = body{short: &w.none.reader, response: w}
 		r.Body = &w.none.body
@@ -170,8 +169,11 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 		return w.stream(r, long)
 	}
 	short, err := io.ReadAll(io.LimitReader(long, shortBody+1))
-	if err != nil {
-		return nil, bodyError(err)
+	switch {
+	case w.bodyTooLarge.Load():
+		return nil, w.tooLarge()
+	case err != nil:
+		return nil, &statusError{http.StatusRequestTimeout, "the request body is incomplete"}
 	}
 	if len(short) > shortBody {
 		long.from = io.MultiReader(bytes.NewReader(short), long.from)
@@ -186,7 +188,7 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 // streamsToProcess reports whether a process gets a request before any of its body is read. It may
 // refuse the body, or answer each chunk. Only a short body of a known length is read first.
 func (w *response) streamsToProcess(r *http.Request) bool {
-	if !w.process || links.IsSigned(r) || w.upgrade.other != "" {
+	if !w.process || links.IsSigned(r) || w.upgrade.wanted() {
 		return false
 	}
 	return r.ContentLength < 0 || r.ContentLength > shortBody || len(r.Trailer) > 0 || r.Header["Expect"] != nil
@@ -205,13 +207,17 @@ func (w *response) stream(r *http.Request, from *body) (next *http.Request, err 
 	return next, err
 }
 
-var errTooLarge = &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the request body exceeds %d MiB", maxBody>>20)}
-
-func bodyError(err error) error {
-	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return errTooLarge
+// tooLarge returns the error for a body above the limit.
+func (w *response) tooLarge() error {
+	size, unit := w.maxBody, "bytes"
+	for _, larger := range []string{"KiB", "MiB", "GiB"} {
+		if size%1024 == 0 {
+			size, unit = size/1024, larger
+		}
 	}
-	return &statusError{http.StatusRequestTimeout, "the request body is incomplete"}
+	return &statusError{
+		http.StatusRequestEntityTooLarge, fmt.Sprintf("the request body exceeds %d %s (the app's setting http-max-body)", size, unit),
+	}
 }
 
 // removeHop removes the fields that are only meant for the next hop (RFC 9110, section 7.6.1).

@@ -107,7 +107,7 @@ func TestProcessGetsChunksAtOnceAndOnlyHarmlessTrailers(t *testing.T) {
 		_, _ = fmt.Fprint(w, r.Trailer)
 		return err
 	}) {
-		conn := n.begin(t, "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
+		conn := n.begin(t, "POST / HTTP/1.1\r\nHost: x\r\nTraceparent: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -158,6 +158,30 @@ func TestProcessCannotPassForItsNode(t *testing.T) {
 	}) {
 		if resp, _ := n.send(t, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); resp.StatusCode != notAnswered {
 			t.Errorf("the client gets %s", resp.Status)
+		}
+	}
+}
+
+func TestRouteHasItsOwnLimitForBodies(t *testing.T) {
+	t.Parallel()
+	for limit, text := range map[int64]string{1000: "1000 bytes", 100 << 10: "100 KiB", fact.DefaultMaxBody + 1<<20: "129 MiB"} {
+		for _, n := range pairWith(t, &pb.Route{MaxBodyBytes: uint64(limit)}, func(_ http.ResponseWriter, r *http.Request) error {
+			_, err := io.Copy(io.Discard, r.Body)
+			return err
+		}) {
+			for size, want := range map[int64]int{limit: http.StatusOK, limit + 1: http.StatusRequestEntityTooLarge} {
+				resp, err := n.Client().Post(n.URL, "", io.LimitReader(zeroes{}, size))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if _ = resp.Body.Close(); resp.StatusCode != want {
+					t.Errorf("%d bytes with the limit %d: %s", size, limit, resp.Status)
+				}
+			}
+			_, got := n.send(t, fmt.Sprintf("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n", limit+1))
+			if !strings.Contains(got, text+" (the app's setting http-max-body)") {
+				t.Errorf("with the limit %d: %q", limit, got)
+			}
 		}
 	}
 }

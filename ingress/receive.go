@@ -80,11 +80,17 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	delete(r.Header, aboutRequest)
 	r.Pattern, r.RemoteAddr, r.Proto, r.Host = about[1], about[2], about[3], about[4]
 	locate(r)
+	if r.Trailer == nil && r.ContentLength != 0 {
+		r.Trailer = http.Header{} // see prepare
+	}
 	if r.Header["Traceparent"] != nil {
 		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header)))
 	}
 	answer := s.newResponse(w, r)
 	answer.patience = maxNodePause
+	if to := s.table.Load().target(about[0]); to != nil && to.maxBody > 0 { // for the calls of guests
+		answer.maxBody = to.maxBody
+	}
 	answer.redirects, _ = strconv.Atoi(r.Header.Get(redirectsHeader)) // 0 if there is none
 	delete(r.Header, redirectsHeader)
 	answer.upgrade.offer(r, websocket.AskedOpaque(r))
@@ -130,9 +136,6 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 
 // askForBody lets the other node send a long body when the guest reads it, or begins its response.
 func (w *response) askForBody(r *http.Request) (*http.Request, error) {
-	if r.Trailer == nil {
-		r.Trailer = http.Header{} // see prepare
-	}
 	w.mustAsk = true
 	return w.readOnDemand(r, r.Body)
 }

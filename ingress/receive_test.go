@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -405,7 +406,7 @@ func TestBodyWithoutALengthIsRefusedAtTheLimit(t *testing.T) {
 		_, err := io.Copy(io.Discard, r.Body)
 		return err
 	})
-	resp, err := second.Client().Post(second.URL, "", io.MultiReader(bytes.NewReader(make([]byte, maxBody+1))))
+	resp, err := second.Client().Post(second.URL, "", io.MultiReader(bytes.NewReader(make([]byte, fact.DefaultMaxBody+1))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -424,7 +425,7 @@ func TestReadingPastTheLimitLeavesTheHeaderAlone(t *testing.T) {
 		}
 		return err
 	})
-	resp, err := first.Client().Post(first.URL, "", io.LimitReader(zeroes{}, maxBody+1))
+	resp, err := first.Client().Post(first.URL, "", io.LimitReader(zeroes{}, fact.DefaultMaxBody+1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 )
 
@@ -45,6 +46,7 @@ type response struct {
 	silent     bool        // the response has no body
 	header     http.Header // until the response begins; nil for that of ResponseWriter
 
+	maxBody  int64         // of the request, in bytes
 	patience time.Duration // how long the client may take nothing
 	process  bool          // a process answers, and this node has received the request
 	failure  string        // the value of errorHeader, or ""
@@ -91,7 +93,8 @@ type response struct {
 
 func (s *Server) newResponse(w http.ResponseWriter, r *http.Request) *response {
 	response := &response{
-		ResponseWriter: w, request: r, server: s, control: *http.NewResponseController(w), status: http.StatusOK, patience: maxPause,
+		ResponseWriter: w, request: r, server: s, control: *http.NewResponseController(w), status: http.StatusOK,
+		patience: maxPause, maxBody: fact.DefaultMaxBody,
 	}
 	response.bodyRead.Store(r.ContentLength == 0)
 	return response

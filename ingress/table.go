@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"path"
 	"slices"
@@ -44,6 +45,7 @@ type route struct {
 
 	headers     map[string]string // of all responses
 	limiter     *limiter          // nil without a rate limit
+	maxBody     int64             // in bytes; 0 for the default
 	maintenance bool
 	process     bool // requests wait while it has no instance
 	secrets     bool // its guests have some
@@ -56,6 +58,7 @@ type target struct {
 	busy                     *atomic.Int64 // requests from this node
 	log                      *logbook.Source
 	preview, process         bool
+	maxBody                  int64 // of its routes
 }
 
 // newTable returns the table that a leader has sent. It keeps the counts of the previous one.
@@ -69,6 +72,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
+		one.maxBody = int64(min(r.GetMaxBodyBytes(), math.MaxInt64))
 		one.app, one.secrets = fact.AppOf(r.GetName()), r.GetSecrets()
 		one.log = book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName()})
 		for _, to := range r.GetTargets() {
@@ -77,6 +81,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
 				known = &target{
 					to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log, r.GetPreview(), one.process,
+					one.maxBody,
 				}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy

@@ -9,7 +9,9 @@ import (
 
 // The settings of app files that tool.wasmatrix may have. Spin has its own keys for the others.
 var (
-	httpSettings  = []string{"count", "http-reuse", "http-check", "start-timeout", "warm", "header", "basic-auth", "rate-limit"}
+	httpSettings = []string{
+		"count", "http-reuse", "http-check", "http-max-body", "start-timeout", "warm", "header", "basic-auth", "rate-limit",
+	}
 	guestSettings = []string{"memory", "cpu", "cpu-hard", "fuel", "run-timeout", "scratch", "constraint", "capability"}
 )
 

@@ -192,7 +192,9 @@ func (t *translator) note(at appfile.Place, format string, args ...any) {
 
 // The settings of app files that the key wasmatrix may have.
 var (
-	routeSettings   = []string{"http", "count", "http-check", "start-timeout", "header", "basic-auth", "rate-limit", "constraint"}
+	routeSettings = []string{
+		"http", "count", "http-check", "http-max-body", "start-timeout", "header", "basic-auth", "rate-limit", "constraint",
+	}
 	requestSettings = []string{"http-reuse", "warm", "run-timeout"}
 	guestSettings   = []string{"memory", "cpu", "cpu-hard", "fuel", "constraint", "capability"}
 )

@@ -21,6 +21,7 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 		`restart: On_Failure, max-retries: "3", backoff: 2`:  "--restart on-failure --max-retries 3 --backoff 2s",
 		`cpu: 0.5, cpu-hard: yes, fuel: 5e9, memory: 32 MiB`: "--cpu 500 --cpu-hard --fuel 5000000000 --memory 32MiB",
 		`http: [/a, /b], http-reuse: off, http-check: /a`:    "--http /a --http /b --http-check /a",
+		`http: /, http-max-body: 2 GiB`:                      "--http / --http-max-body 2147483648",
 		`http: /, start-timeout: 20 m`:                       "--http / --start-timeout 20m",
 		`env: {A: "@me", B: "x,y"}, secret: {C: key}`:        "--env A=@@me --env B=x,y --secret C=key",
 		`capability: {kv: [kv:read, kv:write]}`:              "--capability kv=kv:read,kv:write",

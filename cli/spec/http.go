@@ -36,6 +36,10 @@ func httpFlags() []cli.Flag {
 			Usage: "the `TIME` that a new instance may take to listen and to pass its --http-check. 0s means 5m to listen, " +
 				"and then 1m for the check",
 		},
+		&cli.StringFlag{
+			Name: "http-max-body", Value: "128MiB", EnvVars: flags.Env("http-max-body"),
+			Usage: "maximum `SIZE` of the body of a request; larger ones get status 413",
+		},
 		&cli.StringSliceFlag{
 			Name: "warm", EnvVars: flags.Env("warm"),
 			Usage: "start fresh guests as copies of a guest that was warmed up with GET `PATH`, so that they respond " +
@@ -53,6 +57,9 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 		return usage.Errorf(c, "--start-timeout %s: must not be negative", timeout)
 	case timeout > 0:
 		spec.StartTimeout = durationpb.New(timeout)
+	}
+	if err := readMaxBody(c, spec); err != nil {
+		return err
 	}
 	for _, text := range c.StringSlice("http") {
 		if strings.EqualFold(strings.TrimPrefix(strings.TrimSpace(text), "@"), "internal") {
@@ -80,6 +87,20 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 		}
 	}
 	spec.RestartPolicy = nil // the cluster chooses it
+	return nil
+}
+
+// readMaxBody leaves the default unset, so that older nodes can run the spec.
+func readMaxBody(c *cli.Context, spec *pb.InstanceSpec) error {
+	size, err := flags.Size(c, "http-max-body")
+	switch {
+	case err != nil:
+		return err
+	case size == 0:
+		return usage.Errorf(c, "--http-max-body must be more than 0; for almost no limit, write 1024GiB")
+	case size != fact.DefaultMaxBody:
+		spec.HttpMaxBodyBytes = size
+	}
 	return nil
 }
 

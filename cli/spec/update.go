@@ -46,6 +46,7 @@ var FieldsOf = map[string]string{
 
 	"early-commits":   "early_commits",
 	"start-timeout":   "start_timeout",
+	"http-max-body":   "http_max_body_bytes",
 	"static":          "static",
 	"static-fallback": "static_fallback",
 }

@@ -43,6 +43,7 @@ var (
 	PlainVariables  = declare("plain-variables", "the rule plain")
 	Reach           = declare("reach", "telling how far back apps can be restored")
 	StartTimeout    = declare("start-timeout", "the setting start-timeout")
+	MaxBody         = declare("http-max-body", "the setting http-max-body")
 )
 
 var declared []string

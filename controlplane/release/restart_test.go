@@ -64,10 +64,11 @@ func TestExecGetsNoRevokedPermission(t *testing.T) {
 	}
 }
 
-func TestExecHasNoStartTimeout(t *testing.T) {
+func TestExecHasNoSettingsOfRoutes(t *testing.T) {
 	h, w := deployedProcess()
 	w.instances[0].Spec.StartTimeout = durationpb.New(time.Hour)
-	if spec, err := h.ExecSpec("web", nil, w.records, allProven); err != nil || fact.HasStartTimeout(spec) {
-		t.Errorf("got %v, %v; a run without routes can't have that setting", spec, err)
+	w.instances[0].Spec.HttpMaxBodyBytes = 1
+	if spec, err := h.ExecSpec("web", nil, w.records, allProven); err != nil || fact.HasStartTimeout(spec) || fact.HasMaxBody(spec) {
+		t.Errorf("got %v, %v; a run without routes can't have these settings", spec, err)
 	}
 }

@@ -38,7 +38,8 @@ const (
 )
 
 func TestProcessesConverseLikeNativeServers(t *testing.T) {
-	ways := start(t)
+	_, ways := start(t)
+	checkMaxBody(t, ways["go"][1:])
 	var all errgroup.Group
 	all.SetLimit(atOnce)
 	var had, failed atomic.Int64
@@ -166,7 +167,7 @@ func ask(c *conversation, w way, id, until string, wait time.Duration) (saw seen
 const native, onItsNode, throughAnother = "native", "on its node", "through another node"
 
 // start starts both servers, natively and on one of two nodes. It returns the ways to each.
-func start(t *testing.T) map[string][]way {
+func start(t *testing.T) (*rig.Cluster, map[string][]way) {
 	t.Helper()
 	product, err := rig.BuildWithShortPauses(t.TempDir(), maxPause)
 	must(t, err)
@@ -176,10 +177,10 @@ func start(t *testing.T) map[string][]way {
 	cluster := product.WithJavaScript(t).Precompiled(t, "run", "--process", "--http", "/", inGo).Form(t, 2)
 	cluster.OmitLogs()
 	app, err := json.Marshal(map[string]any{"app": "talk", "components": map[string]any{
-		"go": map[string]any{"module": inGo, "process": true, "http": "go.test/"},
+		"go": map[string]any{"module": inGo, "process": true, "http": "go.test/", "http-max-body": "2GiB"},
 		"node": map[string]any{
 			"module": filepath.Join(forNode, "server.js"), "project": forNode, "process": true, "http": "node.test/",
-			"env": map[string]string{"NODE_OPTIONS": nodeOptions},
+			"http-max-body": "2GiB", "env": map[string]string{"NODE_OPTIONS": nodeOptions},
 		},
 	}})
 	must(t, err)
@@ -215,7 +216,7 @@ func start(t *testing.T) map[string][]way {
 			})
 		}
 	}
-	return ways
+	return cluster, ways
 }
 
 func startNatively(t *testing.T, ip, program string, args ...string) way {

@@ -229,7 +229,9 @@ type Route struct {
 	// Its guests have secrets, which the URLs of its requests may contain.
 	Secrets bool `protobuf:"varint,10,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	// Its app is a preview.
-	Preview       bool `protobuf:"varint,11,opt,name=preview,proto3" json:"preview,omitempty"`
+	Preview bool `protobuf:"varint,11,opt,name=preview,proto3" json:"preview,omitempty"`
+	// The largest http_max_body_bytes of its instances.
+	MaxBodyBytes  uint64 `protobuf:"varint,12,opt,name=max_body_bytes,json=maxBodyBytes,proto3" json:"max_body_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,6 +343,13 @@ func (x *Route) GetPreview() bool {
 	return false
 }
 
+func (x *Route) GetMaxBodyBytes() uint64 {
+	if x != nil {
+		return x.MaxBodyBytes
+	}
+	return 0
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -424,7 +433,7 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12#\n" +
 	"\rpreview_hosts\x18\x04 \x03(\tR\fpreviewHosts\"\x13\n" +
-	"\x11SetRoutesResponse\"\xb6\x03\n" +
+	"\x11SetRoutesResponse\"\xdc\x03\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -438,7 +447,8 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\tredirects\x18\t \x01(\bR\tredirects\x12\x18\n" +
 	"\asecrets\x18\n" +
 	" \x01(\bR\asecrets\x12\x18\n" +
-	"\apreview\x18\v \x01(\bR\apreview\x1a:\n" +
+	"\apreview\x18\v \x01(\bR\apreview\x12$\n" +
+	"\x0emax_body_bytes\x18\f \x01(\x04R\fmaxBodyBytes\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +

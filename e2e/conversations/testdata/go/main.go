@@ -127,6 +127,9 @@ func follow(w http.ResponseWriter, r *http.Request) {
 			if !read(r, rec) {
 				return
 			}
+		case "count":
+			size, _ := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, size)
 		case "inform":
 			w.Header().Set("Link", fmt.Sprintf("</%d.css>; rel=preload; as=style", n))
 			w.WriteHeader(number(argument))

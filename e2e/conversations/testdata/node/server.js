@@ -1,6 +1,7 @@
 // This server follows the script in the header X-Script, as ../go/main.go does. The steps:
 //
 //   read            reads the body, and ends the script if that is incomplete
+//   count           reads the body, and answers with its size
 //   inform:STATUS   sends status 102 or 103
 //   set:NAME:VALUE  adds a header
 //   head:STATUS     sends the head
@@ -81,6 +82,10 @@ async function follow(request, response, expects) {
     if (step === 'read') {
       if (expects) response.writeContinue();
       if (!(await (body ?? read(request, record.seen)))) break;
+    } else if (step === 'count') {
+      let size = 0;
+      await new Promise((resolve) => request.on('data', (chunk) => (size += chunk.length)).on('end', resolve));
+      response.write(String(size));
     } else if (step === 'inform') {
       if (first === '102') response.writeProcessing();
       else response.writeEarlyHints({ link: `</${n}.css>; rel=preload; as=style` });
