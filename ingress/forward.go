@@ -68,7 +68,7 @@ var (
 
 // forward lets an instance on another node answer a request.
 func (s *Server) forward(to *target, w *response, r *http.Request) error {
-	node, p := s.peerOf(to), &passage{w: w}
+	node, p := s.peerOf(to), &passage{w: w, process: to.process}
 	ctx := r.Context()
 	if to.process {
 		ctx = context.WithoutCancel(ctx) // see awaitDeparture

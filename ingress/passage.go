@@ -18,10 +18,11 @@ const linger = time.Second
 
 // passage follows a request on its way to another node, and its response on the way back.
 type passage struct {
-	w     *response
-	long  *lentBody // nil for a short body
-	link  net.Conn  // is set if the request may switch its protocol
-	trace httptrace.ClientTrace
+	w       *response
+	process bool      // answers
+	long    *lentBody // nil for a short body
+	link    net.Conn  // is set if the request may switch its protocol
+	trace   httptrace.ClientTrace
 
 	informing sync.Mutex // held while w gets an informational response, and guards answered
 	answered  bool
@@ -34,6 +35,9 @@ type passage struct {
 
 // send sends the request, and returns the final response.
 func (p *passage) send(ctx context.Context, over *http.Transport, r *http.Request) (*http.Response, error) {
+	if !p.process && p.long == nil && !p.w.upgrade.wanted() { // there is nothing to follow
+		return over.RoundTrip(r.WithContext(ctx)) //nolint:wrapcheck // the caller says what it means
+	}
 	p.trace.Got1xxResponse, p.trace.WroteRequest = p.inform, p.noteSent
 	if p.w.upgrade.wanted() {
 		p.trace.GotConn = func(got httptrace.GotConnInfo) { p.link = got.Conn }
@@ -42,7 +46,7 @@ func (p *passage) send(ctx context.Context, over *http.Transport, r *http.Reques
 	p.informing.Lock() // after an error, the transport may still be reading
 	defer p.informing.Unlock()
 	p.answered = true
-	return resp, err //nolint:wrapcheck // the caller says what it means
+	return resp, err //nolint:wrapcheck // likewise
 }
 
 func (p *passage) inform(status int, header textproto.MIMEHeader) error {

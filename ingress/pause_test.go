@@ -5,6 +5,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +65,27 @@ func TestGuestMayPauseInABodyWithHTTP2(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = resp.Body.Close()
+	})
+}
+
+// After early hints, the server of HTTP/2 doesn't answer Expect.
+func TestHintsDoNotReplaceStatus100(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := inMemory(t, 2, func(w http.ResponseWriter, _ *http.Request) {
+			w.(*response).Inform(http.StatusEarlyHints, http.Header{})
+		}, nil)
+		var got []int
+		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+			Got1xxResponse: func(status int, _ textproto.MIMEHeader) error { got = append(got, status); return nil },
+		})
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://x/", io.LimitReader(zeroes{}, 4<<20))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := client.Do(r)
+		if err != nil || resp.Body.Close() != nil || !slices.Equal(got, []int{http.StatusContinue, http.StatusEarlyHints}) {
+			t.Errorf("got %v, %v", got, err)
+		}
 	})
 }
 

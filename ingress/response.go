@@ -137,6 +137,9 @@ func (w *response) Inform(status int, header http.Header) {
 	if w.begun || !w.request.ProtoAtLeast(1, 1) {
 		return
 	}
+	if w.request.ProtoMajor > 1 && !w.bodyRead.Load() {
+		w.ask() // the client may be waiting for that, and afterwards the server wouldn't send it
+	}
 	removeHop(header)
 	w.watchWrites(func() {
 		w.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"sync"
+	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -95,7 +95,12 @@ func takeConn(conns *share.Pools, to *target, app string) (leave func(), _ error
 		return nil, rpc.Errorf(rpc.ResourceExhausted, "the requests and streams of %s use its whole share of the connections to "+
 			"the node at %s, which is at most %d; end some streams, or use WebSockets", app, to.addr, conns.Size)
 	}
-	return sync.OnceFunc(func() { conns.Give(to.nodeID, app) }), nil
+	var left atomic.Bool // sync.OnceFunc allocates more
+	return func() {
+		if !left.Swap(true) {
+			conns.Give(to.nodeID, app)
+		}
+	}, nil
 }
 
 // leaveAfter calls leave when a response doesn't need its connection any more.

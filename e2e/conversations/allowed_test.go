@@ -49,8 +49,8 @@ var allowed = []struct {
 		path, _, _ := strings.Cut(d.target, "?")
 		return d.in("server target") && d.through[d.aspect] == strings.ReplaceAll(path, `\`, "%5C")+d.target[len(path):]
 	}},
-	{"with HTTP/2, package net/http hides the header Expect, and answers it itself", func(d difference) bool {
-		return d.way.h2 && d.expects && d.in("server header expect", "client continued")
+	{"with HTTP/2, package net/http hides the header Expect, so a node sends status 100 to be safe", func(d difference) bool {
+		return d.way.h2 && (d.in("server header expect") || d.in("client continued") && d.through[d.aspect] != "")
 	}},
 	{"a node answers with status 502 if the server leaves without a response", func(d difference) bool {
 		return d.ofClient() && d.direct["client failure"] == "incomplete" && d.through["client status"] == "502"

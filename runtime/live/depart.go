@@ -39,8 +39,10 @@ func (c *Conn) deliverRest() {
 // awaitDelivery waits until Close would discard nothing of the request, or until the guest has read
 // nothing for a time.
 func (c *Conn) awaitDelivery(patience time.Duration) {
-	c.await(patience, func() bool { return c.shut || !c.sending && len(c.in) <= lastBytes }, func() int64 { return c.received })
+	c.await(patience, c.deliveredLocked, func() int64 { return c.received })
 }
+
+func (c *Conn) deliveredLocked() bool { return c.shut || !c.sending && len(c.in) <= lastBytes }
 
 // awaitSilence waits until the guest has neither read nor written for a while, and all that it has
 // written is taken.

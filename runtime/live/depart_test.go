@@ -125,14 +125,20 @@ func TestRequestOfAClientThatHasLeftOutlastsAnIdleConnection(t *testing.T) {
 
 func TestGuestMayAcceptARequestBeforeItReadsIt(t *testing.T) {
 	for _, response := range []string{empty, "HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok"} {
-		synctest.Test(t, func(t *testing.T) {
-			g := New()
-			v, c := visitWith(t, g, post(5*window)), accept(g)
-			first := answer(t, c, response)
-			if rest, _ := receive(c); len(bodyOf(first+rest)) != 5*window || <-v.ended != nil {
-				t.Errorf("the guest gets %d bytes", len(bodyOf(first+rest)))
-			}
-		})
+		for _, size := range []int{2 * lastBytes, 5 * window} {
+			synctest.Test(t, func(t *testing.T) {
+				g := New()
+				v, c := visitWith(t, g, post(size)), accept(g)
+				if _, err := c.Send([]byte(response)); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				g.takeIdle("192.0.2.1") // as the next request of that client does
+				if got, _ := receive(c); len(bodyOf(got)) != size || <-v.ended != nil {
+					t.Errorf("the guest gets %d of %d bytes", len(bodyOf(got)), size)
+				}
+			})
+		}
 	}
 }
 

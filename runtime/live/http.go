@@ -156,7 +156,8 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	case err != nil:
 		return fmt.Errorf("read its response: %w", err)
 	}
-	body := up.before(resp, out.bodyOf(resp))
+	up.answered(resp.StatusCode)
+	body := c.holdEnd(resp, out.bodyOf(resp))
 	if err := out.pass(); err != nil {
 		return fmt.Errorf("its response is withheld: %w", err)
 	}

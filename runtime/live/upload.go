@@ -78,26 +78,34 @@ func (u *upload) sendChunks() error {
 	return err
 }
 
-// before is called before a response is passed on, and returns the reader for its body. A guest may
-// accept a request first, and read it afterwards. The end of the response would end the upload, so
-// it waits.
-func (u *upload) before(resp *http.Response, body io.Reader) io.Reader {
+// answered is called with the final status. A client isn't asked for a body that the guest refuses.
+func (u *upload) answered(status int) {
 	switch {
-	case u == nil || resp.StatusCode < http.StatusOK:
-		return body
-	case resp.StatusCode >= http.StatusMultipleChoices:
+	case u == nil:
+	case status < http.StatusMultipleChoices:
+		u.start()
+	default:
 		u.decided.Do(func() {
-			_ = u.request.Body.Close() // so the client isn't asked for it
+			_ = u.request.Body.Close() // it has no errors of its own
 			u.conn.setSending(false)
 		})
+	}
+}
+
+// holdEnd returns the reader for the body of a response. A guest may accept a request first, and
+// read it afterwards. The end of the response would discard the rest of the request, so it waits.
+func (c *Conn) holdEnd(resp *http.Response, body io.Reader) io.Reader {
+	c.guest.mu.Lock()
+	delivered := c.deliveredLocked()
+	c.guest.mu.Unlock()
+	switch {
+	case delivered || resp.StatusCode < http.StatusOK || resp.StatusCode >= http.StatusMultipleChoices:
+		return body
+	case resp.Body == http.NoBody:
+		c.awaitDelivery(acceptedPause)
 		return body
 	}
-	u.start()
-	if resp.Body == http.NoBody {
-		u.conn.awaitDelivery(acceptedPause)
-		return body
-	}
-	return lateEnd{body, u.conn}
+	return lateEnd{body, c}
 }
 
 // lateEnd is the body of a response, whose last bytes wait for the upload on a connection.
