@@ -34,6 +34,7 @@ type exchange struct {
 	outlasts atomic.Bool                   // see OutlastClient
 	answered atomic.Bool                   // the response has begun
 	streams  atomic.Bool                   // it is an event stream of a process
+	signaled atomic.Bool                   // its process has got SIGTERM meanwhile
 	began    time.Time                     // when it did; set before answered
 
 	blobStatus int // of a response that names a blob, and is held back; otherwise 0

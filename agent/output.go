@@ -39,6 +39,7 @@ type output struct {
 	partial [2][]byte            // by stream: the beginning of an incomplete line
 	bucket  bucket
 	lines   logbook.Lines
+	writes  uint64        // of the guests
 	dropped int           // bytes dropped since the last line about it
 	wake    chan struct{} // closed at the next change; nil if nobody waits
 	closed  bool
@@ -82,6 +83,7 @@ func (w writer) Write(p []byte) (int, error) {
 	if o.closed {
 		return len(p), nil
 	}
+	o.writes++
 	before := o.ring.last()
 	for rest, together := p, false; len(rest) > 0; together = true {
 		held := o.partial[w.stream]
@@ -111,6 +113,13 @@ func (w writer) Write(p []byte) (int, error) {
 		o.wakeLocked()
 	}
 	return len(p), nil
+}
+
+// written returns how often the guests have written.
+func (o *output) written() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.writes
 }
 
 // flush keeps incomplete lines after the guest has ended.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -20,16 +20,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
-const (
-	// listenWithin is how long a process may take until it accepts connections, by default. It may
-	// migrate first.
-	listenWithin = 5 * time.Minute
-	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests
-	// have as long to finish.
-	exitWithin = 10 * time.Second
-	// A process is restarted after it has failed this many checks in a row, within hangsAfter.
-	failedChecks, hangsAfter = 3, 30 * time.Second
-)
+// listenWithin is how long a process may take until it accepts connections, by default. It may
+// migrate first.
+const listenWithin = 5 * time.Minute
 
 // process is one run of a guest with --process.
 type process struct {
@@ -45,6 +38,7 @@ type process struct {
 	ask, kill context.CancelCauseFunc
 
 	disk        *disk
+	memory      *capability.Session // of its databases in memory
 	suspensions atomic.Uint64
 	restarting  sync.Once
 }
@@ -89,13 +83,16 @@ func (g *guests) runProgram(
 	d.putBehind(gate)
 	p.disk = d
 	calls := &recentCalls{}
-	calls.watch(d.guest, i.out)
+	d.guest.Watch = func(call capability.Step) {
+		p.guest.Progress.Add(1)
+		calls.add(call, i.out)
+	}
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
 	i.out.attached.connect(life, &s)
-	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
-		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())}
-	defer s.Process.Memory.Close()
-	s.Process.Restart = p.restartItself
+	p.memory = memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())
+	defer p.memory.Close()
+	p.memory.Watch = func(capability.Step) { p.guest.Progress.Add(1) }
+	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk, Memory: p.memory, Restart: p.restartItself}
 	again.apply(&s)
 	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
 		p.running, err = g.engine.Instantiate(ctx, module, s)
@@ -196,65 +193,14 @@ func (p *process) awaitServer(first bool) error {
 		return rpc.Errorf(rpc.InvalidRequest,
 			"it has not listened on a TCP port within %s; if the start needs longer, raise --start-timeout", within)
 	}
-	if !fact.HasStartTimeout(spec) {
+	if !fact.HasStartTimeout(spec) && spec.GetHttpCheck() != "" {
 		began, within = time.Now(), checkWithin
 	}
-	err := p.handlers.check(p.asked, p.instance, p.served, first && spec.GetTryFirst(), began, within)
-	return causeOr(p.asked, err)
-}
-
-// watch ends a server that hangs: one goroutine keeps the others from running, or its check fails.
-func (p *process) watch() {
-	if p.served == nil {
-		return
-	}
-	within, path := cmp.Or(min(p.served.limit, hangsAfter), hangsAfter), p.rec.Load().GetSpec().GetHttpCheck()
-	var computed time.Duration
-	for spins, fails := 0, 0; retry.Pause(p.asked, max(within/failedChecks, time.Second)); {
-		before := computed
-		if computed = p.running.Usage().CPU; p.guest.Responds() {
-			spins = 0
-		} else if computed > before { // and has not waited for its share or its disk
-			spins++
+	for {
+		err := p.handlers.check(p.asked, p.instance, p.served, first && spec.GetTryFirst(), began, within)
+		if !isLate(err) || time.Since(began) > within || !p.isMigrating() {
+			return causeOr(p.asked, err)
 		}
-		if spins == failedChecks {
-			p.kill(fmt.Errorf("it hangs: a loop without calls has kept all other goroutines waiting for %s", within))
-		}
-		if path == "" {
-			continue
-		}
-		suspensions, wasOpen := p.suspensions.Load(), p.guest.Gate.IsOpen()
-		status, err := p.handlers.ask(p.asked, p.instance, p.served, http.MethodGet, path)
-		if !wasOpen || !p.guest.Gate.IsOpen() || p.suspensions.Load() != suspensions {
-			continue // a suspended process can't answer
-		}
-		if err == nil && status < 400 {
-			fails = 0
-		} else if fails++; fails == failedChecks {
-			p.ask(fmt.Errorf("it hangs: GET %s (--http-check) has failed %d times in a row", path, fails))
-		}
-	}
-}
-
-// terminate lets the requests finish, sends SIGTERM, and waits for the end of the guest. Meanwhile,
-// the ingress holds new requests.
-func (p *process) terminate() {
-	if p.served != nil {
-		p.requests.Store(nil)
-		p.served.close()
-		p.served.endStreams()
-		p.handlers.finishRequests(p.served, exitWithin)
-	}
-	if errors.As(context.Cause(p.asked), new(*selfRestart)) {
-		p.kill(errClosed) // Exec sends no signal
-		return
-	}
-	p.guest.Post(live.Terminate, 0)
-	select {
-	case <-p.ended:
-	case <-time.After(exitWithin):
-		p.out.remark("the process was killed, because it has not exited within %s after SIGTERM", exitWithin)
-		p.kill(errClosed)
 	}
 }
 
@@ -274,10 +220,14 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 		return hs.noRequests(i)
 	case errors.Is(x.over(), errStreamEnds):
 		return nil
+	case x.signaled.Load() && x.isRepeatable():
+		return hs.noRequests(i)
 	case x.over() != nil:
 		err = rpc.Errorf(failureCode(x.over()), "%w", x.over())
 	case !r.process.Gate.IsOpen() && x.isRepeatable():
 		return hs.noRequests(i)
+	case x.signaled.Load():
+		err = errUnanswered
 	default:
 		err = rpc.Errorf(rpc.Internal, "the process failed: %s", i.shown(err.Error()))
 	}
@@ -287,26 +237,12 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 	return err
 }
 
-// isRepeatable reports whether another copy may answer a request that a killed process has seen, as
+// isRepeatable reports whether another copy may answer a request that an ended process has seen, as
 // after the loss of a node.
-func (x *exchange) isRepeatable() bool {
+func (x *exchange) isRepeatable() bool { return x.isSafe() && !x.answered.Load() }
+
+// isSafe reports whether a request only reads, according to HTTP.
+func (x *exchange) isSafe() bool {
 	safe := x.request.Method == http.MethodGet || x.request.Method == http.MethodHead || x.request.Method == http.MethodOptions
-	return safe && x.request.ContentLength == 0 && !x.answered.Load()
-}
-
-var errStreamEnds = errors.New("its process stops")
-
-// endStreams ends the WebSockets and event streams of a process. They never end by themselves, and
-// their clients connect again.
-func (r *requests) endStreams() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for x := range r.active {
-		if x.webSocket != nil {
-			x.webSocket.End(instanceStops)
-		}
-		if x.webSocket != nil || x.streams.Load() {
-			x.cancel(errStreamEnds)
-		}
-	}
+	return safe && x.request.ContentLength == 0
 }

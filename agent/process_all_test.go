@@ -157,7 +157,7 @@ func (p leased) answers(code, want string) {
 	p.until("an answer", func() bool {
 		p.contact.granted(time.Now(), time.Hour, []string{p.id})
 		got, err = p.ask(http.MethodPost, code)
-		return rpc.CodeOf(err) != rpc.InstanceNotFound
+		return rpc.CodeOf(err) != rpc.InstanceNotFound && rpc.CodeOf(err) != rpc.Timeout // some tests have a short --run-timeout
 	})
 	if err != nil || got != want {
 		p.t.Fatalf("%s: got %q, %v; want %q; the log has %q", code, got, err, want, p.lines())

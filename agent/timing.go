@@ -184,14 +184,12 @@ type recentCalls struct {
 	next  int
 }
 
-func (r *recentCalls) watch(s *capability.Session, out *output) {
-	s.Watch = func(call capability.Step) {
-		out.recordIfSlow("", call)
-		call.Text = strings.Clone(call.Text[:min(len(call.Text), longestStep)])
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.calls[r.next], r.ends[r.next], r.next = call, time.Now(), (r.next+1)%recentSteps
-	}
+func (r *recentCalls) add(call capability.Step, out *output) {
+	out.recordIfSlow("", call)
+	call.Text = strings.Clone(call.Text[:min(len(call.Text), longestStep)])
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.calls[r.next], r.ends[r.next], r.next = call, time.Now(), (r.next+1)%recentSteps
 }
 
 // addTo adds the calls that have begun during a request.

@@ -44,6 +44,8 @@ type Session struct {
 	memory    *ram.Budget // of the node; may be nil
 	httpConns httpConns
 
+	statements atomic.Int32 // in progress
+
 	mu     sync.Mutex // guards what follows; held while rights and inbox are updated, which keeps concurrent changes in order
 	grants []*Grant
 	links  *links // nil before the guest uses TCP

@@ -75,7 +75,9 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 		c, err = s.connection(id, &st)
 	}
 	if err == nil {
+		s.statements.Add(1)
 		r, err = c.run(ctx, st)
+		s.statements.Add(-1)
 	} else {
 		r.InTransaction = s.inTransaction(id.Number)
 	}

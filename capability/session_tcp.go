@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -24,6 +25,7 @@ type Link struct {
 	to           Server
 	life         context.Context //nolint:containedctx // of the connection
 	end          context.CancelCauseFunc
+	replied      atomic.Bool // the server was the last to send
 }
 
 // links holds the connections of a guest. A reused guest passes them from session to session.
@@ -168,7 +170,13 @@ func (l *Link) Dial() (*net.TCPConn, error) {
 }
 
 // Pass waits at the gate of a process before bytes are sent, or until the link ends.
-func (l *Link) Pass(size int) error { return l.session.Gate.PassBytes(l.life, size) }
+func (l *Link) Pass(size int) error {
+	l.replied.Store(false)
+	return l.session.Gate.PassBytes(l.life, size)
+}
+
+// Replied notes that the server has sent bytes, or has closed its end.
+func (l *Link) Replied() { l.replied.Store(true) }
 
 // Done returns a channel that is closed when the link has ended.
 func (l *Link) Done() <-chan struct{} { return l.life.Done() }

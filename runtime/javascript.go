@@ -227,7 +227,13 @@ func (r *scriptRun) Unwatch(f api.Function)        { r.host.work.stack.unwatch(f
 func (r *scriptRun) Retire(m api.Module)           { r.host.work.fuel.retire(m) }
 func (r *scriptRun) MemoryUsed() int               { return int(r.of.memory.now.Load()) }
 func (r *scriptRun) MemoryRefusals() int           { return r.of.memory.refusals }
-func (r *scriptRun) Files() *files.FS              { return r.host.openFiles() }
+
+func (r *scriptRun) Files() *files.FS {
+	if r.Process != nil {
+		r.Process.Progress.Add(1)
+	}
+	return r.host.openFiles()
+}
 
 func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }
 

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tetratelabs/wazero/api"
 
@@ -68,9 +69,17 @@ func (h *host) preview1Config() preview1.Config {
 		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting, ArgsPadding: s.padding,
 	}
 	if s.Process != nil {
-		cfg.Restart, cfg.MemoryLimit = s.Process.Restart, s.MemoryLimit
+		cfg.Restart, cfg.MemoryLimit, cfg.Sleep = s.Process.Restart, s.MemoryLimit, h.sleepAsProcess
 	}
 	return cfg
+}
+
+// sleepAsProcess is like [work.wait], and tells the node if the process has nothing in progress.
+func (h *host) sleepAsProcess(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	if d > 0 && h.process != nil && len(h.process.calls) == 0 && !h.wasi.AwaitsFile() {
+		h.spec.Process.Sleep(d)
+	}
+	h.work.wait(ctx, d, wake)
 }
 
 // findGuest returns the guest that calls a WASI function.

@@ -13,6 +13,7 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
@@ -33,6 +34,7 @@ type work struct {
 	stack callStack
 	runs  bool             // the guest has a slot or waits for one
 	gate  *capability.Gate // a process doesn't compute while it is closed; may be nil
+	live  *live.Guest      // nil unless the guest is a process
 
 	spending spending
 	charges  charges
@@ -66,7 +68,7 @@ func (e *Engine) newWork(m *Module, s Spec) *work {
 		w.pace = pace{share: w.turn.share, paid: -mostCredit}
 	}
 	if s.Process != nil {
-		w.gate = s.Process.Gate
+		w.gate, w.live = s.Process.Gate, s.Process.Guest
 	}
 	return w
 }
@@ -197,6 +199,9 @@ func (w *work) rest() {
 func (w *work) resume(ctx context.Context) {
 	if w == nil || !w.runs {
 		return
+	}
+	if w.live != nil {
+		w.live.Wake()
 	}
 	if w.lingers { // it takes a slot first, so that the many guests in the queue claim no memory
 		if w.turn.enter(ctx) != nil {

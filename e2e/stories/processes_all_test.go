@@ -216,7 +216,12 @@ func (s *processStory) isReplaced() {
 			}
 		})
 	}
+	polled := make(chan string, 1)
+	go func() { polled <- answer(http.Get(ingress(s.node) + "/poll")) }()
+	serves(t, s.node, "/listeners", "200 2")
 	s.types("V=2 wasmatrix deploy", 0, "")
+	serves(t, s.node, "/publish?v=news", "200 1") // the new version has got the poll
+	must(t, contains(<-polled, "200 news"))
 	s.answers("/", "", "200 2")
 	s.types("V=broken wasmatrix deploy", 1, "this version is broken")
 	s.answers("/files/stopped", "", "200 2")

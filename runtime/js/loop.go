@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	jsnet "github.com/wasmatrix/wasmatrix/runtime/js/net"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 )
 
@@ -103,6 +104,10 @@ func (l *loop) finish() error {
 		case l.run.Object != nil && wait > keepsStacks && l.engine.HasFunctions():
 			l.releaseStacksIfIdle()
 		default:
+			// An open connection has a read in progress, even if nobody expects bytes.
+			if p := l.run.Process; p != nil && len(l.pending) <= jsnet.OpenConns(l.run) {
+				p.Sleep(wait)
+			}
 			l.Wait(wait, l.wakeUp)
 		}
 	}

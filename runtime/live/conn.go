@@ -23,6 +23,7 @@ type Conn struct {
 	received int64  // by the guest, in all
 	written  int64  // by the guest, for the current request
 	waits    bool   // the guest wants the event Ready
+	awaited  bool   // the node waits for bytes of the guest
 	closed   bool   // by the node
 	shut     bool   // the guest writes no more
 	deaf     bool   // nor does it read
@@ -62,7 +63,9 @@ func (c *Conn) next(most int) (b []byte, _ error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
 	for len(c.out) == 0 && !c.closed && !c.shut {
+		c.awaited = true
 		c.changed.Wait()
+		c.awaited = false
 	}
 	switch {
 	case c.closed:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 )
@@ -36,6 +38,11 @@ var (
 type Guest struct {
 	// Gate holds the guest and its output back. It may be nil, and is set before the guest runs.
 	Gate *capability.Gate
+	// Progress counts what shows that the guest works, such as its calls.
+	Progress atomic.Uint64
+
+	created     time.Time
+	sleepsUntil atomic.Int64 // counts from created; 0 while the guest is awake, or has a call in progress
 
 	listening chan struct{}
 	listen    sync.Once
@@ -59,7 +66,9 @@ type event struct {
 
 // New returns a guest that has not begun.
 func New() *Guest {
-	return &Guest{listening: make(chan struct{}), ring: func() {}, queued: map[event]bool{}, conns: map[uint32]*Conn{}}
+	return &Guest{
+		created: time.Now(), listening: make(chan struct{}), ring: func() {}, queued: map[event]bool{}, conns: map[uint32]*Conn{},
+	}
 }
 
 // Open sets the function that wakes the guest when it has events.
@@ -114,11 +123,13 @@ func (g *Guest) Waiting() int {
 	return len(g.events)
 }
 
-// Responds reports whether the guest has taken its events since the previous call.
+// Probe sends an event that asks nothing of the guest.
+func (g *Guest) Probe() { g.Post(probe, 0) }
+
+// Responds reports whether the guest has taken the last probe.
 func (g *Guest) Responds() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	defer g.postLocked(probe, 0)
 	return !g.queued[event{Event: probe}]
 }
 

@@ -101,7 +101,8 @@ func TestGuestCannotFillTheMemoryOfItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New()
 		v, c := begin(t, g, strings.NewReader(strings.Repeat("x", 100*window))), accept(g)
-		if len(c.in) > 2*window || !g.Responds() || g.Responds() {
+		g.Probe()
+		if len(c.in) > 2*window || g.Responds() {
 			t.Errorf("%d bytes wait for a guest that does nothing, and %d events", len(c.in), g.Waiting())
 		}
 		for sent := 0; len(v.ended) == 0; synctest.Wait() { // an endless header

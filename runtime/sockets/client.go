@@ -61,4 +61,5 @@ func newOwnLink(closed func()) *ownLink {
 func (l *ownLink) Done() <-chan struct{} { return l.done }
 func (l *ownLink) Err() error            { return nil }
 func (l *ownLink) Pass(int) error        { return nil }
+func (l *ownLink) Replied()              {}
 func (l *ownLink) Close()                { l.close() }

@@ -24,6 +24,7 @@ type link interface {
 	Done() <-chan struct{}
 	Err() error
 	Pass(size int) error
+	Replied()
 	Close()
 }
 
@@ -81,6 +82,7 @@ func (s *Socket) receive(conn stream, size int) {
 	buffer := make([]byte, size)
 	for {
 		n, err := conn.Read(buffer)
+		s.link.Replied()
 		s.change(func() { s.in, s.inErr = buffer[:n], classify(err) })
 		if err != nil || !s.await(s.taken) {
 			return

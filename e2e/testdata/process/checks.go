@@ -27,6 +27,13 @@ func addChecks() {
 		}
 		return count
 	})
+	on("/listeners", func(string) any {
+		count := 0
+		for range hub.Range {
+			count++
+		}
+		return count
+	})
 	on("/panic", func(string) any { panic("on purpose") })
 	on("/hang", func(string) any {
 		for {

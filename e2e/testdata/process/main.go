@@ -35,6 +35,7 @@ func main() {
 	on("/insert", func(v string) any { return must(must(db.Exec("INSERT INTO notes VALUES (?)", v)).RowsAffected()) })
 	on("/sync", func(v string) any { return must("synced", save("synced", []byte(v))) })
 	http.HandleFunc("/events", events)
+	http.HandleFunc("/poll", poll)
 	http.HandleFunc("/socket", socket)
 	http.HandleFunc("/volume", shelf)
 	addChecks()
@@ -82,6 +83,18 @@ func events(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 			return
 		}
+	}
+}
+
+// poll is a long poll for one text. Shutdown waits for it.
+func poll(w http.ResponseWriter, r *http.Request) {
+	texts := make(chan string, 8)
+	hub.Store(r, func(text string) { texts <- text })
+	defer hub.Delete(r)
+	select {
+	case text := <-texts:
+		fmt.Fprint(w, text)
+	case <-r.Context().Done():
 	}
 }
 

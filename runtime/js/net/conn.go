@@ -57,6 +57,9 @@ func (all *conns) Close() {
 	}
 }
 
+// OpenConns returns how many connections a run has.
+func OpenConns(r *native.Run) int { return len(native.State[conns](r).All) }
+
 // connect checks the permission for HOST:PORT, and returns the number of a connection.
 func connect(c *native.Call) (any, error) {
 	address, all := c.Text(0), native.State[conns](c.Run)
@@ -149,6 +152,12 @@ type gatedStream struct {
 	*net.TCPConn
 
 	link *capability.Link
+}
+
+// Read implements [io.Reader].
+func (s gatedStream) Read(b []byte) (int, error) {
+	defer s.link.Replied()
+	return s.TCPConn.Read(b) //nolint:wrapcheck // io.Reader
 }
 
 // Write implements [io.Writer].

@@ -40,7 +40,8 @@ type Guest struct {
 	open []*descriptor // by number; nil if it is closed
 	wake chan struct{} // receives a value when a socket may be ready; nil before the first one
 
-	loaded func() // wakes the guest; nil unless it polls files
+	loaded     func() // wakes the guest; nil unless it polls files
+	awaitsFile bool   // see AwaitsFile
 }
 
 // New returns the state of a new guest.

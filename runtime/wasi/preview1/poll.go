@@ -51,6 +51,7 @@ func (g *Guest) remaining(s subscription) time.Duration {
 			return math.MaxInt64
 		}
 		if d, err := g.get(s.fd); err == nil && s.kind == eventRead && d.loading.pending() {
+			g.awaitsFile = true
 			return math.MaxInt64
 		}
 		return 0
@@ -61,6 +62,9 @@ func (g *Guest) remaining(s subscription) time.Duration {
 	}
 	return time.Duration(min(s.deadline-now, math.MaxInt64))
 }
+
+// AwaitsFile reports whether the current poll waits for the content of a file.
+func (g *Guest) AwaitsFile() bool { return g.awaitsFile }
 
 // event encodes the event for the guest.
 func (g *Guest) event(s subscription) []byte {
@@ -101,6 +105,7 @@ func poll(c *call) error {
 	var events []byte
 	for len(events) == 0 {
 		wait := time.Duration(math.MaxInt64)
+		c.awaitsFile = false
 		for _, s := range subscriptions {
 			remaining := c.remaining(s)
 			if remaining == 0 {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"net"
 	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
@@ -29,6 +30,7 @@ const (
 	finished
 	message
 	terminate
+	probe
 )
 
 // abi.Calling guards these.
@@ -88,9 +90,15 @@ func (cfg *Config) dispatch(events []byte) {
 			arrival = make(chan struct{})
 		case terminate:
 			go cfg.Terminate()
+		case probe:
+			dropStoppedTimers()
 		}
 	}
 }
+
+// dropStoppedTimers makes the scheduler tidy its timers, as it does when one is moved to the front.
+// It would otherwise wake for stopped ones, and the node would delay SIGTERM until then.
+func dropStoppedTimers() { time.AfterFunc(time.Hour, func() {}).Reset(0) }
 
 func signal(to chan<- struct{}) {
 	select {
