@@ -195,11 +195,12 @@ func TestStatementsWhoseAnswersAreLost(t *testing.T) {
 	g.run("CREATE TEMP TABLE mine(v)", capability.OK)
 	lose()
 	g.run("INSERT INTO t VALUES (1)", capability.OK)
-	if _, err := g.run("DELETE FROM t", capability.Unavailable); !strings.Contains(err, "settings and temporary tables") {
+	if _, err := g.run("DELETE FROM t", capability.Unavailable); !strings.Contains(err, "and its temporary tables") {
 		t.Errorf("the error is %s", err)
 	}
-	if size, _ := g.run("PRAGMA cache_size", capability.OK); size == 77 {
-		t.Error("a setting has lasted that was reported as lost")
+	// A driver's connection would otherwise go on with foreign keys that it has never turned on.
+	if size, _ := g.run("PRAGMA cache_size", capability.OK); size != 77 {
+		t.Error("a setting was lost with the temporary tables")
 	}
 	g.wantRows(3)
 

@@ -321,9 +321,10 @@ func TestReaderCannotWriteOverTheCommitForWhichItHasWaited(t *testing.T) {
 func TestStatementForALostTemporaryTableSparesTheRealOne(t *testing.T) {
 	t.Parallel()
 	g := founded(t, 1).leader().connect(t, "db")
-	g.do("CREATE TABLE t AS SELECT 7; CREATE TEMP TABLE t(v); BEGIN IMMEDIATE")
+	g.do("PRAGMA foreign_keys = OFF; CREATE TABLE t AS SELECT 7; CREATE TEMP TABLE t(v); BEGIN IMMEDIATE")
 	g.evict(0)
 	g.do("ROLLBACK")
 	g.fails("DELETE FROM t", capability.Unavailable, "temporary tables")
 	g.want("SELECT * FROM t", "7")
+	g.want("PRAGMA foreign_keys", "0")
 }
