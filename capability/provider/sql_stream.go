@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
+	"regexp"
 	"time"
 
 	"google.golang.org/grpc"
@@ -100,13 +100,19 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	return a
 }
 
+// ourPragmas matches the settings that older nodes refuse as statements.
+var ourPragmas = regexp.MustCompile(`PRAGMA (lenient_syntax|wasmatrix_\w+)=\w+;`)
+
 // repeatSettings begins a stream with the connection's settings as statements, if its node may be
 // of data format 2. Such a node ignores the state of a call. It returns nil if there is nothing to
 // do.
 func (l *streamLink) repeatSettings(s capability.Statement) (*pb.RunSQLResponse, error) {
 	known := l.conn.host.takesState.Load()
-	settings := strings.Replace(s.State.Settings, capability.LenientSyntax, "", 1) // such a node would refuse it
-	if l.stream != nil || settings == "" || known != nil && *known == l.to.id {
+	if l.stream != nil || known != nil && *known == l.to.id {
+		return nil, nil
+	}
+	settings := ourPragmas.ReplaceAllString(s.State.Settings, "")
+	if settings == "" {
 		return nil, nil
 	}
 	resp, _, err := l.exchange(l.encode(newCall(), capability.Statement{Text: settings, State: s.State}))

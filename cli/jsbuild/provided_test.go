@@ -9,7 +9,7 @@ import (
 
 func TestProvidedPackagesGiveWhatTheNativeOnesGive(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"sqlite3", "argon2", "passwords"} {
+	for _, name := range []string{"sqlite3", "sqlite3-order", "sqlite-values", "argon2", "passwords"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			read := func(ending string) string {
@@ -20,7 +20,7 @@ func TestProvidedPackagesGiveWhatTheNativeOnesGive(t *testing.T) {
 				return string(text)
 			}
 			all := files{"a.js": read(".js")}
-			for _, installed := range []string{"sqlite3", "argon2", "@node-rs/argon2", "bcrypt", "bcryptjs"} {
+			for _, installed := range []string{"sqlite3", "better-sqlite3", "argon2", "@node-rs/argon2", "bcrypt", "bcryptjs"} {
 				all["node_modules/"+installed+"/package.json"] = `{"version": "2.0.0"}`
 				all["node_modules/"+installed+"/index.js"] = "throw new Error('a native add-on')"
 			}

@@ -22,6 +22,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/knownfailures"
 )
 
 const standIns = "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/"
@@ -49,7 +51,8 @@ func TestLargeTestsOfTheRealDriversPass(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("it downloads four drivers for SQLite; run `make large`")
 	}
-	known := strings.Fields(read(t, "testdata/drivers/failures.txt"))
+	known, err := knownfailures.Read("testdata/drivers/failures.txt")
+	must(t, err)
 	for _, suites := range driverSuites {
 		t.Run(suites[0].name+"-"+suites[1].name, func(t *testing.T) {
 			dir, names := programWithTests(t, suites)
@@ -57,20 +60,15 @@ func TestLargeTestsOfTheRealDriversPass(t *testing.T) {
 			run(t, n, "deploy", dir)
 			outcomes := map[string]int{}
 			for _, name := range names {
-				if slices.Contains(known, "!"+name) {
+				if entry, _ := known.Find(name); entry.NotRun {
 					continue
 				}
 				serves(t, n, "/", "200 ")
 				got := answer((&http.Client{Timeout: patience}).Get(ingress(n) + "/" + name))
 				suite, _, _ := strings.Cut(name, ".")
 				outcomes[suite+" "+got]++
-				fails := got != "200 passed" && got != "200 skipped"
-				listed := slices.ContainsFunc(known, func(word string) bool {
-					prefix, isPattern := strings.CutSuffix(word, "*")
-					return word == name || isPattern && strings.HasPrefix(name, prefix)
-				})
-				if listed != fails {
-					t.Errorf("%s: %s; listed as a failure: %t", name, got, listed)
+				if err := known.Check(name, got != "200 passed" && got != "200 skipped"); err != nil {
+					t.Errorf("%v: %s", err, got)
 				}
 			}
 			if t.Log(outcomes); t.Failed() {

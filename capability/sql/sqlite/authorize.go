@@ -27,6 +27,8 @@ func (c *Conn) authorize(action sqlite3.AuthorizerActionCode, name, value, schem
 	case action == sqlite3.AUTH_INSERT && schema == "temp", action == sqlite3.AUTH_CREATE_TEMP_TRIGGER,
 		action == sqlite3.AUTH_CREATE_TRIGGER && namesTemp(c.text):
 		c.hasState = true
+	case action == sqlite3.AUTH_INSERT, action == sqlite3.AUTH_UPDATE, action == sqlite3.AUTH_DELETE:
+		c.edits = c.edits || name == "sqlite_master"
 	}
 	return sqlite3.AUTH_OK
 }

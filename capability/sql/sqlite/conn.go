@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/internal/sqlitedriver"
 )
 
 // Source provides the database of a connection. Its errors become those of the statement.
@@ -47,7 +48,7 @@ type Conn struct {
 	state    *capability.SQLState // of the guest
 	total    int64                // SQLite's count of changes before the current statement
 	settings string               // that SQLite has; after Use, they may be those of the last guest
-	lenient  bool                 // one of these settings
+	dialect  dialect              // some of these settings
 
 	references references
 	functions  capability.Functions
@@ -68,9 +69,11 @@ type Conn struct {
 	peeker   *sqlite3.Stmt
 	text     string // begins with the statement that is prepared
 	pragma   pragma // of that statement
+	edits    bool   // that statement writes to the table sqlite_schema
 	own      bool   // the statement isn't the guest's
 	asObject bool
 	stepping bool
+	stale    bool  // SQLite's copy of the schema may lack entries
 	failure  error // of the source, a file or the authorizer; SQLite knows only a code
 	hasState bool
 	broken   bool
@@ -113,14 +116,16 @@ func (c *Conn) configure() error {
 		return err
 	}
 	c.db.Limit(sqlite3.LIMIT_LENGTH, capability.MaxRows)
-	_, defend := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true)
+	defend := c.setDialect(sqlitedriver.Defensive, true)
 	_, trust := c.db.Config(sqlite3.DBCONFIG_TRUSTED_SCHEMA, true) // SQLite's default; no function reaches outside
 	return errors.Join(defend, trust, c.followZone(), fts5.Register(c.db), rtree.Register(c.db), c.db.SetAuthorizer(c.authorize),
+		c.matchBlobs(), c.registerCompileOptions(),
 		c.db.CreateFunction("load_extension", -1, sqlite3.DIRECTONLY, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultError(errors.New("extensions can't be loaded; FTS5, JSON, R*Tree and the math functions are built in"))
 		}),
 		c.db.CreateFunction("wasmatrix_file", 1, sqlite3.DIRECTONLY, c.readFile),
 		c.db.CreateFunction("wasmatrix_vacuumed", 1, sqlite3.DIRECTONLY, c.readCompact),
+		c.db.CreateFunction("wasmatrix_columns", 1, sqlite3.DIRECTONLY, c.describeColumns),
 		// SQLite's own function would tell about the statements of earlier guests.
 		c.db.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultInt64(c.state.TotalChanges + c.db.TotalChanges() - c.total)

@@ -27,6 +27,9 @@ func (c *Conn) convert(ctx context.Context, err error) error {
 	case code == sqlite3.TOOBIG:
 		e = capability.Errorf(capability.Exhausted, "a value, row or statement is too large; the limit for a row is %d MiB",
 			capability.MaxRows>>20)
+	case code == sqlite3.CORRUPT && strings.HasPrefix(e.Message, "malformed database schema"):
+		e.Status = capability.Internal
+		e.Message += "; if a program has edited the schema, undo that with wasmatrix sql --restore"
 	case code == sqlite3.CORRUPT || code == sqlite3.NOTADB || code == sqlite3.IOERR:
 		e.Status = capability.Internal
 	case e.Message == "table sqlite_master may not be modified":

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -99,6 +100,32 @@ func valueOf(v sqlite3.Value) capability.Value {
 	case sqlite3.NULL:
 	}
 	return capability.Value{}
+}
+
+// describeColumns is the function wasmatrix_columns(TEXT). For each column of a statement's result,
+// it returns the name, the declared type, and the column, table and schema that it comes from, as
+// JSON. It doesn't run the statement.
+func (c *Conn) describeColumns(call sqlite3.Context, args ...sqlite3.Value) {
+	text := args[0].Text()
+	// Preparing other statements, such as pragmas, has effects.
+	if word, _ := capability.Keyword(text); word != "SELECT" && word != "VALUES" && word != "WITH" && !ChangesRows(word) {
+		call.ResultError(errors.New("wasmatrix_columns needs a statement that reads or changes rows"))
+		return
+	}
+	stmt, _, err := c.compile(text)
+	if err != nil {
+		call.ResultError(err)
+		return
+	}
+	defer stmt.Close()
+	columns := make([][]string, stmt.ColumnCount())
+	for n := range columns {
+		columns[n] = []string{
+			stmt.ColumnName(n), stmt.ColumnDeclType(n), stmt.ColumnOriginName(n), stmt.ColumnTableName(n), stmt.ColumnDatabaseName(n),
+		}
+	}
+	encoded, _ := json.Marshal(columns) // strings don't fail
+	call.ResultRawText(encoded)
 }
 
 // filePart is the size of the parts that readFile returns.

@@ -134,6 +134,18 @@ func (m *memory) setChanges(n int64) {
 	binary.LittleEndian.PutUint64(m.env.Buf[m.handle+changesAt:], uint64(n))
 }
 
+func (m *memory) pointerAt(address int32) int32 {
+	return int32(binary.LittleEndian.Uint32(m.env.Buf[address:]))
+}
+
+// isCalledBySchema reports whether a call of a function is part of an index, a CHECK or a generated
+// column. SQLite has its own instruction for those, and no function that tells.
+func (m *memory) isCalledBySchema(call int32) bool {
+	const programAt, positionAt, instructionsAt, instructionSize, pureFunc = 12, 16, 104, 20, 66
+	program := m.pointerAt(call + programAt)
+	return program != 0 && m.env.Buf[m.pointerAt(program+instructionsAt)+m.pointerAt(call+positionAt)*instructionSize] == pureFunc
+}
+
 // enlargeStack replaces the library's stack of 64 KiB, which ends long before SQLite's own limits.
 // An overflow must not reach the heap, so that needs a system that can protect memory.
 func (m *memory) enlargeStack() {

@@ -28,7 +28,7 @@ var (
 
 var (
 	objectModules   = []string{"fts5", "fts5vocab", "rtree", "rtree_i32"}
-	hiddenFunctions = []string{"sqlite_version", "sqlite_source_id", "wasmatrix_file", "wasmatrix_vacuumed"}
+	hiddenFunctions = []string{"sqlite_version", "sqlite_source_id", "wasmatrix_columns", "wasmatrix_file", "wasmatrix_vacuumed"}
 )
 
 func isReserved(name string) bool { return strings.HasPrefix(name, "_cf_") }

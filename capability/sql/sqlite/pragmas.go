@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/wasmatrix/wasmatrix/internal/sqlitedriver"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
@@ -27,7 +29,7 @@ var (
 		"busy_timeout": true, "cache_spill": false, "checkpoint_fullfsync": false, "fullfsync": false, "hard_heap_limit": true,
 		"journal_mode": true, "journal_size_limit": true, "locking_mode": true, "mmap_size": true, "page_size": false,
 		"read_uncommitted": false, "soft_heap_limit": true, "synchronous": false, "threads": true, "wal_autocheckpoint": true,
-		"wal_checkpoint": true, "writable_schema": false,
+		"wal_checkpoint": true,
 	}
 )
 
@@ -50,11 +52,13 @@ func (c *Conn) authorizePragma(schema, name, value string) sqlite3.AuthorizerRet
 	case !p.sets:
 	case isForEncryption(name):
 		return c.deny("PRAGMA %.40s needs encryption, which replicated databases lack; encrypt the disks of the nodes instead", name)
-	case tunes:
+	case tunes, name == writableSchema: // see setWritableSchema
 		return sqlite3.AUTH_IGNORE
 	case name == "defer_foreign_keys" && c.InTransaction(): // it ends with the transaction
 	case slices.Contains(plainPragmas, name) && (schema != "temp" || c.stepping):
 	case isSetting(name) && schema != "temp":
+	case name == "schema_version" && schema != "temp" && !c.dialect.defensive:
+		c.edits = true
 	case slices.Contains(plainPragmas, name), isSetting(name), slices.Contains(pendingPragmas, name):
 		c.hasState = true
 	default:
@@ -76,6 +80,12 @@ func readPragma(text string) (is, hasValue bool) {
 // answer returns the query that answers a pragma in SQLite's place, or "". SQLite would describe a
 // connection that guests share, and a file that it doesn't store.
 func (c *Conn) answer(p pragma) (query string, err error) {
+	if preset, ok := strings.CutPrefix(p.name, sqlitedriver.PragmaPrefix); ok {
+		return "", c.applyPreset(preset)
+	}
+	if c.dialect.setting(p.name) != nil {
+		return c.dialect.query(p.name), nil
+	}
 	switch p.name {
 	case "journal_mode": // what a write-ahead log promises holds, and so does what a journal promises
 		if p.value == "wal" || p.value == "delete" {
@@ -85,8 +95,8 @@ func (c *Conn) answer(p pragma) (query string, err error) {
 			return "SELECT 'wal' AS journal_mode", nil
 		}
 		return "SELECT 'delete' AS journal_mode", nil
-	case lenientSyntax:
-		return c.lenientQuery(), nil
+	case "compile_options":
+		return "SELECT compile_options FROM pragma_compile_options()", nil
 	case "busy_timeout":
 		return fmt.Sprintf("SELECT %d AS timeout", c.busyTimeout(p).Milliseconds()), nil
 	case "wal_checkpoint":

@@ -56,13 +56,20 @@ func (c *Conn) drop(text string, run func() error) error {
 		return err
 	case t == table{}:
 		return run()
-	case c.InTransaction():
-		return c.dropParent(t, run)
+	}
+	return c.atomically(func() error { return c.dropParent(t, run) })
+}
+
+// atomically runs the steps of one statement. Outside of a transaction, they get their own.
+func (c *Conn) atomically(steps func() error) error {
+	if c.InTransaction() {
+		return steps()
 	}
 	if err := c.exec("BEGIN"); err != nil {
 		return err
 	}
-	if err = c.dropParent(t, run); err == nil {
+	err := steps()
+	if err == nil {
 		err = c.commitUnlessOrphans(func() error { return c.exec("COMMIT") })
 	}
 	if c.InTransaction() {

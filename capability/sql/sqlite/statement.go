@@ -10,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/sqlitedriver"
 )
 
 // A connection keeps this many prepared statements, if their text isn't longer.
@@ -29,6 +30,7 @@ type Stmt struct {
 	tail    string
 	cached  bool
 	limited bool // it was rewritten, so other guests must not find it in the cache
+	edits   bool // it edits the schema or sets its version
 
 	columns  []capability.Column
 	prepared int // how often SQLite had prepared it again when columns was read
@@ -38,6 +40,9 @@ type Stmt struct {
 // is nil if there is none.
 func (c *Conn) Prepare(ctx context.Context, text string) (s *Stmt, tail string, err error) {
 	s, cached := c.cache[text]
+	// Only the authorizer knows whether a statement edits the schema, and it must be asked each time.
+	cacheable := !c.mayEditSchema()
+	cached = cached && cacheable
 	if !cached {
 		s = &Stmt{conn: c, prepared: -1}
 		var rest string
@@ -49,13 +54,18 @@ func (c *Conn) Prepare(ctx context.Context, text string) (s *Stmt, tail string, 
 	// A statement that is prepared already notices by itself if other connections have changed the
 	// schema. A new one may not, and SQLite can't look before each statement of a transaction.
 	look := !c.InTransaction() && (!cached || s.keyword == "BEGIN" || s.keyword == "SAVEPOINT")
-	if cached && !look && c.settings == c.state.Settings {
+	if s.keyword == "PRAGMA" && unlocksSchema.MatchString(text) { // it must work while the schema is malformed
+		look = false
+	}
+	if cached && !look && !c.stale && c.settings == c.state.Settings {
 		return s, s.tail, nil
 	}
 	err = c.guard(ctx, func() error {
 		err := c.applySettings()
-		if err == nil && look && s.keyword == "PRAGMA" && checksIntegrity.MatchString(text) {
-			err = c.exec("PRAGMA writable_schema = RESET") // FTS5 would compare with what it has cached, and report damage
+		// In a check, FTS5 would compare with what it has cached, and report damage.
+		checks := s.keyword == "PRAGMA" && checksIntegrity.MatchString(text)
+		if err == nil && (c.stale || checks) && !c.InTransaction() {
+			err = c.forgetSchema()
 		}
 		if err == nil && look {
 			_, err = c.peek()
@@ -69,13 +79,16 @@ func (c *Conn) Prepare(ctx context.Context, text string) (s *Stmt, tail string, 
 		return nil, "", err
 	}
 	// PRAGMA and EXPLAIN are evaluated when they are prepared.
-	if !cached && !s.limited && s.keyword != "PRAGMA" && s.keyword != "EXPLAIN" && len(text) <= maxCachedText {
+	if cacheable && !cached && !s.limited && s.keyword != "PRAGMA" && s.keyword != "EXPLAIN" && len(text) <= maxCachedText {
 		c.keep(text, s)
 	}
 	return s, s.tail, nil
 }
 
-var checksIntegrity = regexp.MustCompile(`^(?i)[^;]*(integrity|quick)_check`)
+var (
+	checksIntegrity = regexp.MustCompile(`^(?i)[^;]*(integrity|quick)_check`)
+	unlocksSchema   = regexp.MustCompile(`^(?i)[^;]*(` + writableSchema + `|` + sqlitedriver.PragmaPrefix + `)`)
+)
 
 // sequenceTable matches what follows CREATE in the output of sqlite3's .dump.
 var sequenceTable = regexp.MustCompile(`^(?i)\s+TABLE IF NOT EXISTS sqlite_sequence\s*\(name,\s*seq\)\s*(;|$)`)
@@ -93,11 +106,12 @@ func optionsOf(keyword, rest string) []option {
 
 func (s *Stmt) prepare(text string) (err error) {
 	c := s.conn
-	c.text, c.pragma = text, pragma{}
+	c.text, c.pragma, c.edits = text, pragma{}, false
 	if s.stmt, s.tail, err = s.compile(text); c.asObject {
 		err = withOffset(err, text)
 	}
 	c.text, s.text = "", text[:len(text)-len(s.tail)]
+	s.edits = c.edits && (s.keyword == "PRAGMA" || c.mayEditSchema() && (ChangesRows(s.keyword) || s.keyword == "WITH"))
 	if word, rest := capability.Keyword(s.tail); word == "" && rest == "" {
 		s.tail = ""
 	}
@@ -121,8 +135,10 @@ func (s *Stmt) preparePragma(p pragma, failure error) error {
 		return failure
 	case p.sets && p.name == "foreign_keys" && c.InTransaction():
 		return cmp.Or(failure, c.suspendForeignKeys(!p.isOn()))
-	case p.sets && p.name == lenientSyntax:
-		return cmp.Or(failure, c.setLenient(p.isOn()), c.noteSetting(p.name))
+	case p.sets && c.dialect.setting(p.name) != nil:
+		return cmp.Or(failure, c.setDialect(p.name, p.isOn()), c.noteSetting(p.name))
+	case p.sets && p.name == writableSchema:
+		return cmp.Or(failure, c.setWritableSchema(p.isOn() && !c.dialect.defensive), c.noteSetting(p.name))
 	case p.sets && isSetting(p.name):
 		return cmp.Or(failure, c.noteSetting(p.name))
 	case failure != nil, s.keyword != "PRAGMA":
@@ -213,6 +229,9 @@ func (s *Stmt) run(r *capability.Result) error {
 		return c.drop(s.text, step)
 	case "COMMIT", "END", "RELEASE":
 		return c.commitUnlessOrphans(step)
+	}
+	if s.edits && s.Writes() {
+		return c.editSchema(step)
 	}
 	return c.with(s.options, step)
 }

@@ -1,11 +1,12 @@
 // The API of the package better-sqlite3.
 
 import type { Callback } from '../core/context';
+import { bytesOf } from '../core/idl';
 import { wrap } from '../node/buffer';
 import { withoutNew } from '../node/callable';
 import { Connection, type Flavor, type Outcome } from './connection';
 import { keyMethods } from './encryption';
-import type { Query } from './query';
+import { Query, statementsIn } from './query';
 
 class SqliteError extends Error {
   constructor(
@@ -18,7 +19,7 @@ class SqliteError extends Error {
 SqliteError.prototype.name = 'SqliteError';
 
 const flavor: Flavor = {
-  driver: 'better-sqlite3',
+  driver: 'better_sqlite3',
   failure: (message, _, name) => new SqliteError(message, name),
   unbindable: (value) =>
     typeof value === 'bigint'
@@ -27,15 +28,24 @@ const flavor: Flavor = {
   blob: wrap,
   unsafe: Number,
   rowPrototype: Object.prototype,
+  sharesMemory: false,
 };
 
+/** The object may come from another context of node:vm. */
 function isPlain(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && [null, Object.prototype].includes(Object.getPrototypeOf(value));
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
+
+/** The package logs this many bytes of a value. */
+const mostLogged = 32;
+
+const copyOf = (value: unknown): unknown => (ArrayBuffer.isView(value) ? Uint8Array.from(bytesOf('a blob', value)) : value);
 
 function valuesOf({ parameters, anonymous }: Query, args: unknown[]): unknown[] {
   const named = args.find(isPlain);
-  const ordered = args.filter((one) => named === undefined || one !== named).flat();
+  const ordered = args.flatMap((one) => (Array.isArray(one) ? Array.from(one) : named && one === named ? [] : [one]));
   let taken = 0;
   const values = parameters.map((name, at) => {
     // ?2 has the name 2.
@@ -53,7 +63,7 @@ function valuesOf({ parameters, anonymous }: Query, args: unknown[]): unknown[] 
 class Statement {
   readonly reader: boolean;
   readonly readonly: boolean;
-  readonly busy = false;
+  busy = false;
   readonly #query: Query;
   #bigints: boolean;
   #form = 'objects';
@@ -66,26 +76,45 @@ class Statement {
     const query = database._connection.prepare(source);
     if (query.hasMore || !query.verb)
       throw new RangeError(`The supplied SQL string contains ${query.hasMore ? 'more than one statement' : 'no statements'}`);
-    [this.#query, this.reader, this.readonly, this.#bigints] = [query, query.returnsRows, query.onlyReads, database._bigints];
+    [this.#query, this.reader, this.#bigints] = [query, query.returnsRows, database._bigints];
+    this.readonly = !query.takesLock;
   }
 
-  #run(args: unknown[]): Outcome {
+  #valuesOf(args: unknown[]): unknown[] {
     if (this.#bound && args.length > 0) throw new TypeError('This statement already has bound parameters');
-    return this.database._run(this.#query.text, this.#bound ?? valuesOf(this.#query, args));
+    return this.#bound ?? valuesOf(this.#query, args);
   }
 
-  #read(args: unknown[]): Outcome {
+  #checkReader(): void {
     if (!this.reader) throw new TypeError('This statement does not return data. Use run() instead');
-    return this.#run(args);
+  }
+
+  /** Returns the function that gives a row its form, from an array. It is undefined for objects. */
+  #former(): ((row: unknown) => unknown) | undefined {
+    if (this.#form === 'objects') return undefined;
+    if (this.#form === 'raw') return (row) => row;
+    if (this.#form === 'pluck') return (row) => (row as unknown[])[0];
+    const columns = this.database._connection.columns(this.#query);
+    return (row) => {
+      const tables: Record<string, Record<string, unknown>> = {};
+      for (const [at, { table, name }] of columns.entries()) {
+        const key = table ?? '$';
+        if (!Object.hasOwn(tables, key)) tables[key] = {};
+        tables[key][name!] = (row as unknown[])[at];
+      }
+      return tables;
+    };
   }
 
   #rows(args: unknown[], most?: number): unknown[] {
-    const rows = this.database._connection.rows(this.#read(args), this.#form !== 'objects', this.#bigints, most);
-    return this.#form === 'pluck' ? rows.map((row) => (row as unknown[])[0]) : rows;
+    this.#checkReader();
+    const [former, outcome] = [this.#former(), this.database._run(this.#query, this.#valuesOf(args))];
+    const rows = this.database._connection.rows(outcome, former !== undefined, this.#bigints, most);
+    return former ? rows.map(former) : rows;
   }
 
   run(...args: unknown[]): object {
-    const { changes, lastId } = this.#run(args);
+    const { changes, lastId } = this.database._run(this.#query, this.#valuesOf(args));
     return { changes, lastInsertRowid: (this.#bigints ? BigInt : Number)(lastId) };
   }
 
@@ -97,20 +126,38 @@ class Statement {
     return this.#rows(args, 1)[0];
   }
 
-  *iterate(...args: unknown[]): Generator<unknown> {
-    const form = this.#form;
-    for (const row of this.database._connection.iterate(this.#read(args), form !== 'objects', this.#bigints))
-      yield form === 'pluck' ? (row as unknown[])[0] : row;
+  /** It takes its values at once, and runs when the program asks for the first row. */
+  iterate(...args: unknown[]): Iterator<unknown> {
+    this.#checkReader();
+    const rows = this.#iterate(this.#valuesOf(args).map(copyOf), this.#former(), this.#bigints);
+    rows.next();
+    return Object.defineProperties(rows, { statement: { value: this, enumerable: true }, throw: { value: undefined } });
+  }
+
+  *#iterate(values: unknown[], former: ((row: unknown) => unknown) | undefined, bigints: boolean): Generator<unknown> {
+    try {
+      this.busy = true;
+      yield; // to iterate, so that an early return reaches the end of this function
+      const outcome = this.database._run(this.#query, values);
+      for (const row of this.database._connection.iterate(outcome, former !== undefined, bigints))
+        yield former ? former(row) : row;
+    } finally {
+      this.busy = false;
+    }
   }
 
   bind(...args: unknown[]): this {
     if (this.#bound) throw new TypeError('The bind() method can only be invoked once per statement object');
-    this.#bound = valuesOf(this.#query, args);
+    this.#bound = valuesOf(this.#query, args).map(copyOf);
     return this;
   }
 
   columns(): object[] {
     return this.database._connection.columns(this.#query);
+  }
+
+  toString(): string {
+    return this.#bound && this.database.open ? this.#query.withValues(this.#bound, mostLogged) : this.source;
   }
 
   #choose(form: string, on: boolean): this {
@@ -127,13 +174,29 @@ class Statement {
     return this.#choose('raw', on);
   }
 
+  expand(on = true): this {
+    return this.#choose('expand', on);
+  }
+
   safeIntegers(on = true): this {
     this.#bigints = on;
     return this;
   }
 }
 
+interface Options {
+  readonly?: boolean;
+  fileMustExist?: boolean;
+  timeout?: number;
+  verbose?: Callback;
+}
+
+function lacking(name: string): never {
+  throw new TypeError(`wasmatrix's replicated databases lack ${name} of better-sqlite3`);
+}
+
 class Database {
+  readonly name: string;
   readonly memory: boolean;
   readonly readonly: boolean;
   open = true;
@@ -141,13 +204,17 @@ class Database {
   readonly #connection: Connection;
   readonly #verbose: Callback | undefined;
 
-  constructor(
-    readonly name = '',
-    options: { readonly?: boolean; fileMustExist?: boolean; timeout?: number; verbose?: Callback } = {},
-  ) {
+  constructor(file?: string | null, given?: Options | null) {
+    const [name, options] = [file ?? '', given ?? {}];
+    if (ArrayBuffer.isView(name)) lacking('a database from a Buffer');
     if (typeof name !== 'string') throw new TypeError('Expected first argument to be a string');
-    this.readonly = Boolean(options.readonly);
-    this.#connection = new Connection(flavor, name.trim(), this.readonly, this.readonly || Boolean(options.fileMustExist));
+    [this.name, this.readonly] = [name, Boolean(options.readonly)];
+    try {
+      this.#connection = new Connection(flavor, name.trim(), this.readonly, Boolean(options.fileMustExist));
+    } catch (error) {
+      const { message, code } = error as SqliteError;
+      throw code === 'SQLITE_CANTOPEN' ? new SqliteError(message, code) : error;
+    }
     [this.memory, this.#verbose] = [this.#connection.path === '', options.verbose];
     this.#connection.setTimeout(options.timeout);
   }
@@ -161,9 +228,14 @@ class Database {
     return this.#connection.inTransaction;
   }
 
-  _run(text: string, values?: unknown[]): Outcome {
-    this.#verbose?.(text);
-    return this._connection.run(text, values);
+  _run(query: Query, values: unknown[]): Outcome {
+    this.#verbose?.call(undefined, query.withValues(values, mostLogged));
+    return this._connection.run(query.text, values);
+  }
+
+  #runText(text: string): Outcome {
+    if (this.#verbose) for (const query of statementsIn(text)) this.#verbose.call(undefined, query.withValues([]));
+    return this._connection.run(text);
   }
 
   prepare(text: string): Statement {
@@ -171,12 +243,19 @@ class Database {
   }
 
   exec(text: string): this {
-    this._run(text);
+    this.#runText(text);
     return this;
   }
 
-  pragma(text: string, { simple = false } = {}): unknown {
-    const rows = this._connection.rows(this._run(`PRAGMA ${text}`), simple, this._bigints);
+  explain(text: string): unknown[] {
+    const query = new Query(`EXPLAIN ${text}`);
+    const nulls = query.parameters.map(() => null);
+    return this._connection.rows(this._run(query, nulls), false, this._bigints);
+  }
+
+  pragma(text: string, options?: { simple?: boolean } | null): unknown {
+    const simple = Boolean(options?.simple);
+    const rows = this._connection.rows(this.#runText(`PRAGMA ${text}`), simple, this._bigints);
     return simple ? (rows[0] as unknown[] | undefined)?.[0] : rows;
   }
 
@@ -188,14 +267,16 @@ class Database {
         return transact(begin, () => f.apply(this, args));
       };
     // Jobs are rows, too. So a deferred transaction could meet a writer, even in the app's only process.
-    const usual = beginning(this.readonly ? 'BEGIN' : 'BEGIN IMMEDIATE');
-    return Object.assign(usual, {
+    const immediate = this.readonly ? 'BEGIN' : 'BEGIN IMMEDIATE';
+    const usual = beginning(immediate);
+    const forms = {
       default: usual,
       deferred: beginning('BEGIN'),
-      immediate: usual,
-      exclusive: usual,
-      database: this,
-    });
+      immediate: beginning(immediate),
+      exclusive: beginning(immediate),
+    };
+    for (const form of Object.values(forms)) Object.assign(form, forms, { database: this });
+    return usual;
   }
 
   #transact(begin: string, work: () => unknown): unknown {
@@ -224,8 +305,9 @@ class Database {
     return this;
   }
 
-  /** Statements run to their end at once, so none keeps another from running. */
-  unsafeMode(): this {
+  /** Statements run to their end at once, so an iterator never keeps the program from writing. */
+  unsafeMode(on = true): this {
+    this._connection.setDefensive(!on);
     return this;
   }
 
@@ -236,11 +318,8 @@ class Database {
   }
 }
 
-for (const name of ['aggregate', 'backup', 'loadExtension', 'serialize', 'table', 'expand']) {
-  Reflect.set((name === 'expand' ? Statement : Database).prototype, name, () => {
-    throw new TypeError(`wasmatrix's replicated databases lack ${name}() of better-sqlite3`);
-  });
-}
+for (const name of ['aggregate', 'backup', 'loadExtension', 'serialize', 'table'])
+  Reflect.set(Database.prototype, name, () => lacking(`${name}()`));
 Object.assign(Database.prototype, keyMethods);
 
 export default Object.assign(withoutNew(Database), { SqliteError });

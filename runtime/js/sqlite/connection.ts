@@ -24,12 +24,14 @@ export interface Outcome {
   /** The number under which the host keeps further cells, or 0. */
   rest: number;
   changes: number;
+  /** Those of the last statement that changes rows, which may be an earlier one. */
+  lastChanges: number;
   lastId: string;
 }
 
 declare module '../core/host' {
   interface Host {
-    sqliteOpen(path: string, create: boolean, driver: string): number;
+    sqliteOpen(path: string, create: boolean, driver: string, sharedName: string): number;
     sqliteRun(connection: number, text: string, values: Bound[], readOnly: boolean, functions: string): Outcome;
     sqliteAnswer(connection: number, result: Bound[]): Outcome;
     sqliteNext(result: number): [cells: Cell[], rest: number];
@@ -48,6 +50,8 @@ export interface Flavor {
   /** Converts an integer that no number holds exactly. */
   unsafe(digits: string): number;
   rowPrototype: object | null;
+  /** Connections can share a database in memory, through a URI with cache=shared. */
+  sharesMemory: boolean;
 }
 
 /** The connections that the host has. Those of a script that is no process end with each run. */
@@ -60,11 +64,19 @@ const mostCached = 500;
 const vacuumInto = /^\s*VACUUM\s+(main\s+)?INTO\b/i;
 
 const pathOf = (file: string) => resolve(file.replace(/^file:([^?]*).*/, '$1'));
+/** Reports whether a file name is a URI with an option, such as mode=ro. */
+const hasOption = (file: string, option: string): boolean =>
+  file.startsWith('file:') && (file.split('?')[1] ?? '').split('&').includes(option);
+
+/** What a query says about a column of its result. The last four are null for an expression. */
+type Column = Record<'name' | 'column' | 'table' | 'database' | 'type', string | null>;
 
 export class Connection {
   inTransaction = false;
   /** It is empty for a database in memory. */
   readonly path: string;
+  /** The name under which other connections find that database in memory, or ''. */
+  readonly #sharedName: string;
   #handle: number | undefined;
   /** The pragmas of a script's top level, which each run repeats. */
   readonly #settings: string[] = [];
@@ -76,17 +88,20 @@ export class Connection {
   constructor(
     private readonly flavor: Flavor,
     file: string,
-    private readonly readOnly: boolean,
-    private readonly mustExist = readOnly,
+    private readOnly: boolean,
+    private mustExist = readOnly,
   ) {
     refuseKeyIn(file);
     this.path = file === '' || /^(file:)?:memory:|[?&]mode=memory/.test(file) ? '' : pathOf(file);
+    this.#sharedName = this.path === '' && flavor.sharesMemory && hasOption(file, 'cache=shared') ? pathOf(file) : '';
+    this.readOnly ||= hasOption(file, 'mode=ro');
+    this.mustExist ||= this.readOnly || hasOption(file, 'mode=rw');
     if (inHandler()) this.#connect();
   }
 
   #connect(): number {
     if (this.#handle === undefined) {
-      this.#handle = host.sqliteOpen(this.path, !this.mustExist, this.flavor.driver);
+      this.#handle = host.sqliteOpen(this.path, !this.mustExist, this.flavor.driver, this.#sharedName);
       connected.add(this);
       for (const setting of this.#settings) this.run(setting);
     }
@@ -104,7 +119,7 @@ export class Connection {
     const known = this.#prepared.get(text);
     if (known) return known;
     const query = new Query(text);
-    if (!query.isAboutRows || !inHandler()) return query;
+    if (!(query.isAboutRows || query.isUnknown) || !inHandler()) return query;
     this.run(
       `EXPLAIN QUERY PLAN ${query.text}`,
       query.parameters.map(() => null),
@@ -119,11 +134,16 @@ export class Connection {
     if (timeout !== undefined) this.run(`PRAGMA busy_timeout = ${Math.trunc(timeout)}`);
   }
 
+  /** Outside of defensive mode, a program can edit the schema. */
+  setDefensive(on: boolean): void {
+    this.run(`PRAGMA wasmatrix_as_${on ? 'defensive' : 'unsafe'}`);
+  }
+
   /** Runs statements. The values are those of the parameters, in the order of their numbers. */
   run(text: string, values: unknown[] = []): Outcome {
-    if (!inHandler() && /^\s*PRAGMA\s[^;]+=[^;]+;?\s*$/i.test(text)) {
+    if (!inHandler() && /^\s*PRAGMA\s([^;]+=[^;]+|wasmatrix_as_\w+);?\s*$/i.test(text)) {
       this.#settings.push(text);
-      return { inTransaction: false, columns: [], cells: [], rest: 0, changes: 0, lastId: '0' };
+      return { inTransaction: false, columns: [], cells: [], rest: 0, changes: 0, lastChanges: 0, lastId: '0' };
     }
     const handle = this.#connect();
     if (vacuumInto.test(text) && !new Query(text).hasMore) return this.#vacuumInto(handle, text, values);
@@ -214,23 +234,33 @@ export class Connection {
     return rows;
   }
 
-  /** Describes the columns of a query without changing anything. The host doesn't know their tables. */
-  columns(query: Query): object[] {
-    const probe = query.forColumns();
-    const columns = probe
-      ? this.run(
-          probe.text,
-          probe.parameters.map(() => null),
-        ).columns
-      : [];
-    return columns.map(([name, type]) =>
+  /** Describes the columns of a query without changing anything. */
+  columns(query: Query): Column[] {
+    return (this.#describe(query) ?? this.#probe(query)).map(([name, type, column, table, database]) =>
       Object.assign(Object.create(this.flavor.rowPrototype), {
         name,
-        column: null,
-        table: null,
-        database: null,
+        column: column || null,
+        table: table || null,
+        database: database || null,
         type: type || null,
       }),
     );
+  }
+
+  #describe(query: Query): string[][] | undefined {
+    if (!query.isAboutRows) return undefined;
+    try {
+      return JSON.parse(this.run('SELECT wasmatrix_columns(?)', [query.text]).cells[0] as string);
+    } catch {
+      return undefined; // voters up to version 0.6 lack that function, and the probe reports other errors
+    }
+  }
+
+  /** Returns the names and types of the columns, from a run without rows. */
+  #probe(query: Query): string[][] {
+    const probe = query.forColumns();
+    if (!probe) return [];
+    const nulls = probe.parameters.map(() => null);
+    return this.run(probe.text, nulls).columns;
   }
 }

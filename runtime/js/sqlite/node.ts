@@ -15,7 +15,7 @@ const reasons: Record<number, string | undefined> = {
 };
 
 const flavor: Flavor = {
-  driver: 'node:sqlite',
+  driver: 'node_sqlite',
   failure: (message, errcode) =>
     Object.assign(nodeError(Error, 'ERR_SQLITE_ERROR', message), {
       errcode,
@@ -30,12 +30,19 @@ const flavor: Flavor = {
     throw nodeError(RangeError, 'ERR_OUT_OF_RANGE', `Value is too large to be represented as a JavaScript number: ${digits}`);
   },
   rowPrototype: null,
+  sharesMemory: true,
 };
 
 const invalidState = (message: string): Error => nodeError(Error, 'ERR_INVALID_STATE', message);
 
 type Flag =
-  'open' | 'readOnly' | 'enableForeignKeyConstraints' | 'enableDoubleQuotedStringLiterals' | 'readBigInts' | 'returnArrays';
+  | 'open'
+  | 'readOnly'
+  | 'enableForeignKeyConstraints'
+  | 'enableDoubleQuotedStringLiterals'
+  | 'readBigInts'
+  | 'returnArrays'
+  | 'defensive';
 type Options = Partial<Record<Flag | 'allowBareNamedParameters' | 'allowUnknownNamedParameters', boolean>> & { timeout?: number };
 
 class StatementSync {
@@ -88,8 +95,8 @@ class StatementSync {
   }
 
   run(...args: unknown[]): object {
-    const [{ changes, lastId }, convert] = [this.#run(args), this.#options.readBigInts ? BigInt : Number];
-    return { changes: convert(changes), lastInsertRowid: convert(lastId) };
+    const [{ lastChanges, lastId }, convert] = [this.#run(args), this.#options.readBigInts ? BigInt : Number];
+    return { changes: convert(lastChanges), lastInsertRowid: convert(lastId) };
   }
 
   columns(): object[] {
@@ -142,6 +149,11 @@ class DatabaseSync {
     this.#opened.setTimeout(this.#options.timeout);
     if (this.#options.enableForeignKeyConstraints === false) this.exec('PRAGMA foreign_keys = OFF');
     if (this.#options.enableDoubleQuotedStringLiterals) this.exec('PRAGMA lenient_syntax = ON');
+    if (this.#options.defensive) this.enableDefensive(true);
+  }
+
+  enableDefensive(on: boolean): void {
+    this.#connection.setDefensive(on);
   }
 
   close(): void {

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -55,8 +56,8 @@ func (c *connection) close() {
 	}
 }
 
-// open takes an absolute path, or "" for a database in memory, whether to create the file, and the
-// name of the driver.
+// open takes an absolute path, or "" for a database in memory, whether to create the file, the name
+// of the driver, and the name under which connections share a database in memory, or "".
 func open(c *native.Call) (_ any, err error) {
 	path, create, all := c.Text(0), c.Bool(1), native.State[connections](c.Run)
 	if len(all.All) >= capability.MaxProcessConnections {
@@ -64,7 +65,7 @@ func open(c *native.Call) (_ any, err error) {
 	}
 	all.last = max(all.last, 1) + 1 // D1 has the first
 	conn := &connection{Connection: capability.Connection{Number: all.last, CapabilityID: capability.TypeSQL}}
-	conn.state.Settings = sqlitedriver.Defaults(c.Text(2))
+	conn.state.Settings = sqlitedriver.Settings(c.Text(2))
 	switch {
 	case c.Loading:
 		return nil, errors.New("a script can't run statements while it loads: use a handler or a migration, or set process: true")
@@ -72,6 +73,9 @@ func open(c *native.Call) (_ any, err error) {
 		return nil, errors.New("only a process has databases in memory: name a file, or set process: true")
 	case path == "":
 		conn.session, conn.CapabilityID, conn.Database = c.Process.Memory, capability.MemoryProvider, fmt.Sprint("memory-", all.last)
+		if shared := c.Text(3); shared != "" {
+			conn.Database = fmt.Sprintf("%x", sha256.Sum224([]byte(shared)))
+		}
 		return all.Add(conn), nil
 	}
 	if conn.session, err = c.Granted(); err == nil {
@@ -118,7 +122,7 @@ func run(c *native.Call) (any, error) {
 	if st.Functions.Declared = c.Text(4); st.Functions.Declared == "" {
 		defer s.result.DropRows() // the run may end before it has the outcome
 		c.Block(do)
-		return s.outcome(c.Run)
+		return s.outcome(c.Run, &conn.state)
 	}
 	s.questions, s.answers, s.done = make(chan capability.Values), make(chan capability.Values, 1), make(chan struct{})
 	conn.running, st.Functions.Call = s, s.ask
@@ -154,7 +158,7 @@ func (c *connection) await(r *native.Run) (any, error) {
 		}
 	})
 	if c.running == nil {
-		return s.outcome(r)
+		return s.outcome(r, &c.state)
 	}
 	return native.AsJSON(map[string]any{"question": encode(r, question)})
 }

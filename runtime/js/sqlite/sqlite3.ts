@@ -1,13 +1,15 @@
-// The API of the package sqlite3. The calls of a database run one after another.
+// The API of the package sqlite3.
 
-import type { Callback } from '../core/context';
+import { type Callback, carry } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { startTimer } from '../core/timers';
 import { wrap } from '../node/buffer';
 import { EventEmitter } from '../node/events';
 import { resolve } from '../node/path';
-import { finishInRun, soon } from '../node/tasks';
 import { Connection, type Flavor, type Outcome } from './connection';
-import { Query } from './query';
+import { type Bindings, bindingsOf, valuesOf } from './parameters';
+import { Query, statementsIn } from './query';
+import { Line, nextNumber, Schedule, type Work } from './schedule';
 
 const modes = {
   ...{ OPEN_READONLY: 1, OPEN_READWRITE: 2, OPEN_CREATE: 4, OPEN_URI: 0x40 },
@@ -29,6 +31,7 @@ const flavor: Flavor = {
   blob: wrap,
   unsafe: Number,
   rowPrototype: Object.prototype,
+  sharesMemory: true,
 };
 
 function lacking(name: string): never {
@@ -37,80 +40,77 @@ function lacking(name: string): never {
 
 /** Removes the last argument if it is a function. */
 const takeCallback = (args: unknown[]): Callback | undefined =>
-  typeof args.at(-1) === 'function' ? (args.pop() as Callback) : undefined;
+  typeof args.at(-1) === 'function' ? carry(args.pop() as Callback) : undefined;
 
-/** Values by the number or the name of their parameter. */
-type Bindings = [key: number | string, value: unknown][];
-
-const isValue = (given: unknown): boolean =>
-  typeof given !== 'object' || given === null || given instanceof Date || given instanceof RegExp || ArrayBuffer.isView(given);
-
-/** Returns what the package stores for a value. Only 32 bits count as an integer. */
-function stored(value: unknown): unknown {
-  if (typeof value === 'boolean' || (typeof value === 'number' && (value | 0) === value)) return BigInt(value);
-  if (value instanceof Date) return value.getTime();
-  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  if (typeof value === 'bigint' || typeof value === 'symbol') return undefined;
-  return typeof value === 'function' || (typeof value === 'object' && value !== null) ? `${value}` : value;
+function report(error: unknown, owner: EventEmitter, done: Callback | undefined): void {
+  if (done) done.call(owner, error);
+  else owner.emit('error', error);
 }
 
-function bindingsOf(args: unknown[]): Bindings {
-  const given = isValue(args[0]) ? args : (args[0] as object);
-  if (Array.isArray(given)) return Array.from(given, (value, n) => [n + 1, stored(value)]);
-  return Object.entries(given).map(([key, value]) => [/^\d+$/.test(key) ? +key : key, stored(value)]);
-}
+/** Some work, which returns the function that calls the program back. */
+type Step = () => Promise<() => void> | (() => void);
 
-function valuesOf({ parameters }: Query, bindings: Bindings): unknown[] {
-  const values: unknown[] = parameters.map(() => null);
-  for (const [key, value] of bindings) {
-    const at = typeof key === 'number' ? key - 1 : parameters.indexOf(key.replace(/^\?\d+$/, ''));
-    if (value === undefined) continue;
-    if (at < 0 || at >= values.length) throw failure('RANGE', 'column index out of range');
-    values[at] = value;
-  }
-  return values;
-}
+/** Gives the error of a step to a callback, or else to the listeners of its owner. */
+const reporting =
+  (step: Step, owner: EventEmitter, done: Callback | undefined): Work =>
+  async () => {
+    try {
+      return await step();
+    } catch (error) {
+      return () => report(error, owner, done);
+    }
+  };
 
 /** The connection that has last written to each file. */
 const writers = new Map<string, Connection>();
 
-const takesLock = ({ verb, text, onlyReads, hasMore }: Query): boolean =>
-  hasMore ||
-  (verb === 'BEGIN'
-    ? /IMMEDIATE|EXCLUSIVE/i.test(text)
-    : !onlyReads && !/^(COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE|PRAGMA|)$/.test(verb));
-
 /** What a database shares with its statements. */
-class Line {
+class Session {
+  readonly schedule = new Schedule();
   connection: Connection | undefined;
+  hasOpened = false;
   busyTimeout = 1000;
-  #last: Promise<unknown> = Promise.resolve();
+  /** Which of the events trace and profile the program has asked for. */
+  readonly events = new Set<string>();
+  /** The events that precede the next callback. */
+  readonly #seen: [event: string, ...unknown[]][] = [];
 
-  /** Does some work after all earlier work. In a later task, it calls the function that the work returns. */
-  add(work: () => Promise<() => void> | (() => void), owner: EventEmitter, failed: Callback | undefined): void {
-    const report = (error: unknown) => () => (failed ? failed.call(owner, error) : owner.emit('error', error));
-    this.#last = this.#last
-      .then(work)
-      .catch(report)
-      .then(
-        (finish) =>
-          new Promise<void>((next) =>
-            soon(() => {
-              next();
-              finish();
-            }),
-          ),
-      );
-    finishInRun(this.#last);
-  }
+  constructor(readonly database: Database) {}
 
   get open(): Connection {
-    if (!this.connection) throw failure('MISUSE', 'Database is closed');
+    if (!this.connection) throw failure('MISUSE', 'Database handle is closed');
     return this.connection;
   }
 
+  /** Calls begin when it is the turn of a call. */
+  request(exclusive: boolean, done: Callback | undefined, begin: (number: number) => void, refused?: () => void): void {
+    const number = nextNumber();
+    const refuse = (message: string): void => {
+      refused?.();
+      // If the database has failed to open, the package reports nothing more, and so doesn't end the process.
+      if (done || this.hasOpened) report(failure('MISUSE', message), this.database, done);
+    };
+    this.schedule.request({ number, exclusive, begin: () => begin(number), refuse });
+  }
+
+  /** Adds a call of the database that has one step. */
+  call(exclusive: boolean, done: Callback | undefined, step: Step): void {
+    this.request(exclusive, done, (number) => this.add(number, reporting(step, this.database, done)));
+  }
+
+  add(number: number, work: Work, after?: () => void): void {
+    const withEvents: Work = async () => {
+      const callBack = await work();
+      return () => {
+        for (const [event, ...details] of this.#seen.splice(0)) this.database.emit(event, ...details);
+        callBack();
+      };
+    };
+    this.schedule.add(number, this.events.size > 0 ? withEvents : work, after);
+  }
+
   async run(query: Query, text: string, values?: unknown[]): Promise<Outcome> {
-    const [connection, locks] = [this.open, this.open.path !== '' && takesLock(query)];
+    const [connection, locks] = [this.open, this.open.path !== '' && (query.hasMore || query.takesLock)];
     // A statement that waited for the lock would block the process, and so the transaction that has it.
     for (const deadline = Date.now() + this.busyTimeout; locks; ) {
       const writer = writers.get(connection.path);
@@ -120,60 +120,102 @@ class Line {
     }
     this.busyTimeout = Number(/\bPRAGMA\s+busy_timeout\s*[=(]\s*(\d+)/i.exec(text)?.[1] ?? this.busyTimeout);
     try {
-      return connection.run(text, values);
+      const began = Date.now();
+      const outcome = connection.run(text, values);
+      if (this.events.size > 0) this.#note(text, values, Date.now() - began);
+      return outcome;
     } finally {
       if (locks && connection.inTransaction) writers.set(connection.path, connection);
       else if (!connection.inTransaction && writers.get(connection.path) === connection) writers.delete(connection.path);
     }
   }
+
+  #note(text: string, values: unknown[] | undefined, milliseconds: number): void {
+    for (const query of statementsIn(text)) {
+      if (this.events.has('trace')) this.#seen.push(['trace', query.withValues(values ?? [])]);
+      if (this.events.has('profile')) this.#seen.push(['profile', query.text, milliseconds]);
+    }
+  }
 }
 
-const lines = new WeakMap<object, Line>();
-/** Stands for the callback of a statement that a single call uses. That call reports its errors. */
-const unchecked = (): void => {};
+const sessions = new WeakMap<object, Session>();
+/** Marks a statement that a single call uses. It is prepared when it runs, which saves a round trip. */
+const once = Symbol('once');
+
+interface StatementCall {
+  readonly number: number;
+  readonly done: Callback | undefined;
+  /** It is undefined for finalize. */
+  readonly work?: Work;
+}
 
 class Statement extends EventEmitter {
-  lastID?: number;
-  changes?: number;
-  readonly #database: Database;
-  readonly #line: Line;
+  declare lastID?: number;
+  declare changes?: number;
+  readonly #session: Session;
   readonly #query: Query;
+  readonly #calls = new Line<StatementCall>();
   #bindings: Bindings = [];
   /** The rows that get has yet to return. */
   #rest: Iterator<unknown> | undefined;
-  #state: 'ready' | 'rejected' | 'finalized' = 'ready';
+  #state: 'busy' | 'ready' | 'rejected' | 'finalized' = 'busy';
 
   constructor(
     database: Database,
     readonly sql: string,
     prepared?: Callback,
+    use?: typeof once,
   ) {
     super();
     if (typeof sql !== 'string') throw new TypeError('SQL query expected');
-    [this.#database, this.#line, this.#query] = [database, lines.get(database)!, new Query(sql)];
-    if (prepared === unchecked) return;
+    const session = sessions.get(database)!;
+    [this.#session, this.#query] = [session, new Query(sql)];
     const prepare = () => {
       this.#state = 'rejected';
-      this.#line.open.prepare(sql);
-      this.#state = 'ready';
+      session.open.prepare(sql);
+      this.#state = 'busy';
       return () => prepared?.call(this, null);
     };
-    this.#line.add(prepare, this, prepared);
+    const begin = (number: number) =>
+      use === once ? this.#proceed() : session.add(number, reporting(prepare, this, prepared), () => this.#proceed());
+    session.request(false, prepared, begin, () => (this.#state = 'rejected'));
+  }
+
+  /** A statement runs one call at a time. Its calls don't wait for those of the database. */
+  #enqueue(done: Callback | undefined, work?: Work): void {
+    if (this.#state === 'rejected') return;
+    this.#calls.add({ number: nextNumber(), done, work });
+    if (this.#state !== 'busy') this.#proceed();
+  }
+
+  #proceed(): void {
+    if (this.#state === 'busy') this.#state = 'ready';
+    while (this.#state === 'ready' || this.#state === 'finalized') {
+      const call = this.#calls.take();
+      if (!call) return;
+      if (this.#state === 'finalized') report(failure('MISUSE', 'Statement is already finalized'), this, call.done);
+      else if (call.work) {
+        this.#state = 'busy';
+        this.#session.add(call.number, call.work, () => this.#proceed());
+      } else {
+        this.#rewind();
+        this.#state = 'finalized';
+        call.done?.call(this);
+      }
+    }
   }
 
   /** Adds a call with some values. Without any, the earlier ones stay. */
-  #add(args: unknown[], done: Callback | undefined, work: () => Promise<() => void> | (() => void)): this {
+  #add(args: unknown[], done: Callback | undefined, step: Step): this {
     const bindings = bindingsOf(args);
-    const step = () => {
-      if (this.#state === 'rejected') return unchecked;
-      if (this.#state === 'finalized') throw failure('MISUSE', 'Statement is already finalized');
+    const bindFirst = () => {
       if (bindings.length > 0) {
         this.#rewind();
         this.#bindings = bindings;
       }
-      return work();
+      return step();
     };
-    this.#line.add(step, this, done);
+    this.#enqueue(done, reporting(bindFirst, this, done));
     return this;
   }
 
@@ -182,24 +224,27 @@ class Statement extends EventEmitter {
     this.#rest = undefined;
   }
 
-  async #execute(): Promise<Outcome> {
-    this.#rewind();
-    const began = Date.now();
-    this.#database.emit('trace', this.sql);
-    const outcome = await this.#line.run(this.#query, this.#query.text, valuesOf(this.#query, this.#bindings));
-    this.#database.emit('profile', this.sql, Date.now() - began);
-    return outcome;
+  #values(): unknown[] {
+    const values = valuesOf(this.#query, this.#bindings);
+    if (!values) throw failure('RANGE', 'column index out of range');
+    return values;
   }
 
-  async #rows(most?: number): Promise<unknown[]> {
-    const outcome = await this.#execute();
-    return this.#line.open.rows(outcome, false, false, most);
+  #execute(): Promise<Outcome> {
+    this.#rewind();
+    return this.#session.run(this.#query, this.#query.text, this.#values());
+  }
+
+  async #allRows(): Promise<unknown[]> {
+    const rows = this.#session.open.rows(await this.#execute(), false, false);
+    this.#rest = [].values();
+    return rows;
   }
 
   bind(...args: unknown[]): this {
     const done = takeCallback(args);
     return this.#add(args, done, () => {
-      valuesOf(this.#query, this.#bindings);
+      this.#values();
       return () => done?.call(this, null);
     });
   }
@@ -208,9 +253,10 @@ class Statement extends EventEmitter {
     const done = takeCallback(args);
     return this.#add(args, done, async () => {
       const outcome = await this.#execute();
-      this.#line.open.rows(outcome, true, false, 1); // it drops the other rows
+      this.#rest = this.#session.open.iterate(outcome, false, false);
+      this.#rest.next();
       return () => {
-        [this.lastID, this.changes] = [Number(outcome.lastId), outcome.changes];
+        [this.lastID, this.changes] = [Number(outcome.lastId), outcome.lastChanges];
         done?.call(this, null);
       };
     });
@@ -219,7 +265,7 @@ class Statement extends EventEmitter {
   get(...args: unknown[]): this {
     const done = takeCallback(args);
     return this.#add(args, done, async () => {
-      this.#rest ??= this.#line.open.iterate(await this.#execute(), false, false);
+      this.#rest ??= this.#session.open.iterate(await this.#execute(), false, false);
       const { value: row } = this.#rest.next();
       return () => (row ? done?.call(this, null, row) : done?.call(this, null));
     });
@@ -228,7 +274,7 @@ class Statement extends EventEmitter {
   all(...args: unknown[]): this {
     const done = takeCallback(args);
     return this.#add(args, done, async () => {
-      const rows = await this.#rows();
+      const rows = await this.#allRows();
       return () => done?.call(this, null, rows);
     });
   }
@@ -236,11 +282,20 @@ class Statement extends EventEmitter {
   each(...args: unknown[]): this {
     const last = takeCallback(args);
     const first = takeCallback(args);
+    const [onRow, completed] = first ? [first, last] : [last, undefined];
     return this.#add(args, last, async () => {
-      const rows = await this.#rows();
+      let rows: unknown[] = [];
+      let failed: unknown;
+      try {
+        rows = await this.#allRows();
+      } catch (error) {
+        this.#session.open.prepare(this.sql); // a mistake in the text goes to the last callback instead
+        failed = error;
+      }
       return () => {
-        for (const row of rows) (first ?? last)?.call(this, null, row);
-        if (first) last?.call(this, null, rows.length);
+        if (failed) report(failed, this, onRow);
+        for (const row of rows) onRow?.call(this, null, row);
+        completed?.call(this, null, rows.length);
       };
     });
   }
@@ -257,7 +312,8 @@ class Statement extends EventEmitter {
     );
   }
 
-  reset(done?: Callback): this {
+  reset(callback?: Callback): this {
+    const done = carry(callback);
     return this.#add([], done, () => {
       this.#rewind();
       return () => done?.call(this, null);
@@ -265,18 +321,24 @@ class Statement extends EventEmitter {
   }
 
   finalize(done?: Callback): Database {
-    this.#add([], done, () => {
-      this.#rewind();
-      this.#state = 'finalized';
-      return () => done?.call(this);
-    });
-    return this.#database;
+    this.#enqueue(carry(done));
+    return this.#session.database;
   }
 }
 
+function connect(filename: string, mode: number): Connection {
+  const shares = mode & modes.OPEN_SHAREDCACHE && filename.startsWith('file:');
+  const file = shares ? `${filename}${filename.includes('?') ? '&' : '?'}cache=shared` : filename;
+  return new Connection(flavor, file, !(mode & modes.OPEN_READWRITE), !(mode & modes.OPEN_CREATE));
+}
+
+/** Returns a callback that passes on only errors. */
+const onlyErrors = (done: unknown): Callback | undefined =>
+  typeof done === 'function' ? carry((error: unknown) => error && done(error)) : undefined;
+
 class Database extends EventEmitter {
   readonly mode: number;
-  readonly #line = new Line();
+  readonly #session = new Session(this);
 
   constructor(
     readonly filename: string,
@@ -284,84 +346,98 @@ class Database extends EventEmitter {
   ) {
     super();
     if (typeof filename !== 'string') throw new TypeError('String expected');
-    const done = takeCallback(rest);
+    const [done, session] = [takeCallback(rest), this.#session];
     this.mode = typeof rest[0] === 'number' ? rest[0] : modes.OPEN_READWRITE | modes.OPEN_CREATE | modes.OPEN_FULLMUTEX;
-    lines.set(this, this.#line);
-    const open = () => {
+    sessions.set(this, session);
+    session.add(nextNumber(), async () => {
       try {
-        this.#line.connection = new Connection(
-          flavor,
-          filename,
-          !(this.mode & modes.OPEN_READWRITE),
-          !(this.mode & modes.OPEN_CREATE),
-        );
+        session.connection = connect(filename, this.mode);
       } catch (error) {
-        throw failure('CANTOPEN', (error as Error).message);
+        return () => {
+          session.schedule.state = 'closed';
+          report(failure('CANTOPEN', (error as Error).message), this, done);
+        };
       }
       return () => {
+        [session.schedule.state, session.hasOpened] = ['open', true];
         done?.call(this, null);
         this.emit('open');
       };
-    };
-    this.#line.add(open, this, done);
+    });
   }
 
   get open(): boolean {
-    return this.#line.connection !== undefined;
+    return this.#session.schedule.state === 'open';
   }
 
   prepare(sql: string, ...args: unknown[]): Statement {
-    const done = takeCallback(args);
-    const statement = new Statement(this, sql, done && ((error) => error && done(error)));
-    return done ? statement.bind(...args, done) : args.length > 0 ? statement.bind(...args) : statement;
+    const statement = new Statement(this, sql, onlyErrors(args.at(-1)));
+    return args.length > 0 ? statement.bind(...args) : statement;
   }
 
-  exec(sql: string, done?: Callback): this {
+  exec(sql: string, callback?: Callback): this {
     if (typeof sql !== 'string') throw new TypeError('Argument 0 must be a string');
-    const work = async () => {
-      this.#line.open.rows(await this.#line.run(new Query(sql), sql), true, false, 1);
+    const [done, session] = [carry(callback), this.#session];
+    session.call(true, done, async () => {
+      session.open.rows(await session.run(new Query(sql), sql), true, false, 1);
       return () => done?.call(this, null);
-    };
-    this.#line.add(work, this, done);
+    });
     return this;
   }
 
-  wait(done?: Callback): this {
-    this.#line.add(() => () => done?.call(this, null), this, done);
+  wait(callback?: Callback): this {
+    const done = carry(callback);
+    this.#session.request(true, done, () => done?.call(this, null));
     return this;
   }
 
-  close(done?: Callback): this {
-    const work = () => {
-      this.#line.open.disconnect();
-      this.#line.connection = undefined;
+  close(callback?: Callback): this {
+    const [done, session] = [carry(callback), this.#session];
+    session.call(true, done, () => {
+      session.open.disconnect();
+      session.connection = undefined;
       return () => {
+        session.schedule.state = 'closed';
         done?.call(this, null);
         this.emit('close');
       };
-    };
-    this.#line.add(work, this, done);
+    });
     return this;
   }
 
   serialize(calls?: Callback): this {
-    calls?.call(this);
-    return this;
+    return this.#withOrder(true, calls);
   }
 
   parallelize(calls?: Callback): this {
-    return this.serialize(calls);
+    return this.#withOrder(false, calls);
+  }
+
+  #withOrder(serial: boolean, calls: Callback | undefined): this {
+    const { schedule } = this.#session;
+    const before = schedule.serial;
+    schedule.serial = serial;
+    if (calls) {
+      calls.call(this);
+      schedule.serial = before;
+    }
+    return this;
   }
 
   configure(option: string, value: unknown): this {
-    if (option === 'busyTimeout') return this.exec(`PRAGMA busy_timeout = ${Math.trunc(value as number)}`);
-    return option === 'trace' || option === 'profile' ? this : lacking(`the option ${option}`);
+    const session = this.#session;
+    if (option === 'trace' || option === 'profile') session.events[value === false ? 'delete' : 'add'](option);
+    else if (option === 'busyTimeout') this.run(`PRAGMA busy_timeout = ${Math.trunc(value as number)}`);
+    else lacking(option === 'change' ? 'the event change' : `the option ${option}`);
+    return this;
   }
 
   /** No statement runs while the program does. */
   interrupt(): this {
     return this;
   }
+
+  declare run: Callback;
 }
 
 type Methods = Record<string, Callback>;
@@ -369,15 +445,18 @@ const methods = Database.prototype as unknown as Methods;
 
 for (const name of ['run', 'get', 'all', 'each', 'map']) {
   methods[name] = function (this: Database, sql: string, ...args: unknown[]) {
-    const statement = new Statement(this, sql, unchecked);
+    const statement = new Statement(this, sql, onlyErrors(args.at(-1)), once);
     (statement as unknown as Methods)[name](...args);
-    return name === 'get' ? statement.finalize() : this;
+    return statement.finalize();
   };
 }
 for (const name of ['backup', 'loadExtension']) methods[name] = () => lacking(`${name}()`);
-for (const name of ['on', 'addListener']) {
-  methods[name] = function (this: Database, type: string, listener: Callback) {
-    return type === 'change' ? lacking('the event change') : EventEmitter.prototype.on.call(this, type, listener);
+for (const name of ['on', 'addListener', 'removeListener', 'removeAllListeners']) {
+  methods[name] = function (this: Database, ...args: [string]) {
+    (EventEmitter.prototype as unknown as Methods)[name].apply(this, args);
+    const [event] = args;
+    const wanted = event !== undefined && this.listenerCount(event) > 0;
+    return event === 'trace' || event === 'profile' || (event === 'change' && wanted) ? this.configure(event, wanted) : this;
   };
 }
 
@@ -386,13 +465,21 @@ const opened: Record<string, Database | undefined> = {};
 function openOnce(filename: string, ...rest: unknown[]): Database {
   if (filename === '' || filename === ':memory:') return new Database(filename, ...rest);
   const file = resolve(filename);
-  opened[file]?.wait(takeCallback(rest));
-  opened[file] ??= new Database(file, ...rest);
-  return opened[file];
+  const database = opened[file];
+  if (!database) {
+    opened[file] = new Database(file, ...rest);
+    return opened[file];
+  }
+  const done = takeCallback(rest);
+  const callBack = () => done?.call(database, null);
+  if (database.open) nextTick(callBack);
+  else database.once('open', callBack);
+  return database;
 }
 
 const sqlite3 = {
   ...{ ...modes, ...Object.fromEntries(results.map((name, code) => [name, code])), Database, Statement },
+  ...{ VERSION: '3.54.1', VERSION_NUMBER: 3054001 },
   cached: { Database: openOnce, objects: opened },
   verbose: (): object => sqlite3,
 };

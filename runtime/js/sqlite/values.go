@@ -60,7 +60,7 @@ func encode(r *native.Run, values capability.Values) json.RawMessage {
 // The result codes of SQLite for the failures that have none.
 var codes = map[capability.Status]int{capability.Conflict: 5, capability.PermissionDenied: 8, capability.Unavailable: 10}
 
-func (s *statement) outcome(r *native.Run) (any, error) {
+func (s *statement) outcome(r *native.Run, state *capability.SQLState) (any, error) {
 	defer s.result.DropRows()
 	r.Charge(s.result.Computed)
 	if s.err != nil {
@@ -77,7 +77,8 @@ func (s *statement) outcome(r *native.Run) (any, error) {
 	}
 	return native.AsJSON(map[string]any{
 		"inTransaction": s.result.InTransaction, "columns": columns, "cells": encode(r, s.result.Rows),
-		"changes": s.result.Changes, "lastId": strconv.FormatInt(s.result.LastInsertID, 10), "rest": KeepRest(r, &s.result),
+		"changes": s.result.Changes, "lastChanges": state.Changes, "lastId": strconv.FormatInt(s.result.LastInsertID, 10),
+		"rest": KeepRest(r, &s.result),
 	})
 }
 

@@ -30,7 +30,7 @@ func Version() (text string, number int, sourceID string) {
 
 // Open implements [driver.Driver].
 func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
-	opened, err := sqlite.Driver{Rules: rules, Configure: configure, Translate: func(code int, cause error) error {
+	opened, err := sqlite.Driver{Name: "mattn", Rules: rules, Configure: configure, Translate: func(code int, cause error) error {
 		return Error{Code: ErrNo(code & 0xff), ExtendedCode: ErrNoExtended(code), cause: cause}
 	}}.Open(name)
 	if err != nil {

@@ -16,7 +16,7 @@ var rules = &sqlite.Rules{
 	Options: []string{
 		"_auto_vacuum", "_busy_timeout", "_cache_size", "_case_sensitive_like", "_defer_foreign_keys", "_foreign_keys",
 		"_ignore_check_constraints", "_journal_mode", "_loc", "_mutex", "_query_only", "_recursive_triggers", "_secure_delete",
-		"_stmt_cache_size", "_synchronous", "_txlock",
+		"_stmt_cache_size", "_synchronous", "_txlock", "_writable_schema",
 	},
 	Choose:   choose,
 	Bind:     bind,

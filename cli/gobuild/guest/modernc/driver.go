@@ -22,7 +22,7 @@ type Driver struct {
 // Open implements [driver.Driver].
 func (d *Driver) Open(name string) (driver.Conn, error) {
 	translate := func(code int, cause error) error { return &Error{code, cause} }
-	c, err := sqlite.Driver{Rules: rules(), Configure: configure, Translate: translate}.Open(name)
+	c, err := sqlite.Driver{Name: "modernc", Rules: rules(), Configure: configure, Translate: translate}.Open(name)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,9 @@ var aliases = map[string]string{
 	"_vacuum": "_auto_vacuum", "_defer_fk": "_defer_foreign_keys", "_timeout": "_busy_timeout", "_sync": "_synchronous",
 }
 
+// preset begins the pragmas of internal/sqlitedriver.
+const preset = "wasmatrix_as_"
+
 const boolean, number = "0 1 false true no yes off on", "number"
 
 // knownOptions has the values of the options that the drivers share, and the pragmas that they set.
@@ -48,6 +51,7 @@ var knownOptions = map[string]struct{ pragma, values string }{
 	"_stmt_cache_size":          {"", number},
 	"_synchronous":              {"", "0 1 2 3 off normal full extra"},
 	"_txlock":                   {"", "deferred immediate exclusive"},
+	"_writable_schema":          {"writable_schema", boolean},
 	"cache":                     {"", "shared private"},
 	"immutable":                 {"query_only", boolean},
 	"mode":                      {"", "ro rw rwc memory"},
@@ -58,8 +62,9 @@ func (s *Settings) readOfProcess(d Driver, file string, options url.Values) erro
 	if s.Rules = *d.Rules; d.Strict {
 		s.pragmas = []string{"busy_timeout = 60000"}
 	} else {
-		s.pragmas = []string{"foreign_keys = 0", "lenient_syntax = 1"}
+		s.pragmas = []string{"foreign_keys = 0", "lenient_syntax = 1"} // voters up to version 0.6 ignore presets
 	}
+	s.pragmas = append(s.pragmas, preset+d.Name)
 	for short, long := range aliases {
 		if options.Has(short) && slices.Contains(s.Options, long) {
 			options.Del(long)
@@ -80,6 +85,8 @@ func (s *Settings) readOfProcess(d Driver, file string, options url.Values) erro
 			return fmt.Errorf("invalid %s %q: want a number", option, value)
 		case known.values != number && !slices.Contains(strings.Fields(known.values), strings.ToLower(value)):
 			return fmt.Errorf("invalid %s %q: want one of %s", option, value, known.values)
+		case name == "_defensive" && slices.Contains([]string{"1", "true", "yes", "on", "t"}, strings.ToLower(value)):
+			s.pragmas = append(s.pragmas, preset+"defensive")
 		case known.pragma == "auto_vacuum", known.pragma == "busy_timeout", name == "immutable": // they must precede all writes
 			s.pragmas = append(s.pragmas, known.pragma+" = '"+value+"'")
 		case known.pragma != "":

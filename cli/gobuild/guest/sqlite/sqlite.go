@@ -26,6 +26,8 @@ var Locate func(path string, create bool) (string, error)
 
 // Driver describes one of the usual drivers.
 type Driver struct {
+	// Name selects the driver's defaults on the voters; see internal/sqlitedriver.
+	Name string
 	// Translate returns the error that the driver has for an extended result code of SQLite.
 	Translate func(code int, cause error) error
 	// Configure reads the options of a data source name.

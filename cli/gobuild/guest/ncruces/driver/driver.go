@@ -25,7 +25,8 @@ type SQLite struct{}
 
 // Open implements [driver.Driver].
 func (*SQLite) Open(dataSource string) (driver.Conn, error) {
-	c, err := sqlite.Driver{Rules: rules, Configure: configure, Translate: sqlite3.NewError, Strict: true}.Open(dataSource)
+	d := sqlite.Driver{Name: "ncruces", Rules: rules, Configure: configure, Translate: sqlite3.NewError, Strict: true}
+	c, err := d.Open(dataSource)
 	if err != nil {
 		return nil, err
 	}
