@@ -32,7 +32,8 @@ func (f figure) isIn(list string) bool {
 }
 
 // usual has the figures by which users choose. They take less than 20 minutes on two cores.
-const usual = "work/go,work/scripts,process,appends,binary,start,deploy,failover,loss,capability,sql/calls,sql/bulk,queues,blobs/download"
+const usual = "work/go,work/scripts,process,appends,binary,start,deploy,failover,loss," +
+	"capability,sql/calls,sql/bulk,queues,blobs/download"
 
 const neighbors = "neighbours" //nolint:misspell // the name for -only
 
