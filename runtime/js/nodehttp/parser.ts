@@ -35,7 +35,10 @@ export function maxHeaderSize(): number {
   const given = [...options.matchAll(/--max[-_]http[-_]header[-_]size[\s=]+"?(\d+)/g)].at(-1);
   headerLimit = given ? Number(given[1]) : 16 << 10;
   if (isProcess && headerLimit > ingressLimit)
-    host.print(2, `Warning: --max-http-header-size is ${headerLimit}, but a node refuses requests with more than 64 KiB of headers`);
+    host.print(
+      2,
+      `Warning: --max-http-header-size is ${headerLimit}, but a node refuses requests with more than 64 KiB of headers`,
+    );
   return headerLimit;
 }
 

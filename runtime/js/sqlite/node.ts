@@ -120,6 +120,8 @@ class StatementSync {
   }
 }
 
+const lackLimits = lacks('sqlite', 'limits').limits;
+
 class DatabaseSync {
   readonly #file: string;
   readonly #options: Options;
@@ -127,6 +129,7 @@ class DatabaseSync {
 
   constructor(path: unknown, options: Options = {}) {
     [this.#file, this.#options] = [textOf(path), options];
+    if (Object(options).limits) lackLimits();
     if (options.open !== false) this.open();
   }
 
@@ -188,7 +191,8 @@ class DatabaseSync {
 
 Object.assign(
   DatabaseSync.prototype,
-  lacks('sqlite', 'aggregate applyChangeset createSession enableLoadExtension loadExtension'),
+  lacks('sqlite', 'aggregate applyChangeset createSession createTagStore enableLoadExtension loadExtension setAuthorizer'),
 );
+Object.defineProperty(DatabaseSync.prototype, 'limits', { get: lackLimits });
 
 export default { DatabaseSync, StatementSync, constants: {}, ...lacks('sqlite', 'backup') };
