@@ -32,9 +32,10 @@ var (
 	outOfReach = regexp.MustCompile(`// Flags:|(tls|https)\s*\.\s*(createServer|Server)|readKey|tls-connect|process\.execPath|` +
 		`require\('(node:)?(internal/|_|child_process|cluster|worker_threads|http2|dgram|domain|vm|v8)|` +
 		`require\('(\./test-tls|\.\./common/(child_process|crypto|dns|internet|net|tls))`)
-	fixture = regexp.MustCompile(`[\w./-]+\.(txt|jpg|g?z|br|zst|bin|js|json)\b`)
-	// Most tests consist of independent blocks, whose braces stand alone in their lines.
-	block      = regexp.MustCompile(`(?ms)^\{$(.*?)^\}$`)
+	fixture = regexp.MustCompile(`\w[\w./-]*\.(txt|jpg|g?z|br|zst|bin|js|json)\b`)
+	// Most tests consist of independent blocks, whose braces stand alone in their lines. After
+	// an equals sign, they belong to an object.
+	block      = regexp.MustCompile(`(?ms)([^=]\n)\{$(.*?)^\}$`)
 	difference = regexp.MustCompile(`(?m)^DIFFERS (.*)`)
 )
 
@@ -99,7 +100,7 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 		t.SkipNow()
 	}
 	all := files{"package.json": "{}", "test/parallel/" + name: block.ReplaceAllString(string(source),
-		"{ try {$1} catch (error) { require('../common/differences').stopped(error); } }")}
+		"$1{ try {$2} catch (error) { require('../common/differences').stopped(error); } }")}
 	all["test/fixtures/empty"] = "" // some tests need only the directory
 	for _, file := range fixture.FindAllString(string(source), -1) {
 		for _, place := range []string{path.Join("test/fixtures", file), path.Join("test/sqlite", path.Base(file))} {
