@@ -31,7 +31,8 @@ var allowed = []struct {
 	applies func(difference) bool
 }{
 	{"a node names the client and the request", func(d difference) bool {
-		return d.isAdded() && (strings.HasPrefix(d.aspect, "server header x-forwarded-") || strings.HasSuffix(d.aspect, " x-request-id"))
+		forwarded := strings.HasPrefix(d.aspect, "server header x-forwarded-")
+		return d.isAdded() && (forwarded || d.in("server header x-request-id", "client header x-request-id"))
 	}},
 	{"these headers describe one connection or one moment", func(d difference) bool {
 		return d.in("client header connection", "client header keep-alive", "client header date")

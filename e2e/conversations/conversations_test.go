@@ -146,7 +146,9 @@ type seen struct {
 	Header, Trailer           http.Header
 }
 
-var asking = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4 * atOnce, IdleConnTimeout: time.Second}, Timeout: patience}
+var asking = &http.Client{
+	Transport: &http.Transport{MaxIdleConnsPerHost: 4 * atOnce, IdleConnTimeout: time.Second}, Timeout: patience,
+}
 
 // ask waits until the script of a conversation has begun or ended.
 func ask(c *conversation, w way, id, until string, wait time.Duration) (saw seen, _ error) {
