@@ -119,7 +119,9 @@ func TestRequestOfAClientThatHasLeftOutlastsAnIdleConnection(t *testing.T) {
 		if got, _ := receive(accept(g)); len(bodyOf(got)) != 2*lastBytes {
 			t.Errorf("the new connection gets %d bytes", len(bodyOf(got)))
 		}
-		<-second.ended
+		if err := <-second.ended; err == nil {
+			t.Error("a request without a response has succeeded")
+		}
 	})
 }
 
@@ -162,7 +164,9 @@ func TestBodyWaitsForPermission(t *testing.T) {
 				t.Errorf("%s after %q, the guest has %q and %q", test.after, test.response, head, got)
 			}
 			v.abort()
-			<-v.ended
+			if err := <-v.ended; err == nil {
+				t.Error("an aborted request has succeeded")
+			}
 		})
 	}
 }
