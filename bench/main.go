@@ -58,6 +58,7 @@ var figures = []figure{
 	{"streams", eventStreams},
 	{"websockets", webSockets},
 	{"process", processes},
+	{"process/poll", restartBesidePoll},
 	{"appends", appendToLogs},
 	{"pocketbase", pocketBase},
 	{"binary", binarySize},
