@@ -87,17 +87,17 @@ func TestOnlyALoopWithoutProgressHangs(t *testing.T) {
 	node := nodeForProcesses(t)
 	for name, c := range map[string]struct{ step, until, check, kept string }{
 		"statements": {"db.exec('SELECT 1')", "last", "/", "kept"},
-		"files":      {"fs.existsSync('/')", "last", "/", "kept"},
+		"files":      {"fs.existsSync('/')", "last", "", "kept"},
 		"nothing":    {"", "Infinity", "", "undefined"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := node.start(t, func(s *pb.InstanceSpec) {
 				withoutVolume(s)
-				s.HttpCheck, s.RunTimeout = c.check, durationpb.New(3*time.Second)
+				s.HttpCheck, s.RunTimeout = c.check, durationpb.New(time.Second)
 			})
 			p.answers(fmt.Sprintf(`%s; !setTimeout(() => {
-				for (const last = Date.now() + 5000; Date.now() < %s;) { %s }
+				for (const last = Date.now() + 7000; Date.now() < %s;) { %s }
 				console.log('migrated') }, 100)`, opensDatabase, c.until, c.step), "false")
 			p.awaitMigration()
 			p.answers("globalThis.kept", c.kept)
