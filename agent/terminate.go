@@ -76,7 +76,7 @@ func (p *process) terminate() {
 	}
 }
 
-// awaitRest waits until the requests have finished, until the process rests in a way that is enough,
+// awaitRest waits until the requests have finished, until the way the process rests is enough,
 // or until the time is over.
 func (p *process) awaitRest(finished <-chan struct{}, within time.Duration, enough func(live.Rest) bool) {
 	began, over, tick := time.Now(), time.After(within), time.Tick(lookEvery)

@@ -6,7 +6,7 @@ type Activity struct {
 	Statements bool
 	// Listens reports whether the guest has a TCP connection or a subscription, which may wake it.
 	Listens bool
-	// AwaitsReply reports whether the server of such a connection has sent nothing since the guest did.
+	// AwaitsReply reports whether the guest was the last to send on such a connection.
 	AwaitsReply bool
 }
 
