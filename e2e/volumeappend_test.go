@@ -1,4 +1,4 @@
-//go:build all
+//go:build all && linux
 
 package e2e
 
@@ -29,7 +29,7 @@ type ledger struct {
 //test:nightly
 func TestOlderVersionsReadAndChangeAppendedFiles(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{releasedWithVolumes, "9a529c85"} {
+	for _, commit := range []string{releasedWithVolumes, releasedWithEarlyCommits} {
 		t.Run(commit, func(t *testing.T) {
 			old, _ := buildReleased(t, commit)
 			c := old.WithJavaScript(t).Form(t, 1, "--label", "on=old", "--node-loss-grace", "5m")
