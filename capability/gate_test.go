@@ -88,12 +88,12 @@ func wantAllExitsToFail(t *testing.T, s *Session, withheld error) {
 	}{
 		{s, `Get Exists Set Delete Increment List Run SendJob SendJobIn SendJobInTransaction Publish Ask Answer Subscribe
 			Request RequestOfProcess Lookup Resolve Records`,
-			`Blobs Caller ChargeTo CheckBlobs CheckBucket CheckDatabase CheckTCP Close Connect Detach Disconnect Dropped
+			`Activity Blobs Caller ChargeTo CheckBlobs CheckBucket CheckDatabase CheckTCP Close Connect Detach Disconnect Dropped
 			EndSubscription Follow GrantOf JobStatement LastSubscription Link MayCall ReachOf Receive Refuse SetGrants
 			SkipSubscriptions Unsubscribe Uses WatchMessages
 			ClaimJobs ReportJobs`}, // only the node calls these two
 		{s.Blobs(TypeBlob), "Put Open Head List Delete", ""},
-		{&Link{session: s, life: t.Context()}, "Dial Pass", "Close Done Err"},
+		{&Link{session: s, life: t.Context()}, "Dial Pass", "Close Done Err Replied"},
 	} {
 		value := reflect.ValueOf(of.value)
 		for m, method := range value.Methods() {
