@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
-	"runtime"
-	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -56,6 +53,9 @@ func (c *Conn) setDialect(name string, on bool) error {
 	return cmp.Or(schema, rows, defend)
 }
 
+// likeAt is the index of likeFunc in SQLite's table of functions.
+const likeAt = 133
+
 // matchBlobs lets LIKE and GLOB follow the dialect. Our SQLite is compiled to answer false for a
 // blob, unless that has been read as text. Replacing the functions instead would keep SQLite from
 // using indexes for them.
@@ -63,18 +63,13 @@ func (c *Conn) setDialect(name string, on bool) error {
 // Expressions of the schema, as in an index or a CHECK, never match blobs. Their results are
 // stored, so they must be the same for all guests.
 func (c *Conn) matchBlobs() error {
-	type function = func(call, count, values int32)
 	env := c.memory.env
 	table := *env.X__indirect_function_table()
-	at := slices.IndexFunc(table, func(entry any) bool {
-		f, ok := entry.(function)
-		return ok && strings.HasSuffix(runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name(), "._likeFunc-fm")
-	})
-	if at < 0 {
-		return errors.New("this version of SQLite has an unknown function for LIKE")
+	like, ok := table[likeAt].(func(call, count, values int32))
+	if !ok {
+		return errors.New("this version of SQLite keeps its function for LIKE in an unknown place")
 	}
-	like := table[at].(function)
-	table[at] = func(call, count, values int32) {
+	table[likeAt] = func(call, count, values int32) {
 		if c.dialect.likeBlobs && !c.memory.isCalledBySchema(call) {
 			const pointerSize = 4
 			env.Xsqlite3_value_text(c.memory.pointerAt(values))
