@@ -22,10 +22,10 @@ import (
 //
 //test:large
 func TestClusterLivesThroughAYear(t *testing.T) {
+	w := largeWorld(t)
 	if _, err := exec.LookPath("ufw"); err != nil {
 		t.Fatal("needs the package ufw")
 	}
-	w := largeWorld(t)
 	w.laptop.run("sed -i 's|shop.example.test/|/|' shop/wasmatrix.yaml") // as in the templates
 	v := w.beginWithOneHost("shop")
 	w.addHTTPS("shop", v)
