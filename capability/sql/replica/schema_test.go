@@ -65,6 +65,13 @@ func TestOnlyDriversEditTheSchema(t *testing.T) {
 			g.want("PRAGMA schema_version", "4")
 			g.want("PRAGMA schema_version = 20; PRAGMA schema_version", "20")
 		},
+		"an edit that rolls back": func(connect func() *guest) {
+			g := connect()
+			g.do(asDriver + "CREATE TABLE goods(kind); PRAGMA writable_schema = ON; CREATE TABLE a(n)")
+			g.do("CREATE TRIGGER b AFTER INSERT ON a BEGIN " + relax + "; SELECT raise(ROLLBACK, 'refused'); END")
+			g.fails("BEGIN; INSERT INTO a VALUES (1)", capability.InvalidRequest, "refused")
+			g.want("PRAGMA schema_version", "3")
+		},
 		"a dump with a virtual table": func(connect func() *guest) {
 			connect().do(asDriver + `BEGIN; PRAGMA writable_schema = ON;
 				INSERT INTO sqlite_schema VALUES ('table', 'r', 'r', 0, 'CREATE VIRTUAL TABLE r USING rtree(id, a, b)');
