@@ -162,7 +162,8 @@ func TestLogNearTheEndOfItsChunkBecomesABlobOnlyThere(t *testing.T) {
 	for _, want := range []int{0, 0, 1} {
 		m = r.mount()
 		r.must(appendTo(m.File, "data/log", []byte("b")))
-		if m.storeBatch(); r.countBlobs() != want {
+		m.storeBatch()
+		if r.countBlobs() != want {
 			t.Fatalf("there are %d blobs, want %d", r.countBlobs(), want)
 		}
 	}
@@ -205,7 +206,8 @@ func TestOnlyWritersWaitForAnAppendToAnOpenFile(t *testing.T) {
 	if writers, readers := m.volume.Unstored(true), m.volume.Unstored(false); writers != appended || readers != 0 {
 		t.Errorf("writers wait for change %d, and readers for %d; want %d and 0", writers, readers, appended)
 	}
-	if m.storeBatch(); m.volume.Unstored(true) != 0 {
+	m.storeBatch()
+	if m.volume.Unstored(true) != 0 {
 		t.Error("writers wait for a stored append")
 	}
 }
