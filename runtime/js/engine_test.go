@@ -19,6 +19,16 @@ func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
 			async function* rows() { try { yield } finally { await scheduler.wait(1); state = 'closed' } }
 			for await (const _ of rows()) break;
 			return state`, "closed", "open"},
+		{`let state = 'open';
+			async function* rows() { try { yield } finally { await scheduler.wait(1); state = 'closed'; throw 'other' } }
+			try { for await (const _ of rows()) throw 'first' } catch (error) { return state + ' after ' + error }`,
+			"closed after first", "open after first"},
+		{`let state = 'failed';
+			const iterator = { next: () => Promise.reject(), return: async () => Object((state = 'canceled')) };
+			try { for await (const _ of { [Symbol.asyncIterator]: () => iterator }); } catch { return state }`, "failed", "canceled"},
+		{`let state = 'open';
+			function* jobs() { try { yield Promise.reject() } finally { state = 'closed' } }
+			try { for await (const _ of jobs()); } catch { return state }`, "closed", "closed"},
 		{`let state = 'complete';
 			const iterator = { next: async () => ({ done: true }), return: async () => Object((state = 'canceled')) };
 			for await (const _ of { [Symbol.asyncIterator]: () => iterator });

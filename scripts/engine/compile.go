@@ -20,6 +20,8 @@ var (
 	engineUnit []byte
 	//go:embed c/regexp.c
 	regexpUnit []byte
+	//go:embed c/await.c
+	awaitPart []byte
 )
 
 const (
@@ -42,7 +44,7 @@ var commands = []string{
 
 // recipe returns everything that the engine's bytes depend on.
 func recipe() []byte {
-	return fmt.Append(nil, crateSum, clangSum, commands, edits, engineUnit, regexpUnit)
+	return fmt.Append(nil, crateSum, clangSum, commands, edits, engineUnit, regexpUnit, awaitPart)
 }
 
 // build downloads the packages, and returns the engine.
@@ -55,7 +57,9 @@ func build(ctx context.Context) (_ []byte, err error) {
 	if err := download(ctx, dir); err != nil {
 		return nil, err
 	}
-	err = errors.Join(os.WriteFile(dir+"/engine.c", engineUnit, 0o600), os.WriteFile(dir+"/regexp.c", regexpUnit, 0o600))
+	for name, source := range map[string][]byte{"engine.c": engineUnit, "regexp.c": regexpUnit, "await.c": awaitPart} {
+		err = errors.Join(err, os.WriteFile(dir+"/"+name, source, 0o600))
+	}
 	for _, e := range edits {
 		err = errors.Join(err, e.apply(dir+sources))
 	}

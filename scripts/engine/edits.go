@@ -38,6 +38,13 @@ var edits = []edit{
 	{"quickjs.c", 1, `ar->n_used_blocks == 0`, "$0 && ar->free_link.next != ar->free_link.prev"},
 	// See c/engine.c.
 	{"quickjs.c", 1, `str = js_malloc_rt(\(.*max_len.*\));`, "$0 if (unlikely(!str)) str = retry_string$1;"},
+	// See c/await.c.
+	{"quickjs.c", 1, `emit_op\(s, OP_for_await_of_start\);`, "emit_await_loop_start(s);"},
+	{"quickjs.c", 1, `(?s)/. call the next method .{1,400}OP_iterator_get_value_done\);`,
+		"emit_await_loop_step(s, label_next, label_break);"},
+	{"quickjs.c", 1, `(?s)(resolve_reject\[1\] =) JS_UNDEFINED;(\s+res =) (perform_promise_then\(ctx, value_wrapper_promise.*?;)`,
+		"$1 done || magic == GEN_MAGIC_RETURN ? JS_UNDEFINED : new_closer(ctx, s->sync_iter);" +
+			"$2 JS_IsException(resolve_reject[1]) ? -1 : $3 JS_FreeValue(ctx, resolve_reject[1]);"},
 	// See c/regexp.c.
 	{"libregexp.c", 2, `CHECK_STACK_SPACE\(3\);\s+.*pc1;`, "PUSH_TO_SERIES $0"},
 	{"libregexp.c", 1, `(?s)no_match:.*?sp -= 2;\s+}`, "$0 POP_FROM_SERIES"},

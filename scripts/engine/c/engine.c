@@ -4,6 +4,7 @@
 struct JSObject;
 struct JSShape;
 struct JSProperty;
+struct JSParseState;
 
 // The node changes these functions, so each call must reach them with the declared parameters.
 #define CHANGED __attribute__((noinline, used))
@@ -18,7 +19,13 @@ CHANGED static JSValue js_array_buffer_constructor3(JSContext *, JSValue, uint64
 // Strings take this way only after a failure, so that the usual way stays inlined.
 CHANGED static void *retry_string(JSRuntime *rt, size_t size) { return js_malloc_rt(rt, size); }
 
+static void emit_await_loop_start(struct JSParseState *);
+static void emit_await_loop_step(struct JSParseState *, int, int);
+static JSValue new_closer(JSContext *, JSValueConst);
+
 #include "quickjs.c"
+
+#include "await.c"
 
 // version.go and collect.go have these numbers.
 _Static_assert(QJS_VERSION_MINOR == 18, "Name");
