@@ -118,8 +118,10 @@ func (c *conn) connect() (err error) {
 	}
 	if err != nil {
 		c.open.Add(-1)
+		return err
 	}
-	return err
+	c.sql.InMemory = true
+	return nil
 }
 
 func (c *conn) runFirst(ctx context.Context, text string, args *sqlite.Arguments, r *capability.Result) (string, error) {

@@ -21,6 +21,7 @@ func TestConnectionsShareADatabaseUntilTheLastOneEnds(t *testing.T) {
 	}
 	first := ds.Connect("a", false)
 	run(first, "CREATE TABLE t AS SELECT 0 AS n", "<nil>")
+	run(first, "PRAGMA journal_mode = WAL", "memory <nil>")
 	var writers sync.WaitGroup
 	for range 4 {
 		writers.Go(func() {

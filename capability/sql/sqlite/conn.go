@@ -38,6 +38,9 @@ type Source interface {
 // Conn is a connection to SQLite. It may serve one guest after another, unless [Conn.HasState]. It
 // is not safe for concurrent use.
 type Conn struct {
+	// InMemory says that the guest has opened :memory:, whose journal mode can't change.
+	InMemory bool
+
 	db     *sqlite3.Conn
 	name   string // of its file layer
 	dir    string // for temporary files

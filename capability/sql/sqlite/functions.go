@@ -33,6 +33,9 @@ func (c *Conn) SetFunctions(ctx context.Context, f capability.Functions) error {
 			if pure {
 				flags = sqlite3.DETERMINISTIC
 			}
+			if strings.HasSuffix(strings.TrimSpace(line), " direct") {
+				flags |= sqlite3.DIRECTONLY
+			}
 			if err != nil || c.db.CreateFunction(name, arguments, flags, c.callGuest(strings.TrimSpace(line))) != nil {
 				c.broken = true
 				return c.fail(capability.Errorf(capability.InvalidRequest, "SQLite doesn't accept the function %.80s", line),

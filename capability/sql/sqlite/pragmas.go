@@ -88,6 +88,9 @@ func (c *Conn) answer(p pragma) (query string, err error) {
 	}
 	switch p.name {
 	case "journal_mode": // what a write-ahead log promises holds, and so does what a journal promises
+		if c.InMemory {
+			return "SELECT 'memory' AS journal_mode", nil
+		}
 		if p.value == "wal" || p.value == "delete" {
 			c.state.WAL = p.value == "wal"
 		}

@@ -179,10 +179,12 @@ export class Connection {
     }
   }
 
-  define(name: string, f: Callback, { varargs = false, deterministic = false }, bigints: boolean): void {
-    const signature = `${JSON.stringify(name)} ${varargs ? -1 : f.length}`;
-    this.#functions.delete(`${signature} ${!deterministic}`);
-    this.#functions.set(`${signature} ${Boolean(deterministic)}`, [f, bigints]);
+  define(name: string, f: Callback, { varargs = false, deterministic = false, directOnly = false }, bigints: boolean): void {
+    const signature = `${JSON.stringify(name)} ${varargs ? -1 : f.length} `;
+    for (const line of this.#functions.keys()) {
+      if (line.startsWith(signature)) this.#functions.delete(line);
+    }
+    this.#functions.set(`${signature}${Boolean(deterministic)}${directOnly ? ' direct' : ''}`, [f, bigints]);
     this.#declared = [...this.#functions.keys()].map((line) => `${line}\n`).join('');
   }
 

@@ -138,6 +138,10 @@ class DatabaseSync {
     return this.#opened;
   }
 
+  get [Symbol.for('sqlite-type')](): string {
+    return 'node:sqlite';
+  }
+
   get isOpen(): boolean {
     return this.#opened !== undefined;
   }

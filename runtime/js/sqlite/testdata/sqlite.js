@@ -46,6 +46,17 @@ test("a statement calls the script's functions", () => {
   assert.throws(() => early.exec('SELECT closes()'), TypeError);
 });
 
+test('a schema cannot call a function that is only for direct calls', () => {
+  const db = new DatabaseSync('a.db');
+  db.function('secret', { directOnly: true }, () => 42);
+  db.exec('CREATE VIEW leak AS SELECT secret() AS n');
+  assert.equal(db.prepare('SELECT secret() AS n').get().n, 42);
+  assert.throws(() => db.prepare('SELECT n FROM leak').get(), /unsafe use of secret/);
+  db.function('secret', () => 43);
+  assert.equal(db.prepare('SELECT n FROM leak').get().n, 43);
+  assert.equal(db[Symbol.for('sqlite-type')], 'node:sqlite');
+});
+
 test('large results come in parts, beside other statements', () => {
   const text = `SELECT value, printf('%.50000c', 'a') AS text FROM generate_series(1, ?)`;
   for (const db of [new DatabaseSync('a.db', { timeout: 100 }), new Database('a.db', { timeout: 100 })]) {
