@@ -79,6 +79,48 @@ func TestGuestGetsTheWholeRequestOfAClientThatHasLeft(t *testing.T) {
 	}
 }
 
+// A client may leave while the node still passes its body on.
+func TestStreamEndsOnlyAfterTheBodyOfAClientThatHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New()
+		rest, sender := io.Pipe()
+		v := visitWith(t, g, httptest.NewRequest(http.MethodPost, "/", io.MultiReader(strings.NewReader("first"), rest)))
+		c := accept(g)
+		v.leave()
+		if got, ended := receive(c); !strings.Contains(got, "first") || ended {
+			t.Errorf("the guest gets %q, and its end: %t", got, ended)
+		}
+		_ = sender.Close() // it never fails
+		if got, ended := receive(c); !strings.HasSuffix(got, "0\r\n\r\n") || !ended {
+			t.Errorf("the guest then gets %q, and its end: %t", got, ended)
+		}
+		if err := <-v.ended; err == nil {
+			t.Error("a request without a response has succeeded")
+		}
+	})
+}
+
+// Otherwise a guest that writes before it reads would wait for room, and never get the request.
+func TestWritesFailOnceAClientTakesNoMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New()
+		v, c := visitWith(t, g, post(5*window)), accept(g)
+		v.leave()
+		synctest.Wait()
+		go c.deliverRest()
+		synctest.Wait()
+		if _, err := c.Send([]byte(empty)); !errors.Is(err, ErrClosed) {
+			t.Errorf("a write returns %v", err)
+		}
+		if got, _ := receive(c); len(bodyOf(got)) != 5*window {
+			t.Errorf("the guest gets %d bytes", len(bodyOf(got)))
+		}
+		if err := <-v.ended; err == nil {
+			t.Error("a request without a response has succeeded")
+		}
+	})
+}
+
 func TestClientThatHasLeftHoldsNothingForLong(t *testing.T) {
 	for size, within := range map[int]time.Duration{0: linger, 5 * window: unreadFor + linger} {
 		synctest.Test(t, func(t *testing.T) {

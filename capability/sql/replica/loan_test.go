@@ -71,6 +71,7 @@ func TestLoans(t *testing.T) {
 		{"replacement-ends-all-caches", replacementEndsAllCaches},
 		{"bad-entries-are-refused", badEntriesAreRefused},
 		{"lists-and-exports-wait", listsAndExportsWait},
+		{"edit-of-the-schema-reaches-the-leader", editOfTheSchemaReachesTheLeader},
 		{"leaving-holder-returns", leavingHolderReturns}, // last, since it borrows no more
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -35,6 +35,16 @@ func TestEditOfTheSchemaReachesAllConnectionsAndVoters(t *testing.T) {
 	}
 }
 
+func editOfTheSchemaReachesTheLeader(t *testing.T, s loanScene) {
+	t.Helper()
+	s.process.do(asDriver + "CREATE TABLE goods(kind NOT NULL); PRAGMA writable_schema = ON")
+	s.other.do("CREATE TEMP TABLE mine(v)") // it keeps its connection, with the old schema
+	s.other.fails("INSERT INTO goods VALUES (NULL)", capability.InvalidRequest, "NOT NULL")
+	editor := s.follower.borrow(t, s.name)
+	editor.do(asDriver + "PRAGMA writable_schema = ON;" + relax)
+	s.other.want("INSERT INTO goods VALUES (NULL); PRAGMA integrity_check", "ok")
+}
+
 func TestOnlyDriversEditTheSchema(t *testing.T) {
 	t.Parallel()
 	alone(t, map[string]func(func() *guest){

@@ -20,6 +20,10 @@ func TestNodeModule(t *testing.T) {
 	jstest.Suite(t, "testdata/node.js", jstest.App{Settings: script.Settings{Modules: []string{"node:crypto"}}})
 }
 
+func TestArgon2(t *testing.T) {
+	jstest.Suite(t, "testdata/argon2.js", jstest.App{Settings: script.Settings{Node: true, NewKinds: true}})
+}
+
 // randomValues are the ways to get a secret random value, as expressions that give its text.
 var randomValues = []string{
 	`crypto.randomUUID()`,
