@@ -3,11 +3,13 @@
 import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
 import { Buffer } from '../node/buffer';
-import { withoutNew } from '../node/callable';
+import { callable } from '../node/callable';
 import { encode } from '../node/encodings';
 import { checkInteger, invalidType, nodeError } from '../node/errors';
 import { Transform } from '../node/stream';
 import type { Done, Options as StreamOptions } from '../node/stream_base';
+import { initTransform } from '../node/stream_duplex';
+import { later } from '../node/stream_readable';
 import { soon, withCallback } from '../node/tasks';
 
 declare module '../core/host' {
@@ -162,20 +164,25 @@ function collect(codec: Codec, output: Iterable<Uint8Array>): Buffer {
 /** The empty chunks that stand for a flush, with its kind. */
 const flushes = new WeakMap<Uint8Array, number>();
 
+// Private fields would be missing in the classes that old packages derive with Base.call(this).
+const ownCodec = Symbol('codec');
+const resumption = Symbol('resumption');
+const emitAll = Symbol('emitAll');
+
 class ZlibBase extends Transform {
   /** minizlib, which the package tar uses, replaces this method while it calls _processChunk. */
-  _handle: { close(): void } | null = { close: () => this.#codec.close() };
-  readonly #codec: Codec;
+  declare _handle: { close(): void } | null;
+  declare [ownCodec]: Codec;
   /** Goes on with output that waits for a reader. */
-  #resume: (() => void) | undefined;
+  declare [resumption]: (() => void) | undefined;
 
   constructor(codec: Codec) {
-    super({ highWaterMark: codec.options.highWaterMark, signal: codec.options.signal });
-    this.#codec = codec;
+    super(later);
+    initZlib(this, codec);
   }
 
   get bytesWritten(): number {
-    return this.#codec.used;
+    return this[ownCodec].used;
   }
 
   get _closed(): boolean {
@@ -183,12 +190,12 @@ class ZlibBase extends Transform {
   }
 
   /** Converts a chunk at once, past the stream. */
-  _processChunk(chunk: unknown, flush = this.#codec.finish): Buffer {
-    const codec = this.#codec;
+  _processChunk(chunk: unknown, flush = this[ownCodec].finish): Buffer {
+    const codec = this[ownCodec];
     return collect(codec, flush === codec.finish ? codec.conclude(inputOf(chunk)) : codec.convert(inputOf(chunk), flush));
   }
 
-  #emit(pieces: Generator<Uint8Array>, done: Done): void {
+  [emitAll](pieces: Generator<Uint8Array>, done: Done): void {
     soon(() => {
       let next: IteratorResult<Uint8Array>;
       try {
@@ -197,33 +204,33 @@ class ZlibBase extends Transform {
         return void this.destroy(error);
       }
       if (next.done) done();
-      else if (this.push(next.value) || this.destroyed) this.#emit(pieces, done);
-      else this.#resume = () => this.#emit(pieces, done);
+      else if (this.push(next.value) || this.destroyed) this[emitAll](pieces, done);
+      else this[resumption] = () => this[emitAll](pieces, done);
     });
   }
 
   override _read(): void {
-    const resume = this.#resume;
-    this.#resume = undefined;
+    const resume = this[resumption];
+    this[resumption] = undefined;
     if (resume) resume();
     else super._read();
   }
 
   override _transform(chunk: unknown, _encoding: string, done: Done): void {
-    const codec = this.#codec;
-    this.#emit(codec.convert(chunk as Buffer, flushes.get(chunk as Buffer) ?? codec.options.flush ?? 0), () => {
+    const codec = this[ownCodec];
+    this[emitAll](codec.convert(chunk as Buffer, flushes.get(chunk as Buffer) ?? codec.options.flush ?? 0), () => {
       if (codec.ended) this.push(null);
       soon(done);
     });
   }
 
   override _flush(done: Done): void {
-    if (this.#codec.used === 0 && !this.#codec.compress) done();
-    else this.#emit(this.#codec.conclude(empty), done);
+    if (this[ownCodec].used === 0 && !this[ownCodec].compress) done();
+    else this[emitAll](this[ownCodec].conclude(empty), done);
   }
 
   override _destroy(error: unknown, done: Done): void {
-    this.#codec.close();
+    this[ownCodec].close();
     this._handle = null;
     done(error);
   }
@@ -243,8 +250,8 @@ class ZlibBase extends Transform {
   }
 
   reset(): void {
-    this.#codec.close();
-    this.#codec.ended = false;
+    this[ownCodec].close();
+    this[ownCodec].ended = false;
   }
 
   close(done?: Done): void {
@@ -253,21 +260,30 @@ class ZlibBase extends Transform {
   }
 }
 
+function initZlib(stream: ZlibBase, codec: Codec): void {
+  stream[ownCodec] = codec;
+  stream._handle = { close: () => codec.close() };
+  initTransform(stream, { highWaterMark: codec.options.highWaterMark, signal: codec.options.signal });
+}
+
 const zlib: Record<string, unknown> = {
   ...constants,
   constants,
-  codes: Object.freeze(codes),
   crc32: (data: unknown, before = 0) => host.compressionCRC(inputOf(data), before),
 };
 
+Object.defineProperty(zlib, 'codes', { value: Object.freeze(codes), enumerable: true });
+
 export function offer(name: string, format: string, compress: boolean): void {
   const codecOf = (options?: Options): Codec => new Codec(format, compress, options ?? {});
-  const type = withoutNew(
+  const type = callable(
+    name,
     class extends ZlibBase {
       constructor(options?: Options) {
         super(codecOf(options));
       }
     },
+    (stream: ZlibBase, options?: Options) => initZlib(stream, codecOf(options)),
   );
   const call = (data: unknown, options?: Options): object => {
     if (options?.info) {

@@ -1,22 +1,23 @@
 import type { Callback } from '../core/context';
-import { nodeError } from '../node/errors';
-import { withCallback, withPromise } from '../node/tasks';
+import { checkFunction, nodeError } from '../node/errors';
+import { inNextTask, withPromise } from '../node/tasks';
 import type { Dirent } from './stats';
-
-/** Calls a function in the form with a callback if there is one, and otherwise in the form with a promise. */
-function callLater(f: Callback, done?: Callback): unknown {
-  return done === undefined ? withPromise(f)() : withCallback(f)(done);
-}
 
 /** The result of opendir. It has the entries of that moment. */
 export class Dir {
   #entries: Iterator<Dirent> | undefined;
+  readonly #path: string;
+  /** The number of asynchronous calls that haven't ended. */
+  #pending = 0;
 
-  constructor(
-    readonly path: string,
-    entries: Dirent[] = [],
-  ) {
+  constructor(path: string, entries: Dirent[] = []) {
+    this.#path = path;
     this.#entries = entries.values();
+  }
+
+  get path(): string {
+    if (!(#path in this)) throw nodeError(TypeError, 'ERR_INVALID_THIS', 'Value of "this" must be of type Dir');
+    return this.#path;
   }
 
   #remaining(): Iterator<Dirent> {
@@ -24,26 +25,52 @@ export class Dir {
     return this.#entries;
   }
 
-  readSync(): Dirent | null {
+  #read(): Dirent | null {
     return this.#remaining().next().value ?? null;
   }
 
-  read(done?: Callback): unknown {
-    return callLater(() => this.readSync(), done);
-  }
-
-  closeSync(): void {
+  #close(): void {
     this.#remaining();
     this.#entries = undefined;
   }
 
+  #checkIdle(): void {
+    if (this.#pending > 0)
+      throw nodeError(Error, 'ERR_DIR_CONCURRENT_OPERATION', 'Cannot use a directory synchronously during an asynchronous call');
+  }
+
+  /** Calls a function in the form with a callback if there is one, and otherwise in the form with a promise. */
+  #callLater(f: Callback, done?: Callback): unknown {
+    if (done !== undefined) checkFunction('callback', done);
+    this.#pending++;
+    if (!done) return withPromise(f)().finally(() => this.#pending--);
+    return inNextTask(f, (...results) => {
+      this.#pending--;
+      done(...results);
+    });
+  }
+
+  readSync(): Dirent | null {
+    this.#checkIdle();
+    return this.#read();
+  }
+
+  read(done?: Callback): unknown {
+    return this.#callLater(() => this.#read(), done);
+  }
+
+  closeSync(): void {
+    this.#checkIdle();
+    this.#close();
+  }
+
   close(done?: Callback): unknown {
-    return callLater(() => this.closeSync(), done);
+    return this.#callLater(() => this.#close(), done);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Dirent> {
     try {
-      for (let entry = this.readSync(); entry; entry = this.readSync()) yield entry;
+      for (let entry = this.#read(); entry; entry = this.#read()) yield entry;
     } finally {
       this.#entries = undefined;
     }

@@ -1,7 +1,7 @@
 // The synchronous calls for names and directories. Each export is a function of node:fs.
 
 import { Buffer } from '../node/buffer';
-import { type NodeError, nodeError } from '../node/errors';
+import { checkInteger, type NodeError, nodeError } from '../node/errors';
 import paths from '../node/path';
 import { constants } from './constants';
 import { copyFile, utimes } from './content';
@@ -115,7 +115,10 @@ export function readdir(given: Path, options?: Options | string): Dirent[] | str
   );
 }
 
-export const opendir = (path: Path, options?: Options): Dir => new Dir(textOf(path), entriesOf(textOf(path), options?.recursive));
+export function opendir(path: Path, options?: Options & { bufferSize?: number }): Dir {
+  if (options?.bufferSize !== undefined) checkInteger('options.bufferSize', options.bufferSize, 1, 2 ** 32 - 1);
+  return new Dir(textOf(path), entriesOf(textOf(path), options?.recursive));
+}
 
 function needsRecursive(path: Path): Error {
   const message = `Path is a directory, which needs the option recursive: ${textOf(path)}`;

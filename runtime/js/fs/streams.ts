@@ -6,9 +6,9 @@ import { nextTick } from '../core/ticks';
 import { Buffer } from '../node/buffer';
 import { callable } from '../node/callable';
 import { checkFunction, checkInteger, nodeError, notImplemented } from '../node/errors';
-import { type EventEmitter, listen } from '../node/events';
+import { type EventEmitter, errorMonitor, listen } from '../node/events';
 import { Readable, Writable } from '../node/stream';
-import { type Done, fail, type Options as StreamOptions } from '../node/stream_base';
+import { type Done, fail, listenFirst, type Options as StreamOptions } from '../node/stream_base';
 import { finished } from '../node/stream_finished';
 import { initReadable } from '../node/stream_readable';
 import { initWritable } from '../node/stream_writable';
@@ -43,6 +43,7 @@ interface OfFile {
   pos?: number;
   pending: boolean;
   [calls]: Calls;
+  open?(): void;
 }
 
 function callsOf(handle: Handle): Partial<Calls> {
@@ -63,6 +64,18 @@ function allOptions(given?: Options | string): Options {
   const [options, all] = [optionsOf(typeof given === 'object' ? Object.create(given, { signal: {} }) : given), {}];
   for (const name in options) Reflect.set(all, name, Reflect.get(options, name));
   return { ...all, signal: Object(given).signal }; // an aborted signal is an event of the stream, and no exception
+}
+
+/** Lets a subclass open the file, as that of graceful-fs does. Its method reports with the events open and error. */
+function openBySubclass(stream: (Readable | Writable) & OfFile, done: Done): void {
+  const end: Done = (error) => {
+    for (const stop of stops) stop();
+    stream.pending = Boolean(error);
+    if (error) (stream._readableState ?? stream._writableState)!.errorEmitted = true;
+    done(error);
+  };
+  const stops = [listenFirst(stream, 'open', () => end()), listen(stream, errorMonitor, end)];
+  stream.open!();
 }
 
 /** Returns the options that let a stream open and close its file. */
@@ -99,7 +112,11 @@ function prepare(stream: (Readable | Writable) & OfFile, path: Path, options: Op
     ...options,
     flush: undefined,
     autoDestroy: autoClose,
-    construct: (done: Done) => (fd === null ? stream[calls].open(stream.path, flags, mode, opened(done)) : done()),
+    construct(done: Done): void {
+      if (fd !== null) done();
+      else if (typeof stream.open === 'function') openBySubclass(stream, done);
+      else stream[calls].open(stream.path, flags, mode, opened(done));
+    },
     destroy(error: unknown, done: Done): void {
       const open = stream.fd;
       if (open === null) return void done(error);
@@ -125,6 +142,7 @@ class Reading extends (Readable as new () => Readable & OfFile) {
     const buffer = Buffer.alloc(Math.min(size, this.end + 1 - (this.pos ?? this.bytesRead)));
     this[calls].read(this.fd, buffer, 0, buffer.length, this.pos, (error: unknown, count: number) => {
       if (error) return fail(this, error);
+      if (this.destroyed) return; // an end would hide that the stream was closed early
       this.bytesRead += count;
       if (this.pos !== undefined) this.pos += count;
       // A short chunk must not keep the whole buffer in memory.

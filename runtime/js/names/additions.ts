@@ -19,8 +19,10 @@ const numbers = (): Record<string, Exports> => require('./constants');
 /** Stands for a function whose subject doesn't exist here, such as a cache or another thread. */
 function nothing(): void {}
 
-/** Adds entries to a module's table of constants, which may be frozen. */
-const moreConstants = (module: Exports, more: Exports): Exports => ({ constants: { ...more, ...(module.constants as Exports) } });
+/** Adds entries to a module's table of constants, which may be frozen. Its own entries then stay read-only. */
+const moreConstants = (module: Exports, more: Exports): Exports => ({
+  constants: Object.defineProperties({ ...more }, Object.getOwnPropertyDescriptors(module.constants ?? {})),
+});
 
 function dns(): Exports {
   const codes = `ADDRGETNETWORKPARAMS BADFAMILY BADFLAGS BADHINTS BADNAME BADQUERY BADRESP BADSTR CANCELLED DESTRUCTION FILE

@@ -3,8 +3,9 @@
 import type { Callback } from '../core/context';
 import { abortError, checkFunction, nodeError } from '../node/errors';
 import streams, { Readable } from '../node/stream';
-import { addAbortSignal, Closable, fail } from '../node/stream_base';
+import { addAbortSignal, Closable } from '../node/stream_base';
 import { finished } from '../node/stream_finished';
+import { follow } from '../node/stream_readable';
 import { compose, duplexFrom } from './compose';
 import { abortable, type Options, operators, resultsOf } from './operators';
 
@@ -44,20 +45,7 @@ Object.assign(Readable.prototype, operators, {
 
   /** Reads from a stream of the oldest kind, which only emits events. */
   wrap(this: Readable, old: Record<string, Callback>): Readable {
-    let paused = false;
-    old.on('data', (chunk: unknown) => {
-      if (this.push(chunk)) return;
-      paused = true;
-      old.pause?.();
-    });
-    old.on('end', () => this.push(null));
-    old.on('error', (error: unknown) => fail(this, error));
-    for (const name of ['close', 'destroy']) old.on(name, () => this.destroy());
-    this._read = () => {
-      if (!paused) return;
-      paused = false;
-      old.resume?.();
-    };
+    follow(this, old);
     for (const [name, f] of Object.entries(old))
       if (typeof f === 'function' && !(name in this)) Reflect.set(this, name, f.bind(old));
     return this;

@@ -15,7 +15,9 @@ declare module '../core/host' {
 }
 
 export const maxLength = 2 ** 31 - 1;
-export const shownBytes = 50;
+export const shown = { bytes: 50 };
+/** The engine finds the properties of a Buffer only together with all of its indexes. */
+const mostBytesWithKeys = 1024;
 
 function checkBytes(name: string, value: unknown): asserts value is Uint8Array {
   if (!(value instanceof Uint8Array)) throw invalidType(name, 'an instance of Buffer or Uint8Array', value);
@@ -50,12 +52,15 @@ class Bytes extends Uint8Array<ArrayBufferLike> {
     return { type: 'Buffer', data: Array.from(this) };
   }
 
-  [Symbol.for('nodejs.util.inspect.custom')](): string {
-    const more = this.length - shownBytes;
-    const digits = this.subarray(0, shownBytes)
+  inspect(_depth?: number, options?: object, show?: (value: unknown, options?: object) => string): string {
+    const more = this.length - shown.bytes;
+    const digits = this.subarray(0, shown.bytes)
       .toHex()
       .replace(/..(?!$)/g, '$& ');
-    return `<Buffer ${digits}${more > 0 ? ` ... ${more} more byte${more > 1 ? 's' : ''}` : ''}>`;
+    const content = more > 0 ? `${digits} ... ${more} more byte${more > 1 ? 's' : ''}` : digits;
+    const keys = show && this.length <= mostBytesWithKeys ? Object.keys(this).slice(this.length) : [];
+    const properties = keys.map((key) => `${key}: ${show!(Reflect.get(this, key), options)}`);
+    return `<${this instanceof Bytes ? 'Buffer' : 'Uint8Array'} ${[content, ...properties].filter(Boolean).join(', ')}>`;
   }
 
   /** Unlike that of other arrays, the result shares the memory. */
@@ -263,6 +268,11 @@ Object.defineProperty(Buffer, 'name', { value: 'Buffer' });
 Object.defineProperty(Buffer, Symbol.species, { value: Bytes, configurable: true });
 Object.defineProperty(Bytes.prototype, 'constructor', { value: Buffer });
 Object.assign(Bytes.prototype, numberMethods());
+Object.defineProperty(
+  Bytes.prototype,
+  Symbol.for('nodejs.util.inspect.custom'),
+  Object.getOwnPropertyDescriptor(Bytes.prototype, 'inspect')!,
+);
 
 // These are not documented, but database drivers use them.
 for (const encoding of ['utf8', 'ucs2', 'latin1', 'ascii', 'base64', 'base64url', 'hex']) {

@@ -85,10 +85,16 @@ function channel(name: Name): Channel {
 const stages = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'] as const;
 type ByStage<T> = Record<(typeof stages)[number], T>;
 
+function channelOf(name: string | ByStage<Channel>, stage: keyof ByStage<Channel>): Channel {
+  if (typeof name === 'string') return channel(`tracing:${name}:${stage}`);
+  if (typeof name !== 'object' || name === null)
+    throw invalidType('nameOrChannels', 'of type string or an instance of TracingChannel or Object', name);
+  if (!(name[stage] instanceof Channel)) throw invalidType(`nameOrChannels.${stage}`, 'an instance of Channel', name[stage]);
+  return name[stage];
+}
+
 function tracingChannel(name: string | ByStage<Channel>): object {
-  const all = Object.fromEntries(
-    stages.map((s) => [s, typeof name === 'string' ? channel(`tracing:${name}:${s}`) : name[s]]),
-  ) as ByStage<Channel>;
+  const all = Object.fromEntries(stages.map((s) => [s, channelOf(name, s)])) as ByStage<Channel>;
   const isWatched = (): boolean => stages.some((stage) => all[stage].hasSubscribers);
   const failed = (trace: Trace, error: unknown): never => {
     all.error.publish(Object.assign(trace, { error }));

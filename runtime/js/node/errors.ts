@@ -23,6 +23,10 @@ export function invalidValue(name: string, value: unknown): NodeError {
   return nodeError(TypeError, 'ERR_INVALID_ARG_VALUE', `The argument '${name}' is invalid. Received ${received(value)}`);
 }
 
+export function invalidReturn(expected: string, value: unknown): NodeError {
+  return nodeError(TypeError, 'ERR_INVALID_RETURN_VALUE', `The function must return ${expected}. Received ${received(value)}`);
+}
+
 export function outOfRange(name: string, range: string, value: unknown): NodeError {
   const message = `The value of "${name}" is out of range. It must be ${range}. Received ${String(value)}`;
   return nodeError(RangeError, 'ERR_OUT_OF_RANGE', message);

@@ -10,7 +10,7 @@ import { abortError, checkFunction, nodeError, outOfRange } from './errors';
 type Name = string | symbol;
 type Listener = Callback & { listener?: Callback };
 
-const errorMonitor = Symbol('events.errorMonitor');
+export const errorMonitor = Symbol('events.errorMonitor');
 const captureRejectionSymbol = Symbol.for('nodejs.rejection');
 const captures = Symbol('captures');
 const limit = Symbol('limit');

@@ -3,7 +3,7 @@
 import type { AbortSignal } from '../events';
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
-import { abortError, checkInteger, checkSignal, nodeError } from './errors';
+import { abortError, checkSignal, invalidValue, nodeError } from './errors';
 import { EventEmitter, initEmitter, listen } from './events';
 import type { ReadableState } from './stream_readable';
 import type { WritableState } from './stream_writable';
@@ -42,12 +42,15 @@ export class State {
   closeEmitted = false;
   errored: unknown = null;
   errorEmitted = false;
+  /** The app has assigned false to readable or writable. */
+  declare turnedOff?: boolean;
 
   constructor(options: Options, side: 'readable' | 'writable', isDuplex: boolean) {
     this.objectMode = Boolean(options.objectMode || options[`${side}ObjectMode`]);
     const fallback = this.objectMode ? highWaterMarks.objects : highWaterMarks.bytes;
     this.highWaterMark = options.highWaterMark ?? (isDuplex ? options[`${side}HighWaterMark`] : undefined) ?? fallback;
-    checkInteger('options.highWaterMark', this.highWaterMark, 0, Number.MAX_SAFE_INTEGER);
+    if (!Number.isInteger(this.highWaterMark) || this.highWaterMark < 0)
+      throw invalidValue('options.highWaterMark', this.highWaterMark);
     this.emitClose = options.emitClose !== false;
     this.autoDestroy = options.autoDestroy !== false;
   }
@@ -232,5 +235,22 @@ function close(stream: Closable, reason: unknown, callback?: Done): void {
 /** Destroys a stream after both of its sides have ended. */
 export function closeIfDone(stream: Closable): void {
   const { _readableState: reading, _writableState: writing } = stream;
-  if (stateOf(stream).autoDestroy && (reading?.endEmitted ?? true) && (writing?.finished ?? true)) stream.destroy();
+  const hasRead = !reading || reading.endEmitted || reading.turnedOff;
+  const hasWritten = !writing || writing.finished || writing.turnedOff;
+  if (stateOf(stream).autoDestroy && hasRead && hasWritten) stream.destroy();
+}
+
+/** Destroys a stream of any age. The oldest ones have only the method close, or only events. */
+export function discard(stream: Stream & Partial<Record<'destroy' | 'close', Callback>>, error: unknown): void {
+  if (Reflect.get(stream, 'destroyed')) return;
+  // After an AbortError, a server can still answer its request. A client's response gets no error,
+  // because its request would emit that, too.
+  if ('_consuming' in stream) stream.destroy!(Reflect.get(stream, 'method') ? abortError() : undefined);
+  else if (stream.destroy) stream.destroy(error);
+  else if (stream.close) stream.close();
+  else
+    nextTick(() => {
+      if (error) stream.emit('error', error);
+      stream.emit('close');
+    });
 }

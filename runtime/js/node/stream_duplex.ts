@@ -42,7 +42,7 @@ export class Transform extends Duplex {
 
   constructor(options?: Options) {
     super(later);
-    initTransform(this, options);
+    if (options !== later) initTransform(this, options);
   }
 
   _transform(_chunk: unknown, _encoding: string, _done: Transformed): void {

@@ -27,6 +27,8 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   // The stream's own clean-up may still fail, so its close counts if it is sure to come.
   const ignoresSide = (reads && options.readable === false) || (writes && options.writable === false);
   let closes = state?.autoDestroy && state.emitClose && !ignoresSide;
+  // Old streams have no event finish.
+  const isOld = !writing && !('writableFinished' in stream);
   let called = false;
   const settle = (error?: unknown): void => {
     if (called) return;
@@ -36,6 +38,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
     else done.call(stream);
   };
   const closed = (): void => {
+    if (isOld && !stream.writable) toFinish = false;
     const isEarly = toFinish || (toEnd && !(reading?.ended && reading.length === 0));
     settle(state?.errored ?? (isEarly && prematureClose()));
   };
@@ -43,6 +46,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   const stops = [
     listen(stream, 'end', () => {
       toEnd = false;
+      if (isOld && !stream.writable) toFinish = false;
       closes &&= !reading?.destroyed; // old packages set that themselves, and never close
       check();
     }),

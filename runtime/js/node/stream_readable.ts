@@ -2,9 +2,20 @@ import { Buffer, wrap } from './buffer';
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
 import { encodingOf } from './encodings';
-import { abortError, invalidType, nodeError, notImplemented } from './errors';
+import { abortError, invalidType, nodeError, notImplemented, outOfRange } from './errors';
 import { listen } from './events';
-import { Closable, closeIfDone, constructed, fail, initStream, listenFirst, type Options, type Sink, State } from './stream_base';
+import {
+  Closable,
+  closeIfDone,
+  constructed,
+  discard,
+  fail,
+  initStream,
+  listenFirst,
+  type Options,
+  type Sink,
+  State,
+} from './stream_base';
 import { finished } from './stream_finished';
 import { StringDecoder } from './string_decoder';
 
@@ -81,8 +92,10 @@ export class Readable extends Closable {
 
   read(size?: number): unknown {
     const state = this._readableState;
-    if (size !== undefined && size > state.highWaterMark && !state.objectMode)
+    if (size !== undefined && size > state.highWaterMark && !state.objectMode) {
+      if (size > 2 ** 30) throw outOfRange('size', '<= 1GiB', size);
       state.highWaterMark = 2 ** Math.ceil(Math.log2(size));
+    }
     const mayEnd = size !== 0 || state.ended; // filling the buffer must not end a paused stream
     if (size !== 0) state.emittedReadable = false;
     const after = state.length - available(state, size);
@@ -213,38 +226,23 @@ export class Readable extends Closable {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<unknown> {
-    return Object.assign(this.iterator(), { stream: this });
+    return Object.assign(chunksOf(this), { stream: this });
   }
 
-  async *iterator(options?: { destroyOnReturn?: boolean }): AsyncGenerator<unknown> {
-    let wake = (): void => {};
-    let outcome: { error: unknown } | undefined;
-    const stopReading = listen(this, 'readable', () => wake());
-    const stopWaiting = finished(this, { writable: false }, (error) => {
-      outcome = { error };
-      wake();
-    });
-    try {
-      for (;;) {
-        const chunk = this.destroyed ? null : this.read();
-        if (chunk !== null) yield chunk;
-        else if (outcome?.error) throw outcome.error;
-        else if (outcome) return;
-        else await new Promise<void>((resolve) => (wake = resolve));
-      }
-    } finally {
-      if (!outcome && options?.destroyOnReturn !== false) this.destroy(abortError());
-      else for (const stop of [stopReading, stopWaiting]) stop();
-    }
+  iterator(options: { destroyOnReturn?: boolean } = {}): AsyncGenerator<unknown> {
+    if (typeof options !== 'object') throw invalidType('options', 'object', options);
+    return chunksOf(this, options?.destroyOnReturn);
   }
 
   get readable(): boolean {
     const state = this._readableState;
-    return Boolean(state) && !state.destroyed && !state.errorEmitted && !state.endEmitted;
+    return Boolean(state) && !state.destroyed && !state.errorEmitted && !state.endEmitted && !state.turnedOff;
   }
 
-  /** Old packages assign it, although the state decides. */
-  set readable(_: boolean) {}
+  /** Old packages assign it, also before the stream has a state. */
+  set readable(readable: boolean) {
+    if (this._readableState) this._readableState.turnedOff = !readable;
+  }
 
   get readableAborted(): boolean {
     const state = this._readableState;
@@ -435,6 +433,54 @@ function emitEnd(stream: Readable & { allowHalfOpen?: boolean; writable?: boolea
   stream.emit('end');
   if (stream.allowHalfOpen === false) nextTick(() => stream.writable && stream.end?.());
   closeIfDone(stream);
+}
+
+/** Lets a stream read from one of the oldest kind, which only emits events. */
+export function follow(stream: Readable, old: Record<string, Callback>): Readable {
+  let paused = false;
+  old.on('data', (chunk: unknown) => {
+    if (stream.push(chunk)) return;
+    paused = true;
+    old.pause?.();
+  });
+  old.on('end', () => stream.push(null));
+  old.on('error', (error: unknown) => fail(stream, error));
+  // Old streams close right after their end, when chunks may still wait here.
+  for (const name of ['close', 'destroy']) old.on(name, () => stream._readableState.ended || stream.destroy());
+  stream._read = () => {
+    if (!paused) return;
+    paused = false;
+    old.resume?.();
+  };
+  return stream;
+}
+
+/** Yields the chunks of a stream of any age. */
+export async function* chunksOf(source: Readable, destroyOnReturn?: boolean): AsyncGenerator<unknown> {
+  const destroy = (error: unknown, done: Callback): void => {
+    discard(source, error);
+    done(error);
+  };
+  const stream = typeof source.read === 'function' ? source : follow(new Readable({ objectMode: true, destroy }), Object(source));
+  let wake = (): void => {};
+  let outcome: { error: unknown } | undefined;
+  const stopReading = listen(stream, 'readable', () => wake());
+  const stopWaiting = finished(stream, { writable: false }, (error) => {
+    outcome = { error };
+    wake();
+  });
+  try {
+    for (;;) {
+      const chunk = stream.destroyed ? null : stream.read();
+      if (chunk !== null) yield chunk;
+      else if (outcome?.error) throw outcome.error;
+      else if (outcome) return;
+      else await new Promise<void>((resolve) => (wake = resolve));
+    }
+  } finally {
+    if (!outcome && destroyOnReturn !== false) discard(stream, abortError());
+    else for (const stop of [stopReading, stopWaiting]) stop();
+  }
 }
 
 /** Returns a stream of the values of an iterable. */

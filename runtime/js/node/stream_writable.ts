@@ -23,7 +23,7 @@ interface Write {
   callback?: Done;
 }
 
-const destroyedError = (method: string): Error =>
+export const destroyedError = (method: string): Error =>
   nodeError(Error, 'ERR_STREAM_DESTROYED', `Cannot call ${method} after a stream was destroyed`);
 
 export class WritableState extends State {
@@ -140,11 +140,13 @@ export class Writable extends Closable {
 
   get writable(): boolean {
     const state = this._writableState;
-    return Boolean(state) && !state.destroyed && !state.errored && !state.ending;
+    return Boolean(state) && !state.destroyed && !state.errored && !state.ending && !state.turnedOff;
   }
 
-  /** Old packages assign it, although the state decides. */
-  set writable(_: boolean) {}
+  /** Old packages assign it, also before the stream has a state. */
+  set writable(writable: boolean) {
+    if (this._writableState) this._writableState.turnedOff = !writable;
+  }
 
   get writableNeedDrain(): boolean {
     return this.writable && this._writableState.needDrain;
@@ -223,12 +225,16 @@ function advance(stream: Writable): void {
   }
   if (!isOpen() || !state.ending || state.finalCalled || state.buffered.length > 0) return;
   state.finalCalled = true;
+  let sync = true;
   callHook(stream, stream._final ?? ((done: Done) => done()), [], (error) => {
     if (!error && !state.destroyed) stream.emit('prefinish');
-    if (!error) return nextTick(() => emitFinish(stream));
+    // A _final that ends at once runs earlier than in Node.js, where a destroy can still prevent it.
+    const isCertain = !sync && !state.destroyed && !state.errored;
+    if (!error) return nextTick(() => (isCertain || !(state.destroyed || state.errored)) && emitFinish(stream));
     fail(stream, error);
     state.abandon();
   });
+  sync = false;
 }
 
 function begin(stream: Writable, writes: Write[]): void {
@@ -252,7 +258,7 @@ function begin(stream: Writable, writes: Write[]): void {
 
 function afterWrite(stream: Writable, writes: Write[], error: unknown): void {
   const state = stream._writableState;
-  if (state.needDrain && state.length === 0 && stream.writable) {
+  if (state.needDrain && state.length === 0 && !state.ending && !state.destroyed && !state.errored) {
     state.needDrain = false;
     stream.emit('drain');
   }
@@ -264,7 +270,6 @@ function afterWrite(stream: Writable, writes: Write[], error: unknown): void {
 
 function emitFinish(stream: Writable): void {
   const state = stream._writableState;
-  if (state.destroyed || state.errored) return;
   state.finished = true;
   for (const callback of state.onFinished.splice(0)) callback(null);
   stream.emit('finish');

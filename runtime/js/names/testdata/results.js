@@ -5,8 +5,9 @@ const events = require('node:events');
 const fs = require('node:fs');
 const http = require('node:http');
 const net = require('node:net');
-const { PassThrough, Readable, Stream, Transform, Writable, promises: { finished, pipeline } } = require('node:stream');
+const { Duplex, PassThrough, Readable, Stream, Transform, Writable, compose, promises: { finished, pipeline } } = require('node:stream');
 const { text } = require('node:stream/consumers');
+const { inherits, inspect } = require('node:util');
 const zlib = require('node:zlib');
 
 const { once } = events;
@@ -32,6 +33,31 @@ const checks = {
   'copy fills any typed array'() {
     const target = new Uint16Array(1);
     assert.deepEqual([Buffer.of(1, 1, 1).copy(target), target[0]], [2, 257]);
+  },
+
+  'inspect follows INSPECT_MAX_BYTES, and shows the properties of a Buffer'() {
+    const module = require('node:buffer');
+    module.INSPECT_MAX_BYTES = 1;
+    const shown = [inspect(Object.assign(Buffer.of(1, 2), { name: 'a' })), Buffer.of(3).inspect()];
+    module.INSPECT_MAX_BYTES = 50;
+    assert.deepEqual(shown, ["<Buffer 01 ... 1 more byte, name: 'a'>", '<Buffer 03>']);
+  },
+
+  'kMaxLength changes, or says that it cannot'() {
+    const module = require('node:buffer');
+    const { kMaxLength } = module;
+    try {
+      module.kMaxLength = 1;
+    } catch (error) {
+      assert.match(error.message, /lacks a way to change kMaxLength/);
+    }
+    module.kMaxLength = kMaxLength;
+  },
+
+  'tracingChannel checks its channels'() {
+    for (const given of [1, { start: 'a' }]) {
+      assert.throws(() => require('node:diagnostics_channel').tracingChannel(given), { code: 'ERR_INVALID_ARG_TYPE' });
+    }
   },
 
   'node:events sees the listeners of an EventTarget'() {
@@ -85,6 +111,103 @@ const checks = {
     assert.deepEqual([last.listenerCount('error'), cleaned.listenerCount('error')], [0, 0]);
   },
 
+  async 'a generator in the middle of a pipeline may leave its loop'() {
+    const [source, chunks] = [new PassThrough(), []];
+    async function* head(input) {
+      for await (const chunk of input) return yield chunk;
+    }
+    source.write('a');
+    await pipeline(source, head, sink(chunks));
+    assert.deepEqual([chunks, source.destroyed], [['a'], true]);
+  },
+
+  async 'a failed pipeline ends after its streams and its generator'() {
+    const seen = [];
+    const destroy = (error, done) => setImmediate(() => (seen.push('closed'), done(error)));
+    const target = new Writable({ write: (_chunk, _, done) => done(new RangeError('full')) });
+    async function* source() {
+      try {
+        for (;;) yield 'a';
+      } finally {
+        await turn();
+        seen.push('returned');
+      }
+    }
+    await assert.rejects(pipeline(source, new PassThrough({ destroy }), target), RangeError);
+    assert.deepEqual(seen.sort(), ['closed', 'returned']);
+  },
+
+  async 'a pipeline refuses a closed target, and a function without a result'() {
+    await assert.rejects(pipeline(Readable.from(['a']), sink().destroy()), { code: 'ERR_STREAM_UNABLE_TO_PIPE' });
+    await assert.rejects(pipeline(['a'], () => {}), { code: 'ERR_INVALID_RETURN_VALUE' });
+  },
+
+  async 'the output of a pipeline waits for a late reader'() {
+    async function* same(input) {
+      yield* input;
+    }
+    const { promise, resolve } = Promise.withResolvers();
+    const output = Stream.pipeline(['a', 'b'], same, resolve);
+    await promise;
+    assert.deepEqual([output.listenerCount('error'), await output.toArray()], [0, ['a', 'b']]);
+  },
+
+  async 'a function of a pipeline can loop over an old stream, which is then closed'() {
+    const old = Object.assign(new Stream(), { close: () => (old.isClosed = true) });
+    const result = pipeline(old, text);
+    old.emit('data', 'a');
+    old.emit('end');
+    assert.deepEqual([await result, old.isClosed], ['a', true]);
+  },
+
+  async 'an old stream has finished when it ends and is not writable'() {
+    const old = Object.assign(new Stream(), { readable: true, writable: true });
+    const result = finished(old);
+    old.writable = false;
+    old.emit('end');
+    old.emit('close');
+    await result;
+  },
+
+  async 'a Duplex closes without the side that the app has turned off'() {
+    const [unread, unwritten] = [new PassThrough(), new Duplex({ read: () => unwritten.push(null) })];
+    unread.readable = unwritten.writable = false;
+    await Promise.all([once(unread.end(), 'finish'), once(unwritten.resume(), 'end')]);
+    assert.deepEqual([unread.destroyed, unwritten.destroyed], [true, true]);
+  },
+
+  async 'a stream finishes although it is destroyed after its final'() {
+    const stream = new Writable({ final: (done) => setImmediate(() => (done(), stream.destroy())) });
+    await once(stream.end(), 'close');
+    assert(stream.writableFinished);
+  },
+
+  async 'the last function of compose has no place for a result'() {
+    await assert.rejects(finished(compose(['a'], text)), { code: 'ERR_INVALID_RETURN_VALUE' });
+  },
+
+  async 'Duplex.from ends with the read of its last chunk'() {
+    for (const body of [Promise.resolve('a'), { readable: new PassThrough().end('a') }]) {
+      const stream = Duplex.from(body);
+      await once(stream.once('readable', () => stream.read()), 'end');
+    }
+  },
+
+  async 'a function may leave its loop over a stream that has got all input'() {
+    async function* source() {
+      yield 'a';
+    }
+    const first = await pipeline(source, new PassThrough({ objectMode: true }), async (input) => {
+      for await (const chunk of input) return chunk;
+    });
+    assert.equal(first, 'a');
+  },
+
+  'a stream checks its sizes'() {
+    assert.throws(() => new Readable({ highWaterMark: -1 }), { code: 'ERR_INVALID_ARG_VALUE' });
+    assert.throws(() => new PassThrough().read(2 ** 31), { code: 'ERR_OUT_OF_RANGE' });
+  },
+
   async 'a Transform flushes although _final is replaced after its constructor'() {
     const stream = new Transform({ flush: (done) => done(null, 'rest') });
     stream._final = (done) => done();
@@ -135,6 +258,34 @@ const checks = {
     assert.deepEqual([written, fs.existsSync(`${dir}/absent`)], [['a', 'b'], false]);
   },
 
+  async 'the stream of a file lets a subclass open the file, as graceful-fs does'() {
+    class Redirected extends fs.ReadStream {
+      open() {
+        fs.open(`${this.path}.real`, this.flags, (error, fd) => (error ? this.emit('error', error) : this.emit('open', (this.fd = fd))));
+      }
+    }
+    fs.writeFileSync(`${dir}/redirected.real`, 'a');
+    assert.equal(await text(new Redirected(`${dir}/redirected`)), 'a');
+    const [missing, errors] = [new Redirected(`${dir}/missing`), []];
+    await new Promise((resolve) => missing.on('error', (error) => errors.push(error.path)).on('close', resolve));
+    assert.deepEqual(errors, [`${dir}/missing.real`]);
+  },
+
+  async 'a loop notices that its file was closed before the end'() {
+    fs.writeFileSync(`${dir}/closed`, 'a');
+    const stream = fs.createReadStream(`${dir}/closed`);
+    await assert.rejects(stream.forEach(() => stream.close()), { code: 'ERR_STREAM_PREMATURE_CLOSE' });
+  },
+
+  async 'a Dir refuses synchronous calls during others'() {
+    const opened = fs.opendirSync(dir);
+    const reading = opened.read();
+    assert.throws(() => opened.closeSync(), { code: 'ERR_DIR_CONCURRENT_OPERATION' });
+    await reading;
+    opened.closeSync();
+    assert.throws(() => fs.opendirSync(dir, { bufferSize: 0 }), { code: 'ERR_OUT_OF_RANGE' });
+  },
+
   async 'a short chunk of a file keeps no large buffer'() {
     fs.writeFileSync(`${dir}/short`, 'a\nb');
     const [chunk] = await fs.createReadStream(`${dir}/short`, { highWaterMark: 1 << 20 }).toArray();
@@ -174,6 +325,15 @@ const checks = {
     const packer = zlib.createZstdCompress({ pledgedSrcSize: 3 });
     packer.write('ab', () => packer.end());
     await assert.rejects(text(packer), { code: 'ZSTD_error_srcSize_wrong' });
+  },
+
+  async 'old packages can extend the classes of zlib, but not replace its codes'() {
+    function Packer() {
+      zlib.Gzip.call(this, { level: 1 });
+    }
+    inherits(Packer, zlib.Gzip);
+    assert.equal(await text(new Packer().end('a').pipe(zlib.createGunzip())), 'a');
+    assert(!Reflect.set(zlib, 'codes', {}) && !Reflect.set(zlib.constants, 'Z_OK', 1));
   },
 
   'a path that is assigned later cannot add headers': () =>
