@@ -67,7 +67,7 @@ function onlyVersion(options: ContextOptions): string | undefined {
   const wrong = (text: string): undefined => {
     if (!ignores(versionOption(options), text)) throw nodeError(TypeError, 'ERR_TLS_INVALID_PROTOCOL_VERSION', text);
   };
-  const method = secureProtocol?.replace(/(_client)?_method$/, '').replace('_', '.');
+  const method = secureProtocol?.replace(/(_client|_server)?_method$/, '').replace('_', '.');
   const fixed = method === 'TLS' || method === 'SSLv23' ? undefined : method;
   const [least, most] = [
     fixed || minVersion || defaults.DEFAULT_MIN_VERSION,

@@ -1,14 +1,14 @@
 // node:net.
 
 import { host } from '../core/host';
-import { withoutNew } from '../node/callable';
+import { callable, withoutNew } from '../node/callable';
 import { lacks } from '../node/lacking';
-import { Server } from './server';
+import { initServer, Server } from './server';
 import { connect, Socket } from './socket';
 
 /** Go allows any character in the zone of an address. */
 const isIP = (text: unknown): number => (/%.*[^a-z\d.:-]/is.test(`${text}`) ? 0 : host.netFamily(`${text}`));
-const [socket, server] = [withoutNew(Socket), withoutNew(Server)];
+const [socket, server] = [withoutNew(Socket), callable('Server', Server, initServer)];
 
 export default {
   ...lacks('net', 'BlockList SocketAddress'),

@@ -5,8 +5,9 @@ import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { isProcess } from '../core/run';
 import { checkSignal, invalidType, nodeError } from '../node/errors';
-import { EventEmitter, listen } from '../node/events';
+import { EventEmitter, initEmitter, listen } from '../node/events';
 import { hold } from '../process/alive';
+import { channels } from './channels';
 import { freePort, serverForClients, servers } from './ports';
 import { portOf, Socket, type Target, targetOf } from './socket';
 import { joinAddress, splitAddress, systemError, type Wire } from './wire';
@@ -14,45 +15,49 @@ import { joinAddress, splitAddress, systemError, type Wire } from './wire';
 interface Options {
   allowHalfOpen?: boolean;
   pauseOnConnect?: boolean;
+  highWaterMark?: number;
 }
+
+// Private fields wouldn't exist after Server.call(this).
+const settings = Symbol('settings');
+const boundPort = Symbol('port');
+const boundHost = Symbol('host');
+const weak = Symbol('weak');
 
 export class Server extends EventEmitter {
   declare maxConnections?: number;
-  readonly #options: Options;
-  #port: number | string | undefined;
-  #host = '::';
-  #connections = 0;
-  #weak = false;
+  declare _connections: number;
+  declare [settings]: Options;
+  declare [boundPort]: number | string | undefined;
+  declare [boundHost]: string;
+  declare [weak]: boolean;
 
   constructor(options?: Options | Callback, connected?: Callback) {
     super();
-    if (options && Object(options) !== options) throw invalidType('options', 'object', options);
-    this.#options = typeof options === 'function' ? {} : (options ?? {});
-    const listener = typeof options === 'function' ? options : connected;
-    if (listener) this.on('connection', listener);
+    initServer(this, options, connected);
   }
 
   listen(...args: unknown[]): this {
     if (this.listening)
       throw nodeError(Error, 'ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
     const [target, listening] = targetOf<Target & { fd?: number }>(args);
+    channels.listenStart.publish({ server: this, options: target });
     if (target.fd !== undefined && target.port === undefined && !target.path) {
-      const error = systemError('EINVAL', 'listen', 'wasmatrix lacks sockets as descriptors; listen on a port');
-      nextTick(() => this.emit('error', error));
+      failToListen(this, systemError('EINVAL', 'listen', 'wasmatrix lacks sockets as descriptors; listen on a port'));
       return this;
     }
     if (target.signal) checkSignal(target.signal);
     const port = target.path || portOf(target.port ?? 0) || freePort();
-    this.#host = target.host === 'localhost' ? '127.0.0.1' : target.host || '::';
+    this[boundHost] = target.host === 'localhost' ? '127.0.0.1' : target.host || '::';
     if (listening) this.once('listening', listening);
     if (servers.has(port)) {
-      const error = systemError('EADDRINUSE', 'listen', `address already in use ${this.#host}:${port}`);
-      nextTick(() => this.emit('error', Object.assign(error, { address: this.#host, port })));
+      const error = systemError('EADDRINUSE', 'listen', `address already in use ${this[boundHost]}:${port}`);
+      failToListen(this, Object.assign(error, { address: this[boundHost], port }));
       return this;
     }
-    this.#port = port;
+    this[boundPort] = port;
     servers.set(port, this);
-    hold(this, !this.#weak);
+    hold(this, !this[weak]);
     if (target.signal?.aborted) nextTick(() => this.close());
     else if (target.signal) listen(target.signal, 'abort', () => this.close());
     if (isProcess && serverForClients() === this) host.processListen();
@@ -61,28 +66,30 @@ export class Server extends EventEmitter {
         2,
         `only this process reaches port ${port}; to give it the requests of the routes, set the variable PORT=${port}`,
       );
+    channels.listenEnd.publish({ server: this });
     nextTick(() => this.listening && this.emit('listening'));
     return this;
   }
 
   /** Takes the connection of a client with an address. */
   _accept(wire: Wire, peer: string): void {
-    if (this.#connections >= (this.maxConnections ?? Infinity)) {
+    if (this._connections >= (this.maxConnections ?? Infinity)) {
       wire.close();
       const { address: remoteAddress, port: remotePort, family: remoteFamily } = splitAddress(peer);
-      const local = { localAddress: '127.0.0.1', localPort: this.#port, localFamily: 'IPv4' };
+      const local = { localAddress: '127.0.0.1', localPort: this[boundPort], localFamily: 'IPv4' };
       this.emit('drop', { ...local, remoteAddress, remotePort, remoteFamily });
       return;
     }
-    const socket = Object.assign(new Socket(this.#options), { server: this });
-    if (this.#options.pauseOnConnect) socket.pause();
-    this.#connections++;
+    const socket = Object.assign(new Socket(this[settings]), { server: this });
+    if (this[settings].pauseOnConnect) socket.pause();
+    this._connections++;
     socket.on('close', () => {
-      this.#connections--;
-      this.#closeIfDrained();
+      this._connections--;
+      closeIfDrained(this);
     });
-    socket._open(wire, `127.0.0.1:${this.#port}`, peer);
+    socket._open(wire, `127.0.0.1:${this[boundPort]}`, peer);
     this.emit('connection', socket);
+    if (channels.accepted.hasSubscribers) channels.accepted.publish({ socket });
   }
 
   [Symbol.for('nodejs.rejection')](error: unknown, event: string, socket: Socket): void {
@@ -91,42 +98,60 @@ export class Server extends EventEmitter {
     else this.emit('error', error);
   }
 
-  #closeIfDrained(): void {
-    if (!this.listening && this.#connections === 0) nextTick(() => this.emit('close'));
-  }
-
   close(closed?: Callback): this {
     const errors = this.listening ? [] : [nodeError(Error, 'ERR_SERVER_NOT_RUNNING', 'Server is not running.')];
     if (typeof closed === 'function') this.once('close', () => closed.apply(this, errors));
-    servers.delete(this.#port!);
-    this.#port = undefined;
+    servers.delete(this[boundPort]!);
+    this[boundPort] = undefined;
     hold(this, false);
-    this.#closeIfDrained();
+    closeIfDrained(this);
     return this;
   }
 
   get listening(): boolean {
-    return this.#port !== undefined;
+    return this[boundPort] !== undefined;
   }
 
   address(): { port: number } | string | null {
-    return typeof this.#port === 'number' ? splitAddress(joinAddress(this.#host, this.#port)) : (this.#port ?? null);
+    return typeof this[boundPort] === 'number'
+      ? splitAddress(joinAddress(this[boundHost], this[boundPort]))
+      : (this[boundPort] ?? null);
   }
 
   getConnections(done: Callback): this {
-    nextTick(() => done(null, this.#connections));
+    nextTick(() => done(null, this._connections));
     return this;
   }
 
   ref(): this {
-    this.#weak = false;
+    this[weak] = false;
     hold(this, this.listening);
     return this;
   }
 
   unref(): this {
-    this.#weak = true;
+    this[weak] = true;
     hold(this, false);
     return this;
   }
+}
+
+export function initServer(server: Server, options?: Options | Callback, connected?: Callback): void {
+  if (options && Object(options) !== options) throw invalidType('options', 'object', options);
+  initEmitter(server);
+  server[settings] = typeof options === 'function' ? {} : (options ?? {});
+  server[boundHost] = '::';
+  server[weak] = false;
+  server._connections = 0;
+  const listener = typeof options === 'function' ? options : connected;
+  if (listener) server.on('connection', listener);
+}
+
+function failToListen(server: Server, error: Error): void {
+  channels.listenError.publish({ server, error });
+  nextTick(() => server.emit('error', error));
+}
+
+function closeIfDrained(server: Server): void {
+  if (!server.listening && server._connections === 0) nextTick(() => server.emit('close'));
 }

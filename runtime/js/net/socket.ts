@@ -13,6 +13,7 @@ import { addAbortSignal, type Done, type Options } from '../node/stream_base';
 import { initDuplex } from '../node/stream_duplex';
 import timers, { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
+import { channels } from './channels';
 import { ignores } from './grants';
 import { freePort, ownServer } from './ports';
 import { type Chunk, Connection, callBack, joinAddress, Pipe, splitAddress, systemError, type Wire } from './wire';
@@ -42,7 +43,7 @@ export function targetOf<T extends Target>(args: unknown[]): [T, Callback | unde
   const target = { ...(args.find((argument) => typeof argument === 'object') as T) };
   if (typeof first === 'string' && !(Number(first) >= 0)) target.path = first;
   else if (typeof first !== 'object' && typeof first !== 'function') target.port = first as number;
-  if (typeof second === 'string') target.host = second;
+  if (typeof second === 'string' && typeof first !== 'object') target.host = second;
   return [target, args.findLast((argument) => typeof argument === 'function') as Callback];
 }
 
@@ -53,6 +54,11 @@ export function portOf(given: unknown): number {
   if (port !== (port & 0xffff))
     throw nodeError(RangeError, 'ERR_SOCKET_BAD_PORT', `Port should be >= 0 and < 65536. Received ${given}.`);
   return port;
+}
+
+export function checkTimeout(name: string, milliseconds: unknown): void {
+  if (typeof milliseconds !== 'number') throw invalidType(name, 'number', milliseconds);
+  if (!(milliseconds >= 0 && milliseconds < Infinity)) throw outOfRange(name, 'a non-negative finite number', milliseconds);
 }
 
 const streamOptions = { emitClose: false, decodeStrings: false };
@@ -79,7 +85,13 @@ export class Socket extends Duplex {
   #early: (() => void)[] = [];
 
   constructor(options?: Options & { onread?: unknown }) {
-    super({ ...streamOptions, allowHalfOpen: Boolean(options?.allowHalfOpen), highWaterMark: options?.highWaterMark });
+    super({
+      ...streamOptions,
+      allowHalfOpen: Boolean(options?.allowHalfOpen),
+      highWaterMark: options?.highWaterMark,
+      readableHighWaterMark: options?.readableHighWaterMark,
+      writableHighWaterMark: options?.writableHighWaterMark,
+    });
     if (options?.onread)
       throw nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', 'wasmatrix lacks the option onread of sockets; listen for data');
     if (options?.signal) addAbortSignal(options.signal, this);
@@ -91,6 +103,7 @@ export class Socket extends Duplex {
       throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'The "options" or "port" or "path" argument must be specified');
     const port = target.path || portOf(target.port);
     if (this.destroyed) this.#renew();
+    channels.connecting.publish({ socket: this });
     if (connected) this.once('connect', connected);
     const name = target.host || 'localhost';
     [this._host, this.connecting] = [name, true];
@@ -262,8 +275,7 @@ export class Socket extends Duplex {
   }
 
   setTimeout(milliseconds: number, callback?: Callback): this {
-    if (typeof milliseconds !== 'number') throw invalidType('msecs', 'number', milliseconds);
-    if (!(milliseconds >= 0 && milliseconds < Infinity)) throw outOfRange('msecs', 'a non-negative finite number', milliseconds);
+    checkTimeout('msecs', milliseconds);
     if (callback !== undefined) checkFunction('callback', callback);
     this.timeout = milliseconds;
     this.#timer?.close();

@@ -1,38 +1,23 @@
 // node:tls, for clients.
 
-import { host } from '../core/host';
 import { Buffer } from '../node/buffer';
 import crypto from '../node/crypto';
 import { type NodeError, nodeError } from '../node/errors';
 import process from '../node/process';
 import type { Done } from '../node/stream_base';
 import { type ContextOptions, defaults, extraRoots, SecureContext } from './context';
+import { type Certificate, checkServerIdentity } from './identity';
 import { Socket, type Target, targetOf } from './socket';
 import { Connection, callBack, type Handshake, joinAddress, type Wire } from './wire';
 
-type Certificate = { subjectaltname?: string; subject?: { CN?: string | string[] } };
-
 export interface SecureOptions extends Target, ContextOptions {
   socket?: Socket;
+  isServer?: boolean;
   servername?: string;
   secureContext?: SecureContext;
   ALPNProtocols?: string[];
   rejectUnauthorized?: boolean;
   checkServerIdentity?(name: string, certificate: Certificate): Error | undefined;
-}
-
-/** Unlike in Node.js, a wildcard must be a whole label. */
-function checkServerIdentity(name: string, cert: Certificate): Error | undefined {
-  const { subjectaltname = '', subject } = cert;
-  const plain = `${name}`.toLowerCase().replace(/\.$/, '');
-  const wanted = host.netFamily(plain)
-    ? [`ip address:${plain}`]
-    : [`dns:${plain}`, `dns:${plain.replace(/^[^.]+(?=\..+\.)/, '*')}`];
-  const commonNames = subjectaltname.includes('DNS:') ? [] : [subject?.CN || []].flat().map((one) => `DNS:${one}`);
-  if ([...subjectaltname.split(', '), ...commonNames].some((one) => wanted.includes(one.toLowerCase()))) return undefined;
-  const reason = `${name} is not in ${subjectaltname}`;
-  const error = nodeError(Error, 'ERR_TLS_CERT_ALTNAME_INVALID', `Hostname/IP does not match certificate's altnames: ${reason}`);
-  return Object.assign(error, { reason, host: name, cert });
 }
 
 export function trustsAll(options: SecureOptions): boolean {
@@ -71,7 +56,13 @@ export class TLSSocket extends Socket {
   #handshake: Handshake | undefined;
 
   constructor(plain?: Socket, options: SecureOptions = {}) {
-    super(options);
+    super(plain ? { ...options, allowHalfOpen: plain.allowHalfOpen } : options);
+    if (options.isServer)
+      throw nodeError(
+        TypeError,
+        'ERR_OPTION_NOT_IMPLEMENTED',
+        'wasmatrix lacks the option isServer of TLS; the node handles TLS for clients',
+      );
     [this.#plain, this.#options, this.#context] = [plain, options, options.secureContext ?? new SecureContext(options)];
     if (!plain) return;
     if (!(plain instanceof Socket)) {
@@ -81,6 +72,13 @@ export class TLSSocket extends Socket {
     [this._host, this.connecting] = [options.host ?? plain._host, true];
     plain.on('error', (error) => this.destroy(error)).on('close', () => this.destroy());
     this.on('close', () => plain.destroy());
+    if (plain._handle || plain.connecting || plain.destroyed) this.#takeOver(plain);
+    else plain.once('connect', () => this.#takeOver(plain));
+  }
+
+  /** Begins the handshake when the socket has sent what it holds. */
+  #takeOver(plain: Socket): void {
+    this._host ??= plain._host;
     plain.write('', (error) => {
       if (error) this.destroy(error);
       else
@@ -96,7 +94,7 @@ export class TLSSocket extends Socket {
     this._handle = wire;
     if (this.destroyed || !(wire instanceof Connection)) {
       this._detach()?.close();
-      this.destroy(nodeError(Error, 'EPROTO', "the script's own servers have no TLS"));
+      this.#failHandshake(nodeError(Error, 'EPROTO', "the script's own servers have no TLS"));
       return;
     }
     const { servername, ALPNProtocols: protocols, checkServerIdentity: check } = this.#options;
@@ -112,7 +110,7 @@ export class TLSSocket extends Socket {
         anyName: Boolean(check),
       }),
       (error, handshake) => {
-        if (!handshake || this.destroyed) return void this.destroy(error);
+        if (!handshake || this.destroyed) return void this.#failHandshake(error);
         [this.#handshake, this.servername, this.alpnProtocol] = [handshake, serverName, handshake.protocol || false];
         const wrong: NodeError | undefined = handshake.distrust ? undefined : check?.(serverName, this.getPeerCertificate());
         if (wrong && !anyServer) return void this.destroy(wrong);
@@ -122,6 +120,11 @@ export class TLSSocket extends Socket {
         super._open(wire, local, remote, ['secure', 'secureConnect']);
       },
     );
+  }
+
+  #failHandshake(error: unknown): void {
+    const { path, host, port, localAddress } = this.#options;
+    this.destroy(error && Object.assign(error, { path, host, port, localAddress }));
   }
 
   getPeerCertificate(): Certificate {

@@ -191,8 +191,8 @@ export class Pipe implements Wire {
   write(chunks: Chunk[], done: Done): void {
     const { peer } = this;
     const bytes = new Uint8Array(joined(chunks));
-    // As with TCP, the first bytes for a closed connection seem to arrive.
-    const error = peer.#closed && peer.#size > 0 ? systemError('EPIPE', 'write') : null;
+    // As with TCP, the first bytes for a closed connection seem to arrive, if the buffers can take them.
+    const error = peer.#closed && (peer.#size > 0 || bytes.length > pipeBytes) ? systemError('EPIPE', 'write') : null;
     peer.#arrived.push(bytes);
     peer.#size += bytes.length;
     peer.#deliver();

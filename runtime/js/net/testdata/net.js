@@ -40,6 +40,14 @@ test('STARTTLS takes over a socket that is reading', async (env) => {
   }
 });
 
+test('TLS waits for a socket that connects later', async (env) => {
+  const socket = new net.Socket();
+  const secure = tls.connect({ socket, ca: env.ROOTS });
+  socket.connect(at(env.SECURE));
+  await once(secure, 'secureConnect');
+  assert.equal(secure.authorized, true);
+});
+
 test('TLS trusts only whom the options name', async ({ SECURE, ROOTS: ca }) => {
   const open = (options) => tls.connect({ ...at(SECURE), ...options });
   assert.equal(await codeOf(open()), 'UNABLE_TO_VERIFY_LEAF_SIGNATURE');
