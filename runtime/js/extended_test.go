@@ -18,7 +18,8 @@ func TestModulesThatNeedTheHost(t *testing.T) {
 		{Name: "IMAGES", Kind: script.Absent, Target: "Cloudflare Images"},
 	}}
 	for _, part := range []string{"fs/testdata/fs", "sqlite/testdata/sqlite", "nodehttp/testdata/http", "compression/testdata/zlib",
-		"crypto/testdata/bcrypt", "bindings/testdata/app"} {
+		"crypto/testdata/bcrypt", "bindings/testdata/app", "nodehttp/testdata/server", "nodehttp/testdata/client",
+		"net/testdata/local"} {
 		jstest.Suite(t, part+".js", app)
 	}
 }

@@ -74,7 +74,8 @@ export class Agent extends EventEmitter {
     });
   }
 
-  createConnection(options: AgentOptions): Socket {
+  createConnection(options: AgentOptions, ...more: unknown[]): Socket {
+    if (typeof options !== 'object') return connect(options, ...more); // a port or a path, as for node:net
     return needsSocket(options) ? connect(options) : gateway(options);
   }
 
@@ -89,7 +90,8 @@ export class SecureAgent extends Agent {
     initSecureAgent(this, options);
   }
 
-  override createConnection(options: AgentOptions): Socket {
+  override createConnection(options: AgentOptions, ...more: unknown[]): Socket {
+    if (typeof options !== 'object') return connectTLS(options, ...more);
     if (needsSocket(options)) return connectTLS(options);
     const own = ownSettings(options);
     // Extra roots only add trust, so an app without the grant tcp still reaches public servers.

@@ -1,7 +1,6 @@
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
-import { portOf, type Socket } from '../net/socket';
-import { joinAddress } from '../net/wire';
+import { checkTimeout, portOf, type Socket } from '../net/socket';
 import { Buffer, wrap } from '../node/buffer';
 import { abortError, checkString, invalidType, nodeError } from '../node/errors';
 import { listen } from '../node/events';
@@ -9,9 +8,9 @@ import { urlToHttpOptions } from '../node/url';
 import { URL } from '../url';
 import { type Agent, type AgentOptions, obtain } from './agent';
 import { clientChannels } from './channels';
-import { checkUnsent, fieldsOf, validateHeaderName } from './headers';
+import { checkUnsent, type Field, fields, fieldsOf, uniqueNames, validateHeaderName } from './headers';
 import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
-import { OutgoingMessage } from './outgoing';
+import { OutgoingMessage, withSocket } from './outgoing';
 import { type Head, Parser } from './parser';
 
 export interface RequestOptions extends AgentOptions {
@@ -25,6 +24,8 @@ export interface RequestOptions extends AgentOptions {
   setDefaultHeaders?: boolean;
   maxHeaderSize?: number;
   insecureHTTPParser?: boolean;
+  joinDuplicateHeaders?: boolean;
+  uniqueHeaders?: string[];
   agent?: Agent | false;
   createConnection?: Callback;
   _defaultAgent: Agent;
@@ -49,11 +50,17 @@ export class ClientRequest extends OutgoingMessage {
   readonly reusedSocket = false;
   res: IncomingMessage | null = null;
   aborted = false;
+  maxHeadersCount: number | null = null;
+  joinDuplicateHeaders: boolean | undefined;
+  /** The headers, if the app has given them as a list. Their order counts until the app changes one. */
+  #listed: { list: Field[]; summary: string } | undefined;
   readonly #parser: Parser;
   #path = '';
   #timedOut = false;
   #stops: (() => void)[] = [];
   #failed = false;
+  /** The app has aborted the request before it had a socket, so it expects no error for that. */
+  #withdrawn = false;
 
   constructor(options: RequestOptions, responded?: Callback) {
     super();
@@ -65,6 +72,9 @@ export class ClientRequest extends OutgoingMessage {
     checkString('options.method', options.method ?? '');
     this.method = options.method?.toUpperCase() || 'GET';
     this.#check(usual);
+    if (options.timeout !== undefined) checkTimeout('timeout', options.timeout);
+    this.joinDuplicateHeaders = options.joinDuplicateHeaders;
+    this._uniqueHeaders = uniqueNames(options.uniqueHeaders);
     this.useChunkedEncodingByDefault = !['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'].includes(this.method);
     this.shouldKeepAlive = false;
     const port = this.#setHeaders(options);
@@ -83,7 +93,7 @@ export class ClientRequest extends OutgoingMessage {
     );
     if (responded) this.once('response', responded);
     const timeout = options.timeout ?? this.agent?.options?.timeout;
-    if (timeout) this.setTimeout(timeout);
+    if (timeout) super.setTimeout(timeout);
     if (signal?.aborted) this.destroy(abortError(signal));
     else if (signal)
       this.once(
@@ -130,21 +140,34 @@ export class ClientRequest extends OutgoingMessage {
     setDefaultHeaders = true,
     setHost = setDefaultHeaders,
     port: given,
-    defaultPort = this.protocol === 'https:' ? 443 : 80,
+    defaultPort,
   }: RequestOptions): number {
-    const port = portOf(given || defaultPort);
-    if (!setDefaultHeaders) this._omitsDefaults = true;
-    for (const [name, value] of fieldsOf(headers ?? {})) this[Array.isArray(headers) ? 'appendHeader' : 'setHeader'](name, value);
-    if (setHost !== false && !this.hasHeader('host'))
-      this.setHeader('Host', joinAddress(this.host, port === defaultPort ? '' : port).replace(/:$/, ''));
-    if (auth && !this.hasHeader('authorization'))
-      this.setHeader('Authorization', `Basic ${Buffer.from(auth).toString('base64')}`);
+    const usualPort = defaultPort ?? (this.protocol === 'https:' ? 443 : 80);
+    const port = portOf(given || usualPort);
+    if (!setDefaultHeaders) this._removedConnection = this._removedContLen = this._removedTE = true;
+    const list = [...fieldsOf(headers ?? {})];
+    for (const [name, value] of list) this[Array.isArray(headers) ? 'appendHeader' : 'setHeader'](name, value);
+    const addDefault = (name: string, value: string): void => {
+      if (this.hasHeader(name)) return;
+      this.setHeader(name, value);
+      list.push([name, value]);
+    };
+    const site = /^(?!\[).*:.*:/.test(this.host) ? `[${this.host}]` : this.host;
+    const omitsPort = port === usualPort && (this.agent || defaultPort); // in Node.js, only agents know the usual port
+    if (setHost !== false) addDefault('Host', omitsPort ? site : `${site}:${port}`);
+    if (auth) addDefault('Authorization', `Basic ${Buffer.from(auth).toString('base64')}`);
+    if (Array.isArray(headers)) this.#listed = { list, summary: this.#summary() };
     return port;
+  }
+
+  #summary(): string {
+    return Object.values(this[fields]).join('\n');
   }
 
   override _implicitHeader(): void {
     checkUnsent(this, 'render');
-    this._storeHeader(`${this.method} ${this.path} HTTP/1.1\r\n`);
+    const isAsListed = this.#listed && this.#listed.summary === this.#summary();
+    this._storeHeader(`${this.method} ${this.path} HTTP/1.1\r\n`, isAsListed ? this.#listed?.list : undefined);
     if (clientChannels.start.hasSubscribers) nextTick(() => clientChannels.start.publish({ request: this }));
   }
 
@@ -180,7 +203,7 @@ export class ClientRequest extends OutgoingMessage {
 
   #receive(head: Head): void {
     const [socket, status] = [this.socket!, head.status!];
-    const response = Object.assign(beginMessage(new IncomingMessage(socket), head), { req: this });
+    const response = Object.assign(beginMessage(new IncomingMessage(socket), head, this), { req: this });
     if (this.method === 'CONNECT' || (status === 101 && head.upgrade)) {
       this.#handOver(socket, response);
       return;
@@ -225,8 +248,8 @@ export class ClientRequest extends OutgoingMessage {
   }
 
   #closed(reason: unknown): void {
-    if (!this.res) this.#fail(reason ?? connectionReset('socket hang up'));
-    else if (!this.res.complete) this.res.destroy(connectionReset('aborted'));
+    if (!this.res && (reason || !this.#withdrawn)) this.#fail(reason ?? connectionReset('socket hang up'));
+    else if (this.res && !this.res.complete) this.res.destroy(connectionReset('aborted'));
     this._close();
   }
 
@@ -236,8 +259,15 @@ export class ClientRequest extends OutgoingMessage {
     return super.destroy(error);
   }
 
-  [Symbol.for('nodejs.rejection')](error: unknown): void {
-    this.destroy(error);
+  override setTimeout(milliseconds: number, callback?: Callback): this {
+    checkTimeout('msecs', milliseconds);
+    if (callback) this.on('timeout', callback);
+    withSocket(this, (socket) => {
+      // The option timeout is the limit for connecting.
+      if (socket.connecting && socket.timeout) socket.once('connect', () => socket.setTimeout(milliseconds));
+      else socket.setTimeout(milliseconds);
+    });
+    return this;
   }
 
   clearTimeout(): void {
@@ -247,7 +277,7 @@ export class ClientRequest extends OutgoingMessage {
   abort(): void {
     if (!this.aborted) nextTick(() => this.emit('abort'));
     this.aborted = true;
-    this.#failed ||= !this.socket;
+    this.#withdrawn ||= !this.socket;
     this.destroy();
   }
 

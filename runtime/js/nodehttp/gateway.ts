@@ -112,7 +112,7 @@ function open(socket: Socket, { host, port }: Target, wire: Gateway): Socket {
 }
 
 export function gateway(target: Target): Socket {
-  return open(new Socket(), target, new Gateway('http:', target));
+  return open(new Socket({ highWaterMark: target.highWaterMark }), target, new Gateway('http:', target));
 }
 
 function noHandshake({ host, port }: Target): Error {

@@ -13,10 +13,10 @@ import type { Done } from '../node/stream_base';
 import { FixedLengthStream, IdentityTransformStream } from '../streams';
 import { handled } from '../streams/promises';
 import { URL } from '../url';
-import { fields } from './headers';
+import { fields, valuesOf } from './headers';
 import { beginMessage, connectionReset, endMessage, type IncomingMessage } from './incoming';
 import type { ServerResponse } from './response';
-import { announce, Server } from './server';
+import { announce, responseTo, Server } from './server';
 
 /** Makes a Response of what a ServerResponse writes, which is only its body. */
 class Answer implements Wire {
@@ -43,7 +43,7 @@ class Answer implements Wire {
     this.#begun = true;
     const { statusCode: status, statusMessage: statusText, finished, _hasBody } = this.response;
     const headers = Object.values(this.response[fields]).flatMap(([name, value]) =>
-      [value].flat().map((one) => [name, `${one}`]),
+      valuesOf(this.response, name, value).map((one) => [name, `${one}`]),
     );
     const [hasBody, length] = [_hasBody && !hasNoBody(status), Number(this.response.getHeader('content-length'))];
     const stream = finished || !hasBody ? undefined : length >= 0 ? new FixedLengthStream(length) : new IdentityTransformStream();
@@ -58,7 +58,10 @@ class Answer implements Wire {
   }
 
   close(): void {
-    if (this.response.writableFinished) return;
+    if (this.response.writableFinished) {
+      this.shutdown();
+      return;
+    }
     const reason = this.response.errored ?? new Error('the server has closed the connection before the end of its response');
     this.result.reject(reason);
     if (this.#writer) handled(this.#writer.abort(reason));
@@ -94,12 +97,20 @@ async function handleAsNodeRequest(
       `no server of node:http listens on port ${port}: call listen(${port}) at the top level`,
     );
   const url = new URL(request.url);
-  const socket = Object.assign(new Socket(), { server, encrypted: url.protocol === 'https:' });
-  const head = { method: request.method, url: url.pathname + url.search, minor: 1, headers: headerList(request.headers).slice() };
-  const message = Object.assign(beginMessage(new server._options.IncomingMessage(socket), head), {
+  const socket = Object.assign(new Socket({ highWaterMark: server._options.highWaterMark }), {
+    server,
+    encrypted: url.protocol === 'https:',
+  });
+  const head = {
+    method: request.method,
+    url: url.pathname + url.search,
+    version: '1.1',
+    headers: headerList(request.headers).slice(),
+  };
+  const message = Object.assign(beginMessage(new server._options.IncomingMessage(socket), head, server), {
     cloudflare: { env, ctx, cf: request.cf },
   });
-  const response = Object.assign(new server._options.ServerResponse(message), { _headerSent: true, sendDate: false });
+  const response = Object.assign(responseTo(server, message), { _headerSent: true, sendDate: false });
   Object.defineProperty(response, 'chunkedEncoding', { get: () => false, set() {} });
   const [answer, closed] = [new Answer(response), Promise.withResolvers<void>()];
   socket._open(answer, `127.0.0.1:${port}`, joinAddress(request.headers.get('cf-connecting-ip') ?? '127.0.0.1', 0));

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/text/encoding/charmap"
@@ -28,89 +29,111 @@ type head struct {
 	URL       string   `json:"url,omitempty"`
 	Status    int      `json:"status,omitempty"`
 	Reason    string   `json:"reason"`
-	Minor     int      `json:"minor"`
+	Version   string   `json:"version"`
 	Headers   []string `json:"headers"`
 	Length    int64    `json:"length"`
 	KeepAlive bool     `json:"keepAlive"`
 	Upgrade   bool     `json:"upgrade"`
 }
 
-func malformed(code, what string) error { return native.Coded("HPE_"+code, "Parse Error: %s", what) }
+// fault is the Fault of parser.ts.
+type fault struct {
+	Code        string `json:"code"`
+	Reason      string `json:"reason"`
+	BytesParsed int    `json:"bytesParsed"`
+	line        int    // the index of the line that is wrong
+}
 
-// parseHead gets bytes, whether they begin a response, and a limit. It returns nothing if the head
-// is incomplete.
+func malformed(code, reason string, line int) *fault {
+	return &fault{Code: "HPE_" + code, Reason: reason, line: line}
+}
+
+// parseHead gets bytes, whether they begin a response, and a limit. It returns a head or a fault,
+// or nothing if the head is incomplete.
 func parseHead(c *native.Call) (any, error) {
 	given, isResponse, limit := c.Bytes(0), c.Bool(1), min(max(c.Int(2), 0), maxHead)
 	allowed := given[:min(len(given), limit)]
-	raw, rest, complete := bytes.Cut(bytes.TrimLeft(allowed, "\r\n"), []byte("\r\n\r\n"))
+	trimmed := bytes.TrimLeft(allowed, "\r\n")
+	raw, rest, complete := bytes.Cut(trimmed, []byte("\r\n\r\n"))
 	if !complete && len(given) > limit {
-		return nil, malformed("HEADER_OVERFLOW", "Header overflow")
+		return native.AsJSON(fault{Code: "HPE_HEADER_OVERFLOW", Reason: "Header overflow", BytesParsed: limit})
 	}
 	text, _ := charmap.ISO8859_1.NewDecoder().String(string(raw)) // it has all bytes
 	lines := strings.Split(text, "\r\n")
 	h := &head{Size: len(allowed) - len(rest), Length: unknown, Headers: []string{}}
+	var wrong *fault
 	if complete || strings.Contains(text, "\n") { // another protocol may never send an empty line
-		if err := h.readStart(lines[0], isResponse); err != nil {
-			return nil, err
+		wrong = h.readStart(lines[0], isResponse)
+	}
+	if complete && wrong == nil {
+		wrong = h.readHeaders(lines[1:])
+	}
+	if wrong != nil {
+		wrong.BytesParsed = len(allowed) - len(trimmed)
+		for _, line := range lines[:wrong.line] {
+			wrong.BytesParsed += utf8.RuneCountInString(line) + len("\r\n")
 		}
+		return native.AsJSON(wrong)
 	}
 	if !complete {
 		return nil, nil
 	}
-	if err := h.readHeaders(lines[1:]); err != nil {
-		return nil, err
-	}
 	return native.AsJSON(h)
 }
 
-func (h *head) readStart(line string, isResponse bool) error {
+func (h *head) readStart(line string, isResponse bool) *fault {
 	first, rest, _ := strings.Cut(line, " ")
 	second, version, _ := strings.Cut(rest, " ")
 	if isResponse {
 		h.Reason, version = version, first
 		if h.Status, _ = strconv.Atoi(second); len(second) != 3 || h.Status < http.StatusContinue {
-			return malformed("INVALID_CONSTANT", "Expected HTTP/ and a status")
+			return malformed("INVALID_CONSTANT", "Expected HTTP/ and a status", 0)
 		}
 	} else if h.Method, h.URL = first, second; !httpguts.ValidHeaderFieldName(first) || second == "" {
-		return malformed("INVALID_METHOD", "Invalid method encountered")
+		return malformed("INVALID_METHOD", "Invalid method encountered", 0)
 	}
-	major, minor, ok := http.ParseHTTPVersion(version)
-	if h.Minor = minor; !ok || major != 1 || !httpguts.ValidHeaderFieldValue(line) {
-		return malformed("INVALID_VERSION", "Invalid HTTP version")
+	major, _, ok := http.ParseHTTPVersion(version)
+	isKnown := ok && major == 1 || isResponse && version == "HTTP/0.9"
+	if !isKnown || !httpguts.ValidHeaderFieldValue(line) {
+		return malformed("INVALID_VERSION", "Invalid HTTP version", 0)
 	}
+	h.Version = strings.TrimPrefix(version, "HTTP/")
 	return nil
 }
 
-func (h *head) readHeaders(lines []string) error {
+func (h *head) readHeaders(lines []string) *fault {
 	values := map[string][]string{}
-	for _, line := range lines {
+	for n, line := range lines {
 		name, value, ok := strings.Cut(line, ":")
 		if !ok || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return malformed("INVALID_HEADER_TOKEN", "Invalid header token")
+			return malformed("INVALID_HEADER_TOKEN", "Invalid header token", n+1)
 		}
 		key, value := strings.ToLower(name), strings.Trim(value, " \t")
 		h.Headers, values[key] = append(h.Headers, name, value), append(values[key], value)
 	}
 	wants := func(token string) bool { return httpguts.HeaderValuesContainsToken(values["connection"], token) }
-	h.KeepAlive = !wants("close") && (h.Minor > 0 || wants("keep-alive"))
+	h.KeepAlive = !wants("close") && (h.Version > "1.0" || wants("keep-alive"))
 	h.Upgrade = wants("upgrade") && values["upgrade"] != nil
 	return h.readLength(values["content-length"], values["transfer-encoding"])
 }
 
-func (h *head) readLength(lengths, codings []string) error {
+func (h *head) readLength(lengths, codings []string) *fault {
+	line := len(h.Headers) / 2 // the length is known only after the last header
 	last := strings.Join(codings, ",")
 	last = strings.TrimSpace(last[strings.LastIndex(last, ",")+1:])
 	switch {
-	case len(lengths) > 1, lengths != nil && codings != nil:
-		return malformed("UNEXPECTED_CONTENT_LENGTH", "Duplicate Content-Length, or one beside Transfer-Encoding")
+	case len(lengths) > 1:
+		return malformed("UNEXPECTED_CONTENT_LENGTH", "Duplicate Content-Length", line)
+	case lengths != nil && codings != nil:
+		return malformed("INVALID_TRANSFER_ENCODING", "Transfer-Encoding can't be present with Content-Length", line)
 	case strings.EqualFold(last, "chunked"):
 		h.Length = chunked
 	case codings != nil && h.Method != "":
-		return malformed("INVALID_TRANSFER_ENCODING", "Request has invalid `Transfer-Encoding`")
+		return malformed("INVALID_TRANSFER_ENCODING", "Request has invalid `Transfer-Encoding`", line)
 	case lengths != nil:
 		length, err := strconv.ParseUint(lengths[0], 10, 53)
 		if h.Length = int64(length); err != nil {
-			return malformed("INVALID_CONTENT_LENGTH", "Invalid character in Content-Length")
+			return malformed("INVALID_CONTENT_LENGTH", "Invalid character in Content-Length", line)
 		}
 	}
 	return nil

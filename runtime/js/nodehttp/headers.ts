@@ -36,6 +36,18 @@ export function checkUnsent(message: WithHeaders, action: string): void {
     throw nodeError(Error, 'ERR_HTTP_HEADERS_SENT', `Cannot ${action} headers after they are sent to the client`);
 }
 
+/** Returns the names in the option uniqueHeaders, in lower case. */
+export function uniqueNames(given: unknown): string[] | undefined {
+  return Array.isArray(given) ? given.map((name) => name.toLowerCase()) : undefined;
+}
+
+/** Returns the values of a header, one for each line. */
+export function valuesOf(message: WithHeaders, name: string, value: Value): (string | number)[] {
+  if (!Array.isArray(value)) return [value];
+  const key = name.toLowerCase();
+  return key === 'cookie' || message._uniqueHeaders?.includes(key) ? [value.join('; ')] : value;
+}
+
 /** The headers, by their names in lower case. */
 export const fields = Symbol('fields');
 
@@ -44,6 +56,11 @@ export class WithHeaders extends Stream {
   /** The text of the head, once it can't change. */
   declare _header: string | null;
   declare sendDate: boolean;
+  declare _uniqueHeaders?: string[];
+  // A header that the app has removed gets no default.
+  declare _removedConnection?: boolean;
+  declare _removedContLen?: boolean;
+  declare _removedTE?: boolean;
 
   get headersSent(): boolean {
     return Boolean(this._header);
@@ -88,8 +105,12 @@ export class WithHeaders extends Stream {
   removeHeader(name: string): void {
     checkString('name', name);
     checkUnsent(this, 'remove');
-    if (name.toLowerCase() === 'date') this.sendDate = false;
-    delete this[fields][name.toLowerCase()];
+    const key = name.toLowerCase();
+    if (key === 'date') this.sendDate = false;
+    else if (key === 'connection') this._removedConnection = true;
+    else if (key === 'content-length') this._removedContLen = true;
+    else if (key === 'transfer-encoding') this._removedTE = true;
+    delete this[fields][key];
   }
 
   getHeaders(): Record<string, Value> {

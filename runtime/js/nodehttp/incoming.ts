@@ -11,6 +11,12 @@ import type { Head } from './parser';
 
 type Fields = Record<string, string | string[] | undefined>;
 
+/** The settings of a server, or of a client's request, for the headers that arrive. */
+export interface HeaderRules {
+  maxHeadersCount: number | null;
+  joinDuplicateHeaders: boolean | undefined;
+}
+
 export class IncomingMessage extends Readable {
   declare socket: Socket;
   declare method: string | null;
@@ -27,6 +33,7 @@ export class IncomingMessage extends Readable {
   declare complete: boolean;
   declare aborted: boolean;
   declare upgrade: boolean;
+  declare joinDuplicateHeaders?: boolean;
   declare _consuming: boolean;
 
   constructor(socket: Socket) {
@@ -40,6 +47,15 @@ export class IncomingMessage extends Readable {
 
   set connection(socket: Socket) {
     this.socket = socket;
+  }
+
+  /** An old name, under which apps look for the properties of TLS. */
+  get client(): Socket {
+    return this.socket;
+  }
+
+  set client(value: unknown) {
+    Object.defineProperty(this, 'client', { value, configurable: true, enumerable: true, writable: true });
   }
 
   get headersDistinct(): Fields {
@@ -83,6 +99,7 @@ export class IncomingMessage extends Readable {
 export function initIncoming(message: IncomingMessage, socket: Socket): void {
   initReadable(message);
   message._readableState.readingMore = true; // only the app begins to read
+  message._readableState.highWaterMark = socket?._readableState?.highWaterMark ?? message._readableState.highWaterMark;
   message.socket = socket;
   message.method = message.statusCode = message.statusMessage = message.httpVersion = null;
   message.url = '';
@@ -99,14 +116,14 @@ const single = new Set(
   last-modified location max-forwards proxy-authorization referer retry-after server user-agent`.match(/\S+/g)!,
 );
 
-function merged(list: string[]): Fields {
+function merged(list: string[], joinsAll?: boolean): Fields {
   const fields: Fields = {};
   for (let n = 0; n < list.length; n += 2) {
     const name = list[n].toLowerCase();
     const before = fields[name];
     if (name === 'set-cookie') fields[name] = [...(before ?? []), list[n + 1]];
     else if (typeof before !== 'string') fields[name] = list[n + 1];
-    else if (!single.has(name)) fields[name] = before + (name === 'cookie' ? '; ' : ', ') + list[n + 1];
+    else if (joinsAll || !single.has(name)) fields[name] = before + (name === 'cookie' ? '; ' : ', ') + list[n + 1];
   }
   return fields;
 }
@@ -118,12 +135,17 @@ function distinct(list: string[]): Fields {
   return fields;
 }
 
-export function beginMessage(message: IncomingMessage, head: Partial<Head> & Pick<Head, 'minor' | 'headers'>): IncomingMessage {
-  message.httpVersion = `1.${head.minor}`;
-  message.httpVersionMajor = 1;
-  message.httpVersionMinor = head.minor;
-  message.rawHeaders = head.headers;
-  message.headers = merged(head.headers);
+export function beginMessage(
+  message: IncomingMessage,
+  head: Partial<Head> & Pick<Head, 'version' | 'headers'>,
+  { maxHeadersCount, joinDuplicateHeaders }: HeaderRules,
+): IncomingMessage {
+  if (joinDuplicateHeaders) message.joinDuplicateHeaders = true;
+  message.httpVersion = head.version;
+  message.httpVersionMajor = +head.version[0];
+  message.httpVersionMinor = +head.version[2];
+  message.rawHeaders = maxHeadersCount && maxHeadersCount > 0 ? head.headers.slice(0, maxHeadersCount << 1) : head.headers;
+  message.headers = merged(message.rawHeaders, joinDuplicateHeaders);
   message.method = head.method ?? null;
   message.url = head.url ?? '';
   message.statusCode = head.status ?? null;
@@ -132,7 +154,8 @@ export function beginMessage(message: IncomingMessage, head: Partial<Head> & Pic
 }
 
 export function endMessage(message: IncomingMessage, trailers: string[]): void {
-  if (trailers.length > 0) Object.assign(message, { rawTrailers: trailers, trailers: merged(trailers) });
+  if (trailers.length > 0)
+    Object.assign(message, { rawTrailers: trailers, trailers: merged(trailers, message.joinDuplicateHeaders) });
   message.complete = true;
   message.push(null);
 }

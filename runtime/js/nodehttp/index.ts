@@ -3,7 +3,7 @@
 import { isProcess } from '../core/run';
 import { fetching } from '../http/fetch';
 import { noServer } from '../net/tls';
-import { callable, withoutNew } from '../node/callable';
+import { callable } from '../node/callable';
 import { Agent, initAgent, initSecureAgent, SecureAgent } from './agent';
 import { ClientRequest as Request, optionsOf } from './client';
 import { validateHeaderName, validateHeaderValue } from './headers';
@@ -12,7 +12,7 @@ import { initOutgoing, OutgoingMessage } from './outgoing';
 import { exchangeInProcess } from './own';
 import { maxHeaderSize } from './parser';
 import { initResponse, ServerResponse, statusTexts } from './response';
-import { Server } from './server';
+import { initServer, Server } from './server';
 
 if (isProcess) fetching.exchange = exchangeInProcess;
 
@@ -27,7 +27,7 @@ function requestsOf(module: () => { globalAgent: Agent }): object {
   return { request, get: (...args: unknown[]) => request(...args).end() };
 }
 
-const server = withoutNew(Server);
+const server = callable('Server', Server, initServer);
 
 export const http: Record<string, unknown> & { globalAgent: Agent } = {
   ...requestsOf(() => http),

@@ -9,7 +9,7 @@ import { invalidType, nodeError, notImplemented } from '../node/errors';
 import { initEmitter } from '../node/events';
 import { type Done, highWaterMarks } from '../node/stream_base';
 import { nullChunk } from '../node/stream_readable';
-import { checkCharacters, fields, fieldsOf, validateHeaderName, WithHeaders } from './headers';
+import { checkCharacters, type Field, fields, fieldsOf, validateHeaderName, valuesOf, WithHeaders } from './headers';
 
 const waiting = Symbol('waiting');
 const needsDrain = Symbol('needsDrain');
@@ -29,8 +29,8 @@ export class OutgoingMessage extends WithHeaders {
   declare outputSize: number;
   /** The app sets it to get an error if the body doesn't have the length in the head. */
   declare strictContentLength?: boolean;
-  /** The head gets no headers for the connection and for the end of the body. */
-  declare _omitsDefaults?: boolean;
+  /** The option rejectNonStandardBodyWrites. */
+  declare _rejectsBody?: boolean;
   declare _headerSent: boolean;
   declare _hasBody: boolean;
   declare _contentLength: number | null;
@@ -51,19 +51,16 @@ export class OutgoingMessage extends WithHeaders {
     throw notImplemented('_implicitHeader()');
   }
 
-  /** Fixes the head, and decides how the end of the body is marked. */
-  _storeHeader(start: string): void {
+  /** Fixes the head, and decides how the end of the body is marked. A list gives the same headers in another order. */
+  _storeHeader(start: string, list?: Field[]): void {
     const all = this[fields];
     let head = start;
-    for (const key in all) {
-      const { 0: name, 1: value } = all[key];
-      if (!Array.isArray(value)) head += `${name}: ${value}\r\n`;
-      else for (const one of key === 'cookie' ? [value.join('; ')] : value) head += `${name}: ${one}\r\n`;
-    }
+    if (list) for (const field of list) head += linesOf(this, field);
+    else for (const key in all) head += linesOf(this, all[key]);
     if (this.sendDate && !all.date) head += `Date: ${new Date().toUTCString()}\r\n`;
     const framing = frame(this);
     if (all.connection) this.shouldKeepAlive &&= !/\bclose\b/i.test(`${all.connection[1]}`);
-    else if (!this._omitsDefaults) head += `Connection: ${this.shouldKeepAlive ? 'keep-alive' : 'close'}\r\n`;
+    else if (!this._removedConnection) head += `Connection: ${this.shouldKeepAlive ? 'keep-alive' : 'close'}\r\n`;
     this._header = `${head}${framing}\r\n`;
   }
 
@@ -88,7 +85,7 @@ export class OutgoingMessage extends WithHeaders {
     for (const [name, value] of fieldsOf(trailers)) {
       validateHeaderName(name, 'Trailer name');
       checkCharacters(value, `trailer content ["${name}"]`);
-      for (const one of [value].flat()) this._trailer += `${name}: ${one}\r\n`;
+      this._trailer += linesOf(this, [name, value]);
     }
   }
 
@@ -107,6 +104,7 @@ export class OutgoingMessage extends WithHeaders {
       this._contentLength = bytes.length;
       this._implicitHeader();
     }
+    if (!this._hasBody && bytes !== nothing) checkUnwantedBody(this);
     if (done) this.once('finish', done);
     this.cork();
     if (this.chunkedEncoding) write(this, bytes);
@@ -117,6 +115,7 @@ export class OutgoingMessage extends WithHeaders {
       if (!error) this.emit('finish');
     });
     for (let corks = this.writableCorked; corks > 0; corks--) this.uncork();
+    if (this.socket?.writable && this.writableLength === 0) this[flushed] = true; // the event follows in a tick
     return this;
   }
 
@@ -147,6 +146,10 @@ export class OutgoingMessage extends WithHeaders {
     this.errored = error;
     withSocket(this, (socket) => socket.destroy(error));
     return this;
+  }
+
+  [Symbol.for('nodejs.rejection')](error: unknown): void {
+    this.destroy(error);
   }
 
   setTimeout(milliseconds: number, callback?: Callback): this {
@@ -184,7 +187,7 @@ export class OutgoingMessage extends WithHeaders {
   }
 
   get writableLength(): number {
-    return this.outputSize + (this.socket?._writableState.length ?? 0);
+    return this.outputSize + (this.socket?._writableState?.length ?? 0);
   }
 
   get writableCorked(): number {
@@ -215,23 +218,47 @@ export function initOutgoing(message: OutgoingMessage): void {
 const nothing: Uint8Array = new Uint8Array(0);
 const lineEnd = encode('\r\n');
 
-function withSocket(message: OutgoingMessage, use: (socket: Socket) => unknown): void {
+export function withSocket(message: OutgoingMessage, use: (socket: Socket) => unknown): void {
   if (message.socket) use(message.socket);
   else message.once('socket', use);
+}
+
+function linesOf(message: OutgoingMessage, { 0: name, 1: value }: Field): string {
+  if (!Array.isArray(value)) return `${name}: ${value}\r\n`;
+  let lines = '';
+  for (const one of valuesOf(message, name, value)) lines += `${name}: ${one}\r\n`;
+  return lines;
 }
 
 /** Returns the header that says where the body ends, unless the app has set one. */
 function frame(message: OutgoingMessage): string {
   const all = message[fields];
-  const coding = all['transfer-encoding'];
-  if (coding) message.chunkedEncoding = message._hasBody && /\bchunked\b/i.test(`${coding[1]}`);
-  if (coding || all['content-length'] || !message._hasBody || message._omitsDefaults) return '';
-  if (!message.useChunkedEncodingByDefault) {
-    message.shouldKeepAlive = false;
-    return '';
-  }
-  message.chunkedEncoding = message._contentLength === null || 'trailer' in all;
-  return message.chunkedEncoding ? 'Transfer-Encoding: chunked\r\n' : `Content-Length: ${message._contentLength}\r\n`;
+  const isChunked = announcesChunks(message);
+  if (all.trailer && !isChunked)
+    throw nodeError(Error, 'ERR_HTTP_TRAILER_INVALID', 'Trailers are invalid with this transfer encoding');
+  message.chunkedEncoding = isChunked && message._hasBody;
+  if (all['transfer-encoding'] || all['content-length'] || !message._hasBody) return '';
+  if (isChunked) return 'Transfer-Encoding: chunked\r\n';
+  if (message.useChunkedEncodingByDefault && !message._removedContLen && message._contentLength !== null)
+    return `Content-Length: ${message._contentLength}\r\n`;
+  message.shouldKeepAlive = false;
+  return '';
+}
+
+function announcesChunks(message: OutgoingMessage): boolean {
+  const { 'transfer-encoding': coding, 'content-length': length, trailer } = message[fields];
+  if (coding) return /\bchunked\b/i.test(`${coding[1]}`);
+  if (length || !message._hasBody || !message.useChunkedEncodingByDefault || message._removedTE) return false;
+  return message._contentLength === null || Boolean(message._removedContLen || trailer);
+}
+
+function checkUnwantedBody(message: OutgoingMessage): void {
+  if (message._rejectsBody)
+    throw nodeError(
+      Error,
+      'ERR_HTTP_BODY_NOT_ALLOWED',
+      'Adding content for this request method or response status is not allowed.',
+    );
 }
 
 function checkLength(message: OutgoingMessage, bytes: Uint8Array, isLast: boolean): void {
@@ -261,7 +288,10 @@ function write(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolea
   }
   if (message.strictContentLength) checkLength(message, bytes, false);
   if (!message._header) message._implicitHeader();
-  if (!message._hasBody) return send(message, nothing, done);
+  if (!message._hasBody) {
+    checkUnwantedBody(message);
+    return send(message, nothing, done);
+  }
   if (!message.chunkedEncoding || bytes.length === 0) return send(message, bytes, done);
   message.cork();
   send(message, encode(`${bytes.length.toString(16)}\r\n`));
@@ -272,9 +302,9 @@ function write(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolea
 }
 
 function send(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolean {
-  if (!message._headerSent) {
+  if (!message._headerSent && message._header) {
     message._headerSent = true;
-    send(message, encode(message._header!, 'latin1'));
+    send(message, encode(message._header, 'latin1'));
   }
   const { socket } = message;
   if (socket) return socket.writable && socket.write(bytes, done);

@@ -4,8 +4,8 @@ import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { isProcess } from '../core/run';
 import { concat } from '../http/payload';
+import { wrap } from '../node/buffer';
 import { decode } from '../node/encodings';
-import { nodeError } from '../node/errors';
 
 export interface Head {
   size: number;
@@ -13,13 +13,22 @@ export interface Head {
   url?: string;
   status?: number;
   reason: string;
-  minor: number;
+  /** Such as 1.1. */
+  version: string;
   /** Alternating names and values. */
   headers: string[];
   /** The bytes of the body, or one of the constants below. */
   length: number;
   keepAlive: boolean;
   upgrade: boolean;
+}
+
+/** Why bytes are no HTTP. */
+interface Fault {
+  code: string;
+  reason: string;
+  /** The bytes before the line that is wrong. */
+  bytesParsed: number;
 }
 
 export const [unknown, chunked] = [-1, -2];
@@ -44,7 +53,7 @@ export function maxHeaderSize(): number {
 
 declare module '../core/host' {
   interface Host {
-    nodeHead(bytes: Uint8Array, isResponse: boolean, limit: number): Head | undefined;
+    nodeHead(bytes: Uint8Array, isResponse: boolean, limit: number): Head | Fault | undefined;
     nodeStatusTexts(): Record<number, string>;
   }
 }
@@ -58,6 +67,12 @@ export interface Listener {
 }
 
 const empty: Uint8Array = new Uint8Array(0);
+
+const badChunk: Fault = { code: 'HPE_INVALID_CHUNK_SIZE', reason: 'Invalid character in chunk size', bytesParsed: 0 };
+
+function parseError(fault: Fault, input: Uint8Array): Error {
+  return Object.assign(new Error(`Parse Error: ${fault.reason}`), fault, { rawPacket: wrap(input) });
+}
 
 export class Parser {
   /** While it is set, input is only kept. */
@@ -76,6 +91,11 @@ export class Parser {
 
   get buffered(): number {
     return this.#input.length;
+  }
+
+  /** Reports whether a part of the next head has arrived. Line breaks may stand between messages. */
+  get hasBegun(): boolean {
+    return this.#input.some((byte) => byte !== 13 && byte !== 10);
   }
 
   feed(chunk = empty): void {
@@ -130,13 +150,14 @@ export class Parser {
   }
 
   #readHead(): boolean {
-    let head: Head | undefined;
+    let head: Head | Fault | undefined;
     try {
       head = host.nodeHead(this.#input, this.isResponse, this.limit);
     } catch (error) {
       return this.#fail(error);
     }
     if (!head) return false;
+    if ('code' in head) return this.#fail(parseError(head, this.#input));
     this.#take(head.size);
     try {
       this.listener.head(head);
@@ -153,8 +174,9 @@ export class Parser {
   }
 
   #readLine(): boolean {
-    const size = this.#input.indexOf(10) + 1;
-    if (size === 0 && this.#input.length <= this.limit) return false;
+    const input = this.#input;
+    const size = input.indexOf(10) + 1;
+    if (size === 0 && input.length <= this.limit) return false;
     const line = size > this.limit ? '' : decode(this.#take(size), 'latin1');
     const trailer = /^([^\s:]+):(.*)\r\n$/.exec(line);
     if (this.#expected === 'size' && /^[0-9a-f]{1,13}(;.*)?\r\n$/i.test(line)) {
@@ -168,7 +190,7 @@ export class Parser {
       this.#left -= size;
       this.#trailers.push(trailer[1], trailer[2].trim());
     } else {
-      return this.#fail(nodeError(Error, 'HPE_INVALID_CHUNK_SIZE', 'Parse Error: Invalid character in chunk size'));
+      return this.#fail(parseError(badChunk, input));
     }
     return true;
   }

@@ -1,8 +1,8 @@
 import { host } from '../core/host';
 import type { Socket } from '../net/socket';
-import { nodeError } from '../node/errors';
+import { invalidType, nodeError } from '../node/errors';
 import type { Done } from '../node/stream_base';
-import { checkCharacters, checkUnsent, fieldsOf, validateHeaderName, validateHeaderValue } from './headers';
+import { checkCharacters, checkUnsent, fields, fieldsOf, validateHeaderName, validateHeaderValue } from './headers';
 import type { IncomingMessage } from './incoming';
 import { initOutgoing, OutgoingMessage } from './outgoing';
 
@@ -37,7 +37,11 @@ export class ServerResponse extends OutgoingMessage {
       for (const [name, value] of fieldsOf(headers)) this.setHeader(name, value);
     }
     checkCharacters(this.statusMessage, 'statusMessage');
-    if (status < 200 || status === 204 || status === 304) this._hasBody = false;
+    if (status < 200 || status === 204 || status === 304) {
+      this._hasBody = false;
+      // Some clients would wait for the chunks.
+      if (status >= 200 && this[fields]['transfer-encoding']) this.shouldKeepAlive = false;
+    }
     this._storeHeader(`HTTP/1.1 ${status} ${this.statusMessage}\r\n`);
     return this;
   }
@@ -61,11 +65,14 @@ export class ServerResponse extends OutgoingMessage {
     this._inform(102, {}, done);
   }
 
-  writeEarlyHints(hints: object, done?: Done): void {
-    this._inform(103, hints, done);
+  writeEarlyHints(hints: { link?: string | string[] }, done?: Done): void {
+    if (Object(hints) !== hints) throw invalidType('hints', 'object', hints);
+    if (hints.link?.length) this._inform(103, hints, done);
   }
 
   assignSocket(socket: Socket): void {
+    if (Reflect.get(socket, '_httpMessage'))
+      throw nodeError(Error, 'ERR_HTTP_SOCKET_ASSIGNED', 'The socket already belongs to a response');
     socket.on('close', () => this.socket === socket && this._close());
     this._attach(socket);
   }

@@ -2,12 +2,14 @@
 
 import type { Callback } from '../core/context';
 import { nextTick } from '../core/ticks';
-import { Server as NetServer } from '../net/server';
+import { initServer as initNetServer, Server as NetServer } from '../net/server';
 import type { Socket } from '../net/socket';
+import { Pipe } from '../net/wire';
 import { wrap } from '../node/buffer';
-import { invalidType, type NodeError } from '../node/errors';
+import { checkFunction, invalidType, type NodeError, nodeError } from '../node/errors';
 import { listen } from '../node/events';
 import { serverChannels } from './channels';
+import { uniqueNames } from './headers';
 import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
 import { type Head, type Listener, maxHeaderSize, Parser } from './parser';
 import { ServerResponse, statusTexts } from './response';
@@ -16,26 +18,33 @@ interface Options {
   IncomingMessage: typeof IncomingMessage;
   ServerResponse: typeof ServerResponse;
   maxHeaderSize?: number;
+  highWaterMark?: number;
+  keepAliveTimeout?: number;
+  headersTimeout?: number;
+  requestTimeout?: number;
+  joinDuplicateHeaders?: boolean;
+  rejectNonStandardBodyWrites?: boolean;
+  uniqueHeaders?: string[];
+  shouldUpgradeCallback?(request: IncomingMessage): unknown;
 }
 
 export class Server extends NetServer {
-  timeout = 0;
-  keepAliveTimeout = 5000;
-  headersTimeout = 60_000;
-  requestTimeout = 300_000;
-  maxHeaderSize: number | undefined;
-  readonly _options: Options;
+  declare timeout: number;
+  declare keepAliveTimeout: number;
+  declare headersTimeout: number;
+  declare requestTimeout: number;
+  declare maxHeaderSize: number | undefined;
+  declare maxHeadersCount: number | null;
+  declare joinDuplicateHeaders: boolean | undefined;
+  declare rejectNonStandardBodyWrites: boolean;
+  declare shouldUpgradeCallback: (request: IncomingMessage) => unknown;
+  declare _options: Options;
   /** The connections that speak HTTP. */
-  readonly _clients = new Set<Client>();
+  declare _clients: Set<Client>;
 
   constructor(options?: Partial<Options> | Callback, requested?: Callback) {
-    super({ allowHalfOpen: true });
-    if (options && Object(options) !== options) throw invalidType('options', 'object', options);
-    this._options = { IncomingMessage, ServerResponse, ...(typeof options === 'object' && options) };
-    this.maxHeaderSize = this._options.maxHeaderSize;
-    const listener = typeof options === 'function' ? options : requested;
-    if (listener) this.on('request', listener);
-    this.on('connection', (socket: Socket) => this._clients.add(new Client(this, socket)));
+    super();
+    initServer(this, options, requested);
   }
 
   setTimeout(milliseconds: number, callback?: Callback): this {
@@ -50,12 +59,61 @@ export class Server extends NetServer {
   }
 
   closeIdleConnections(): void {
-    for (const client of this._clients) if (!client.request) client.socket.destroy();
+    for (const client of this._clients) if (client.isIdle) client.socket.destroy();
   }
 
   closeAllConnections(): void {
     for (const client of this._clients) client.socket.destroy();
   }
+
+  [Symbol.for('nodejs.rejection')](error: unknown, event: string, ...args: unknown[]): void {
+    if (event === 'request') answerFailure(args[1] as ServerResponse);
+    else Reflect.get(NetServer.prototype, Symbol.for('nodejs.rejection')).call(this, error, event, ...args);
+  }
+}
+
+export function initServer(server: Server, given?: Partial<Options> | Callback, requested?: Callback): void {
+  if (given && Object(given) !== given) throw invalidType('options', 'object', given);
+  const options = (typeof given === 'object' && given) || {};
+  const { keepAliveTimeout = 5000, requestTimeout = 300_000, shouldUpgradeCallback = awaitsUpgrades } = options;
+  checkFunction('options.shouldUpgradeCallback', shouldUpgradeCallback);
+  initNetServer(server, { allowHalfOpen: true, highWaterMark: options.highWaterMark });
+  server.timeout = 0;
+  server.keepAliveTimeout = keepAliveTimeout;
+  server.headersTimeout = options.headersTimeout ?? Math.min(60_000, requestTimeout);
+  server.requestTimeout = requestTimeout;
+  server.maxHeaderSize = options.maxHeaderSize;
+  server.maxHeadersCount = null;
+  server.joinDuplicateHeaders = options.joinDuplicateHeaders;
+  server.rejectNonStandardBodyWrites = options.rejectNonStandardBodyWrites ?? false;
+  server.shouldUpgradeCallback = shouldUpgradeCallback;
+  server._options = { IncomingMessage, ServerResponse, ...options, uniqueHeaders: uniqueNames(options.uniqueHeaders) };
+  server._clients = new Set();
+  const listener = typeof given === 'function' ? given : requested;
+  if (listener) server.on('request', listener);
+  server.on('connection', (socket: Socket) => server._clients.add(new Client(server, socket)));
+}
+
+function awaitsUpgrades(this: Server): boolean {
+  return this.listenerCount('upgrade') > 0;
+}
+
+/** Ends a response whose async listener has thrown. The headers were meant for another result. */
+function answerFailure(response: ServerResponse): void {
+  if (response.headersSent) {
+    response.destroy();
+    return;
+  }
+  for (const name of response.getHeaderNames()) response.removeHeader(name);
+  response.statusCode = 500;
+  response.end(statusTexts[500]);
+}
+
+export function responseTo(server: Server, request: IncomingMessage): ServerResponse {
+  const response = new server._options.ServerResponse(request);
+  if (server._options.uniqueHeaders) response._uniqueHeaders = server._options.uniqueHeaders;
+  if (server.rejectNonStandardBodyWrites) response._rejectsBody = true;
+  return response;
 }
 
 /** Publishes a request before the server emits it, and the end of its response. */
@@ -66,11 +124,18 @@ export function announce(server: Server, socket: Socket, request: IncomingMessag
   if (finish.hasSubscribers) response.on('finish', () => finish.publish({ request, response, socket, server }));
 }
 
+/** The parser needs bytes. */
+function refuseEncoding(): never {
+  throw nodeError(Error, 'ERR_HTTP_SOCKET_ENCODING', 'Changing the socket encoding is not allowed per RFC7230 Section 3.');
+}
+
 /** A connection. Its next request waits for the response to the previous one. */
 class Client implements Listener {
   /** It is set until the request is read and answered. */
   request: IncomingMessage | undefined;
+  /** The server was closed. */
   isLast = false;
+  #failed = false;
   #response: ServerResponse | undefined;
   readonly #parser: Parser;
   readonly #stops: (() => void)[];
@@ -89,28 +154,33 @@ class Client implements Listener {
       listen(socket, 'end', () => socket.end()),
       listen(socket, 'drain', () => this.#response?._drained()),
       listen(socket, 'timeout', () => this.#timedOut()),
-      listen(socket, 'error', (error) => server.emit('clientError', error, socket)),
+      listen(socket, 'error', (error) => this.error(error)),
       listen(socket, 'close', () => {
         server._clients.delete(this);
         this.request?.destroy(connectionReset('aborted'));
         this.#response?._close();
       }),
     ];
+    socket.setEncoding = refuseEncoding;
     if (server.timeout) socket.setTimeout(server.timeout);
+  }
+
+  get isIdle(): boolean {
+    return !this.request && !this.#parser.hasBegun;
   }
 
   head(head: Head): void {
     const { server, socket } = this;
-    const request = beginMessage(new server._options.IncomingMessage(socket), head);
+    const request = beginMessage(new server._options.IncomingMessage(socket), head, server);
     if (socket._handle?.tellsScheme) {
       const [scheme] = String(request.headers['x-forwarded-proto']).split(','); // the first is the client's
       Reflect.set(socket, 'encrypted', scheme.trim().toLowerCase() === 'https' || undefined);
     }
-    if (head.method === 'CONNECT' || (head.upgrade && server.listenerCount('upgrade') > 0)) {
+    if (head.method === 'CONNECT' || (head.upgrade && this.#upgrades(request))) {
       this.#handOver(request);
       return;
     }
-    const response = new server._options.ServerResponse(request);
+    const response = responseTo(server, request);
     this.request = request;
     this.#response = response;
     response.shouldKeepAlive = head.keepAlive;
@@ -128,6 +198,18 @@ class Client implements Listener {
     }
   }
 
+  #upgrades(request: IncomingMessage): boolean {
+    request.upgrade = true;
+    try {
+      request.upgrade = Boolean(this.server.shouldUpgradeCallback(request));
+    } catch (error) {
+      this.#parser.stop(); // no request exists that could take the body
+      this.socket.destroy();
+      throw error;
+    }
+    return request.upgrade;
+  }
+
   body(chunk: Uint8Array): void {
     if (!this.request!.push(chunk) && !this.request!.destroyed) this.socket.pause();
   }
@@ -140,11 +222,13 @@ class Client implements Listener {
   }
 
   error(error: unknown): void {
+    if (this.#failed) return; // the error comes again from the socket that it has destroyed
+    this.#failed = true;
     if (this.server.emit('clientError', error, this.socket)) return;
     const status = (error as NodeError).code === 'HPE_HEADER_OVERFLOW' ? 431 : 400;
     if (this.socket.writable && !this.#response?._headerSent)
       this.socket.write(`HTTP/1.1 ${status} ${statusTexts[status]}\r\nConnection: close\r\n\r\n`);
-    this.socket.destroy();
+    this.socket.destroy(error);
   }
 
   #answered(request: IncomingMessage, response: ServerResponse): void {
@@ -153,14 +237,18 @@ class Client implements Listener {
     if (request.complete) this.request = undefined;
     if (!request._consuming) request._dump();
     response.detachSocket(socket);
+    // The node would keep its connection to a closed server. Other clients get the time that Node.js gives them.
+    const closes = !response.shouldKeepAlive || (this.isLast && !(socket._handle instanceof Pipe));
     nextTick(() => {
       response._close();
-      if (this.isLast || !response.shouldKeepAlive) return void socket.end(() => socket.destroy());
-      if (socket.timeout) socket.setTimeout(this.server.timeout);
+      if (closes) return;
+      if (this.isLast) socket.setTimeout(this.server.keepAliveTimeout);
+      else if (socket.timeout) socket.setTimeout(this.server.timeout);
       this.#parser.paused = false;
       socket.resume();
       this.#parser.feed();
     });
+    if (closes) socket.end(() => socket.destroy());
   }
 
   #timedOut(): void {
@@ -173,6 +261,7 @@ class Client implements Listener {
     const { server, socket } = this;
     for (const stop of this.#stops) stop();
     server._clients.delete(this);
+    Reflect.deleteProperty(socket, 'setEncoding');
     socket._readableState.flowing = null;
     request.upgrade = true;
     endMessage(request, []);

@@ -86,3 +86,23 @@ func TestOptionOfNodeSetsTheLimitForHeaders(t *testing.T) {
 		}
 	}
 }
+
+func TestResponseWithoutALengthReachesItsClient(t *testing.T) {
+	const source = `require('node:http').createServer((q, r) => {
+			r.removeHeader('Content-Length');
+			r.removeHeader('Transfer-Encoding');
+			r.end('body', () => console.log(/length|chunked/i.test(r._header)));
+		}).listen(1)`
+	output := serve(t, source, nil, func(process *live.Guest) {
+		for range 2 {
+			r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody), recorder{httptest.NewRecorder()}
+			err := process.Serve(t.Context(), w, r)
+			if err != nil || w.Body.String() != "body" {
+				t.Errorf("got %q and %v", w.Body, err)
+			}
+		}
+	})
+	if want := "false\nfalse\n"; output != want {
+		t.Errorf("got %q, want %q", output, want)
+	}
+}

@@ -42,3 +42,11 @@ test('cloudflare:node streams both ways, and passes on how a response ends', asy
   await assert.rejects((await fetch(new Request('http://a/cut'))).text(), /before the end/);
   await Promise.all([once(server, 'left'), fetch(new Request('http://a/open', { signal: AbortSignal.timeout(1) }))]);
 });
+
+test('cloudflare:node follows the options of the server, and accepts a response with trailers', async () => {
+  const own = http.createServer({ uniqueHeaders: ['list'], highWaterMark: 99 }, (request, response) => {
+    response.writeHead(200, { List: ['a', 'b'], Trailer: 'c' }).end(`${request.readableHighWaterMark}`);
+  });
+  const response = await httpServerHandler(own).fetch(new Request('http://a/'));
+  assert.deepEqual([response.headers.get('list'), await response.text()], ['a; b', '99']);
+});
