@@ -227,6 +227,7 @@ func change(c *native.Call, root *files.File, path string) (any, error) {
 	case "link":
 		return nil, root.Link(path, root, relative(c.Text(2)))
 	case "symlink":
+		c.Files().AllowAbsoluteLinks()
 		return nil, root.Symlink(c.Text(2), path)
 	}
 	return nil, files.ErrInvalid

@@ -44,7 +44,6 @@ export const link = (from: Path, to: Path): void => change('link', from, to);
 export const rmdir = (path: Path, options?: Options): void => (options?.recursive ? rm(path, options) : change('rmdir', path));
 export const readlink = (path: Path, options?: Options): string => encoded(atPaths('readlink', [path], host.fsReadLink), options);
 
-/** The file system has only relative links. */
 export function statfs(path: Path, options?: Options): object {
   const [bytes, free, files, ffree] = atPaths('statfs', [path], host.fsSpace);
   const bsize = 4096;
@@ -54,9 +53,7 @@ export function statfs(path: Path, options?: Options): object {
 }
 
 export function symlink(target: Path, path: Path): void {
-  const to =
-    textOf(target)[0] === '/' ? paths.relative(realpath(paths.dirname(absolute(path))), textOf(target)) || '.' : textOf(target);
-  atPaths('symlink', [target, path], (_, at) => host.fsChange(at, 'symlink', to));
+  atPaths('symlink', [target, path], (_, at) => host.fsChange(at, 'symlink', textOf(target)));
 }
 
 export function realpath(path: Path, options?: Options): string {
@@ -65,7 +62,7 @@ export function realpath(path: Path, options?: Options): string {
     .split('/')
     .reduce((dir, name) => {
       const next = paths.join(dir, name);
-      return lstat(next)!.isSymbolicLink() ? realpath(paths.join(dir, readlink(next))) : next;
+      return lstat(next)!.isSymbolicLink() ? realpath(paths.resolve(dir, readlink(next))) : next;
     }, '/');
   return encoded(real, options);
 }
