@@ -68,9 +68,7 @@ export const promises = {
     const hasOptions = typeof last === 'object' && last !== null && last.constructor === Object && !('writable' in last);
     const options = hasOptions || last === undefined ? (stages.pop() as PipelineOptions) : undefined;
     return new Promise((resolve, reject) => {
-      const all = stagesOf(stages);
-      const output = connect(all, options ?? {}, (error, value) => (error ? reject(error) : resolve(value)));
-      if (typeof all.at(-1) === 'function') (output as Readable).resume(); // nobody else can read it
+      connect(stagesOf(stages), { ...options, dropsOutput: true }, (error, value) => (error ? reject(error) : resolve(value)));
     });
   },
 };

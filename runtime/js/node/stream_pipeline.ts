@@ -15,6 +15,8 @@ import { destroyedError } from './stream_writable';
 export interface PipelineOptions {
   signal?: AbortSignal;
   end?: boolean;
+  /** The caller can't read what the last function gives. */
+  dropsOutput?: boolean;
 }
 
 type Values = Iterable<unknown> | AsyncIterable<unknown>;
@@ -53,7 +55,7 @@ class Pipeline {
   #tasks = 0;
   /** These remove listeners after a success, so that the caller gets later errors of the last stream. */
   readonly #releases: (() => void)[] = [];
-  readonly #controller = new AbortController();
+  #controller: AbortController | undefined;
   readonly #stopSignal: (() => void) | undefined;
   #error: unknown;
   #result: unknown;
@@ -68,6 +70,7 @@ class Pipeline {
 
   /** Tells the functions that the pipeline has failed or ended. */
   get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
     return this.#controller.signal;
   }
 
@@ -84,11 +87,12 @@ class Pipeline {
       }
       const wasLeft = error && feedsFunction && stream._writableState?.finalCalled && isSymptom(error);
       if (error && !wasLeft) return this.fail(error);
-      if (!feedsFunction) this.#unfinished.delete(stream);
+      if (!feedsFunction || state?.endEmitted) this.#unfinished.delete(stream);
       this.#awaited.delete(stream);
       this.#endIfDone();
     };
     this.#unfinished.add(stream);
+    if (this.#error) discard(stream, this.#error); // an earlier function has aborted the signal at once
     if (feedsFunction) stream.once('end', () => this.#awaited.has(stream) || this.#unfinished.delete(stream));
     if (readable || writable) {
       this.#awaited.add(stream);
@@ -115,11 +119,14 @@ class Pipeline {
     const drained = (): Promise<void> => new Promise((resolve) => (wake = resolve));
     try {
       if (target.writableNeedDrain) await drained();
+      let count = 0;
       for await (const chunk of values) {
         if (this.#error) return;
         const isFull = target.write(chunk) === false;
         if (isFull && target.closed) throw target.errored ?? prematureClose();
         if (isFull && !this.#error) await drained();
+        // A write keeps its chunk until the next tick, which waits for all microtasks.
+        else if (++count % 8 === 0) await new Promise<void>(nextTick);
         if (this.#error) return;
       }
     } finally {
@@ -129,9 +136,11 @@ class Pipeline {
   }
 
   /** Makes the value of the last function the result, and the only chunk of the output. */
-  async deliver(work: unknown, output: PassThrough): Promise<void> {
+  async deliver(work: unknown, output?: PassThrough): Promise<void> {
     this.#result = await work;
-    if (!this.#error) output.end(this.#result);
+    if (!output || this.#error) return;
+    if (this.#result !== undefined && this.#result !== null) output.write(this.#result);
+    output.end();
   }
 
   waitFor(task: Promise<void>): void {
@@ -174,7 +183,7 @@ class Pipeline {
 
   #stop(reason: unknown): void {
     for (const stream of this.#unfinished) discard(stream, reason ?? destroyedError('pipe'));
-    this.#controller.abort();
+    this.#controller?.abort();
   }
 
   #isWaiting(): boolean {
@@ -200,21 +209,21 @@ class Pipeline {
  * Connects streams, iterables and functions of an iterable, and returns the last stream. The first
  * error destroys all streams that haven't finished.
  */
-export function connect(given: unknown[], options: PipelineOptions, done: Callback): Closable {
+export function connect(given: unknown[], options: PipelineOptions, done: Callback): unknown {
   if (given.length < 2) throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'The "streams" argument must be specified');
   const isClosed = (stage: unknown): boolean => isStream(stage) && (stage.closed || stage.destroyed);
   if (given.some((stage, n) => isStream(stage) && isClosed(given[n + 1])))
     throw nodeError(Error, 'ERR_STREAM_UNABLE_TO_PIPE', 'Cannot pipe to a closed or destroyed stream');
   const pipeline = new Pipeline(options.signal, done);
-  const { signal } = pipeline;
   let previous: unknown;
   for (const [n, original] of given.entries()) {
     const [stage, next] = [fromWeb(original), given[n + 1]];
     const feedsStream = next !== undefined && typeof next !== 'function';
     if (stage !== original) pipeline.adapters.add(stage);
     if (typeof stage === 'function') {
+      const { signal } = pipeline;
       const result = n === 0 ? stage({ signal }) : stage(valuesOf(previous), { signal });
-      previous = next === undefined ? outputOf(pipeline, result) : checkResult(result);
+      previous = next === undefined ? outputOf(pipeline, result, options) : checkResult(result);
       if (feedsStream && isStream(previous)) pipeline.watch(previous, true, false, next);
     } else if (n === 0) {
       if (isStream(stage)) pipeline.watch(stage, feedsStream, false, next);
@@ -232,7 +241,7 @@ export function connect(given: unknown[], options: PipelineOptions, done: Callba
     }
   }
   if (options.signal?.aborted) pipeline.fail(abortError(options.signal));
-  return previous as Closable;
+  return previous;
 }
 
 /** Reports whether a target can take a source as one chunk, in place of each character or byte. */
@@ -251,10 +260,12 @@ function checkResult(result: unknown): unknown {
 }
 
 /** Returns the stream from which the caller can read what the last function gives. */
-function outputOf(pipeline: Pipeline, result: unknown): PassThrough {
+function outputOf(pipeline: Pipeline, result: unknown, { dropsOutput }: PipelineOptions): PassThrough | undefined {
   const hasValues = isAsyncIterable(result);
   if (!hasValues && !('then' in Object(result))) throw invalidReturn('an async iterable or a promise', result);
+  if (dropsOutput && !hasValues) return void pipeline.waitFor(pipeline.deliver(result));
   const output = new PassThrough({ objectMode: true });
+  if (dropsOutput) output.resume();
   pipeline.watch(output, false, true, undefined);
   pipeline.waitFor(hasValues ? pipeline.pump(result, output, true) : pipeline.deliver(result, output));
   return output;

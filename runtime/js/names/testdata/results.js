@@ -137,6 +137,20 @@ const checks = {
     assert.deepEqual(seen.sort(), ['closed', 'returned']);
   },
 
+  async 'a source that aborts its pipeline at once destroys the later streams'() {
+    const [controller, target] = [new AbortController(), sink()];
+    const source = () => (controller.abort(), ['a']);
+    await assert.rejects(pipeline(source, target, { signal: controller.signal }), { name: 'AbortError' });
+    assert(target.destroyed);
+  },
+
+  async 'a pipeline keeps few chunks although its target never waits'() {
+    function* source() {
+      for (let n = 0; n < 1000; n++) yield Buffer.allocUnsafe(1 << 20);
+    }
+    await pipeline(source, new Writable({ write: (_chunk, _, done) => done() }));
+  },
+
   async 'a pipeline refuses a closed target, and a function without a result'() {
     await assert.rejects(pipeline(Readable.from(['a']), sink().destroy()), { code: 'ERR_STREAM_UNABLE_TO_PIPE' });
     await assert.rejects(pipeline(['a'], () => {}), { code: 'ERR_INVALID_RETURN_VALUE' });
@@ -238,6 +252,15 @@ const checks = {
     fs.symlinkSync('kept', `${dir}/link`);
     fs.cpSync(`${dir}/new`, `${dir}/link`, { preserveTimestamps: true, filter: () => true });
     assert.deepEqual([fs.readFileSync(`${dir}/kept`, 'utf8'), fs.lstatSync(`${dir}/link`).mtimeMs], ['kept', 1e6]);
+  },
+
+  'an absolute link keeps its target, also after a move'() {
+    fs.mkdirSync(`${dir}/deep`);
+    fs.writeFileSync(`${dir}/target`, 'a');
+    fs.symlinkSync(`${dir}/target`, `${dir}/absolute`);
+    fs.renameSync(`${dir}/absolute`, `${dir}/deep/moved`);
+    assert.equal(fs.readlinkSync(`${dir}/deep/moved`), `${dir}/target`);
+    assert.equal(fs.realpathSync(`${dir}/deep/moved`), fs.realpathSync(`${dir}/target`));
   },
 
   'names that are not UTF-8 never stand for the same file'() {
