@@ -102,7 +102,7 @@ func TestResponseWithoutALengthReachesItsClient(t *testing.T) {
 			}
 		}
 	})
-	if want := "false\nfalse\n"; output != want {
+	if want := strings.Repeat("false\n", 2); output != want {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }
