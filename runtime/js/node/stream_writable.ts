@@ -221,7 +221,7 @@ function advance(stream: Writable): void {
   const state = stream._writableState;
   const isOpen = (): boolean => !state.writing && state.constructed && !state.destroyed && !state.errored;
   while (isOpen() && state.corked === 0 && state.buffered.length > 0) {
-    begin(stream, state.buffered.splice(0, stream._writev ? Infinity : 1));
+    begin(stream, stream._writev ? state.buffered.splice(0) : [state.buffered.shift()!]); // see take in stream_readable.ts
   }
   if (!isOpen() || !state.ending || state.finalCalled || state.buffered.length > 0) return;
   state.finalCalled = true;
