@@ -56,6 +56,12 @@ func TestModulesGiveTheResultsOfNode(t *testing.T) {
 	}
 }
 
+func TestAssigningTheLargestLengthNamesTheGap(t *testing.T) {
+	t.Parallel()
+	run(t, `import buffer from 'node:buffer'; import { throws } from 'node:assert';
+		throws(() => (buffer.kMaxLength = 1), /lacks a way to change kMaxLength/)`)
+}
+
 func TestOtherProgramsAreMissing(t *testing.T) {
 	t.Parallel()
 	const logged = "wasmatrix can't start other programs, so the app is told that no-such-tool is missing\n"

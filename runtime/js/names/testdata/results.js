@@ -43,17 +43,6 @@ const checks = {
     assert.deepEqual(shown, ["<Buffer 01 ... 1 more byte, name: 'a'>", '<Buffer 03>']);
   },
 
-  'kMaxLength changes, or says that it cannot'() {
-    const module = require('node:buffer');
-    const { kMaxLength } = module;
-    try {
-      module.kMaxLength = 1;
-    } catch (error) {
-      assert.match(error.message, /lacks a way to change kMaxLength/);
-    }
-    module.kMaxLength = kMaxLength;
-  },
-
   'tracingChannel checks its channels'() {
     for (const given of [1, { start: 'a' }]) {
       assert.throws(() => require('node:diagnostics_channel').tracingChannel(given), { code: 'ERR_INVALID_ARG_TYPE' });
