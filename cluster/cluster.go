@@ -117,6 +117,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	ticking := c.gossip.started
 	g.Go(func() error { return c.joiner.run(ctx) })
 	g.Go(func() error { return c.udp.tellSuspects(ctx, c.gossip.list) })
+	g.Go(func() error { return c.keepTime(ctx) })
 	g.Go(func() error { return c.founder.run(ctx) })
 	g.Go(func() error { return c.raftWatch.follow(ctx, ticking) })
 	g.Go(func() error { return c.raftWatch.beat(ctx, ticking) })

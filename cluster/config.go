@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -70,6 +71,9 @@ type Config struct {
 	// many. Without it, there is no limit.
 	Hold func(net.Conn) net.Conn
 
+	// Clock gets the times of the other nodes. Default: a new one.
+	Clock *clock.Clock
+
 	Log        *slog.Logger
 	Registerer prometheus.Registerer // nil for none
 }
@@ -92,6 +96,7 @@ func (c Config) withDefaults() Config {
 	c.MinVoters = cmp.Or(c.MinVoters, 3)
 	c.GossipProfile = cmp.Or(c.GossipProfile, ProfileLAN)
 	c.TimingMultiplier = cmp.Or(c.TimingMultiplier, 1)
+	c.Clock = cmp.Or(c.Clock, clock.New())
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }

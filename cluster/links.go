@@ -1,15 +1,29 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Links returns the watch that hears the answers to pings.
 func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
+
+// Clock returns the clock that hears the times of the other nodes.
+func (c *Cluster) Clock() *clock.Clock { return c.udp.cfg.Clock }
+
+// keepTime tells the clock whether there are other nodes to wait for, until ctx ends.
+func (c *Cluster) keepTime(ctx context.Context) error {
+	for range wake.Every(ctx, clock.RoundEvery) {
+		c.Clock().Round(max(c.roster.size(), 1+len(c.Missing())), c.Leadership().NodeID != "")
+	}
+	return nil
+}
 
 // ProbeFailed is [linkwatch.Watch.ProbeFailed]. It waits longer than gossip does for a dead node,
 // so that a node which restarts isn't lost any sooner.

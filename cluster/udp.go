@@ -48,7 +48,7 @@ type udpWatch struct {
 
 func newUDPWatch(cfg Config, roster *roster) *udpWatch {
 	return &udpWatch{
-		cfg: cfg, roster: roster, links: linkwatch.New(cfg.NodeID),
+		cfg: cfg, roster: roster, links: linkwatch.New(cfg.NodeID, cfg.Clock),
 		suspects: make(chan string, maxUDPSilent), nodes: map[string]unanswered{},
 	}
 }

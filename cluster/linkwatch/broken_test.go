@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 func TestLinkIsBrokenWhileDialsToALiveNodeFail(t *testing.T) {
@@ -22,7 +24,7 @@ func TestLinkIsBrokenWhileDialsToALiveNodeFail(t *testing.T) {
 		"a killed node":   {false, time.Hour, 2500 * time.Millisecond, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w, began := New("a"), time.Now()
+			w, began := New("a", clock.New()), time.Now()
 			n := Network{
 				Log: slog.New(slog.DiscardHandler), Unanswered: func() []string { return nil },
 				Others: func() map[string]Node {

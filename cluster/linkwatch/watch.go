@@ -8,18 +8,15 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 const (
-	// inARow is how many measurements settle a clock's offset, and lostInARow how many probes make a
-	// finding. Each lost probe includes several retransmissions.
-	inARow, lostInARow = 3, 2
+	// lostInARow is how many probes make a finding. Each lost probe includes several retransmissions.
+	lostInARow = 2
 	// mostTold limits the nodes that one answer names.
 	mostTold = 4
-	// clockNoise is the most that two measurements of the same clock differ.
-	clockNoise = time.Second
-	// clockLimit is the offset from which a clock is off. From twice as much, events can be missed.
-	clockLimit = 5 * time.Second
 	// An answer has the time in milliseconds, the number of node ids, and those ids.
 	answerHead, idSize = 9, len(uuid.UUID{})
 )
@@ -27,29 +24,25 @@ const (
 // Watch holds what a node knows about links and clocks.
 type Watch struct {
 	selfID string
+	clock  *clock.Clock // gets the times of the other nodes
 
 	mu       sync.Mutex             // guards the fields below
 	peers    map[string]*peer       // by node id
 	losses   map[string]int         // by node id: how many large probes in a row were lost
 	failed   map[string]failedDials // by node id
 	suspects map[string]bool        // the ids of the nodes to probe in the next round
-	looked   time.Time              // when this node's clock was last checked for a jump
 }
 
 // peer is what the answers of another node have said.
 type peer struct {
 	heard     time.Time
 	unreached []string
-
-	known        bool          // whether offset is set
-	offset, next time.Duration // how far its clock is ahead of this node's: settled, and lately
-	agreed       int           // how many answers in a row have confirmed next
 }
 
 // New returns the watch of a node.
-func New(nodeID string) *Watch {
+func New(nodeID string, c *clock.Clock) *Watch {
 	return &Watch{
-		selfID: nodeID, peers: map[string]*peer{}, losses: map[string]int{}, looked: time.Now(),
+		selfID: nodeID, clock: c, peers: map[string]*peer{}, losses: map[string]int{},
 		failed: map[string]failedDials{}, suspects: map[string]bool{},
 	}
 }
@@ -80,30 +73,15 @@ func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
 		delete(w.peers, nodeID)
 		return
 	}
-	now := time.Now()
-	if jump := now.Round(0).Sub(w.looked) - now.Sub(w.looked); jump.Abs() > clockNoise {
-		clear(w.peers) // a mix of old and new offsets would blame the wrong node
-	}
 	if w.peers[nodeID] == nil {
 		w.peers[nodeID] = &peer{}
 	}
 	p := w.peers[nodeID]
-	w.looked, p.heard, p.unreached = now, now, nil
+	p.heard, p.unreached = time.Now(), nil
 	for n := range min(int(answer[answerHead-1]), mostTold) {
 		p.unreached = append(p.unreached, uuid.UUID(answer[answerHead+n*idSize:]).String())
 	}
-	if roundTrip < clockNoise {
-		p.measured(time.UnixMilli(int64(binary.BigEndian.Uint64(answer))).Sub(now.Add(-roundTrip / 2)))
-	}
-}
-
-func (p *peer) measured(offset time.Duration) {
-	if (offset - p.next).Abs() > clockNoise {
-		p.next, p.agreed = offset, 0
-	}
-	if p.agreed++; p.agreed >= inARow {
-		p.known, p.offset = true, p.next
-	}
+	w.clock.Heard(nodeID, time.UnixMilli(int64(binary.BigEndian.Uint64(answer))), roundTrip)
 }
 
 // Fault says what is wrong with the link to a node, in either direction. It returns "" if nothing
@@ -132,12 +110,14 @@ func (w *Watch) Findings(alive []string) Findings {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	unreached, offsets := map[string][]string{w.selfID: w.unreachedLocked()}, map[string]time.Duration{w.selfID: 0}
+	measured := w.clock.Offsets()
 	// Gossip pings the nodes in turn, so answers are rarer in a large cluster.
 	outdated := time.Minute + time.Duration(len(alive))*2*time.Second
 	for _, id := range alive {
 		if p := w.peers[id]; p != nil && time.Since(p.heard) < outdated {
-			if unreached[id] = p.unreached; p.known {
-				offsets[id] = p.offset
+			unreached[id] = p.unreached
+			if offset, known := measured[id]; known {
+				offsets[id] = offset
 			}
 		}
 	}
@@ -170,7 +150,7 @@ func clocksOff(offsets map[string]time.Duration, nodes int) map[string]time.Dura
 	}
 	off := map[string]time.Duration{}
 	for id, offset := range offsets {
-		if (offset - median).Abs() > clockLimit {
+		if (offset - median).Abs() > clock.Tolerance {
 			off[id] = offset - median
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -33,7 +34,7 @@ func TestClockIsOffIfItKeepsDifferingFromMost(t *testing.T) {
 		"it was corrected": {[]time.Duration{0, 0, 0}, []time.Duration{m, m, m, 0, 0, 0}, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := New("a")
+			w := New("a", clock.New())
 			for id, all := range map[string][]time.Duration{"b": c.b, "c": c.c} {
 				for _, offset := range all {
 					w.Heard(id, 0, append(binary.BigEndian.AppendUint64(nil, uint64(time.Now().Add(offset).UnixMilli())), 0))
@@ -58,7 +59,7 @@ func TestOnlyTheLossOfLargePacketsIsFound(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var mended atomic.Bool
-			w, id := New("a"), uuid.NewString()
+			w, id := New("a", clock.New()), uuid.NewString()
 			n := Network{
 				Others: func() map[string]Node { return map[string]Node{id: {Name: "b"}} }, Unanswered: func() []string { return nil },
 				Log: slog.New(slog.DiscardHandler),
@@ -79,7 +80,7 @@ func TestOnlyTheLossOfLargePacketsIsFound(t *testing.T) {
 			go func() { _ = w.Run(t.Context(), n) }()
 			for _, want := range []bool{c.found, false} {
 				time.Sleep(5 * time.Minute)
-				leader := New("c")
+				leader := New("c", clock.New())
 				leader.Heard("a", 0, w.Answer())
 				if got := leader.Findings([]string{"a"}).Unreached["a"]; slices.Contains(got, id) != want {
 					t.Errorf("%s, mended: %t: %v", name, mended.Load(), got)
@@ -106,10 +107,10 @@ func TestRealPortAnswersAProbe(t *testing.T) {
 }
 
 func FuzzAnswer(f *testing.F) {
-	f.Add(New("b").Answer())
+	f.Add(New("b", clock.New()).Answer())
 	f.Add([]byte("12345678\x02sixteen bytes id"))
 	f.Fuzz(func(_ *testing.T, answer []byte) {
-		w := New("a")
+		w := New("a", clock.New())
 		w.Heard("b", 0, answer)
 		w.Findings([]string{"a", "b"})
 	})
@@ -122,7 +123,7 @@ func TestManyNodesWithoutAVoteShareTheProbesOfASuspect(t *testing.T) {
 	}
 	for _, votes := range []bool{true, false} {
 		const rounds = 200
-		w, dials := New("a"), 0
+		w, dials := New("a", clock.New()), 0
 		n := Network{
 			Others: func() map[string]Node { return others }, Votes: func() bool { return votes }, Log: slog.New(slog.DiscardHandler),
 			Dial: func(context.Context, string, string) (net.Conn, error) {
