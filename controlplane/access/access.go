@@ -111,8 +111,9 @@ func (s *Server) AdmitNode(ctx context.Context, req *pb.AdmitNodeRequest) (*pb.A
 	if err != nil {
 		return nil, err
 	}
+	now := s.cluster.Clock().Now() // the caller compares it with its own time
 	resp := &pb.AdmitNodeResponse{
-		Authority: security.GetAuthorityCertificate(), GossipKeys: gossipKeys(security), Now: timestamppb.Now(),
+		Authority: security.GetAuthorityCertificate(), GossipKeys: gossipKeys(security), Now: timestamppb.New(now),
 	}
 	var node identity.Node
 	if len(req.GetCertificate()) > 0 {
@@ -121,7 +122,7 @@ func (s *Server) AdmitNode(ctx context.Context, req *pb.AdmitNodeRequest) (*pb.A
 		if err == nil && node.ID != req.GetNodeId() {
 			err = errors.New("the certificate belongs to another node")
 		}
-		if err == nil && time.Now().After(cert.NotAfter) && !s.isKeyOf(node.ID, cert) {
+		if err == nil && s.cluster.Clock().Expired(cert.NotAfter) && !s.isKeyOf(node.ID, cert) {
 			err = fmt.Errorf("the certificate expired at %s, and the cluster no longer knows its key; compare the clocks of both "+
 				"hosts, or empty the data directory to create a new node", cert.NotAfter.Format(time.RFC3339))
 		}
@@ -153,7 +154,7 @@ func (s *Server) AdmitNode(ctx context.Context, req *pb.AdmitNodeRequest) (*pb.A
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the public key: %w", err)
 	}
-	if resp.Certificate, err = authority.Issue(node, key, time.Now()); err != nil {
+	if resp.Certificate, err = authority.Issue(node, key, now); err != nil {
 		return nil, err
 	}
 	s.log.InfoContext(ctx, "issued a certificate", "peer_id", node.ID, "role", string(node.Role))
@@ -246,7 +247,7 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 	if rpc.RoleOf(req.GetRole()) == pb.Caller_CALLER_UNSPECIFIED {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "role %q: want viewer, operator or admin", req.GetRole())
 	}
-	if at := req.GetExpiresAt(); at != nil && !at.AsTime().After(time.Now()) {
+	if at := req.GetExpiresAt(); at != nil && s.cluster.Clock().Expired(at.AsTime()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the token would expire at once")
 	}
 	if err := scope.Apps(req.GetApps()).Validate(req.GetRole()); err != nil {
@@ -385,7 +386,7 @@ func (s *Server) User(text string) (*pb.User, error) {
 		if string(user.GetHash()) != string(storedHash(hash, user.GetApps())) {
 			continue
 		}
-		if at := user.GetExpiresAt(); at != nil && !time.Now().Before(at.AsTime()) {
+		if at := user.GetExpiresAt(); at != nil && s.cluster.Clock().Expired(at.AsTime()) {
 			return nil, rpc.Errorf(rpc.Unauthenticated, "the token %q expired at %s; ask for a new one", user.GetName(),
 				at.AsTime().Format(time.RFC3339))
 		}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -234,7 +235,7 @@ func TestOnlyAVoterWithItsOwnAuthorityFoundsAQuorum(t *testing.T) {
 	must(t, err)
 	theirs, err := newSecurity(nil, time.Now())
 	must(t, err)
-	id, err := issueOwn(ours, "n1")
+	id, err := issueOwn(ours, "n1", time.Now())
 	must(t, err)
 	s := &Server{identity: identity.NewKeeper(id), fsm: raftfsm.New(), files: Files{Dir: t.TempDir()}}
 	must(t, s.CheckFounder(ours))
@@ -277,4 +278,59 @@ func TestLeaderHandsOutNoJoinTokenBeforeItHasAppliedItsLog(t *testing.T) {
 	if resp, err := s.GetJoinToken(t.Context(), &pb.GetJoinTokenRequest{Role: "agent"}); err == nil || resp.GetToken() != "" {
 		t.Errorf("got %v, %v", resp, err)
 	}
+}
+
+func TestSlowClockAcceptsNoExpiredToken(t *testing.T) {
+	s, _ := leadAlone(t)
+	req := &pb.CreateTokenRequest{Name: "vera", Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(time.Hour))}
+	resp, err := s.CreateToken(t.Context(), req)
+	must(t, err)
+	clocktest.SetAhead(s.cluster.Clock(), -2*time.Hour)
+	_, err = s.User(resp.GetToken())
+	wantError(t, err, "expired")
+}
+
+// certify gives a node a certificate that was issued at another time.
+func certify(t *testing.T, s, voter *Server, at time.Time) {
+	t.Helper()
+	authority, err := authorityOf(voter.fsm.Security())
+	must(t, err)
+	old := s.identity.Current()
+	cert, err := authority.Issue(old.Node, old.Key().Public(), at)
+	must(t, err)
+	id, err := identity.New(cert, old.Authority.Raw, old.GossipKeys, old.Key())
+	must(t, err)
+	s.identity.Replace(id)
+	must(t, s.store())
+}
+
+// A clock was 40 days ahead for seconds. The others then rejected the node for 40 days.
+func TestVoterReplacesACertificateFromTheFuture(t *testing.T) {
+	s, _ := leadAlone(t)
+	for _, lacksSettings := range []bool{false, true} { // as after a start, until a leader reaches the node
+		certify(t, s, s, time.Now().Add(40*day))
+		if lacksSettings {
+			s = New(s.identity, s.cluster, raftfsm.New(), s.peers, s.files, s.announce, s.log)
+		}
+		err := s.follow(t.Context(), newRounds()) // without settings, a leader also fails to restore them
+		if cert := s.identity.Current().Certificate; !identity.ValidAt(cert, time.Now()) {
+			t.Errorf("the certificate is valid from %s: %v", cert.NotBefore, err)
+		}
+	}
+}
+
+func TestNodeKeepsAValidCertificateUntilItHasHeardOthers(t *testing.T) {
+	s, _ := leadAlone(t)
+	certify(t, s, s, time.Now().Add(-15*day))
+	admitted, err := Admit(t.Context(), Applicant{NodeID: s.identity.Current().Node.ID, Files: s.files, Log: s.log})
+	must(t, err)
+	if !admitted.Identity.Current().Certificate.Equal(s.identity.Current().Certificate) {
+		t.Error("the node has renewed its certificate by a clock that nobody has confirmed")
+	}
+}
+
+func TestClockBeforeTheFoundingIsNamedAsTheCause(t *testing.T) {
+	s, _ := leadAlone(t)
+	_, err := s.successor(t.Context(), s.identity.Current(), s.files.readSecurity, time.Now().AddDate(-2, 0, 0))
+	wantError(t, err, "correct the clock")
 }

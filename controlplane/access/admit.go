@@ -78,8 +78,8 @@ func (a *Applicant) identity(ctx context.Context) (id *identity.Identity, by str
 			"%s belongs to node %s, but this is node %s; restore the data directory, or empty it to create a new node",
 			a.Files.identityPath(), known.Node.ID, a.NodeID)
 	}
-	now := time.Now()
-	if known != nil && now.Before(identity.RenewAt(known.Certificate)) && !now.Before(known.Certificate.NotBefore) {
+	// Server renews a valid certificate, once other nodes have confirmed the time.
+	if known != nil && identity.ValidAt(known.Certificate, time.Now()) {
 		return known, "", a.Files.mark()
 	}
 	if id, by, err = a.admit(ctx, known); err != nil {
@@ -95,7 +95,7 @@ func (a *Applicant) admit(ctx context.Context, known *identity.Identity) (id *id
 	case err != nil:
 		return nil, "", err
 	case security != nil:
-		id, err = issueOwn(security, a.NodeID)
+		id, err = issueOwn(security, a.NodeID, time.Now())
 		return id, "", err
 	case known != nil && time.Now().Before(known.Certificate.NotAfter):
 		return known, "", nil // Server renews it
@@ -123,11 +123,11 @@ func (a *Applicant) found() (*identity.Identity, error) {
 	if err := a.Files.writeSecurity(security); err != nil {
 		return nil, err
 	}
-	return issueOwn(security, a.NodeID)
+	return issueOwn(security, a.NodeID, time.Now())
 }
 
 // issueOwn returns a new identity for a node that knows the authority.
-func issueOwn(security *pb.Security, nodeID string) (*identity.Identity, error) {
+func issueOwn(security *pb.Security, nodeID string, now time.Time) (*identity.Identity, error) {
 	authority, err := authorityOf(security)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func issueOwn(security *pb.Security, nodeID string) (*identity.Identity, error) 
 	if err != nil {
 		return nil, err
 	}
-	cert, err := authority.Issue(identity.Node{ID: nodeID, Role: identity.Voter}, key.Public(), time.Now())
+	cert, err := authority.Issue(identity.Node{ID: nodeID, Role: identity.Voter}, key.Public(), now)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (a *Applicant) ask(ctx context.Context, known *identity.Identity) (id *iden
 			case resp.GetFounding() != nil:
 				f.heard(addr, resp.GetFounding())
 			case checkClock(resp) != nil:
-				return nil, "", fmt.Errorf("%s: %w", addr, checkClock(resp))
+				return nil, "", fmt.Errorf("%s: %w; correct it and start the node again", addr, checkClock(resp))
 			default:
 				a.Log.InfoContext(ctx, "admitted to the cluster", "addr", addr)
 				id, err = identity.New(resp.GetCertificate(), resp.GetAuthority(), resp.GetGossipKeys(), key)
@@ -207,7 +207,7 @@ func checkClock(resp *pb.AdmitNodeResponse) error {
 	if by <= identity.MaxSkew {
 		return nil
 	}
-	return fmt.Errorf("this host's clock is %s %s that of the other node, which says %s; correct it and start the node again",
+	return fmt.Errorf("this host's clock is %s %s that of the other node, which says %s",
 		by, direction, theirs.Format(time.RFC3339))
 }
 

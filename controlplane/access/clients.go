@@ -55,7 +55,7 @@ func (s *Server) certificateFor(hosts []string, addrs []netip.Addr) (*tls.Certif
 	key := fmt.Sprint(hosts, addrs)
 	s.certificatesMu.Lock()
 	defer s.certificatesMu.Unlock()
-	now := time.Now()
+	now := s.cluster.Clock().Now().Round(0) // a certificate ages by the wall clock
 	if known, ok := s.certificates[key]; ok && now.Sub(known.at).Abs() < clientCertificateKept {
 		return known.Certificate, nil
 	}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -30,13 +32,13 @@ func (s *Server) follow(ctx context.Context, rounds *rounds) error {
 	}
 	security := s.fsm.Security()
 	if security == nil {
-		return s.restore(ctx)
+		return errors.Join(s.restore(ctx), s.renew(ctx, s.files.readSecurity)) // a leader may be unable to reach this node
 	}
 	if err := s.keep(security); err != nil {
 		return err
 	}
 	return errors.Join(s.replaceGossipKey(ctx, security), s.trust(gossipKeys(security), security.GetRevokedNodeIds()),
-		s.renew(ctx, security))
+		s.renew(ctx, func() (*pb.Security, error) { return security, nil }))
 }
 
 // keep writes the settings to disk, unless it has done so.
@@ -230,37 +232,74 @@ func (s *Server) store() error {
 	return nil
 }
 
-// renew replaces the node's certificate when it is time. A voter issues its own.
-func (s *Server) renew(ctx context.Context, security *pb.Security) error {
-	now := s.identity.Current()
-	if time.Now().Before(identity.RenewAt(now.Certificate)) {
+// renew replaces the node's certificate when it is time. A voter issues its own, with the authority
+// in the settings. Other nodes pass nil for them.
+func (s *Server) renew(ctx context.Context, settings func() (*pb.Security, error)) error {
+	old := s.identity.Current()
+	at, due := renewal(old.Certificate, s.cluster.Clock())
+	if !due {
 		return nil
 	}
-	var renewed *identity.Identity
-	var err error
-	if security != nil {
-		renewed, err = issueOwn(security, now.Node.ID)
-	} else {
-		renewed, err = s.askRenewal(ctx, now)
-	}
+	renewed, err := s.successor(ctx, old, settings, at)
 	if err != nil {
-		return fmt.Errorf("renew this node's certificate, which expires at %s: %w",
-			now.Certificate.NotAfter.Format(time.RFC3339), err)
+		return fmt.Errorf("renew this node's certificate, which is valid from %s to %s: %w",
+			old.Certificate.NotBefore.Format(time.RFC3339), old.Certificate.NotAfter.Format(time.RFC3339), err)
 	}
 	s.identity.Replace(renewed)
 	s.log.InfoContext(ctx, "renewed this node's certificate", "expires_at", renewed.Certificate.NotAfter)
 	return s.store()
 }
 
+// renewal reports whether a certificate must be replaced, and returns the time for the new one. A
+// certificate from the future was issued by a wrong clock.
+func renewal(cert *x509.Certificate, c *clock.Clock) (at time.Time, due bool) {
+	latest := c.Latest()
+	agreed := c.Limit(latest)
+	switch {
+	case latest.Before(cert.NotBefore):
+		return latest, true
+	case agreed.IsZero(): // no node is heard, and an expired certificate may be the reason
+		return latest, !identity.ValidAt(cert, latest)
+	}
+	return agreed, !agreed.Before(identity.RenewAt(cert))
+}
+
+// successor returns the identity that replaces an old one at a time.
+func (s *Server) successor(ctx context.Context, old *identity.Identity, settings func() (*pb.Security, error),
+	at time.Time) (*identity.Identity, error) {
+	if founded := old.Authority.NotBefore; at.Before(founded) {
+		return nil, fmt.Errorf("the clock says %s, but the cluster's authority is valid only from %s; correct the clock, or "+
+			"create a new cluster if the clock was wrong when this one was created",
+			at.UTC().Format(time.RFC3339), founded.Format(time.RFC3339))
+	}
+	if settings != nil {
+		security, err := settings()
+		if err != nil {
+			return nil, err
+		}
+		if security != nil {
+			return issueOwn(security, old.Node.ID, at)
+		}
+	}
+	return s.askRenewal(ctx, old)
+}
+
 func (s *Server) askRenewal(ctx context.Context, now *identity.Identity) (*identity.Identity, error) {
 	voter, ok := s.anyVoter()
+	addr := voter.GossipAddr
+	if !ok { // a node with an invalid certificate can't gossip, and knows only addresses
+		addr, ok = pick(s.cluster.Missing())
+	}
 	if !ok {
 		return nil, errors.New("no voter can be reached")
 	}
 	// The key stays the same: the cluster has it on record, for the case that the certificate expires.
-	resp, err := askOne(ctx, voter.GossipAddr, &pb.AdmitNodeRequest{NodeId: now.Node.ID}, now.Key(), now, nil)
+	resp, err := askOne(ctx, addr, &pb.AdmitNodeRequest{NodeId: now.Node.ID}, now.Key(), now, nil)
 	if err != nil {
 		return nil, err
+	}
+	if err := checkClock(resp); err != nil {
+		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	return identity.New(resp.GetCertificate(), resp.GetAuthority(), resp.GetGossipKeys(), now.Key())
 }

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"crypto/x509"
 	"os"
 	"syscall"
 	"testing"
@@ -11,6 +12,8 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/time/rate"
 
+	"github.com/wasmatrix/wasmatrix/internal/clock"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -128,4 +131,33 @@ func TestUsersAreNotPassedOnToANodeThatOnlyClaimsAVote(t *testing.T) {
 			chosen[agent.VoterAddr()] = true
 		}
 	}
+}
+
+const day = 24 * time.Hour
+
+func TestCertificateIsRenewedByTheTimeOfMostNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			age   time.Duration // by this host's clock
+			clock *clock.Clock
+			due   bool
+			early time.Duration // how much the new one is backdated
+		}{
+			"fresh":                     {day, clocktest.Ahead(0), false, 0},
+			"old":                       {11 * day, clocktest.Ahead(0), true, 0},
+			"old by one clock":          {41 * day, clocktest.Ahead(40 * day), false, 0},
+			"old by all clocks":         {51 * day, clocktest.Ahead(40 * day), true, 40 * day},
+			"future":                    {-40 * day, clocktest.Ahead(0), true, 0},
+			"future by one clock":       {-39 * day, clocktest.Ahead(-40 * day), false, 0},
+			"old, and nobody heard":     {11 * day, clock.New(), false, 0},
+			"expired, and nobody heard": {31 * day, clock.New(), true, 0},
+			"future, and nobody heard":  {-40 * day, clock.New(), true, 0},
+		} {
+			from := time.Now().Add(-c.age)
+			at, due := renewal(&x509.Certificate{NotBefore: from, NotAfter: from.Add(30 * day)}, c.clock)
+			if due != c.due || due && time.Since(at) != c.early {
+				t.Errorf("%s: due is %t, backdated by %s", name, due, time.Since(at))
+			}
+		}
+	})
 }

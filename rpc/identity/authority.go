@@ -186,6 +186,11 @@ func NodeOf(cert *x509.Certificate) (Node, error) {
 // RenewAt returns when a node should renew its certificate.
 func RenewAt(cert *x509.Certificate) time.Time { return cert.NotBefore.Add(renewAfter) }
 
+// ValidAt reports whether a time is within the period of a certificate.
+func ValidAt(cert *x509.Certificate, t time.Time) bool {
+	return !t.Before(cert.NotBefore) && t.Before(cert.NotAfter)
+}
+
 // VerifyVoter returns an error unless the server of a TLS connection may be a voter of the cluster
 // with this authority. Users know nothing but the fingerprint, so the server must send the
 // authority's certificate after its own.
