@@ -27,7 +27,7 @@ const fetchURLKeyWithin = 10 * time.Second
 // newLinks returns the links of an instance. They fetch their key when it is first needed.
 func (a *Agent) newLinks(instanceID string) *links.Links {
 	var known atomic.Pointer[[]byte]
-	return links.New(func(ctx context.Context) ([]byte, error) {
+	return links.New(a.cfg.Clock, func(ctx context.Context) ([]byte, error) {
 		if key := known.Load(); key != nil {
 			return *key, nil
 		}

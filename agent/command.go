@@ -68,7 +68,7 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 // launchCommand instantiates the guest on another goroutine. Instantiating would double the stack
 // of the instance's own goroutine to 16 KiB, which an idle instance would keep.
 func (g *guests) launchCommand(
-	ctx context.Context, clock *clock, i *instance, module *wasm.Module, session *capability.Session, fuel uint64,
+	ctx context.Context, clock *timeLimit, i *instance, module *wasm.Module, session *capability.Session, fuel uint64,
 ) (guest *wasm.Instance, err error) {
 	var launching sync.WaitGroup
 	launching.Go(func() {
@@ -94,8 +94,8 @@ func (i *instance) holds(ctx context.Context, e end) end {
 	return e
 }
 
-// clock ends a command that reaches its time limit. A nil clock has no limit.
-type clock struct {
+// timeLimit ends a command that has run for too long. A nil timeLimit has no limit.
+type timeLimit struct {
 	limit time.Duration
 	timer *time.Timer
 	end   context.CancelCauseFunc
@@ -103,16 +103,16 @@ type clock struct {
 
 // withTimeLimit returns the context of a command that may have a time limit. The time begins when
 // the clock starts.
-func withTimeLimit(ctx context.Context, spec *pb.InstanceSpec) (context.Context, *clock) {
+func withTimeLimit(ctx context.Context, spec *pb.InstanceSpec) (context.Context, *timeLimit) {
 	limit := spec.GetRunTimeout().AsDuration()
 	if limit <= 0 {
 		return ctx, nil
 	}
 	ctx, end := context.WithCancelCause(ctx)
-	return ctx, &clock{limit: limit, end: end}
+	return ctx, &timeLimit{limit: limit, end: end}
 }
 
-func (c *clock) start() {
+func (c *timeLimit) start() {
 	if c != nil {
 		c.timer = time.AfterFunc(c.limit, func() {
 			c.end(rpc.Errorf(rpc.Timeout, "it ran longer than %s (--run-timeout)", c.limit))
@@ -120,7 +120,7 @@ func (c *clock) start() {
 	}
 }
 
-func (c *clock) stop() {
+func (c *timeLimit) stop() {
 	if c == nil {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
 	"github.com/wasmatrix/wasmatrix/internal/calendar"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
@@ -26,6 +27,9 @@ type Config struct {
 	JournalDir string
 	// Logbook keeps the output, runs and slow calls of instances. Default: none.
 	Logbook *logbook.Book
+	// Clock tells the time for schedules, alarms, signed URLs and the garbage of volumes. Default:
+	// this host's clock.
+	Clock *clock.Clock
 	// Crashes tells which guests have crashed this node before. Default: none.
 	Crashes crashlog.Log
 	// MaxInstances is the maximum number of live instances. Default 10,000, which take 600 MiB at

@@ -179,7 +179,7 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 	d.volume, err = volume.Open(life, volume.Config{
 		Read: d.tables(reading), Write: d.afterCommits(d.tables(writing)), Loaders: forLoads, Blobs: d.own.Blobs(capability.TypeBlob),
 		Bucket: capability.VolumeOf(caller.Name), Writer: d.writer, Quota: int64(spec.GetVolumeBytes()), Explain: d.Explain,
-		Memory: d.guests.engine.Memory(), App: d.of.owner(), Catalog: catalog,
+		Memory: d.guests.engine.Memory(), App: d.of.owner(), Catalog: catalog, Clock: d.guests.clock,
 	})
 	if err == nil {
 		d.catalog, d.Databases = catalog, catalog

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -41,6 +42,7 @@ type guests struct {
 	providers Providers
 	metrics   *metrics
 	contact   *contact
+	clock     *clock.Clock
 	handlers  *handlers                                                         // for processes
 	specsOf   func(ctx context.Context, app string) ([]*pb.InstanceSpec, error) // may be nil
 
@@ -60,6 +62,7 @@ type gate struct {
 func newGuests(a *Agent) *guests {
 	return &guests{
 		engine: a.engine, providers: a.cfg.Providers, metrics: a.metrics, contact: a.contact, specsOf: a.cfg.SpecsOf,
+		clock:  a.cfg.Clock,
 		calls:  newCalls(a),
 		counts: counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
 

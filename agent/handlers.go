@@ -34,7 +34,8 @@ func newHandlers(a *Agent) *handlers {
 		memory: budget.New(a.engine.Memory(), a.memoryForRequests, a.engine.LimitIdle),
 	}
 	hs := a.guests.handlers
-	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, func() bool { return hs.memory.Used() > hs.memory.Total()/2 })
+	crowded := func() bool { return hs.memory.Used() > hs.memory.Total()/2 }
+	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, a.cfg.Clock, crowded)
 	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.memory.Shrink))
 	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.objects.Shrink))
 	return hs

@@ -46,7 +46,7 @@ type process struct {
 // runProcess runs a process until it ends. begun is called when it serves. It has time to stop
 // after ctx has ended, but not after the node has lost contact with the leader.
 func (g *guests) runProcess(
-	ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func(),
+	ctx context.Context, clock *timeLimit, i *instance, module *wasm.Module, fuel uint64, begun func(),
 ) (e end) {
 	if !module.IsProcess() {
 		return i.notBegun(rpc.Errorf(rpc.InvalidRequest,
@@ -60,7 +60,7 @@ func (g *guests) runProcess(
 
 // runProgram runs a process until it ends or restarts itself. again is nil for its first run.
 func (g *guests) runProgram(
-	ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func(), again *selfRestart,
+	ctx context.Context, clock *timeLimit, i *instance, module *wasm.Module, fuel uint64, begun func(), again *selfRestart,
 ) (e end) {
 	p := &process{instance: i, handlers: g.handlers, guest: live.New(), ended: make(chan struct{})}
 	life, kill, gate := g.contact.lasts(i)

@@ -76,7 +76,7 @@ func (s *schedule) begin() {
 	rec := running(s.rec.Load(), s.restarts)
 	runs := runsOf(rec)
 	if runs.NextAt == nil {
-		runs.NextAt = timestamp(s.times.Next(time.Now()))
+		runs.NextAt = timestamp(s.times.Next(s.now()))
 	}
 	rec.ScheduledRuns = runs
 	interrupted := runs.LastResult == pb.RunResult_RUN_RESULT_RUNNING
@@ -86,13 +86,16 @@ func (s *schedule) begin() {
 	}
 }
 
+// now returns the time that the schedule follows.
+func (s *schedule) now() time.Time { return s.agent.cfg.Clock.Now() }
+
 // awaitDue waits until the next run is due, and meanwhile does the runs that users ask for. It
 // reports false if the instance must end.
 func (s *schedule) awaitDue() bool {
 	for {
 		wait := lookAgain
 		if next := s.nextAt(); next != nil {
-			wait = min(wait, time.Until(next.AsTime()))
+			wait = min(wait, next.AsTime().Sub(s.now()))
 		}
 		if wait <= 0 {
 			return s.ctx.Err() == nil
@@ -111,12 +114,12 @@ func (s *schedule) awaitDue() bool {
 // another host, it could be years away. So it is decided again.
 func (s *schedule) nextAt() *timestamppb.Timestamp {
 	runs := s.rec.Load().GetScheduledRuns()
-	latest := s.times.Next(time.Now().Add(fact.ClockCorrection))
+	latest := s.times.Next(s.now().Add(fact.ClockCorrection))
 	if runs.GetNextAt() == nil || latest.IsZero() || !runs.GetNextAt().AsTime().After(latest) {
 		return runs.GetNextAt()
 	}
 	runs = proto.CloneOf(runs)
-	runs.NextAt = timestamp(s.times.Next(time.Now()))
+	runs.NextAt = timestamp(s.times.Next(s.now()))
 	s.publish(runs, "", nil)
 	return runs.GetNextAt()
 }
@@ -151,14 +154,14 @@ func (s *schedule) runGuest() {
 	for {
 		var due <-chan time.Time
 		if next := s.rec.Load().GetScheduledRuns().GetNextAt(); next != nil {
-			due = time.After(min(lookAgain, time.Until(next.AsTime())))
+			due = time.After(min(lookAgain, next.AsTime().Sub(s.now())))
 		}
 		select {
 		case e := <-ended:
 			s.finish(e)
 			return
 		case <-due:
-			s.skip(time.Now(), "the last run is still running")
+			s.skip(s.now(), "the last run is still running")
 		case t := <-s.triggers:
 			t.answer <- s.refuse(t)
 		}

@@ -25,10 +25,10 @@ const (
 // reports false if the instance must end.
 func (s *schedule) claim() (at time.Time, decision *pb.ClaimRunResponse, ok bool) {
 	if !fact.StopsOnPartition(s.rec.Load().GetSpec()) {
-		return time.Now(), nil, true
+		return s.now(), nil, true
 	}
 	for told := false; s.agent.contact.awaitFresh(s.instance); told = true {
-		at = time.Now()
+		at = s.now()
 		decision, err := s.claimOnce(at)
 		if err == nil {
 			return at, decision, true

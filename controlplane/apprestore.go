@@ -103,7 +103,7 @@ func (a *appService) restored(
 		return nil, err
 	}
 	saved.PlanProven(next, a.server.apps.records, l.notary.proven)
-	return next, a.server.apps.restorePreview(l, next)
+	return next, a.server.apps.restorePreview(l, next, a.server.cfg.Clock.Latest())
 }
 
 // awaitRoom lets a restored app wait until the nodes can take its instances. After a loss of all

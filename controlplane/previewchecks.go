@@ -103,12 +103,12 @@ func (x *appIndex) ifPreview(spec *pb.InstanceSpec, check func(preview.Limits) e
 }
 
 // restorePreview stores the record of a preview that returns from a snapshot.
-func (x *appIndex) restorePreview(l *lead, next *pb.Release) error {
+func (x *appIndex) restorePreview(l *lead, next *pb.Release, now time.Time) error {
 	p := &pb.Preview{PreviewId: uuid.NewString(), App: next.GetApp(), Of: previewOf(next), State: pb.Preview_STATE_READY}
 	if p.GetOf() == "" || x.fsm.Preview(p.GetApp()) != nil {
 		return nil
 	}
-	p.ExpiresAt = timestamppb.New(time.Now().Add(preview.TTL(x.limitsOf(p).Rules)))
+	p.ExpiresAt = timestamppb.New(now.Add(preview.TTL(x.limitsOf(p).Rules)))
 	return l.putNewPreview(p)
 }
 

@@ -58,7 +58,8 @@ func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
 	defer cancel()
 	app, apps := p.GetApp(), &appService{server: s}
 	if p.GetState() != pb.Preview_STATE_REMOVING {
-		return s.beginRemoval(ctx, l, app, func(p *pb.Preview) bool { return time.Now().After(p.GetExpiresAt().AsTime()) })
+		now := s.cfg.Clock.Limit(time.Now())
+		return s.beginRemoval(ctx, l, app, func(p *pb.Preview) bool { return now.After(p.GetExpiresAt().AsTime()) })
 	}
 	if _, err := apps.open(ctx); err != nil {
 		return err

@@ -132,7 +132,7 @@ func (v *previewService) checkMetadata(p *pb.Preview) error {
 // advance takes a preview towards being ready, and then postpones its expiry.
 func (v *previewService) advance(ctx context.Context, l *lead, p *pb.Preview) error {
 	s := v.server
-	p.ExpiresAt = timestamppb.New(time.Now().Add(preview.TTL(s.apps.limitsOf(p).Rules)))
+	p.ExpiresAt = timestamppb.New(s.cfg.Clock.Latest().Add(preview.TTL(s.apps.limitsOf(p).Rules)))
 	if p.GetState() == pb.Preview_STATE_UNSPECIFIED {
 		p.PreviewId, p.State = uuid.NewString(), pb.Preview_STATE_CLONING
 		if err := l.rollouts.exclusively(ctx, func() error { return v.create(l, p) }); err != nil {

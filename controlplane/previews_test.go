@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -16,14 +17,16 @@ import (
 func TestExpiryRemovesOnlyPreviews(t *testing.T) {
 	for _, c := range []struct {
 		what, of      string
-		left          time.Duration
+		left, ahead   time.Duration
 		removes, kept bool
 	}{
-		{"a fresh preview", "shop", time.Hour, false, true},
-		{"an expired one", "shop", -time.Hour, true, true},
-		{"a real app that an earlier version has deployed over one", "", -time.Hour, false, false},
+		{"a fresh preview", "shop", time.Hour, 0, false, true},
+		{"an expired one", "shop", -time.Hour, 0, true, true},
+		{"one that has expired only by the leader's clock", "shop", -time.Hour, 2 * time.Hour, false, true},
+		{"a real app that an earlier version has deployed over one", "", -time.Hour, 0, false, false},
 	} {
 		n := leadsWithOlder(t)
+		n.s.cfg.Clock = clocktest.Ahead(c.ahead)
 		p := &pb.Preview{App: "shop-1", Of: "shop", State: pb.Preview_STATE_READY, ExpiresAt: timestamppb.New(time.Now().Add(c.left))}
 		for _, err := range []error{
 			n.apply(raftfsm.PutPreview(p)),

@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -72,6 +73,8 @@ type Config struct {
 	Standbys func() []string
 	// Restoring returns an error while a new cluster is still getting its data from a snapshot.
 	Restoring func() error
+	// Clock tells when previews expire. Default: this host's clock.
+	Clock *clock.Clock
 	// HistoryTime is the clock of the histories of data. Default: that of this node.
 	HistoryTime func() time.Time
 	// AdaptClone removes from a database of a clone what belongs to the original. Clones need it.

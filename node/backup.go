@@ -25,7 +25,7 @@ func (n *node) openBackups(context.Context) error {
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
 			Databases: from.databases, Module: from.module, Blob: from.blob, Erased: from.erased,
-			Now: n.replicas.Now, Log: n.cfg.Log, DataDir: n.cfg.DataDir, UnderSystemd: n.cfg.Pulse.Every > 0,
+			Now: n.replicas.Now, Clock: n.clock, Log: n.cfg.Log, DataDir: n.cfg.DataDir, UnderSystemd: n.cfg.Pulse.Every > 0,
 		},
 	})
 	return n.metrics.Register(n.backups)

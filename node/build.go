@@ -31,6 +31,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
@@ -58,7 +59,7 @@ const compiledDir = "compiled"
 func build(ctx context.Context, cfg Config) (n *node, err error) {
 	cfg.Log = cfg.Log.With("node", cfg.NodeName)
 	n = &node{cfg: cfg, metrics: prometheus.NewRegistry(), retuned: make(chan struct{}, 1), fsm: raftfsm.New()}
-	n.joined = make(chan struct{})
+	n.joined, n.clock = make(chan struct{}), clock.New()
 	n.cores = goruntime.GOMAXPROCS(0) // before processors are added for guests
 	n.tuned.Store(&cfg.Tunable)
 	defer func() {
@@ -174,7 +175,7 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 func (n *node) openLogbook(context.Context) (err error) {
 	n.logbook, err = logbook.Open(logbook.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "logbook"), Keep: n.cfg.KeepLogs, Spare: n.budget.Spare(disk.Logs),
-		Log: n.cfg.Log, Registerer: n.metrics,
+		Clock: n.clock, Log: n.cfg.Log, Registerer: n.metrics,
 	})
 	return err
 }
@@ -196,7 +197,7 @@ func (n *node) openCluster(context.Context) (err error) {
 		MinVoters: cfg.MinVoters, Event: n.damageEvent, Size: n.copySizeOf,
 		Moving:        func() bool { return n.control.Moving() },
 		GossipProfile: cfg.GossipProfile, TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log, Registerer: n.metrics,
-		Identity: n.identity, Founder: n.admission.Founder, Strangers: n.port.Take,
+		Identity: n.identity, Founder: n.admission.Founder, Strangers: n.port.Take, Clock: n.clock,
 		Hold: (&rpc.Limit{PerAddr: maxGossipPerAddr, Total: maxGossip}).Hold,
 	}, n.fsm, func() cluster.StreamLayer { return n.cluster.Screen(n.port.RaftStream(n.addr(cfg.RPCPort))) })
 	if err != nil {
@@ -236,7 +237,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.replicas.Room = n.budget.ForRecovery
 	databases := n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)
-	databases.Unfit = func(nodeID string) bool { return n.disks().bad(nodeID) || n.control.RefusesObjects(nodeID) }
+	databases.Unfit = func(nodeID string) bool { return n.unfit(nodeID) || n.control.RefusesObjects(nodeID) }
 	if n.databases, err = sqlreplica.New(databases); err != nil {
 		return err
 	}
@@ -270,9 +271,15 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
-		Stuck: n.cluster.Disk().Report, Unfit: n.disks().bad, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
-		MayOverlap: n.mayOverlap,
+		Stuck: n.cluster.Disk().Report, Unfit: n.unfit, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
+		MayOverlap: n.mayOverlap, Clock: n.clock,
 	}
+}
+
+// unfit reports whether a node shouldn't lead the keys or the databases. Their leaders decide what
+// has expired, and SQL's date functions read the leader's clock.
+func (n *node) unfit(nodeID string) bool {
+	return n.disks().bad(nodeID) || n.clock.Outvoted(nodeID, n.id, clock.Tolerance)
 }
 
 // mayOverlap reports whether all nodes can follow a leader that syncs its log while they do.
@@ -288,7 +295,7 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 		}
 	}
 	n.agent, err = agent.New(agent.Config{
-		Providers: n.providers, Crashes: crashes, Logbook: n.logbook,
+		Providers: n.providers, Crashes: crashes, Logbook: n.logbook, Clock: n.clock,
 		NodeID: n.id, NodeName: n.cfg.NodeName, JournalDir: filepath.Join(n.cfg.DataDir, "journal"),
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
@@ -313,7 +320,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		BlobStorage: n.contents.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
 		Links: n.cluster.LinkFaults, ProbeFailed: n.cluster.ProbeFailed, ConfiguredAt: n.cluster.ConfiguredAt,
-		FlushDNS: n.dns.Flush,
+		FlushDNS: n.dns.Flush, Clock: n.clock,
 		Reported: func() problem.List { return n.alerts.Reported() },
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
 		Restoring: func() error { return n.operator.Restoring() }, SpareNodes: func() []string { return n.operator.SpareNodes() },

@@ -29,6 +29,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/ingress"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
@@ -63,6 +64,7 @@ type node struct {
 	access    *access.Server   // nil without authentication
 	audit     *access.AuditLog // nil without authentication
 
+	clock    *clock.Clock
 	metrics  *prometheus.Registry
 	port     *rpc.Port
 	peers    *rpc.Peers

@@ -11,8 +11,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 const (
@@ -34,9 +36,9 @@ type impairedWatch struct {
 	copies  map[string]Copy // by group
 	members func() []cluster.Member
 	links   func(alive []string) linkwatch.Findings
-	// losesPackets reports whether the link to a live node loses large packets.
-	losesPackets func(nodeID string) bool
-	log          *slog.Logger
+	// cantConnect reports whether new connections to a live node fail.
+	cantConnect func(nodeID string) bool
+	log         *slog.Logger
 }
 
 // run watches each group by itself, since a transfer may wait for the disk.
@@ -55,7 +57,7 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 		notBefore time.Time
 	)
 	for now := range wake.Every(ctx, impairedLook) {
-		c.StepDownIf(w.losesPackets) // a transfer would need new connections, whose handshakes are lost, too
+		c.StepDownIf(w.cantConnect) // a transfer would need new connections
 		heirs, badDisk := w.heirs(c)
 		if len(heirs) == 0 {
 			looks = 0
@@ -121,7 +123,10 @@ func (w *impairedWatch) handOver(ctx context.Context, group string, heirs []clus
 	return raftcopy.ErrNoHeir
 }
 
-func (s *Service) losesPackets(nodeID string) bool {
+// cantConnect reports whether handshakes with a live node fail: because its link loses large
+// packets, or because this host's clock is so wrong that it may reject valid certificates.
+func (s *Service) cantConnect(nodeID string) bool {
 	m, _ := s.cluster.Member(nodeID)
-	return m.State == "alive" && s.cluster.Links().Fault(nodeID) != ""
+	farOff := s.cluster.Clock().Outvoted(s.cfg.NodeID, s.cfg.NodeID, identity.MaxSkew+clock.Tolerance)
+	return m.State == "alive" && (farOff || s.cluster.Links().Fault(nodeID) != "")
 }

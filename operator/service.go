@@ -114,7 +114,7 @@ func New(cfg Config, c *cluster.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers) *Se
 	}
 	s.far = &farWatch{copies: s.copies, distance: c.Distance, voters: s.otherVoters, log: cfg.Log}
 	s.impaired = &impairedWatch{
-		nodeID: cfg.NodeID, copies: s.copies, members: c.Members, links: c.LinkFaults, losesPackets: s.losesPackets, log: cfg.Log,
+		nodeID: cfg.NodeID, copies: s.copies, members: c.Members, links: c.LinkFaults, cantConnect: s.cantConnect, log: cfg.Log,
 	}
 	return s
 }

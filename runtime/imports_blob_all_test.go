@@ -26,7 +26,7 @@ denied the grant of capability "blob" lacks permission blob:bucket:other
 	e, services := newEngine(t), newEngines()
 	spec := Spec{
 		Session: services.session(t, "guest", allBlobs), MemoryLimit: 4 * mib,
-		Links: links.New(func(context.Context) ([]byte, error) { return []byte("key"), nil }),
+		Links: links.New(nil, func(context.Context) ([]byte, error) { return []byte("key"), nil }),
 	}
 	exit, out := run(t, e, compile(t, e, guest.Rust(t, "testdata/blobs/main.rs")), spec)
 	if keys := storedBlobs(t, services); exit != (Exit{HasCode: true}) || out != want || keys != "a empty" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -27,6 +28,7 @@ type dispatcher struct {
 	db    database
 	queue string
 	lease time.Duration
+	clock *clock.Clock
 
 	wake  chan struct{} // has a token if a call has arrived
 	ended chan struct{}
@@ -75,9 +77,9 @@ type report struct {
 	err     error
 }
 
-func newDispatcher(db database, queue string, lease time.Duration) *dispatcher {
+func newDispatcher(db database, queue string, lease time.Duration, c *clock.Clock) *dispatcher {
 	return &dispatcher{
-		db: db, queue: queue, lease: lease, wake: make(chan struct{}, 1), ended: make(chan struct{}),
+		db: db, queue: queue, lease: lease, clock: c, wake: make(chan struct{}, 1), ended: make(chan struct{}),
 		called: time.Now(), workers: map[string]worker{}, leases: map[attempt]time.Time{},
 	}
 }

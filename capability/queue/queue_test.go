@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -407,4 +408,17 @@ func TestPurgeOfAnUnknownStateDeletesNothing(t *testing.T) {
 		t.Error("the state was accepted")
 	}
 	r.want("1 0 0")
+}
+
+func TestClockThatOthersContradictStartsNoDelayedJobEarly(t *testing.T) {
+	r := newRig(t, time.Hour)
+	r.group.Clock = clocktest.Ahead(2 * time.Hour)
+	r.send(capability.Job{Data: []byte("sent before the jump, with a delay")})
+	r.exec(r.sql(), "UPDATE wasmatrix_jobs SET sent = sent - 3*3600*1000")
+	fresh := r.send(capability.Job{})
+	if jobs := r.claim("one", 10); len(jobs) != 1 || jobs[0].GetId() != fresh {
+		t.Fatalf("got %v", jobs)
+	}
+	clocktest.SetAhead(r.group.Clock, 0)
+	r.claim("one", 10)
 }

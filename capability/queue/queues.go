@@ -133,7 +133,7 @@ func (qs *Queues) dispatcher(q capability.QueueName) (*dispatcher, error) {
 	}
 	d := qs.dispatchers[q]
 	if d == nil {
-		d = newDispatcher(qs.open(q.Database), q.Name, qs.lease)
+		d = newDispatcher(qs.open(q.Database), q.Name, qs.lease, qs.group.Clock)
 		qs.dispatchers[q] = d
 		qs.work.Go(func() {
 			d.err = d.run(qs.life)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -21,8 +22,11 @@ const (
 	lookAtJobs = `SELECT id, attempt FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'running'
 UNION ALL SELECT NULL, min(due) FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting'`
 
+	// ?4 is the time that other nodes confirm. A job that was sent after it has got its time from
+	// the same wrong clock as ?2.
 	claimJobs = `UPDATE wasmatrix_jobs SET state = 'running', attempt = attempt + 1 WHERE rowid IN
-(SELECT rowid FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting' AND due <= ?2 ORDER BY due LIMIT ?3)
+(SELECT rowid FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting' AND due <= ?2 AND (+due <= ?4 OR sent > ?4)
+ORDER BY due LIMIT ?3)
 RETURNING ` + jobColumns + `, data`
 
 	// The plus keeps SQLite from searching the queue instead of the id.
@@ -160,7 +164,7 @@ func (d *dispatcher) write(ctx context.Context, outcomes []*pb.JobOutcome) (v vi
 func (d *dispatcher) record(ctx context.Context, o *pb.JobOutcome) (err error) {
 	id, number := o.GetOf().GetId(), int64(o.GetOf().GetAttempt())
 	fail := func(state string, after *durationpb.Duration) (capability.Result, error) {
-		return d.db.do(ctx, failJob, d.queue, id, number, o.GetError(), state, time.Now().Add(after.AsDuration()).UnixMilli())
+		return d.db.do(ctx, failJob, d.queue, id, number, o.GetError(), state, d.clock.Now().Add(after.AsDuration()).UnixMilli())
 	}
 	switch o.GetResult() {
 	case pb.JobOutcome_RESULT_SUCCEEDED:
@@ -177,7 +181,8 @@ func (d *dispatcher) record(ctx context.Context, o *pb.JobOutcome) (err error) {
 
 // claimDue claims jobs, and returns the one that was due first at the front.
 func (d *dispatcher) claimDue(ctx context.Context, most int) (jobs []*pb.Job, _ error) {
-	r, err := d.db.do(ctx, claimJobs, d.queue, time.Now().UnixMilli(), int64(most))
+	now := time.Now()
+	r, err := d.db.do(ctx, claimJobs, d.queue, now.UnixMilli(), int64(most), d.clock.Limit(now).UnixMilli())
 	for _, row := range rowsOf(r) {
 		jobs = append(jobs, row.job(pb.JobState_JOB_STATE_RUNNING))
 	}
@@ -204,6 +209,9 @@ func (d *dispatcher) followLocked(v view, claimed []*pb.Job) time.Time {
 	}
 	if !v.due.IsZero() && v.due.Before(next) && d.roomLocked(len(v.running)) > 0 {
 		next = v.due
+		if now := time.Now(); len(claimed) == 0 && !next.After(now) && next.After(d.clock.Limit(now)) {
+			next = now.Add(clock.RoundEvery) // only this host's clock says that the job is due
+		}
 	}
 	return next
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 // Config configures a Group.
@@ -33,6 +34,8 @@ type Config struct {
 	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
 	// while such data must not be dropped app by app. nil for always.
 	Previews func() func(app string, at time.Time) bool
+	// Clock tells when such data, and keys, expire. nil for this host's clock.
+	Clock *clock.Clock
 	// MayOverlap reports whether a leader may sync its log while its followers do. It is called
 	// before each write. nil for always.
 	MayOverlap func() bool

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 // The groups, by the names that operators see.
@@ -75,6 +76,8 @@ type Opening struct {
 	Unsaved func(used int64) (since time.Time, room int64)
 	// Previews is [Config.Previews].
 	Previews func() func(app string, at time.Time) bool
+	// Clock is [Config.Clock].
+	Clock *clock.Clock
 }
 
 // State is a group's state machine on one node.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/calendar"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 const (
@@ -36,7 +37,9 @@ type Config struct {
 	// Keep is how long entries are kept. With 0, none are, and those in Dir are deleted.
 	Keep time.Duration
 	// Spare returns how many bytes the book may take, given how many it takes.
-	Spare      func(used int64) int64
+	Spare func(used int64) int64
+	// Clock tells when entries expire. nil for this host's clock.
+	Clock      *clock.Clock
 	Log        *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -152,11 +155,12 @@ func (b *Book) flushLocked(a *app, last bool) {
 
 // tidyLocked seals the segments that are due, and deletes those that are too old or lack room.
 func (b *Book) tidyLocked() {
+	now := b.cfg.Clock.Limit(time.Now())
 	all, used, began := b.allApps(), int64(0), time.Now()
 	for _, a := range all {
 		for kind := range a.tracks {
 			// After a restart, all apps have something to seal, which must not hold up new entries.
-			if b.warn(a.tracks[kind].expire()); time.Since(began) < time.Second/4 {
+			if b.warn(a.tracks[kind].expire(now)); time.Since(began) < time.Second/4 {
 				b.warn(a.tracks[kind].sealDue(min(segmentSize, max(b.room/16, sureWaiting))))
 			}
 		}

@@ -20,6 +20,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/internal/clock"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -251,6 +253,24 @@ func FuzzSegment(f *testing.F) {
 			(&search{all, c}).take(all.sift(&buffers{}, content, true))
 			if got := c.result().GetRecords(); len(got) > 2 {
 				t.Error(got)
+			}
+		}
+	})
+}
+
+func TestClockThatOthersContradictDeletesNoEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := open(t, t.TempDir(), 1<<30)
+		o.add("shop", 3, "GET /", Entry{Kind: Request, Level: Error})
+		o.flush()
+		time.Sleep(2 * DefaultKeep)
+		for _, step := range []struct {
+			clock *clock.Clock
+			files int
+		}{{clock.New(), 1}, {clocktest.Ahead(2 * DefaultKeep), 1}, {clocktest.Ahead(0), 0}} {
+			o.cfg.Clock = step.clock
+			if got := len(o.flush().flush().allApps()[0].tracks[notable].sealed); got != step.files {
+				t.Errorf("%d files are left, want %d", got, step.files)
 			}
 		}
 	})

@@ -143,13 +143,13 @@ func (t *track) sealDue(size int64) error {
 	return nil
 }
 
-func (t *track) expire() (err error) {
-	oldest := time.Now().Add(-t.keep).UnixNano()
+func (t *track) expire(now time.Time) (err error) {
 	t.sealed = slices.DeleteFunc(t.sealed, func(s segment) bool {
-		if s.to < oldest {
+		old := now.Sub(time.Unix(0, s.to)) > t.keep
+		if old {
 			t.size, err = t.size-s.size, errors.Join(err, atomicfile.Remove(s.path()))
 		}
-		return s.to < oldest
+		return old
 	})
 	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 
 	"pgregory.net/rapid"
@@ -307,4 +308,18 @@ func TestCommitWithAWrongTimeDoesNotHideLaterOnes(t *testing.T) {
 	c.w.cfg.Databases = func() Databases { return c }
 	c.commit(interval)
 	c.has(c.now().Add(time.Second), "3 3")
+}
+
+func TestClockThatOthersContradictDeletesNoBase(t *testing.T) {
+	c := newWorld(t)
+	for range keepBases + 2 {
+		c.commit(day)
+		c.must(c.round(interval))
+	}
+	bases := len(c.streams(baseDir))
+	c.w.cfg.Clock = clocktest.Ahead(time.Since(c.now()))
+	c.must(c.round(400 * day))
+	if left := len(c.streams(baseDir)); left < bases {
+		t.Errorf("%d of %d bases are left", left, bases)
+	}
 }

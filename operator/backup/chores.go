@@ -68,13 +68,18 @@ func (w *writer) collect(ctx context.Context) {
 
 func (w *writer) idle() bool { return w.cancel == nil && w.now().Sub(w.failedAt) >= choreAgain }
 
-// tidy checks that the storage still has the backup, and prunes it, if that is due.
+// clockSlack is how far the clock of the histories may be ahead of this node, or of most nodes.
+const clockSlack = 10 * time.Minute
+
+// tidy checks that the storage still has the backup, and prunes it, if that is due. It waits while
+// the time is in doubt.
 func (w *writer) tidy(ctx context.Context) {
-	if !w.idle() || w.now().Sub(w.tidied) < tidyEvery {
+	now := w.now()
+	if !w.idle() || now.Sub(w.tidied) < tidyEvery || now.Sub(w.cfg.Clock.Limit(now)) > clockSlack {
 		return
 	}
 	head, before := *w.head, w.left
-	hour := w.now().UnixNano() / int64(tidyEvery)
+	hour := now.UnixNano() / int64(tidyEvery)
 	w.scrubbed = cmp.Or(w.scrubbed, hour-1)
 	hours, lastTry := hour-w.scrubbed, w.unread+1 >= mostUnread
 	w.start(ctx, func(ctx context.Context) func() error {
@@ -94,7 +99,7 @@ func (w *writer) tidy(ctx context.Context) {
 				return nil
 			}
 		}
-		oldest, left, err := w.takeStock(ctx, c, before)
+		oldest, left, err := w.takeStock(ctx, c, before, now)
 		return func() error {
 			w.oldest = cmp.Or(oldest, w.oldest)
 			if w.unread++; unread == nil {
@@ -139,8 +144,8 @@ func (w *writer) check(ctx context.Context, head *entry) (*catalog, chain, error
 
 // takeStock records the reach of the backup, and then prunes it. In the other order, the next
 // leader could take a pruned base for a lost one.
-func (w *writer) takeStock(ctx context.Context, c *catalog, before inventory) (oldest int64, left inventory, _ error) {
-	now := w.now()
+func (w *writer) takeStock(ctx context.Context, c *catalog, before inventory,
+	now time.Time) (oldest int64, left inventory, _ error) {
 	r, err := c.reach(ctx, now, w.listed)
 	if err != nil {
 		return 0, left, err

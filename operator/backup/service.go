@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -50,7 +51,9 @@ type Sources struct {
 	Erased func() time.Time
 	// Now is the clock of the histories.
 	Now func() time.Time
-	Log *slog.Logger
+	// Clock must confirm that time before old entries are deleted. nil confirms any.
+	Clock *clock.Clock
+	Log   *slog.Logger
 	// DataDir is the node's data directory. It also gets temporary files.
 	DataDir string
 	// UnderSystemd means that the node runs in the sandbox of a unit.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 const (
@@ -27,7 +28,8 @@ const (
 // alarms rings the alarms of all objects. The databases have them, and report each change. A guest
 // deletes its alarm when that has run.
 type alarms struct {
-	ring func(database string, retries int) error
+	ring  func(database string, retries int) error
+	clock *clock.Clock
 
 	ringing sync.WaitGroup
 
@@ -90,6 +92,8 @@ func (all *alarms) expire(a *alarm) {
 	case a.taken || all.all[a.database] != a:
 	case time.Now().UnixMilli() < a.due:
 		all.scheduleLocked(a, 0)
+	case all.clock.Limit(time.Now()).UnixMilli() < a.due: // an alarm that has rung early is gone
+		all.scheduleLocked(a, clock.RoundEvery)
 	default:
 		if all.classes[prefix] == nil {
 			all.classes[prefix] = &dueAlarms{}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 )
 
 func TestAlarmRingsUntilItsGuestDeletesIt(t *testing.T) {
@@ -56,5 +58,20 @@ func TestSlowAlarmsHoldUpNoOtherClass(t *testing.T) {
 		}
 		close(over)
 		all.clear()
+	})
+}
+
+func TestAlarmWaitsUntilMostClocksSayThatItIsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, all, rung := time.Now(), &alarms{clock: clocktest.Ahead(time.Minute)}, make(chan time.Duration, 1)
+		all.ring = func(database string, _ int) error {
+			rung <- time.Since(began)
+			all.set(database, 0)
+			return nil
+		}
+		all.set("a.class-1", began.UnixMilli())
+		if after := <-rung; after != time.Minute {
+			t.Errorf("it has rung after %s", after)
+		}
 	})
 }

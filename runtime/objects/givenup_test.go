@@ -32,7 +32,7 @@ func TestAlarmIsReportedWhenItsRetriesAreUsedUp(t *testing.T) {
 		{"", lastRetry, false, false}, {"failed", 0, false, true}, {givenUp, lastRetry, true, false},
 		{"crash", 0, false, true}, {"crash", lastRetry, true, true},
 	} {
-		h, reported := NewHost("n", leader{}, func() bool { return false }), false
+		h, reported := NewHost("n", leader{}, nil, func() bool { return false }), false
 		p := &Program{Classes: map[string]fact.Class{class.Prefix(): class}, Remark: t.Logf}
 		p.AlarmFailed = func(string) { reported = true }
 		p.Run = func(_ context.Context, g *Guest) error {

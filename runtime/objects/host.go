@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 )
@@ -85,11 +86,11 @@ type Host struct {
 
 // NewHost returns a host. crowded reports whether memory is short, so that idle objects should
 // hibernate early.
-func NewHost(nodeID string, c Cluster, crowded func() bool) *Host {
+func NewHost(nodeID string, c Cluster, forAlarms *clock.Clock, crowded func() bool) *Host {
 	h := &Host{nodeID: nodeID, cluster: c, crowded: crowded, programs: map[string][]*Program{}, objects: map[string]*object{}}
 	h.finder = finder{cluster: c, watched: map[string]context.Context{}}
 	h.finder.life, h.finder.end = context.WithCancel(context.Background())
-	h.alarms.ring, h.places.Limits = h.ring, share.WithSpare(mostRemote)
+	h.alarms.ring, h.alarms.clock, h.places.Limits = h.ring, forAlarms, share.WithSpare(mostRemote)
 	return h
 }
 

@@ -9,7 +9,7 @@ import (
 
 func TestOnlyAQueryWithoutAnEndResetsItsObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &Guest{object: &object{host: NewHost("n", nil, nil)}}
+		g := &Guest{object: &object{host: NewHost("n", nil, nil, nil)}}
 		g.ctx, g.cancel = context.WithCancelCause(t.Context())
 		g.object.guest = g
 		g.LimitQuery().Stop()

@@ -13,7 +13,7 @@ import (
 
 func TestSlowReceiverAndBusyCallerTakeOnlyTheirOwnPlaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := NewHost("n", nil, nil)
+		h := NewHost("n", nil, nil, nil)
 		refused := func(caller, database string) bool {
 			_, err := h.takePlace(t.Context(), &Call{Call: fact.Call{Caller: caller}, Database: database})
 			return failureOf(err) == Overloaded
@@ -66,7 +66,7 @@ func TestEachAttemptPassesTheGate(t *testing.T) {
 		h := NewHost("n", refusing{called: func(r *http.Request) {
 			attempts++
 			ingressHasGate = retry.Pass(r.Context()) != nil
-		}}, nil)
+		}}, nil, nil)
 		defer h.finder.end()
 		ctx := retry.WithGate(t.Context(), func(context.Context) error {
 			if attempts > 0 {

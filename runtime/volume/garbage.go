@@ -45,8 +45,8 @@ func (v *Volume) Tidy(ctx context.Context, run Run, history time.Duration) {
 // Collect deletes the blobs that files have not used for a time.
 func (v *Volume) Collect(ctx context.Context, run Run, unusedFor time.Duration) error {
 	for {
-		keys, err := run.keys(ctx, "SELECT blob FROM garbage WHERE since <= unixepoch() - ? LIMIT ?",
-			int64(unusedFor.Seconds()), keysAtOnce)
+		keys, err := run.keys(ctx, "SELECT blob FROM garbage WHERE since <= min(unixepoch(), ?) - ? LIMIT ?",
+			v.cfg.Clock.Limit(time.Now()).Unix(), int64(unusedFor.Seconds()), keysAtOnce)
 		if len(keys) == 0 {
 			return err
 		}
@@ -119,10 +119,10 @@ func (v *Volume) FindOrphans(ctx context.Context, run Run, delay time.Duration) 
 			}
 		}
 		if more = next; len(keys) > 0 {
-			_, err = run.rows(ctx, "INSERT OR IGNORE INTO garbage SELECT column1, unixepoch() + ? FROM (VALUES "+
+			_, err = run.rows(ctx, "INSERT OR IGNORE INTO garbage SELECT column1, max(unixepoch(), ?) + ? FROM (VALUES "+
 				strings.Repeat(",(?)", len(keys))[1:]+") WHERE (SELECT number FROM writer) = ? "+
 				"AND NOT EXISTS (SELECT 1 FROM contents WHERE NOT is_page AND data = column1)",
-				slices.Concat([]any{int64(delay.Seconds())}, keys, []any{int(v.cfg.Writer)})...)
+				slices.Concat([]any{v.cfg.Clock.Latest().Unix(), int64(delay.Seconds())}, keys, []any{int(v.cfg.Writer)})...)
 		}
 		if err != nil {
 			return err

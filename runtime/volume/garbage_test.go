@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 )
 
 // tidiesOnce runs [Volume.Tidy] until its first search for orphans has ended.
@@ -49,6 +50,27 @@ func TestBlobInFlightIsNoOrphan(t *testing.T) {
 	for name, v := range map[string]*Volume{"old": old, "current": current} {
 		if r.must(v.FindOrphans(ctx, r.tables(), 0), v.Collect(ctx, r.tables(), 0)); r.countBlobs() != 1 {
 			t.Fatalf("the %s writer has deleted the blob", name)
+		}
+	}
+}
+
+func TestWrongClockOfTheDatabaseDeletesNoOrphanEarly(t *testing.T) {
+	r := newRig(t)
+	ctx, m := t.Context(), r.mount()
+	_, err := r.blobs.Put(ctx, "b", "orphan", strings.NewReader(""), capability.PutOptions{})
+	r.must(err)
+	m.volume.cfg.Clock = clocktest.Ahead(-2 * time.Hour)
+	r.must(m.volume.FindOrphans(ctx, r.tables(), time.Hour))
+	// The orphan is due in three hours by this host's clock.
+	for _, step := range []struct {
+		passed, ahead time.Duration
+		blobs         int
+	}{{2 * time.Hour, 0, 1}, {2 * time.Hour, 2 * time.Hour, 1}, {0, 0, 0}} {
+		_, err := r.tables().rows(ctx, "UPDATE garbage SET since = since - ?", int64(step.passed.Seconds()))
+		r.must(err)
+		m.volume.cfg.Clock = clocktest.Ahead(step.ahead)
+		if r.must(m.volume.Collect(ctx, r.tables(), 0)); r.countBlobs() != step.blobs {
+			t.Fatalf("there are %d blobs after %+v", r.countBlobs(), step)
 		}
 	}
 }

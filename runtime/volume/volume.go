@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -31,6 +32,8 @@ type Config struct {
 	// Writer must have taken the volume.
 	Writer Writer
 	Quota  int64 // bytes
+	// Clock must agree with the database that garbage is old. nil for this host's clock.
+	Clock *clock.Clock
 	// Catalog has the SQLite files of the process, and gets the volume. It may be nil.
 	Catalog *Catalog
 	// Memory is charged for App. It may be nil.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 
 // Links makes and serves the references and signed URLs of one instance.
 type Links struct {
+	clock              *clock.Clock // tells when URLs expire; may be nil
 	token              string
 	key                func(context.Context) ([]byte, error)
 	downloads, uploads atomic.Int32 // in progress
@@ -31,8 +33,8 @@ type Links struct {
 
 // New returns the links of an instance. key returns the key for signatures, which all instances of
 // an app share.
-func New(key func(context.Context) ([]byte, error)) *Links {
-	return &Links{token: rand.Text(), key: key}
+func New(c *clock.Clock, key func(context.Context) ([]byte, error)) *Links {
+	return &Links{token: rand.Text(), clock: c, key: key}
 }
 
 // Token returns the secret that references must contain.

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 )
 
 // app is an instance with the blobs of its provider.
@@ -36,7 +37,7 @@ func newApp(tb testing.TB) *app {
 }
 
 func withKey(key string) *Links {
-	return New(func(context.Context) ([]byte, error) { return []byte(key), nil })
+	return New(nil, func(context.Context) ([]byte, error) { return []byte(key), nil })
 }
 
 func (a *app) Find(capability.Call) (any, error) { return &a.blobs, nil }
@@ -329,4 +330,12 @@ func TestReferenceNeedsThePermissionToReadAndMustBeTheOnlyOne(t *testing.T) {
 	if reference, err := a.Reference(t.Context(), a.session, named("a")); err == nil {
 		t.Errorf("a guest that may only write has got %s", reference)
 	}
+}
+
+func TestSlowClockServesNoExpiredURL(t *testing.T) {
+	a := newApp(t)
+	a.put("cat", "", "meow")
+	down := a.sign(URL{Name: named("cat"), Method: "GET", Expires: time.Hour})
+	a.clock = clocktest.Ahead(-2 * time.Hour)
+	a.want(403, request("GET", down, nil))
 }

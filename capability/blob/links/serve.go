@@ -29,7 +29,7 @@ func (l *Links) Serve(w http.ResponseWriter, r *http.Request, s *capability.Sess
 		w.Header().Set("Access-Control-Allow-Methods", p.Method)
 		w.Header().Set("Access-Control-Allow-Headers", "Content-Type, If-Match, If-None-Match, Range")
 		w.WriteHeader(http.StatusNoContent)
-	case time.Now().UnixMilli() > p.Until:
+	case l.clock.Expired(time.UnixMilli(p.Until + 1)):
 		http.Error(w, "the URL has expired: ask the app for a new one", http.StatusForbidden)
 	case r.Method == http.MethodPut && p.Method == http.MethodPut:
 		err = l.upload(w, r, s, n, p)

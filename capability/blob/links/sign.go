@@ -73,7 +73,7 @@ func (l *Links) Sign(ctx context.Context, s *capability.Session, u URL) (string,
 	}
 	text, err := json.Marshal(permit{
 		Method: u.Method, CapabilityID: u.CapabilityID, Bucket: bucket, Key: u.Key, ContentType: u.ContentType, MaxSize: u.MaxSize,
-		IfAbsent: u.IfAbsent, Until: time.Now().Add(cmp.Or(u.Expires, usualExpiry)).UnixMilli(),
+		IfAbsent: u.IfAbsent, Until: l.clock.Now().Add(cmp.Or(u.Expires, usualExpiry)).UnixMilli(),
 	})
 	if err != nil {
 		return "", fmt.Errorf("encode a signed URL: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
 	"github.com/wasmatrix/wasmatrix/capability/kv/lease"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
@@ -24,6 +25,7 @@ type fsm struct {
 	dir    string
 	log    *slog.Logger
 	damage *damage.List
+	host   *clock.Clock // for reads, and for the commands that this node proposes
 
 	// Only Raft's goroutine uses these fields.
 	calls   *calls
@@ -47,13 +49,13 @@ type fsm struct {
 var _ raft.BatchingFSM = (*fsm)(nil)
 
 // newFSM returns an FSM with an empty store.
-func newFSM(dir string, log *slog.Logger, damaged *damage.List) (*fsm, error) {
+func newFSM(dir string, log *slog.Logger, damaged *damage.List, host *clock.Clock) (*fsm, error) {
 	store, err := openWorking(dir)
 	if err != nil {
 		return nil, fmt.Errorf("open a working store: %w", err)
 	}
 	f := &fsm{
-		dir: dir, log: log, damage: damaged, calls: newCalls(maxCalls), leases: lease.New(),
+		dir: dir, log: log, damage: damaged, host: host, calls: newCalls(maxCalls), leases: lease.New(),
 		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: share.NewPool(share.Limits{Size: maxPendingBytes}),
 	}
 	f.store.Store(store)
@@ -143,7 +145,7 @@ func reading(newest, now int64) int64 {
 }
 
 // now returns the time that readers use to decide what has expired.
-func (f *fsm) now() int64 { return reading(f.clock.Load(), time.Now().UnixNano()) }
+func (f *fsm) now() int64 { return reading(f.clock.Load(), f.host.Now().UnixNano()) }
 
 // apply applies one command. An error is a failure of the store, never of the command.
 func (f *fsm) apply(w *working, l *raft.Log) (a answer, err error) {
@@ -264,5 +266,11 @@ func (f *fsm) checked(err error) error {
 	return errBroken
 }
 
-// expiredKeys reports whether there are expired keys to remove.
-func (f *fsm) expiredKeys() bool { return !f.isBroken() && f.store.Load().hasExpired(f.now()) }
+// expiredKeys reports whether there are expired keys to remove, and returns the time for that.
+func (f *fsm) expiredKeys() (now int64, found bool) {
+	limit := f.host.Limit(time.Unix(0, f.now()))
+	if limit.IsZero() || f.isBroken() {
+		return 0, false
+	}
+	return limit.UnixNano(), f.store.Load().hasExpired(limit.UnixNano())
+}

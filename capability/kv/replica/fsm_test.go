@@ -22,11 +22,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 )
 
 func emptyFSM(t testing.TB, dir string) *fsm {
 	t.Helper()
-	f, err := newFSM(dir, slog.New(slog.DiscardHandler), &damage.List{})
+	f, err := newFSM(dir, slog.New(slog.DiscardHandler), &damage.List{}, nil)
 	past := history.Config{
 		Dir: filepath.Join(dir, fmt.Sprintf("history-%x", NewCallID())), Room: func(int64) int64 { return 1 << 30 },
 		Log: slog.New(slog.DiscardHandler),
@@ -435,4 +437,19 @@ func FuzzSnapshot(f *testing.F) {
 		}
 		_ = snapshotOf(t, state)
 	})
+}
+
+func TestKeysAreNotSweptByAClockThatOthersContradict(t *testing.T) {
+	f := emptyFSM(t, t.TempDir())
+	defer shut(f)
+	c := command{Op: opSet, CallID: NewCallID(), Key: "k", Now: time.Now().Add(-2 * time.Hour).UnixNano(), TTL: time.Hour}
+	f.Apply(&raft.Log{Index: 1, Data: c.encode()})
+	for host, want := range map[*clock.Clock]bool{
+		clock.New(): false, clocktest.Ahead(2 * time.Hour): false, clocktest.Ahead(0): true,
+	} {
+		f.host = host
+		if now, expired := f.expiredKeys(); expired != want {
+			t.Errorf("the key has expired by %s: %t", time.Unix(0, now), expired)
+		}
+	}
 }

@@ -62,7 +62,7 @@ type Group struct {
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
-	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working"), clock: time.Now}
+	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working"), clock: cfg.Clock.Now}
 	g.promises = time.Duration(float64(lease.Duration) * min(1, cmp.Or(cfg.TimingMultiplier, 1)))
 	g.ownReads = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "wasmatrix_kv_follower_reads_total",
@@ -72,20 +72,20 @@ func New(cfg Config) (g *Group, err error) {
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
 		Verify: g.verify, Answer: answerCall, Serve: g.serveLine,
-		Skip:  func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
+		Skip:  func(last uint64) uint64 { return foundingIndex(last, g.clock()) },
 		Group: raftgroup.Keys,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			snapshots, err := o.Snapshots(snapshotsKept)
 			if err != nil {
 				return nil, nil, err
 			}
-			f, err := newFSM(g.working, log, o.Damage)
+			f, err := newFSM(g.working, log, o.Damage, o.Clock)
 			if err != nil {
 				return nil, nil, err
 			}
 			past := history.Config{
 				Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Previews: o.Previews,
-				Log: log.With("group", raftgroup.Keys),
+				Clock: o.Clock, Log: log.With("group", raftgroup.Keys),
 			}
 			if err := f.past.begin(past, func() (uint64, error) { return newestIndex(snapshots) }); err != nil {
 				return nil, nil, errors.Join(err, f.Close())
@@ -123,10 +123,11 @@ func answerCall(_ context.Context, s *seat, request []byte) []byte {
 
 // sweep removes expired keys and reports whether there may be more.
 func sweep(ctx context.Context, s *seat) (more bool) {
-	if !s.State.expiredKeys() {
+	now, expired := s.State.expiredKeys()
+	if !expired {
 		return false
 	}
-	c := command{Op: opSweep, Now: time.Now().UnixNano(), Limit: sweepLimit}
+	c := command{Op: opSweep, Now: now, Limit: sweepLimit}
 	f := s.Raft.Apply(c.encode(), raftgroup.EnqueueTimeout)
 	if err := s.Wait(ctx, f); err != nil {
 		return false // the next leader does that

@@ -91,7 +91,7 @@ func (s *snapshot) write(to io.Writer) error {
 
 // Restore replaces the state with a snapshot. A damaged snapshot changes nothing.
 func (f *fsm) Restore(source io.ReadCloser) error {
-	fresh, err := newFSM(f.dir, f.log, f.damage)
+	fresh, err := newFSM(f.dir, f.log, f.damage, f.host)
 	if err != nil {
 		return errors.Join(err, source.Close())
 	}

@@ -284,7 +284,7 @@ func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error)
 }
 
 func (s *Store) propose(at *seat, c *command) (uint64, error) {
-	c.Now = time.Now().UnixNano()
+	c.Now = at.State.host.Now().UnixNano()
 	f := at.Raft.Apply(c.encode(), raftgroup.EnqueueTimeout)
 	if err := f.Error(); err != nil {
 		return 0, s.group.writeError(err)
@@ -319,7 +319,10 @@ func (s *Store) claim(ctx context.Context, at *seat, c *command) error {
 			return s.group.readError(err)
 		}
 		err = at.State.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
-		if err == nil || !more || !at.State.expiredKeys() {
+		if err == nil || !more {
+			return ended(err)
+		}
+		if _, expired := at.State.expiredKeys(); !expired {
 			return ended(err)
 		}
 		more = sweep(ctx, at)

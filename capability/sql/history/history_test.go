@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
+	"github.com/wasmatrix/wasmatrix/internal/clock/clocktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -454,4 +455,12 @@ func TestEntryThatWasOvertakenIsNoWrongClock(t *testing.T) {
 	if got, err := r.EntryAt(t.Context(), epoch, 4, AllApps); got != 1 || err != nil {
 		t.Errorf("got entry %d, %v", got, err)
 	}
+}
+
+func TestClockThatOthersContradictDeletesNoChanges(t *testing.T) {
+	r := newReplica(t)
+	r.commit(13)
+	r.cfg.Clock = clocktest.Ahead(time.Since(at(13)))
+	r.Tidy(at(14).Add(Kept))
+	r.wantReach(1)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/calendar"
+	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
 	// while the log must not be thinned. nil for always.
 	Previews func() func(app string, at time.Time) bool
+	// Clock limits the time by which changes expire. nil for no limit.
+	Clock *clock.Clock
 	// Holed is called when the log has lost a segment. It must not use the log.
 	Holed func()
 	Log   *slog.Logger
@@ -264,7 +267,7 @@ func (l *Log) Sync() {
 // has finished. Otherwise, the [Keeper] continues.
 func (l *Log) Tidy(now time.Time) bool {
 	l.forget(func(e *extract) bool { return e.users == 0 && (now.Sub(e.usedAt) > extractKept || !e.fitsLocked()) })
-	l.expire(now)
+	l.expire(l.cfg.Clock.Limit(now))
 	ctx, cancel := context.WithTimeout(context.Background(), tidyTime)
 	defer cancel()
 	return l.makeRoom(ctx)

@@ -52,7 +52,8 @@ func openFSM(o raftgroup.Opening, log *slog.Logger) (*fsm, error) {
 		refill: newSignal(),
 	}
 	f.past = history.Config{
-		Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Previews: o.Previews, Holed: f.refill.send, Log: log,
+		Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Previews: o.Previews, Clock: o.Clock,
+		Holed: f.refill.send, Log: log,
 	}
 	snapshots.state = f
 	if err := f.load(false); err != nil {

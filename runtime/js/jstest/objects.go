@@ -29,7 +29,7 @@ type Objects struct {
 func OpenObjects(t testing.TB) *Objects {
 	t.Helper()
 	all := &Objects{}
-	all.Host = objects.NewHost("n", oneNode{group: sqltest.Group(t), of: all}, func() bool { return false })
+	all.Host = objects.NewHost("n", oneNode{group: sqltest.Group(t), of: all}, nil, func() bool { return false })
 	var running sync.WaitGroup
 	running.Go(func() { _ = all.Run(t.Context()) }) // it returns nil
 	t.Cleanup(running.Wait)

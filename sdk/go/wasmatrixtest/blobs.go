@@ -27,7 +27,7 @@ func openBlobs(testing.TB, string) (any, error) { return &memory.Blobs{}, nil }
 
 func newLinks() *links.Links {
 	key := []byte(rand.Text())
-	return links.New(func(context.Context) ([]byte, error) { return key, nil })
+	return links.New(nil, func(context.Context) ([]byte, error) { return key, nil })
 }
 
 // withBlobs does around a handler what a node does around a guest: it serves signed URLs, and sends
