@@ -135,7 +135,8 @@ func (c patient) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// slowReader reads at most 200 kB a second until a time.
+// slowReader reads at most 100 kB a second until a time. That frees too little of the server's
+// buffer to end a blocked write within maxPause.
 type slowReader struct {
 	io.Reader
 
@@ -145,7 +146,7 @@ type slowReader struct {
 func (s slowReader) Read(p []byte) (int, error) {
 	if time.Now().Before(s.until) {
 		p = p[:min(len(p), 4<<10)]
-		time.Sleep(time.Duration(len(p)) * 5 * time.Microsecond)
+		time.Sleep(time.Duration(len(p)) * 10 * time.Microsecond)
 	}
 	return s.Reader.Read(p)
 }
