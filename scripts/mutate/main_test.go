@@ -15,7 +15,7 @@ func enterShop(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(dir)
-	t.Setenv("GOFLAGS", "-trimpath")
+	t.Setenv("GOFLAGS", "-trimpath -tags=shop")
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	shell(t, "go mod init shop && git init && git add . && git -c user.name=test -c user.email=test@example.com commit -m shop")
 }

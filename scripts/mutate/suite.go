@@ -137,6 +137,7 @@ func (s *suite) notices(mark string) (bool, error) {
 func (s *suite) command(off string, flags ...string) *exec.Cmd {
 	cmd := exec.Command(s.binary, flags...) //nolint:gosec // the tests that were just built
 	cmd.Dir = s.dir
-	cmd.Env = append(cmd.Environ(), offVariable+"="+off, "TMPDIR="+s.temp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
+	cmd.Env = append(cmd.Environ(), offVariable+"="+off, "TMPDIR="+s.temp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s",
+		"GOFLAGS=-trimpath") // tests build guests, which are other modules and must not get our go.mod
 	return cmd
 }

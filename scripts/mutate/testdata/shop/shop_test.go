@@ -11,6 +11,12 @@ func TestEmptyNameIsInvalid(t *testing.T) {
 	}
 }
 
+func TestGuestsAreBuiltWithoutOurFlags(t *testing.T) {
+	if flags := os.Getenv("GOFLAGS"); flags != "-trimpath" {
+		t.Errorf("GOFLAGS is %q", flags)
+	}
+}
+
 func TestOnlyAdminsStore(t *testing.T) {
 	t.Parallel()
 	f, err := os.CreateTemp(t.TempDir(), "")
