@@ -106,6 +106,16 @@ func TestServerWithTooLittleFuelToStartIsInvalid(t *testing.T) {
 	h.wantNotStarted(id, err)
 }
 
+func TestStartTimeoutLimitsTheCheckOfAHandler(t *testing.T) {
+	h := newHost(t, "n1", nil, nil)
+	id, s := newID(), answering(spec(h.push(actor(t)), "spin"))
+	s.HttpCheck, s.StartTimeout, s.RunTimeout = "/", durationpb.New(time.Millisecond), durationpb.New(50*time.Millisecond)
+	_, err := h.start(s, id, 1)
+	if err == nil || !strings.Contains(err.Error(), "within 1ms") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // Guests that reach a limit have failed, whether they are commands or answer requests.
 func TestGuestsThatReachTheirLimitsCountAsCrashes(t *testing.T) {
 	h := newHost(t, "n1", nil, nil)

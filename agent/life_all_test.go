@@ -138,6 +138,31 @@ func TestNewVersionMayMigrateRightAfterItListens(t *testing.T) {
 	}
 }
 
+func TestNewVersionThatNeverAnswersFails(t *testing.T) {
+	t.Parallel()
+	node := nodeForProcesses(t)
+	for name, c := range map[string]struct {
+		step   string
+		within time.Duration
+	}{
+		"without progress":         {"", time.Hour},
+		"beyond its start-timeout": {"db.exec('SELECT 1')", tryWithin},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source := fmt.Sprintf(`%s; setInterval(() => { %s }, 50); process.getBuiltinModule('http').createServer().listen(1)`,
+				opensDatabase, c.step)
+			_, err := node.launch(t, source, func(s *pb.InstanceSpec) {
+				withoutVolume(s)
+				s.TryFirst, s.StartTimeout = true, durationpb.New(c.within)
+			})
+			if err == nil || !strings.Contains(err.Error(), "can't answer GET /") {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
 const opensDatabase = "globalThis.db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(':memory:')"
 
 // awaitMigration waits until the process has migrated, or was found to hang.
