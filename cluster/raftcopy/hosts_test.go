@@ -45,6 +45,7 @@ type host struct {
 	disk      *disktest.Disk
 	seat      *Seat
 	syncTime  atomic.Int64
+	voteTime  atomic.Int64 // for each write of the term or the vote
 	off       atomic.Bool
 }
 
@@ -158,6 +159,16 @@ func (h *host) StoreLogs(entries []*raft.Log) error {
 		h.of.t.Errorf("host %s writes after it has stopped", h.id)
 	}
 	return err
+}
+
+func (h *host) Set(key, value []byte) error {
+	time.Sleep(time.Duration(h.voteTime.Load()))
+	return h.StableStore.Set(key, value)
+}
+
+func (h *host) SetUint64(key []byte, value uint64) error {
+	time.Sleep(time.Duration(h.voteTime.Load()))
+	return h.StableStore.SetUint64(key, value)
 }
 
 func (h *host) Apply(e *raft.Log) any {

@@ -1,0 +1,138 @@
+package raftcopy
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A candidate stores its term and its vote, and then a voter does the same. If that takes longer
+// than the election timeout, each round ends before its votes count, and no leader is ever elected.
+// So the timeout follows what a round needs. The timeout for heartbeats stays, and no lease depends
+// on the length of a round.
+
+const (
+	// writesPerVote is how many writes to its store a node needs for a vote.
+	writesPerVote = 3
+	// measuredFor is how long a measurement counts. An idle group has no newer ones.
+	measuredFor = 30 * time.Second
+	// Each round without a winner makes the next one longer, up to mostGrowth times.
+	growth, mostGrowth = 1.5, 4.0
+)
+
+type measurement struct {
+	took time.Duration
+	at   time.Time
+}
+
+// current returns the duration, or 0 if it is too old.
+func (m measurement) current() time.Duration {
+	if time.Since(m.at) > measuredFor {
+		return 0
+	}
+	return m.took
+}
+
+// elections holds what a seat knows about the time that an election needs.
+type elections struct {
+	mu      sync.Mutex                 // guards the fields below
+	writes  [writesPerVote]measurement // the latest ones
+	answers map[raft.ServerID]measurement
+	term    uint64 // the last one for which this node has asked for votes
+	rounds  int    // how many terms it has asked for since it last knew a leader
+}
+
+func (e *elections) wrote(took time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	copy(e.writes[1:], e.writes[:])
+	e.writes[0] = measurement{took, time.Now()}
+}
+
+// answered records how long a voter has needed for a vote or a pre-vote. A pre-vote takes only a
+// round trip, so it doesn't replace a longer time.
+func (e *elections) answered(id raft.ServerID, took time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.answers == nil {
+		e.answers = map[raft.ServerID]measurement{}
+	}
+	if took > e.answers[id].current() {
+		e.answers[id] = measurement{took, time.Now()}
+	}
+}
+
+// stands records that this node asks for votes. Pre-votes don't count, because a node that is cut
+// off fails them however long it waits, and must be quick when it returns.
+func (e *elections) stands(term uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if term != e.term {
+		e.term, e.rounds = term, e.rounds+1
+	}
+}
+
+func (e *elections) foundLeader() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.rounds = 0
+}
+
+// timeout returns the least time of the next round, which needs so many votes of other nodes.
+func (e *elections) timeout(t Timing, votes int) time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	write := e.writes[0].current()
+	for _, m := range e.writes { // one large or late write says nothing about the disk
+		write = min(write, m.current())
+	}
+	var answers []time.Duration
+	for _, m := range e.answers {
+		if m.current() > 0 {
+			answers = append(answers, m.took)
+		}
+	}
+	slices.Sort(answers)
+	answer := writesPerVote * write // the voters' disks are probably like this one
+	if votes > 0 && len(answers) >= votes {
+		answer = max(answer, answers[votes-1])
+	}
+	factor := 1.0
+	for range e.rounds {
+		factor = min(factor*growth, mostGrowth)
+	}
+	needed := max(t.Election, (writesPerVote+1)*write+answer)
+	return max(t.Election, min(time.Duration(float64(needed)*factor), 2*t.DiskHang))
+}
+
+// RequestPreVote measures the answer.
+func (t holdingTransport) RequestPreVote(
+	id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	return t.seat.askVoter(id, func() error { return t.Transport.RequestPreVote(id, target, req, resp) })
+}
+
+// RequestVote counts the round, and measures the answer.
+func (t holdingTransport) RequestVote(
+	id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	t.seat.elections.stands(req.Term)
+	return t.seat.askVoter(id, func() error { return t.Transport.RequestVote(id, target, req, resp) })
+}
+
+// askVoter sets the timeout for the next round, which may begin before or after the answer.
+func (s *Seat) askVoter(id raft.ServerID, ask func() error) error {
+	if s.started() == nil {
+		return ask()
+	}
+	s.KeepPace()
+	began := time.Now()
+	if err := ask(); err != nil {
+		return err
+	}
+	s.elections.answered(id, time.Since(began))
+	s.KeepPace()
+	return nil
+}
