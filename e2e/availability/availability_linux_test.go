@@ -33,7 +33,6 @@ const (
 
 var (
 	apps   = []string{"go", "node", "worker", "object"}
-	roles  = []Role{MetadataLeader, KeysLeader, DatabaseLeader, AppHost, Everything, Bystander}
 	sample = []string{"hanging-disk/everything", "broken-link/app-host"}
 )
 
@@ -46,7 +45,7 @@ func TestAppsAnswerWhileAFaultLasts(t *testing.T) {
 	}
 	all := strings.Contains(flag.Lookup("test.run").Value.String(), "/")
 	for _, name := range slices.Sorted(maps.Keys(Faults)) {
-		for _, role := range roles {
+		for _, role := range Roles {
 			if row := name + "/" + role.Name; all || slices.Contains(sample, row) {
 				t.Run(row, func(t *testing.T) {
 					t.Parallel()
@@ -122,10 +121,15 @@ func (r *row) run(f Fault) {
 			v.abandon() // no verdict depends on the requests that the victim holds
 		}
 	}
-	third := r.Get("n3")
 	r.check(r.Victim, f.Victim)
 	r.check(r.Peer, f.Peer)
-	r.check(third, Serves)
+	r.check(r.Get("n3"), Serves)
+	r.verify()
+}
+
+// verify reads all acknowledged items, and explains a row that has failed.
+func (r *row) verify() {
+	third := r.Get("n3")
 	var readers sync.WaitGroup
 	for _, v := range r.visitors {
 		readers.Go(func() {

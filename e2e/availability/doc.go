@@ -7,6 +7,9 @@
 // that gets the [Fault] does, and [Visitors] read and write through each host. The test combines
 // each fault with each role, and package bench measures some of these rows.
 //
+// Real faults lie between these rows. So [Draw] takes a fault's kind, amount and course from
+// continuous ranges, and the same visitors judge it.
+//
 // Each row has a new cluster. A cluster remembers a fault for up to an hour, and then handles the
 // next one differently: for example, it doesn't repeat an alert.
 //

@@ -38,6 +38,8 @@ var (
 	AppHost        = Role{"app-host", "n2", "n2", "n2", "n1"}
 	Everything     = Role{"everything", "n1", "n1", "n1", "n1"}
 	Bystander      = Role{"bystander", "n2", "n2", "n2", "n3"}
+
+	Roles = []Role{MetadataLeader, KeysLeader, DatabaseLeader, AppHost, Everything, Bystander}
 )
 
 const (

@@ -3,6 +3,7 @@ package rig
 import (
 	"fmt"
 	"io"
+	"time"
 )
 
 // Disk is a simulated disk that can hang, fail, fill up and lose power. A node uses it if it is the
@@ -31,6 +32,22 @@ func (d *Disk) Break(fault DiskFault) { d.must(string(fault)) }
 
 // Repair ends the fault. Calls that hang continue.
 func (d *Disk) Repair() { d.must("repair") }
+
+// DiskCall is a kind of call that a [Disk] gets.
+type DiskCall string
+
+// The calls that can be degraded. Cached pages need no read: see [Disk.DropCaches].
+const (
+	DiskReads  DiskCall = "reads"
+	DiskWrites DiskCall = "writes" // and all other changes
+	DiskSyncs  DiskCall = "syncs"
+)
+
+// Degrade delays each call of a kind, and then lets a percentage of them return EIO. It replaces
+// the earlier values for that kind, also for the calls that wait. Repair ends it.
+func (d *Disk) Degrade(call DiskCall, delay time.Duration, failing float64) {
+	d.must(fmt.Sprint("degrade ", call, " ", int64(delay), " ", failing))
+}
 
 // Fill takes all free space, as another program would.
 func (d *Disk) Fill() { d.must("fill") }

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // NewDisk mounts a disk at path, which must not exist. After the test, the files are still there,
@@ -50,6 +53,30 @@ func NewDisk(t T, path string, size uint64) (*Disk, error) {
 		keepFiles(t, path, unmount)
 	})
 	return d, nil
+}
+
+// DropCaches makes the kernel read the disk's files again, as on a host that is short of memory.
+func (d *Disk) DropCaches() {
+	err := filepath.WalkDir(d.path, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			err = dropCache(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the node has deleted it
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		d.t.Errorf("drop the caches of the disk at %s: %v", d.path, err)
+	}
+}
+
+func dropCache(path string) error {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED), unix.Close(fd))
 }
 
 func buildDiskServer(t T) string {

@@ -45,6 +45,33 @@ func TestDiskKeepsWhatARealFileHadAtItsLastSync(t *testing.T) {
 	}
 }
 
+func TestDegradedDiskDelaysOrFailsOnlyOneKindOfCall(t *testing.T) {
+	d := mountDisk(t, t.TempDir())
+	f := openFile(t, d.path, "file")
+	calls := map[DiskCall]func() error{
+		DiskWrites: func() error { return writeAt(f, "a", 0) },
+		DiskSyncs:  f.Sync,
+		DiskReads: func() error {
+			d.DropCaches()
+			_, err := f.ReadAt([]byte{0}, 0)
+			return err
+		},
+	}
+	succeed(t, calls[DiskWrites]())
+	const delay = 120 * time.Millisecond
+	for degraded := range calls {
+		d.Degrade(degraded, delay, 100)
+		for kind, call := range calls {
+			began := time.Now()
+			err := call()
+			if errors.Is(err, syscall.EIO) != (kind == degraded) || kind == degraded && time.Since(began) < delay {
+				t.Errorf("with degraded %s, %s return %v after %s", degraded, kind, err, time.Since(began))
+			}
+		}
+		d.Repair()
+	}
+}
+
 func TestPowerFailureTearsWritesAndUndoesRenames(t *testing.T) {
 	d := mountDisk(t, t.TempDir())
 	seen := map[string]bool{}

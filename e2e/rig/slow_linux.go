@@ -22,6 +22,24 @@ func (n *Network) Slow(node *Node, w Weather) (restore func()) {
 	return n.slow(node.IP, w)
 }
 
+// Vary is like [Network.Slow], for some packets and with weather that changes. The link is good
+// until set is called.
+func (n *Network) Vary(node *Node, only Packets) (set func(Weather)) {
+	n.t.Helper()
+	n.slow(node.IP, Weather{}) // it keeps the packets on the detour, so a change needs no new routes
+	addr := netip.MustParseAddr(node.IP)
+	var current *link
+	return func(w Weather) {
+		n.t.Helper()
+		next := newLink(w)
+		next.only = only
+		n.detour.add(addr, next)
+		n.detour.remove(addr, current)
+		current = next
+		n.must(n.detour.setOffload())
+	}
+}
+
 // Client adds a user's computer with a link of its own, such as a slow uplink. It is not among the
 // [Network.Hosts]. Use it with [Host.Dial] and [Node.CLIFrom].
 func (n *Network) Client(w Weather) Host {
@@ -213,11 +231,16 @@ type hop struct {
 func (d *detour) path(packet []byte) (path []hop) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[12:]))] {
-		path = append(path, hop{l, outbound})
+	from, to := netip.AddrFrom4([4]byte(packet[12:])), netip.AddrFrom4([4]byte(packet[16:]))
+	for _, l := range d.links[from] {
+		if l.affects(outbound, to) {
+			path = append(path, hop{l, outbound})
+		}
 	}
-	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[16:]))] {
-		path = append(path, hop{l, inbound})
+	for _, l := range d.links[to] {
+		if l.affects(inbound, from) {
+			path = append(path, hop{l, inbound})
+		}
 	}
 	return path
 }

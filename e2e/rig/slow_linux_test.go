@@ -5,6 +5,7 @@ package rig
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"net"
 	"sync"
 	"testing"
@@ -43,6 +44,23 @@ func TestSlowLinkAffectsPacketsUntilRestored(t *testing.T) {
 	if cut := carry(t, nodes[1], nodes[0], 100); cut.lost != 100 {
 		t.Errorf("a slow link that was cut lost %d of 100 packets", cut.lost)
 	}
+}
+
+func TestVaryingLinkAffectsOnlyTheChosenPackets(t *testing.T) {
+	network, err := NewNetwork(t, 3)
+	if err != nil {
+		t.Skip(err)
+	}
+	var nodes []*Node
+	for _, host := range network.Hosts() {
+		nodes = append(nodes, &Node{IP: host.IP, enter: host.enter})
+	}
+	set := network.Vary(nodes[0], Packets{Peer: nodes[1].IP, NoneIn: true})
+	lost := func(from, to int) int { return carry(t, nodes[from], nodes[to], 10).lost }
+	set(Weather{Lost: 100})
+	got := []int{lost(0, 1), lost(1, 0), lost(0, 2)}
+	set(Weather{})
+	succeed(t, Want("the lost packets", fmt.Sprint(append(got, lost(0, 1))), "[10 0 0 0]"))
 }
 
 // tally counts what happened to packets.

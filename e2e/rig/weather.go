@@ -3,6 +3,7 @@ package rig
 import (
 	"cmp"
 	"math/rand/v2"
+	"net/netip"
 	"time"
 )
 
@@ -44,6 +45,21 @@ type link struct {
 
 	random *rand.Rand
 	busy   [2]time.Time // when the queue of each direction will be empty
+	only   Packets
+}
+
+// Packets selects some of the packets on a host's link. The zero value selects all.
+type Packets struct {
+	// Peer is the address of the only other end, or "".
+	Peer string
+	// These fields leave one direction out.
+	NoneOut, NoneIn bool
+}
+
+// affects reports whether the weather applies to a packet from or to another address.
+func (l *link) affects(way direction, other netip.Addr) bool {
+	spared := way == outbound && l.only.NoneOut || way == inbound && l.only.NoneIn
+	return !spared && (l.only.Peer == "" || l.only.Peer == other.String())
 }
 
 func newLink(w Weather) *link { return &link{Weather: w, random: rand.New(rand.NewPCG(w.Seed, 0))} }

@@ -90,15 +90,18 @@ func (f *file) Setattr(ctx context.Context, _ fs.FileHandle, in *fuse.SetAttrIn,
 func (f *file) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	if flags&syscall.O_ACCMODE != syscall.O_RDONLY && f.disk.fault.change == syscall.EROFS {
+	if flags&syscall.O_ACCMODE != syscall.O_RDONLY && f.disk.fault.change.result == syscall.EROFS {
 		return nil, 0, syscall.EROFS
 	}
 	return nil, openFlags, 0
 }
 
-func (f *file) Read(_ context.Context, _ fs.FileHandle, into []byte, at int64) (fuse.ReadResult, syscall.Errno) {
+func (f *file) Read(ctx context.Context, _ fs.FileHandle, into []byte, at int64) (fuse.ReadResult, syscall.Errno) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
+	if errno := f.disk.await(ctx, &f.disk.fault.read); errno != 0 {
+		return nil, errno
+	}
 	return fuse.ReadResultData(f.content.read(into, at)), 0
 }
 

@@ -60,8 +60,15 @@ type disk struct {
 	fault       fault
 }
 
-// fault holds the results of changes and of syncs. Reads always work, as if from the page cache.
-type fault struct{ change, sync syscall.Errno }
+// fault holds what happens to each kind of call.
+type fault struct{ read, change, sync trouble }
+
+// trouble delays calls, and then gives them a result.
+type trouble struct {
+	result  syscall.Errno
+	delay   time.Duration
+	failing float64 // a percentage of the calls that returns EIO instead
+}
 
 // hangs is the result of a call that waits until the fault ends.
 const hangs = syscall.EINPROGRESS
@@ -69,11 +76,11 @@ const hangs = syscall.EINPROGRESS
 // faults has the values of rig.DiskFault.
 var faults = map[string]fault{
 	"repair":     {},
-	"hang":       {hangs, hangs},
-	"hang-syncs": {0, hangs},
-	"fail":       {syscall.EIO, syscall.EIO},
-	"fail-syncs": {0, syscall.EIO},
-	"read-only":  {syscall.EROFS, syscall.EROFS},
+	"hang":       {change: trouble{result: hangs}, sync: trouble{result: hangs}},
+	"hang-syncs": {sync: trouble{result: hangs}},
+	"fail":       {change: trouble{result: syscall.EIO}, sync: trouble{result: syscall.EIO}},
+	"fail-syncs": {sync: trouble{result: syscall.EIO}},
+	"read-only":  {change: trouble{result: syscall.EROFS}, sync: trouble{result: syscall.EROFS}},
 }
 
 func (d *disk) mount() error {
@@ -100,6 +107,9 @@ func (d *disk) obey(command string) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if values, ok := strings.CutPrefix(command, "degrade "); ok {
+		return d.fault.degrade(values)
+	}
 	switch command {
 	case "fill":
 		d.limit = d.used
@@ -114,6 +124,23 @@ func (d *disk) obey(command string) error {
 		}
 		d.fault = next
 	}
+	return nil
+}
+
+// degrade takes the arguments of rig.Disk.Degrade.
+func (f *fault) degrade(values string) error {
+	var (
+		call string
+		next trouble
+	)
+	if _, err := fmt.Sscan(values, &call, &next.delay, &next.failing); err != nil {
+		return fmt.Errorf("read %q: %w", values, err)
+	}
+	t, ok := map[string]*trouble{"reads": &f.read, "writes": &f.change, "syncs": &f.sync}[call]
+	if !ok {
+		return fmt.Errorf("unknown kind of call %q", call)
+	}
+	*t = next
 	return nil
 }
 
@@ -140,19 +167,26 @@ func (d *disk) change(ctx context.Context, do func() syscall.Errno) syscall.Errn
 	return do()
 }
 
-// await returns a result of the fault, and releases the lock for as long as the call hangs. The
+// await returns the result of a trouble, and releases the lock for as long as the call waits. The
 // kernel lets no process exit before its calls are answered, so a kill ends the wait.
-func (d *disk) await(ctx context.Context, result *syscall.Errno) syscall.Errno {
-	for *result == hangs {
+func (d *disk) await(ctx context.Context, t *trouble) syscall.Errno {
+	for began := time.Now(); t.result == hangs || time.Since(began) < t.delay; {
+		pause := 50 * time.Millisecond
+		if t.result != hangs {
+			pause = min(pause, t.delay-time.Since(began))
+		}
 		d.mu.Unlock()
-		<-time.After(50 * time.Millisecond)
+		<-time.After(pause)
 		killed := callerWasKilled(ctx)
 		d.mu.Lock()
 		if killed {
 			return syscall.EINTR
 		}
 	}
-	return *result
+	if 100*rand.Float64() < t.failing {
+		return syscall.EIO
+	}
+	return t.result
 }
 
 // callerWasKilled reports whether SIGKILL is pending for the calling thread. The context can't

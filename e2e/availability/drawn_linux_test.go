@@ -1,0 +1,166 @@
+//go:build all
+
+package availability
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+var (
+	drawnCount = flag.Uint64("availability.count", 0, "how many faults to draw")
+	drawnSeed  = flag.Uint64("availability.seed", 0, "the seed of the first drawn fault")
+)
+
+func TestAppsAnswerDuringDrawnFaults(t *testing.T) {
+	if *drawnCount == 0 {
+		t.Skip("needs -availability.count")
+	}
+	product, err := rig.BuildClient(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := *drawnSeed; seed < *drawnSeed+*drawnCount; seed++ {
+		d := Draw(seed)
+		t.Run(fmt.Sprint(seed, "-", d.kind.name), func(t *testing.T) {
+			t.Parallel()
+			t.Logf("%s; to repeat it: make faults FAULTS=1 FAULTS_SEED=%d", d, seed)
+			newRow(t, product, d.Role).runDrawn(d)
+		})
+	}
+}
+
+func (r *row) runDrawn(d Drawn) {
+	d.PrepareGround(r.Site)
+	healthySince := time.Now()
+	r.watchUntil(healthySince.Add(5 * time.Second))
+	r.began = time.Now()
+	end := r.began.Add(d.lasts())
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { r.watchUntil(end) })
+	d.Apply(r.Site, end)
+	watching.Wait()
+
+	healthy := slices.DeleteFunc(slices.Clone(r.visitors), func(v *Visitors) bool {
+		return v.Via == r.Victim || v.Via == r.Peer && d.oneLink && r.hasWithdrawn(r.Peer, end.Add(-watchFor))
+	})
+	for _, v := range r.visitors {
+		v.stop()
+		if !slices.Contains(healthy, v) {
+			v.abandon()
+		}
+	}
+	var all []Visit
+	for _, v := range healthy {
+		all = append(all, v.Stop()...)
+		if late, ok := lateGap(v.Stop(), r.began, end); ok {
+			r.t.Errorf("%s: %s", v, late)
+		}
+	}
+	r.t.Logf("the median request took %s before the fault, and %s at its end",
+		medianLatency(all, healthySince, r.began), medianLatency(all, end.Add(-watchFor), end))
+	r.verify()
+}
+
+// hasWithdrawn reports whether a node's /readyz has always failed since a time.
+func (r *row) hasWithdrawn(n *rig.Node, since time.Time) bool {
+	return !slices.ContainsFunc(r.probes[n], func(v Visit) bool { return v.Sent.After(since) && !v.Failed() })
+}
+
+// lateGap describes the first long gap that outlasts the time for a recovery. That time begins with
+// the first long gap, because a fault may grow or pause. A slow answer doesn't end a gap.
+func lateGap(visits []Visit, began, end time.Time) (text string, found bool) {
+	var troubled time.Time
+	last := map[string]time.Time{http.MethodGet: began, http.MethodPost: began}
+	closing := []Visit{{http.MethodGet, end, end, http.StatusOK, ""}, {http.MethodPost, end, end, http.StatusOK, ""}}
+	for _, v := range slices.Concat(visits, closing) {
+		if v.Failed() || v.Ended.Sub(v.Sent) > slowest || v.Ended.Before(began) || v.Ended.After(end) {
+			continue
+		}
+		from := last[v.Method]
+		last[v.Method] = v.Ended
+		if v.Ended.Sub(from) <= slowest {
+			continue
+		}
+		if troubled.IsZero() || from.Before(troubled) {
+			troubled = from
+		}
+		if v.Ended.Sub(troubled) > recoversWithin {
+			return fmt.Sprintf("no %s succeeds in time from second %.0f to %.0f",
+				v.Method, from.Sub(began).Seconds(), v.Ended.Sub(began).Seconds()), true
+		}
+	}
+	return "", false
+}
+
+// medianLatency covers the requests that were sent between two times. A failed one counts as one
+// that is never answered.
+func medianLatency(visits []Visit, from, to time.Time) time.Duration {
+	var all []time.Duration
+	for _, v := range visits {
+		switch {
+		case v.Sent.Before(from) || v.Sent.After(to):
+		case v.Failed():
+			all = append(all, patience)
+		default:
+			all = append(all, v.Ended.Sub(v.Sent))
+		}
+	}
+	slices.Sort(all)
+	return all[len(all)/2].Round(100 * time.Microsecond)
+}
+
+func TestOnlyOneOutageIsAllowed(t *testing.T) {
+	// Each character is a second, in which requests succeed (.), fail (x) or take too long (s).
+	for course, want := range map[string]string{
+		"........................................": "",
+		"xxxxxxxxxxxxxxxxxx......................": "",
+		"xxxxxxx.xxxxxxxx.....xxxx.xxxx..........": "",
+		"....................xxxxxxxxxxxxxxx.....": "",
+		"xxxxxxxxxxxxxxxxxxxxxx..................": "from second 0 to 22",
+		"xxxxxx....................xxxxxx........": "from second 25 to 32",
+		"..........ssssssssssssssssssssssssssssss": "from second 9 to 40",
+	} {
+		began := time.Now()
+		var visits []Visit
+		for second, outcome := range course {
+			at := began.Add(time.Duration(second) * time.Second)
+			v := Visit{http.MethodGet, at, at, http.StatusOK, ""}
+			switch outcome {
+			case 'x':
+				v.Status = http.StatusBadGateway
+			case 's':
+				v.Sent = at.Add(-2 * slowest)
+			}
+			visits = append(visits, v, Visit{http.MethodPost, at, at, http.StatusOK, ""})
+		}
+		got, found := lateGap(visits, began, began.Add(40*time.Second))
+		if found != (want != "") || !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, want %q", course, got, want)
+		}
+	}
+}
+
+func TestDrawnFaultGrowsOrPauses(t *testing.T) {
+	k := &kind{harmless: 1, dead: 10_000}
+	for want, d := range map[string]Drawn{
+		"100 100 100 100": {kind: k, level: 0.5},
+		"1 10 100 100":    {kind: k, level: 0.5, growth: 2 * time.Second},
+		"100 100 0 100":   {kind: k, level: 0.5, period: 3 * time.Second, onShare: 0.5},
+	} {
+		got := fmt.Sprintf("%.0f %.0f %.0f %.0f",
+			d.amountAt(0), d.amountAt(time.Second), d.amountAt(2*time.Second), d.amountAt(3*time.Second))
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
