@@ -26,7 +26,8 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
     writes && options.writable !== false && !(stream as { writableFinished?: boolean }).writableFinished && !writing?.finished;
   // The stream's own clean-up may still fail, so its close counts if it is sure to come.
   const ignoresSide = (reads && options.readable === false) || (writes && options.writable === false);
-  let closes = state?.autoDestroy && state.emitClose && !ignoresSide;
+  const isResponse = !state && 'writeContinue' in stream;
+  let closes = (isResponse || (state?.autoDestroy && state.emitClose)) && !ignoresSide;
   // Old streams have no event finish.
   const isOld = !writing && !('writableFinished' in stream);
   let called = false;

@@ -2,6 +2,7 @@ import events, { once } from 'node:events';
 import http from 'node:http';
 import net from 'node:net';
 import { text } from 'node:stream/consumers';
+import { finished } from 'node:stream';
 import { inherits } from 'node:util';
 import { exchange, portOf, requestFor, thrownCode } from './local.js';
 
@@ -48,6 +49,12 @@ test('a response is finished as soon as its socket has taken it', async () => {
   let finished;
   await answerOf((_, response) => (finished = response.end('a').writableFinished));
   assert.equal(finished, true);
+});
+
+test('finished waits until a response has closed', async () => {
+  const { promise, resolve } = Promise.withResolvers();
+  await answerOf((_, response) => finished(response.end(), () => resolve(response.closed)));
+  assert.equal(await promise, true);
 });
 
 test('the options of a server apply to its requests and responses', async () => {
