@@ -6,28 +6,33 @@ import { Performance, PerformanceEntry, PerformanceMark, PerformanceMeasure } fr
 import { checkFunction, nodeError } from '../node/errors';
 import { soon } from '../node/tasks';
 import { createHistogram, monitorEventLoopDelay } from './histogram';
+import { timeNetwork } from './timing';
 
 const observers = new Set<PerformanceObserver>();
 
 /** As the standard says, it accepts the types that it doesn't support, and gets no such entries. */
 class PerformanceObserver {
-  static readonly supportedEntryTypes = Object.freeze(['mark', 'measure'] as const);
+  static readonly supportedEntryTypes = Object.freeze(['http', 'mark', 'measure', 'net']);
 
   readonly #callback: Callback;
   #types: string[] = [];
   #waiting: PerformanceEntry[] = [];
 
   static {
-    for (const type of PerformanceObserver.supportedEntryTypes) {
+    for (const type of ['mark', 'measure'] as const) {
       const create: Callback = Performance.prototype[type];
       Object.assign(Performance.prototype, {
         [type](...args: unknown[]): PerformanceEntry {
           const entry = create.apply(this, args) as PerformanceEntry;
-          for (const observer of observers) if (observer.#types.includes(type)) observer.#queue(entry);
+          PerformanceObserver.#deliver(entry);
           return entry;
         },
       });
     }
+  }
+
+  static #deliver(entry: PerformanceEntry): void {
+    for (const observer of observers) if (observer.#types.includes(entry.entryType)) observer.#queue(entry);
   }
 
   constructor(callback: Callback) {
@@ -39,6 +44,7 @@ class PerformanceObserver {
     if (!entryTypes && !type) throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'observe needs the option entryTypes or type');
     this.#types = [...(entryTypes ?? [...this.#types, type!])];
     observers.add(this);
+    for (const one of this.#types) timeNetwork(one, PerformanceObserver.#deliver);
     if (type && buffered) for (const entry of performance.getEntriesByType(type)) this.#queue(entry);
   }
 

@@ -1,4 +1,4 @@
-// node:diagnostics_channel. Of the built-in modules, only node:http publishes.
+// node:diagnostics_channel. Of the built-in modules, only node:http and node:net publish.
 
 import type { Callback } from '../core/context';
 import { report } from '../core/errors';

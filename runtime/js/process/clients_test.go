@@ -106,3 +106,18 @@ func TestResponseWithoutALengthReachesItsClient(t *testing.T) {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }
+
+func TestObserversGetEntriesForRequestsAndConnections(t *testing.T) {
+	const source = `const http = require('node:http'), seen = [];
+		new (require('node:perf_hooks').PerformanceObserver)((list) => {
+			for (const { name, detail } of list.getEntries())
+				seen.push([name, detail.req?.url, detail.res?.statusCode, detail.host]);
+			if (seen.length === 3) console.log(seen.map((one) => one.filter(Boolean)).sort().join(' '));
+		}).observe({ entryTypes: ['http', 'net'] });
+		const server = http.createServer((q, r) => r.writeHead(201).end()).listen(0, '127.0.0.1', () =>
+			http.get({ host: '127.0.0.1', port: server.address().port, path: '/a' }, (r) => server.close(void r.resume())))`
+	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{Source: source})
+	if want := "HttpClient,http://127.0.0.1/a,201 HttpRequest,/a,201 connect,127.0.0.1\n"; output != want {
+		t.Errorf("got %q, want %q", output, want)
+	}
+}
