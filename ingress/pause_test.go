@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -58,6 +59,24 @@ func TestGuestMayPauseInABodyWithHTTP2(t *testing.T) {
 			time.Sleep(5 * maxPause)
 			if n, err := io.Copy(io.Discard, r.Body); err != nil || n != 4<<20 {
 				t.Errorf("the guest has read %d bytes: %v", n, err)
+			}
+		}, nil)
+		resp, err := client.Post("http://x/", "", io.LimitReader(zeroes{}, 4<<20))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+	})
+}
+
+// With HTTP/2, a read that succeeds clears the deadline, which would undo the Close.
+func TestClosedBodyIsNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := inMemory(t, 2, func(_ http.ResponseWriter, r *http.Request) {
+			synctest.Wait() // until a part of the body has arrived
+			_ = r.Body.Close()
+			if n, err := r.Body.Read(make([]byte, 1)); n > 0 || !errors.Is(err, errStopped) {
+				t.Errorf("a read returns %d bytes and %v", n, err)
 			}
 		}, nil)
 		resp, err := client.Post("http://x/", "", io.LimitReader(zeroes{}, 4<<20))

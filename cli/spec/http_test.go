@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestPatternsOfOtherRoutersGetAWarning(t *testing.T) {
@@ -23,6 +25,19 @@ func TestPatternsOfOtherRoutersGetAWarning(t *testing.T) {
 		got := routePath(cli.NewContext(&cli.App{ErrWriter: &said}, nil, nil), "", given)
 		if got != want.path || !strings.Contains(said.String(), want.says) || (want.says == "") != (said.Len() == 0) {
 			t.Errorf("%s: %s %q", given, got, &said)
+		}
+	}
+}
+
+func TestLimitsThatAllowNothingAreRefused(t *testing.T) {
+	for given, want := range map[string]string{
+		"--start-timeout=-1s": "must not be negative",
+		"--http-max-body=0":   "must be more than 0",
+	} {
+		app := &cli.App{Flags: Flags(), Action: func(c *cli.Context) error { return readRoutes(c, &pb.InstanceSpec{}) }}
+		err := app.Run([]string{"run", given})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v", given, err)
 		}
 	}
 }
