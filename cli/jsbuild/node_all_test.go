@@ -101,7 +101,7 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 	}
 	all := files{"package.json": "{}", "test/parallel/" + name: block.ReplaceAllString(string(source),
 		"$1{ try {$2} catch (error) { require('../common/differences').stopped(error); } }")}
-	all["test/fixtures/empty"] = "" // some tests need only the directory
+	all["test/fixtures/cycles/empty"] = "" // some tests need only the directories
 	for _, file := range fixture.FindAllString(string(source), -1) {
 		for _, place := range []string{path.Join("test/fixtures", file), path.Join("test/sqlite", path.Base(file))} {
 			if content, err := os.ReadFile(filepath.Join(checkout, place)); err == nil {

@@ -4,7 +4,7 @@ const assert = require('assert');
 const fs = require('fs');
 const { inspect } = require('util');
 
-const namesGap = /wasmatrix (lacks|has no)|has no grant|scripts (use the name|can't)|have no TLS|TLS runs in the node|\w is not defined/;
+const namesGap = /wasmatrix (lacks|has no)|has no grant|are not available|scripts (use the name|can't)|have no TLS|TLS runs in the node|\w is not defined/;
 const checksArgument = /ERR_(INVALID_ARG|OUT_OF_RANGE|MISSING_ARGS|SOCKET_BAD_PORT|INVALID_RETURN|INVALID_STATE|BUFFER_OUT|ZLIB_INIT)|TypeError|RangeError/;
 const readsError = /\b(e|er|err|error|ex)\d?\.(message|code|name|syscall|errno|stack|reason|bytesParsed|rawPacket)\b/;
 
