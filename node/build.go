@@ -243,7 +243,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.databases.Memory = n.memory
 	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
-	n.databases.MayCommitEarly = func() bool { return feature.EarlyCommits.Require(n.fsm.Nodes()...) == nil }
+	n.databases.MayCommitEarly = n.mayCommitEarly
 	if err := n.openBlobs(); err != nil {
 		return err
 	}
@@ -284,6 +284,9 @@ func (n *node) unfit(nodeID string) bool {
 
 // mayOverlap reports whether all nodes can follow a leader that syncs its log while they do.
 func (n *node) mayOverlap() bool { return feature.OneSync.Require(n.fsm.Nodes()...) == nil }
+
+// mayCommitEarly reports whether all nodes, as leaders, take early commits that are sent again.
+func (n *node) mayCommitEarly() bool { return feature.EarlyCommits.Require(n.fsm.Nodes()...) == nil }
 
 func (n *node) openAgent(ctx context.Context) (err error) {
 	limits := n.limits(&n.cfg.Tunable)

@@ -11,7 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-func TestSyncsOverlapOnlyWhileAllNodesAreUpgraded(t *testing.T) {
+func TestSyncsOverlapAndCommitsAreEarlyOnlyWhileAllNodesAreUpgraded(t *testing.T) {
 	n := &node{fsm: raftfsm.New()}
 	for _, features := range [][]string{nil, feature.Names(), nil} {
 		put := &pb.PutNode{Node: &pb.Node{NodeId: "n", Name: "n", Capabilities: features}}
@@ -23,7 +23,10 @@ func TestSyncsOverlapOnlyWhileAllNodesAreUpgraded(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := n.mayOverlap(); got != (features != nil) {
-			t.Errorf("got %t with %d features", got, len(features))
+			t.Errorf("with %d features, syncs overlap: %t", len(features), got)
+		}
+		if got := n.mayCommitEarly(); got != (features != nil) {
+			t.Errorf("with %d features, commits are early: %t", len(features), got)
 		}
 	}
 }

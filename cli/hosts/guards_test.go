@@ -1,8 +1,11 @@
 package hosts
 
 import (
+	"encoding/base64"
 	"flag"
+	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,8 +22,10 @@ import (
 )
 
 // scripted returns the hosts of a command without flags or a terminal.
-func scripted() *Fleet {
-	c := client.New(cli.NewContext(&cli.App{Writer: io.Discard, ErrWriter: io.Discard}, &flag.FlagSet{}, nil))
+func scripted(args ...string) *Fleet {
+	var line flag.FlagSet
+	_ = line.Parse(args) // they are no flags
+	c := client.New(cli.NewContext(&cli.App{Writer: io.Discard, ErrWriter: io.Discard}, &line, nil))
 	return &Fleet{c: c, hosts: three()}
 }
 
@@ -117,4 +122,31 @@ func TestRepeatedUpgradeAsksBeforeItStopsInstances(t *testing.T) {
 	contains(t, u.drain(t.Context(), u.hosts[0]), "<nil>")
 	u.members[0].Instances = 1
 	contains(t, u.drain(t.Context(), u.hosts[0]), "add --yes")
+}
+
+// answersAsNodeA replaces ssh, because a survey needs root and systemd. The host runs the node with
+// the id a, which the cluster knows at 10.0.0.1. Its configuration file is in $CONFIG.
+const answersAsNodeA = `#!/bin/sh
+read -r mark script || exit 0
+echo "$mark"; echo "$mark" >&2
+case "$script" in
+*"say machine"*) printf '%s\n' memory=1 disk=1 room=1 pid=7 node=a cluster=c files=x "config=$CONFIG" ;;
+*members*) echo '[{"node_id": "a", "name": "a", "gossip_addr": "10.0.0.1:7400"}, {"node_id": "b"}]' ;;
+*) echo root ;;
+esac
+`
+
+func TestHostWithACopiedDiskDoesNotRemoveTheOriginalNode(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(answersAsNodeA), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	for address, want := range map[string]string{"10.0.0.1": "<nil>", "10.0.0.9": "it has the id of node a at 10.0.0.1"} {
+		t.Setenv("CONFIG", base64.StdEncoding.EncodeToString(fmt.Append(nil, "bind: ", address)))
+		r := &removal{Fleet: scripted("host")}
+		r.hosts = nil
+		contains(t, r.plan(t.Context()), want)
+		r.close(t.Context())
+	}
 }

@@ -366,3 +366,16 @@ func TestRemoveDeletesAContentAtOnceOnlyIfRoomIsShort(t *testing.T) {
 		})
 	}
 }
+
+// The process runs while the command checks that the directory is empty.
+func TestDirectoryThatHasJustGotAFileStays(t *testing.T) {
+	t.Parallel()
+	c := startShop(t, &stores{})
+	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/upload": {}}))
+	d, err := findDisk(t.Context(), c, "shop")
+	must(t, err)
+	err = d.alone(t.Context(), func(ctx context.Context) error {
+		return errors.Join(d.remove(ctx, "data/dir", false, new(int)), d.volume.Sync(ctx))
+	})
+	c.want(t, err, "not empty", "directory /data/dir")
+}

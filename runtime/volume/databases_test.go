@@ -472,3 +472,24 @@ func TestDelayedLoadReplacesNothing(t *testing.T) {
 	}
 	r.equal(r.command("shop", words), "new")
 }
+
+func TestCommandForgetsNoFileIfOneWasRenamedMeanwhile(t *testing.T) {
+	r := newRig(t)
+	p := r.run("shop")
+	p.create("data/own.db", "own")
+	p.open("data/a.db")
+	p.open("data/b.db")
+	command, err := OpenCatalog(r.Context(), CatalogConfig{App: "shop", Connect: r.connect, Explain: r.Logf})
+	r.must(err)
+	r.must(p.move("b.db", "c.db"))
+	p.kill()
+
+	if err := command.Forget([]string{"/data/a.db", "/data/b.db"}); !errors.Is(err, errLeased) {
+		t.Errorf("got %v, want %v", err, errLeased)
+	}
+	p = r.run("shop")
+	r.equal(p.describe("data"), "a.db c.db own.db=own")
+	p.kill()
+	r.must(command.Forget([]string{"/data/a.db"}))
+	r.equal(r.run("shop").describe("data"), "c.db own.db=own")
+}

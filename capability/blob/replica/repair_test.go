@@ -66,3 +66,11 @@ func TestDamagedOnlyCopyIsRepaired(t *testing.T) {
 		t.Errorf("found %v, %v", found, err)
 	}
 }
+
+// A follower doesn't look into S3, so its empty list would say that nothing is lost.
+func TestOnlyTheLeaderListsLostContents(t *testing.T) {
+	t.Parallel()
+	_, nodes := newCluster(t, 1, 1, 1)
+	err := nodes[1].EachLost(t.Context(), func(*pb.SavedBlob) error { return nil })
+	wantError(t, err, capability.Unavailable, "the leader of the keys has changed")
+}
