@@ -140,7 +140,7 @@ func (c *Conn) commitInBurst(ctx context.Context, changes *pages.Changes, call *
 	rand.Read(next.id[:])
 	mark := &pb.BurstMark{Process: c.txn.limits.Fence.process(), Id: next.id[:]}
 	// The queue comes first, because the next writer sees the transaction as soon as it has the turn.
-	if endsCall && d.valid() && e.enqueue(next, changes, c.txn.limits.Redo) {
+	if endsCall && d.valid() && e.enqueue(next, changes, c.txn.limits.Redo, c.group.MayCommitEarly) {
 		c.group.earlyCommits.Add(1)
 		next.passed <- c.commit(changes, &pb.CommittedCall{CallId: next.id[:], Incomplete: true}, mark)
 		return nil
@@ -173,11 +173,11 @@ func (e *EarlyCommits) note(next *burstCommit, allowed func() bool) bool {
 }
 
 // enqueue adds a commit to the queue, and reports false if it must not be early.
-func (e *EarlyCommits) enqueue(next *burstCommit, changes *pages.Changes, redo Redo) bool {
+func (e *EarlyCommits) enqueue(next *burstCommit, changes *pages.Changes, redo Redo, allowed func() bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	wanted := !e.closed && e.inBurstLocked() && !time.Now().Before(e.pausedUntil)
-	if !wanted || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) {
+	if !wanted || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) || !allowed() {
 		return false
 	}
 	next.own = batch{changes: pages.NewChanges(nil, ""), done: make(chan struct{})}

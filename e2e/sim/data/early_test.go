@@ -230,10 +230,13 @@ func (s *burstScript) repeatable() {
 	s.commits(true)
 }
 
+// A burst that never paused once stayed early after a node was downgraded.
 func (s *burstScript) oldNode() {
-	time.Sleep(second)
+	s.commits(true, true)
 	s.holder.node.databases.MayCommitEarly = func() bool { return false }
 	s.commits(false, false, false)
+	s.holder.node.databases.MayCommitEarly = func() bool { return true }
+	s.commits(false, true)
 }
 
 func (s *burstScript) stream() {
