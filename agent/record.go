@@ -133,8 +133,17 @@ func leftBehind(stopped *pb.Instance) *pb.Instance {
 		return stopped
 	}
 	stopped.Status = pb.InstanceStatus_INSTANCE_STATUS_RESTARTING
-	stopped.LastError = errLeaving.Error() + "; it will run again when the node is back"
+	stopped.LastError = awaitsNode
 	return stopped
+}
+
+// awaitsNode is the last error of a record from [leftBehind]. Journals of earlier versions have the
+// same text.
+var awaitsNode = errLeaving.Error() + "; it will run again when the node is back"
+
+// wasLeftBehind reports whether the instance has not run since its node shut down cleanly.
+func wasLeftBehind(rec *pb.Instance) bool {
+	return rec.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RESTARTING && rec.GetLastError() == awaitsNode
 }
 
 // ended returns the record of an instance that ended by itself, with the decision of its restart

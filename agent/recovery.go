@@ -59,8 +59,10 @@ func (a *Agent) recover(rec *pb.Instance) {
 	rec = revise(rec)
 	rec.NodeName, rec.Usage = a.cfg.NodeName, fact.AtRest(rec.GetUsage())
 	rec.SecretState = nil // the values were only in memory
+	if !wasLeftBehind(rec) {
+		rec.LastError = fact.NodeDown + "; waiting for the cluster to confirm the restart"
+	}
 	rec.Status, rec.RestartAt = pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, nil
-	rec.LastError = fact.NodeDown + "; waiting for the cluster to confirm the restart"
 	i := newInstance(a.life, rec, &order{hash: hash, cause: context.Background()}, a.outputFor(rec))
 	i.links, i.components = a.newLinks(i.id), components{of: i, agent: a}
 	i.resumes, i.lease.held = true, true
@@ -114,7 +116,8 @@ func (a *Agent) Resuming() map[string]uint64 {
 // Resume lets recovered instances run again, with the leader's answer to the node's registration.
 //
 // The agent drops superseded instances, and all of them if the epoch is higher than the one it
-// knows. The restart policies decide about the others, as after a crash.
+// knows. After a clean shutdown, the others start at once. After a crash, their restart policies
+// decide.
 func (a *Agent) Resume(answer *pb.RegisterNodeResponse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -184,8 +187,8 @@ func (a *Agent) awaitAccepted(ctx context.Context) error {
 	}
 }
 
-// awaitResume waits until a recovered instance may run again, and for the backoff of its policy. It
-// reports false if the instance has ended.
+// awaitResume waits until a recovered instance may run again. After a crash of its node, that
+// includes the backoff of its policy. It reports false if the instance has ended.
 func (s *supervisor) awaitResume() bool {
 	select {
 	case <-s.agent.resumed:
@@ -195,7 +198,13 @@ func (s *supervisor) awaitResume() bool {
 		s.finishStopped(end{})
 		return false
 	}
-	return s.fail(end{why: fact.NodeDown})
+	if !wasLeftBehind(s.rec.Load()) {
+		return s.fail(end{why: fact.NodeDown})
+	}
+	rec := revise(s.rec.Load())
+	rec.LastError = ""
+	s.publish(rec, nil)
+	return true
 }
 
 // fail records that a recovered instance does not run, and waits for the backoff of its policy. It

@@ -4,10 +4,14 @@ package agent
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -68,5 +72,40 @@ func TestStopKeepsItsRecordOnANodeThatLearnsOfItsLoss(t *testing.T) {
 	}
 	if got := h.query(id); got.GetStatus() != isStopped {
 		t.Errorf("after the stop, the record is %v", got)
+	}
+}
+
+// After each restart of a sole node, its instances had crashed, and waited for their backoff.
+func TestCleanShutdownIsNoCrash(t *testing.T) {
+	module, id, dir := actor(t), newID(), t.TempDir()
+	boot := func(t *testing.T) *host {
+		t.Helper()
+		h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
+		h.push(module)
+		return h
+	}
+	t.Run("start", func(t *testing.T) {
+		h := boot(t)
+		h.Resume(nil)
+		h.mustStart(withPolicy(spec(hashOf(module), "sleep", "100000"), always, 0, time.Minute), id)
+		h.StopAll(t.Context())
+	})
+	t.Run("stop before the leader answers", func(t *testing.T) { boot(t).StopAll(t.Context()) })
+	h := boot(t)
+	h.Resume(nil)
+	rec := h.waitFor(id, isRunning)
+	if events := h.events(id); !slices.Equal(events, []string{eventRestarted}) || rec.GetLastError() != "" {
+		t.Errorf("it has the events %q and the error %q", events, rec.GetLastError())
+	}
+}
+
+func TestCrashAfterACleanShutdownIsACrash(t *testing.T) {
+	h := newHost(t, "n1", nil, nil)
+	moved := &pb.Instance{InstanceId: newID(), Status: isRunning, LastError: awaitsNode, Spec: spec(h.push(actor(t)))}
+	h.mu.Lock()
+	h.recover(moved)
+	h.mu.Unlock()
+	if got := h.query(moved.GetInstanceId()).GetLastError(); !strings.HasPrefix(got, fact.NodeDown) {
+		t.Errorf("its error is %q", got)
 	}
 }
