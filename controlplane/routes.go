@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -146,8 +147,12 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	}
 	rt.mu.Lock()
 	rt.version++
+	incomplete := rt.recovery.anyUnseen() // check this first: the ledger may learn more meanwhile
 	routed := slices.DeleteFunc(rt.ledger.Routed(), func(i *pb.Instance) bool { return rt.withheld[i.GetInstanceId()] })
 	table := &pb.SetRoutesRequest{Routes: rt.nodes.routes(rt.notary.onlyProven(routed)), Version: rt.version}
+	if incomplete {
+		table.Routes = rt.nodes.withReleasedRoutes(table.GetRoutes())
+	}
 	table.PreviewHosts = previewHosts(rt.nodes.fsm)
 	rt.mu.Unlock()
 	var g errgroup.Group
@@ -215,6 +220,26 @@ func (d *directory) routes(routed []*pb.Instance) []*pb.Route {
 		r.Maintenance = inMaintenance(d.fsm, apps[r.GetName()])
 	}
 	return withPausedRoutes(all, d.fsm.NewestReleases())
+}
+
+// withReleasedRoutes adds the missing routes of the apps' current releases, without targets. Their
+// instances may be on a node that hasn't answered yet, and clients don't retry after a 404.
+func (d *directory) withReleasedRoutes(all []*pb.Route) []*pb.Route {
+	var expected []*pb.Instance
+	for _, newest := range d.fsm.NewestReleases() {
+		for _, c := range release.History(d.fsm.Releases(newest.GetApp())).Current().GetComponents() {
+			if c.GetCount() > 0 {
+				moving := &pb.Instance{Spec: c.GetSpec(), Status: pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, Generation: 2}
+				expected = append(expected, moving)
+			}
+		}
+	}
+	for _, r := range d.routes(expected) {
+		if !slices.ContainsFunc(all, func(other *pb.Route) bool { return proto.Equal(other.GetRoute(), r.GetRoute()) }) {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // routesOf derives the HTTP routes from records, sorted by host and path. If several names claim a

@@ -1,10 +1,13 @@
 package controlplane
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // A start that is repeated at a new leader may end before its recovery. The leader doesn't know all
@@ -40,4 +43,34 @@ func TestMaintenanceIsAcknowledgedOnlyIfAllNodesHaveIt(t *testing.T) {
 	r.fails("have not confirmed it", req)
 	r.others.down.Store(false)
 	r.accepts(req)
+}
+
+// After a power failure, the nodes answered 404 until the app's host had returned.
+func TestRoutesOfAppsStayWhileANodeHasNotAnswered(t *testing.T) {
+	r := servesShop(t)
+	l, err := r.s.leading()
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := func(app string) *pb.InstanceSpec {
+		spec := specOf(app, &pb.InstanceSpec{Http: []*pb.HTTPRoute{{Path: "/" + app}}, Process: true})
+		r.put(raftfsm.PutRelease(releaseOf(spec)))
+		return spec
+	}
+	want := func(routes ...string) {
+		t.Helper()
+		l.router.sendRoutes(t.Context())
+		var got []string
+		for _, route := range l.router.sent["n1"].GetRoutes() {
+			got = append(got, fmt.Sprint(route.GetRoute().GetPath(), " ", len(route.GetTargets()), " ", route.GetProcess()))
+		}
+		if !slices.Equal(got, routes) {
+			t.Errorf("the routes are %q, want %q", got, routes)
+		}
+	}
+	r.runs(at("blog"))
+	at("shop")
+	want("/blog 1 true")
+	delete(l.recovery.answered, "me")
+	want("/blog 1 true", "/shop 0 true")
 }
