@@ -32,6 +32,8 @@ type Safety struct {
 // Answer is one part of [Safety].
 type Answer struct {
 	State string `json:"state"`
+	// Set with the state "unknown" while the cluster prepares what a good answer needs.
+	Pending bool `json:"pending"`
 	// Why, for people. It may be empty if all is well.
 	Reason string `json:"reason"`
 	// The earliest time of the history, or the time up to which the backup is complete, and how long
@@ -45,7 +47,7 @@ func fromSafety(s *pb.AppSafety) Safety {
 		if a == nil {
 			return Answer{State: Unknown, Reason: "the leader's version doesn't check that; upgrade all nodes"}
 		}
-		return Answer{a.GetState(), a.GetReason(), timeOf(a.GetTime()), a.GetAgeSeconds()}
+		return Answer{a.GetState(), a.GetPending(), a.GetReason(), timeOf(a.GetTime()), a.GetAgeSeconds()}
 	}
 	return Safety{convert(s.GetSurvives()), convert(s.GetHistory()), convert(s.GetBackup())}
 }
@@ -57,6 +59,9 @@ func (a Answer) Fine() bool {
 
 // Text returns the answer in a word or two, with the age in a given format.
 func (a Answer) Text(format func(time.Duration) string) string {
+	if a.Pending {
+		return "not yet"
+	}
 	if a.Time == nil {
 		return a.State
 	}

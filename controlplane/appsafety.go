@@ -83,6 +83,7 @@ func (s *Server) safetyFacts(l *lead) safety.Facts {
 	var nodes []placement.Candidate
 	s.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, nil) })
 	f.Stranded = placement.Stranded(nodes, hostsByID, s.ledger.All(), s.usages.gauge(s.ledger.Get))
+	f.Unprepared = l.modules.unprepared(nodes, hostsByID)
 	for _, p := range f.Providers {
 		for _, m := range s.registry.placesOf(p) {
 			f.Places[p.GetProviderId()] = append(f.Places[p.GetProviderId()], m.Name)

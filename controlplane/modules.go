@@ -14,13 +14,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
-	// earlyRound is how soon after a change of the voters, or after repairs, the next round starts.
-	// Changes rarely come alone.
+	// earlyRound is how soon after a change of the voters, a new module or repairs the next round
+	// starts. Changes rarely come alone.
 	earlyRound = time.Second
 	// askModulesAtOnce limits how many nodes are asked about modules in parallel, and
 	// askModulesTimeout how long each may take.
@@ -37,8 +38,6 @@ const (
 // moduleRepairs is what a leader remembers between rounds.
 type moduleRepairs struct {
 	lost map[string]struct{} // modules that no node has; each is logged once
-	// fetched has a token when the last repair has succeeded. The next round makes the nodes compile.
-	fetched chan struct{}
 
 	mu      sync.Mutex // guards all below
 	going   map[string]struct{}
@@ -61,6 +60,8 @@ type moduleKeeper struct {
 	inventory *inventory
 	placer    *placer
 	recovery  *recovery
+	// soon has a token when nodes should compile something: a module is new, or they have fetched it.
+	soon chan struct{}
 
 	mu sync.Mutex // guards the fields below
 	// By module hash: the nodes that had the module in the last round. Replaced, never modified.
@@ -80,23 +81,24 @@ func (k *moduleKeeper) maintainModules() {
 	}
 	care := &moduleRepairs{
 		lost: map[string]struct{}{}, going: map[string]struct{}{}, failing: map[string]struct{}{},
-		turns: make(chan struct{}, repairAtOnce), fetched: make(chan struct{}, 1),
+		turns: make(chan struct{}, repairAtOnce),
 	}
 	defer care.repairs.Wait()
-	for {
+	for pause := k.interval; k.term.ctx.Err() == nil; {
 		changed := k.cluster.Changed()
 		voters := k.reachableVoters()
 		k.moduleRound(care, voters)
-		if !k.waitForRound(changed, care.fetched, voters) {
-			return
+		if k.waitForRound(changed, voters, pause) {
+			pause = earlyRound / 2 // only the next rounds tell that the nodes have compiled
 		}
+		pause = min(2*pause, k.interval)
 	}
 }
 
-// waitForRound waits for the next round, which comes early if the voters change or nodes have
-// fetched modules. It returns false when the leadership ends.
-func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []string) bool {
-	again := time.After(k.interval)
+// waitForRound waits for the next round, or for the end of the leadership. The round comes early if
+// the voters change, or nodes should compile something. It reports whether that has happened.
+func (k *moduleKeeper) waitForRound(changed <-chan struct{}, voters []string, pause time.Duration) bool {
+	again := time.After(pause)
 	var settled <-chan time.Time
 	for {
 		select {
@@ -105,14 +107,14 @@ func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []s
 			if settled == nil && !slices.Equal(voters, k.reachableVoters()) {
 				settled = time.After(earlyRound)
 			}
-		case <-fetched:
+		case <-k.soon:
 			if settled == nil {
 				settled = time.After(earlyRound)
 			}
 		case <-settled:
 			return true
 		case <-again:
-			return true
+			return settled != nil
 		case <-k.term.ctx.Done():
 			return false
 		}
@@ -211,8 +213,8 @@ func (k *moduleKeeper) repair(care *moduleRepairs, m cluster.Member, hash string
 		delete(care.failing, key)
 		if err != nil {
 			care.failing[key] = struct{}{}
-		} else if len(care.going) == 0 && len(care.fetched) == 0 {
-			care.fetched <- struct{}{}
+		} else if len(care.going) == 0 {
+			wake.Up(k.soon)
 		}
 		care.mu.Unlock()
 		if err != nil && k.term.ctx.Err() == nil {

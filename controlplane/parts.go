@@ -66,7 +66,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.modules = &moduleKeeper{
 		term: t, nodes: nodes, cluster: s.cluster, peers: s.peers, lossGrace: &s.lossGrace, ledger: s.ledger, metrics: s.metrics,
-		log: log, interval: s.cfg.ModuleRound,
+		log: log, interval: s.cfg.ModuleRound, soon: make(chan struct{}, 1),
 		inventory: s.inventory, placer: l.placer, recovery: l.recovery,
 	}
 	l.router = &router{

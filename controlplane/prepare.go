@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -41,8 +42,7 @@ func preparations(live []*pb.Instance, nodes []placement.Candidate, voters []str
 		}
 		seen[key] = true
 		for _, n := range nodes {
-			reason, full := placement.Refuses(n, spec)
-			if (reason == "" || full) && !slices.Contains(able[module], n.NodeID) { // it may have room later
+			if mayTake(n, spec) && !slices.Contains(able[module], n.NodeID) {
 				able[module] = append(able[module], n.NodeID)
 			}
 		}
@@ -60,6 +60,12 @@ func preparations(live []*pb.Instance, nodes []placement.Candidate, voters []str
 		able[module] = ids[:min(mostPrepared, len(ids))]
 	}
 	return able
+}
+
+// mayTake reports whether a node can take an instance, now or when it has room.
+func mayTake(n placement.Candidate, spec *pb.InstanceSpec) bool {
+	reason, full := placement.Refuses(n, spec)
+	return reason == "" || full
 }
 
 func turn(module, nodeID string) uint32 {
@@ -85,6 +91,43 @@ func (k *moduleKeeper) prepare(voters []string, uses map[string]*moduleUse) map[
 		}
 	}
 	return byNode(on)
+}
+
+// started brings the next round forward if an instance that can move has started with a new module.
+func (k *moduleKeeper) started(spec *pb.InstanceSpec) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if module := spec.GetModuleHash(); module != "" && !fact.RunsOnce(spec) && len(k.ready[module]) == 0 {
+		wake.Up(k.soon)
+	}
+}
+
+// unprepared returns the names of the instances that would wait for a compiler after the loss of a
+// host: fewer than two hosts run them, or could take them and have compiled their module. hosts has
+// the host of each live node, by id.
+func (k *moduleKeeper) unprepared(nodes []placement.Candidate, hosts map[string]string) map[string]bool {
+	type program struct{ module, name string }
+	first := map[program]*pb.Instance{}
+	lacking := map[program]bool{}
+	for _, i := range k.ledger.All() {
+		spec, host := i.GetSpec(), hosts[i.GetNodeId()]
+		key := program{spec.GetModuleHash(), spec.GetName()}
+		switch {
+		case key.module == "" || host == "" || !fact.Live(i.GetStatus()) || fact.RunsOnce(spec):
+		case first[key] == nil:
+			first[key] = i
+			lacking[key] = !slices.ContainsFunc(k.markReady(slices.Clone(nodes), spec), func(n placement.Candidate) bool {
+				return n.Ready && hosts[n.NodeID] != "" && hosts[n.NodeID] != host && mayTake(n, spec)
+			})
+		case host != hosts[first[key].GetNodeId()]:
+			lacking[key] = false
+		}
+	}
+	names := map[string]bool{}
+	for key, lacks := range lacking {
+		names[key.name] = names[key.name] || lacks
+	}
+	return names
 }
 
 // byNode turns the nodes of each module into the modules of each node.

@@ -1,10 +1,17 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -61,4 +68,82 @@ func TestPreparationsSpreadOverLargeClusters(t *testing.T) {
 			t.Errorf("%s prepares %d of 200 modules", n.NodeID, count[n.NodeID])
 		}
 	}
+}
+
+func TestInstanceIsUnpreparedUntilASecondHostHasItsCode(t *testing.T) {
+	const never = pb.PolicyType_POLICY_TYPE_NEVER
+	hosts := map[string]string{"n1": "a", "n2": "b", "n3": "c", "beside": "a"}
+	nodes := []placement.Candidate{
+		{NodeID: "n1"}, {NodeID: "n2"}, {NodeID: "n3", Refusal: "it is draining"}, {NodeID: "beside"}, {NodeID: "dead"},
+	}
+	for name, c := range map[string]struct {
+		ready []string
+		more  *pb.Instance
+		want  bool
+	}{
+		"only its own node":         {ready: []string{"n1"}, want: true},
+		"another host":              {ready: []string{"n2"}},
+		"a node on its host":        {ready: []string{"beside"}, want: true},
+		"a node that refuses it":    {ready: []string{"n3"}, want: true},
+		"a dead node":               {ready: []string{"dead"}, want: true},
+		"it runs on two hosts":      {more: web("second", "n2", running)},
+		"it runs twice on one host": {more: web("second", "beside", running), want: true},
+		"the second has ended":      {more: web("second", "n2", pb.InstanceStatus_INSTANCE_STATUS_STOPPED), want: true},
+		"the second runs once":      {more: withPolicy(web("second", "n2", running), never), want: true},
+	} {
+		s, l, _ := leads(t)
+		for _, i := range []*pb.Instance{web("first", "n1", running), c.more} {
+			if i != nil && i.GetSpec().GetRestartPolicy() == nil {
+				withPolicy(i, pb.PolicyType_POLICY_TYPE_ALWAYS)
+			}
+			if i != nil {
+				s.ledger.Heard(i)
+			}
+		}
+		l.modules.ready = map[string][]cluster.Member{}
+		for _, id := range c.ready {
+			l.modules.ready["v1"] = append(l.modules.ready["v1"], cluster.Member{NodeID: id})
+		}
+		if got := l.modules.unprepared(nodes, hosts)["web"]; got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+// The nodes began to compile up to ten seconds after a deploy, and the leader needed as long to
+// learn that they were done.
+func TestNodesCompileRightAfterAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		var rounds sync.WaitGroup
+		defer rounds.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		l, err := r.s.leading()
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.ctx = ctx
+		rounds.Go(l.modules.maintainModules)
+		synctest.Wait()
+
+		spec := specOf("blog", &pb.InstanceSpec{RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}})
+		i := instance(uuid.NewString(), "me", 1, 1, running)
+		i.Spec = spec
+		r.others.answer(&pb.NodeAgentServiceStartInstanceResponse{Instances: []*pb.Instance{i}})
+		resp, err := l.starter.start(ctx, &pb.StartInstanceRequest{Spec: spec, InstanceIds: []string{i.GetInstanceId()}})
+		if err != nil || len(resp.GetInstances()) != 1 {
+			t.Fatalf("the start has returned %v, %v", resp, err)
+		}
+		r.others.called.Clear()
+		time.Sleep(earlyRound + time.Millisecond)
+		if !hasKey(&r.others.called, "KeepModules") {
+			t.Error("the nodes weren't told to compile the module")
+		}
+		r.others.answer(&pb.KeepModulesResponse{PreparedHashes: []string{spec.GetModuleHash()}})
+		time.Sleep(earlyRound)
+		if len(l.modules.readyFor(i)) == 0 {
+			t.Error("the leader hasn't asked again")
+		}
+	})
 }

@@ -120,6 +120,9 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 		}
 	}
 	st.orders.durable(resp.GetInstances())
+	if len(resp.GetInstances()) > 0 {
+		st.modules.started(resp.GetInstances()[0].GetSpec())
+	}
 	if fact.ServesHTTP(req.GetSpec()) && len(resp.GetInstances()) > 0 {
 		st.router.announceRoutes(ctx) // so that the next request finds the instances on any node
 	}

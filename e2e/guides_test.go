@@ -33,6 +33,7 @@ func TestLargeGuideForPocketBaseWorks(t *testing.T) {
 			r.types("cp -R '" + old + "' ../old && go build -o ../old/pocketbase && (cd ../old && ./pocketbase migrate up)")
 		},
 		"Add a backup: ":                            func() { r.shows("curl https://shop.example.com/old.txt", "the old page") },
+		"Lose a host: wasmatrix app ls":             r.waitForCode,
 		"Lose a host: curl":                         r.losesHost,
 		"Undo a mistake: ":                          hasAvatar,
 		"Upgrade PocketBase: wasmatrix app restore": hasAvatar,
@@ -156,12 +157,17 @@ func (r *reader) waitForCertificate() {
 	})
 }
 
-// losesHost kills the node that runs the app, for the rest of the test.
-func (r *reader) losesHost() {
+func (r *reader) waitForCode() {
 	r.t.Helper()
 	rig.Wait(r.t, "the other nodes to compile the app", buildPatience, func() error {
 		return rig.Want("ready nodes", len(r.entry.Inspect(r.app+".web").ReadyNodes), 2)
 	})
+}
+
+// losesHost kills the node that runs the app, for the rest of the test.
+func (r *reader) losesHost() {
+	r.t.Helper()
+	r.waitForCode()
 	r.cluster.Get(r.entry.Inspect(r.app + ".web").NodeName).Kill()
 	r.use(r.cluster.Any())
 }

@@ -27,8 +27,10 @@ type Facts struct {
 	// Copies is empty while a new leader doesn't know the copies and the instances.
 	Copies []*pb.DataCopies
 	// Stranded has the components that the loss of a host would stop, by the name of their instances.
-	Stranded  map[string]string
-	Providers []*pb.Provider
+	Stranded map[string]string
+	// Unprepared has the names of the instances that no other host has compiled yet.
+	Unprepared map[string]bool
+	Providers  []*pb.Provider
 	// Places has the names of the nodes that run each provider, by its id.
 	Places map[string][]string
 	// BlobsInS3 is set if S3 has the only copy of some contents of replicated blobs.
@@ -108,7 +110,7 @@ func usageOf(f Facts, app *pb.App) (u usage) {
 }
 
 // survives says yes if, without any one host, the cluster has a leader, most voters have the app's
-// data, and each component and provider of the app has a node.
+// data, each component and provider of the app has a node, and no start waits for a compiler.
 func survives(f Facts, app *pb.App, u usage) *pb.SafetyAnswer {
 	if len(f.Copies) == 0 {
 		return answer(api.Unknown, "the leader is still asking the nodes")
@@ -118,6 +120,13 @@ func survives(f Facts, app *pb.App, u usage) *pb.SafetyAnswer {
 	}
 	if app.GetCurrent() == 0 {
 		return answer(api.Unknown, "no release has succeeded")
+	}
+	for _, c := range app.GetComponents() {
+		if name := c.GetSpec().GetName(); f.Unprepared[name] {
+			a := answer(api.Unknown, "no other host has compiled %s yet, so a failover would wait for that", name)
+			a.Pending = true // not a new state, because scripts know the released ones
+			return a
+		}
 	}
 	for _, c := range f.Copies {
 		if lacking := c.GetLackingBlobs(); u.blobs && len(lacking) > 0 {

@@ -114,6 +114,8 @@ func TestAppSurvivesOnlyIfEachPartIsChecked(t *testing.T) {
 		"unknown: the contents of blobs are in S3":        func(w *world) { w.BlobsInS3 = true },
 		"unknown: c may lack contents":                    func(w *world) { w.Copies[1].LackingBlobs = []string{"c"} },
 		"unknown: the leader is still asking":             func(w *world) { w.Copies = nil },
+		"not yet: no other host has compiled shop.api":    func(w *world) { w.Unprepared = map[string]bool{"shop.api": true} },
+		"yes # another app isn't compiled":                func(w *world) { w.Unprepared = map[string]bool{"blog.api": true} },
 		"unknown: no release":                             func(w *world) { w.app.Current = 0 },
 	})
 }

@@ -1072,7 +1072,9 @@ type SafetyAnswer struct {
 	// The earliest time of the history, or the time up to which the backup is complete.
 	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
 	// How long ago that is, by the cluster's clock.
-	AgeSeconds    float64 `protobuf:"fixed64,4,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
+	AgeSeconds float64 `protobuf:"fixed64,4,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
+	// Set with the state "unknown" while the cluster prepares what a good answer needs.
+	Pending       bool `protobuf:"varint,5,opt,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1133,6 +1135,13 @@ func (x *SafetyAnswer) GetAgeSeconds() float64 {
 		return x.AgeSeconds
 	}
 	return 0
+}
+
+func (x *SafetyAnswer) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
 }
 
 // PlanReleaseRequest describes an app.
@@ -2344,13 +2353,14 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\tAppSafety\x126\n" +
 	"\bsurvives\x18\x01 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\bsurvives\x124\n" +
 	"\ahistory\x18\x02 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\ahistory\x122\n" +
-	"\x06backup\x18\x03 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\x06backup\"\x8d\x01\n" +
+	"\x06backup\x18\x03 \x01(\v2\x1a.wasmatrix.v1.SafetyAnswerR\x06backup\"\xa7\x01\n" +
 	"\fSafetyAnswer\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vage_seconds\x18\x04 \x01(\x01R\n" +
-	"ageSeconds\"_\n" +
+	"ageSeconds\x12\x18\n" +
+	"\apending\x18\x05 \x01(\bR\apending\"_\n" +
 	"\x12PlanReleaseRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
 	"\n" +
