@@ -11,7 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-func TestSyncsOverlapAndCommitsAreEarlyOnlyWhileAllNodesAreUpgraded(t *testing.T) {
+func TestNewWaysToStoreAreUsedOnlyWhileAllNodesAreUpgraded(t *testing.T) {
 	n := &node{fsm: raftfsm.New()}
 	for _, features := range [][]string{nil, feature.Names(), nil} {
 		put := &pb.PutNode{Node: &pb.Node{NodeId: "n", Name: "n", Capabilities: features}}
@@ -22,11 +22,12 @@ func TestSyncsOverlapAndCommitsAreEarlyOnlyWhileAllNodesAreUpgraded(t *testing.T
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := n.mayOverlap(); got != (features != nil) {
-			t.Errorf("with %d features, syncs overlap: %t", len(features), got)
-		}
-		if got := n.mayCommitEarly(); got != (features != nil) {
-			t.Errorf("with %d features, commits are early: %t", len(features), got)
+		for way, used := range map[string]bool{
+			"syncs overlap": n.mayOverlap(), "commits are early": n.mayCommitEarly(), "histories get thin": n.previewsForThinning() != nil,
+		} {
+			if used != (features != nil) {
+				t.Errorf("with %d features, %s: %t", len(features), way, used)
+			}
 		}
 	}
 }

@@ -3,12 +3,12 @@ package hosts
 import (
 	"encoding/base64"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,10 +21,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// scripted returns the hosts of a command without flags or a terminal.
+// scripted returns the hosts of a command without a terminal.
 func scripted(args ...string) *Fleet {
 	var line flag.FlagSet
-	_ = line.Parse(args) // they are no flags
+	for _, name := range []string{"plan", "yes", "keep-data"} {
+		line.Bool(name, false, "")
+	}
+	if err := line.Parse(args); err != nil {
+		panic(err)
+	}
 	c := client.New(cli.NewContext(&cli.App{Writer: io.Discard, ErrWriter: io.Discard}, &line, nil))
 	return &Fleet{c: c, hosts: three()}
 }
@@ -124,29 +129,42 @@ func TestRepeatedUpgradeAsksBeforeItStopsInstances(t *testing.T) {
 	contains(t, u.drain(t.Context(), u.hosts[0]), "add --yes")
 }
 
-// answersAsNodeA replaces ssh, because a survey needs root and systemd. The host runs the node with
-// the id a, which the cluster knows at 10.0.0.1. Its configuration file is in $CONFIG.
+// answersAsNodeA replaces ssh, because a removal needs root and systemd. The host runs the node
+// with the id a, which the cluster knows at 10.0.0.1. It notes the changes that it is asked for.
 const answersAsNodeA = `#!/bin/sh
 read -r mark script || exit 0
 echo "$mark"; echo "$mark" >&2
 case "$script" in
 *"say machine"*) printf '%s\n' memory=1 disk=1 room=1 pid=7 node=a cluster=c files=x "config=$CONFIG" ;;
-*members*) echo '[{"node_id": "a", "name": "a", "gossip_addr": "10.0.0.1:7400"}, {"node_id": "b"}]' ;;
+*"'members'"*) echo '[{"node_id": "a", "name": "a", "gossip_addr": "10.0.0.1:7400"}, {"node_id": "b"}]' ;;
+*"'node' 'remove'"*) printf 'remove ' >>"$CHANGES"; echo '{}' ;;
+*-delete*) printf 'delete ' >>"$CHANGES" ;;
 *) echo root ;;
 esac
 `
 
-func TestHostWithACopiedDiskDoesNotRemoveTheOriginalNode(t *testing.T) {
+func TestRemovalChangesOnlyWhatWasAgreed(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(answersAsNodeA), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-	for address, want := range map[string]string{"10.0.0.1": "<nil>", "10.0.0.9": "it has the id of node a at 10.0.0.1"} {
-		t.Setenv("CONFIG", base64.StdEncoding.EncodeToString(fmt.Append(nil, "bind: ", address)))
-		r := &removal{Fleet: scripted("host")}
-		r.hosts = nil
-		contains(t, r.plan(t.Context()), want)
-		r.close(t.Context())
+	for _, c := range []struct{ flags, address, result, changes string }{
+		{"--yes", "10.0.0.1", "<nil>", "remove delete "},
+		{"--yes --plan", "10.0.0.1", "<nil>", ""},
+		{"--keep-data", "10.0.0.1", "<nil>", "remove "},
+		{"", "10.0.0.1", "add --yes", ""},
+		{"--yes", "10.0.0.9", "it has the id of node a at 10.0.0.1", ""}, // its disk is a copy
+	} {
+		notes := filepath.Join(t.TempDir(), "changes")
+		t.Setenv("CHANGES", notes)
+		t.Setenv("CONFIG", base64.StdEncoding.EncodeToString([]byte("bind: "+c.address)))
+		f := scripted(strings.Fields(c.flags + " host")...)
+		f.hosts = nil
+		contains(t, Remove(t.Context(), f), c.result)
+		f.close(t.Context())
+		if got := sh(t, `touch "$1"; cat "$1"`, notes); got != c.changes {
+			t.Errorf("with %q at %s, the changes are %q, want %q", c.flags, c.address, got, c.changes)
+		}
 	}
 }

@@ -186,6 +186,7 @@ func TestDatabaseIsReplacedOnlyWithConsentAndRemovedOnlyOnceDeleted(t *testing.T
 	defer conn.Close()
 	_, err = conn.Run(t.Context(), capability.Statement{Text: "CREATE TABLE orders (id)"})
 	must(t, err)
+	c.Remark = func(format string, _ ...any) { t.Error("the process needn't stop, but it says:", format) }
 	c.want(t, Remove(t.Context(), c, "shop", "right/db"), "sql --delete shop`", "directory /data/right")
 	c.want(t, RemoveAll(t.Context(), c, "shop", "/"), "/data/right/db is the database shop;", "directory /data/right")
 }
@@ -367,15 +368,17 @@ func TestRemoveDeletesAContentAtOnceOnlyIfRoomIsShort(t *testing.T) {
 	}
 }
 
-// The process runs while the command checks that the directory is empty.
-func TestDirectoryThatHasJustGotAFileStays(t *testing.T) {
+// The process runs while the command checks the path.
+func TestRemovalKeepsWhatHasAppearedSinceItsCheck(t *testing.T) {
 	t.Parallel()
 	c := startShop(t, &stores{})
-	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/upload": {}}))
-	d, err := findDisk(t.Context(), c, "shop")
-	must(t, err)
-	err = d.alone(t.Context(), func(ctx context.Context) error {
-		return errors.Join(d.remove(ctx, "data/dir", false, new(int)), d.volume.Sync(ctx))
-	})
-	c.want(t, err, "not empty", "directory /data/dir")
+	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/upload": {}, "db": {Data: []byte(SQLiteMagic)}}))
+	for file, want := range map[string]string{"data/dir": "not empty", "data/db": "has just become a database"} {
+		d, err := findDisk(t.Context(), c, "shop")
+		must(t, err)
+		err = d.alone(t.Context(), func(ctx context.Context) error {
+			return errors.Join(d.remove(ctx, file, false, new(int)), d.volume.Sync(ctx))
+		})
+		c.want(t, err, want, "database /data/db", "directory /data/dir")
+	}
 }

@@ -493,3 +493,20 @@ func TestCommandForgetsNoFileIfOneWasRenamedMeanwhile(t *testing.T) {
 	r.must(command.Forget([]string{"/data/a.db"}))
 	r.equal(r.run("shop").describe("data"), "c.db own.db=own")
 }
+
+func TestCommandForgetsNoDatabaseThatIsInUse(t *testing.T) {
+	r := newRig(t)
+	p := r.run("shop")
+	p.create("data/own.db", "own")
+	p.open("data/empty.db")
+	p.kill()
+	command, err := OpenCatalog(r.Context(), CatalogConfig{App: "shop", Connect: r.connect, Explain: r.Logf})
+	r.must(err)
+	if err := command.Forget([]string{"/data/own.db"}); !errors.Is(err, HasRowsError("/data/own.db")) {
+		t.Errorf("with rows: %v", err)
+	}
+	r.command("shop.catalog", foreignLease)
+	if err := command.Forget([]string{"/data/empty.db"}); !errors.Is(err, errLeased) {
+		t.Errorf("during a rename: %v", err)
+	}
+}
