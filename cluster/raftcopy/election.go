@@ -1,6 +1,7 @@
 package raftcopy
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ import (
 const (
 	// writesPerVote is how many writes to its store a node needs for a vote.
 	writesPerVote = 3
-	// measuredFor is how long a measurement counts. An idle group has no newer ones.
+	// measuredFor is how long the time of a write counts. An idle group has no newer ones.
 	measuredFor = 30 * time.Second
 	// Each round without a winner makes the next one longer, up to mostGrowth times.
 	growth, mostGrowth = 1.5, 4.0
@@ -37,11 +38,12 @@ func (m measurement) current() time.Duration {
 
 // elections holds what a seat knows about the time that an election needs.
 type elections struct {
-	mu      sync.Mutex                 // guards the fields below
-	writes  [writesPerVote]measurement // the latest ones
-	answers map[raft.ServerID]measurement
-	term    uint64 // the last one for which this node has asked for votes
-	rounds  int    // how many terms it has asked for since it last knew a leader
+	mu     sync.Mutex                 // guards the fields below
+	writes [writesPerVote]measurement // the latest ones
+	term   uint64                     // the last one for which this node has asked for votes
+	// These count since the node last knew a leader, so a late answer can't slow the next failover.
+	rounds  int
+	answers map[raft.ServerID]time.Duration
 }
 
 func (e *elections) wrote(took time.Duration) {
@@ -51,17 +53,14 @@ func (e *elections) wrote(took time.Duration) {
 	e.writes[0] = measurement{took, time.Now()}
 }
 
-// answered records how long a voter has needed for a vote or a pre-vote. A pre-vote takes only a
-// round trip, so it doesn't replace a longer time.
+// answered records how long a voter has needed for a vote.
 func (e *elections) answered(id raft.ServerID, took time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.answers == nil {
-		e.answers = map[raft.ServerID]measurement{}
+		e.answers = map[raft.ServerID]time.Duration{}
 	}
-	if took > e.answers[id].current() {
-		e.answers[id] = measurement{took, time.Now()}
-	}
+	e.answers[id] = took
 }
 
 // stands records that this node asks for votes. Pre-votes don't count, because a node that is cut
@@ -77,7 +76,7 @@ func (e *elections) stands(term uint64) {
 func (e *elections) foundLeader() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.rounds = 0
+	e.rounds, e.answers = 0, nil
 }
 
 // timeout returns the least time of the next round, which needs so many votes of other nodes.
@@ -88,13 +87,7 @@ func (e *elections) timeout(t Timing, votes int) time.Duration {
 	for _, m := range e.writes { // one large or late write says nothing about the disk
 		write = min(write, m.current())
 	}
-	var answers []time.Duration
-	for _, m := range e.answers {
-		if m.current() > 0 {
-			answers = append(answers, m.took)
-		}
-	}
-	slices.Sort(answers)
+	answers := slices.Sorted(maps.Values(e.answers))
 	answer := writesPerVote * write // the voters' disks are probably like this one
 	if votes > 0 && len(answers) >= votes {
 		answer = max(answer, answers[votes-1])
@@ -107,29 +100,18 @@ func (e *elections) timeout(t Timing, votes int) time.Duration {
 	return max(t.Election, min(time.Duration(float64(needed)*factor), 2*t.DiskHang))
 }
 
-// RequestPreVote measures the answer.
-func (t holdingTransport) RequestPreVote(
-	id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
-) error {
-	return t.seat.askVoter(id, func() error { return t.Transport.RequestPreVote(id, target, req, resp) })
-}
-
-// RequestVote counts the round, and measures the answer.
+// RequestVote counts the round, and measures the answer. Both set the timeout of the next round,
+// which may begin before or after that answer.
 func (t holdingTransport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	t.seat.elections.stands(req.Term)
-	return t.seat.askVoter(id, func() error { return t.Transport.RequestVote(id, target, req, resp) })
-}
-
-// askVoter sets the timeout for the next round, which may begin before or after the answer.
-func (s *Seat) askVoter(id raft.ServerID, ask func() error) error {
+	s, began := t.seat, time.Now()
 	if s.started() == nil {
-		return ask()
+		return t.Transport.RequestVote(id, target, req, resp)
 	}
+	s.elections.stands(req.Term)
 	s.KeepPace()
-	began := time.Now()
-	if err := ask(); err != nil {
+	if err := t.Transport.RequestVote(id, target, req, resp); err != nil {
 		return err
 	}
 	s.elections.answered(id, time.Since(began))

@@ -45,8 +45,8 @@ func TestTimeoutFollowsWhatARoundNeeds(t *testing.T) {
 		"a large write":            {writes: []time.Duration{ms, ms, 3 * s}, want: s},
 		"disks that were slow":     {writes: []time.Duration{s, s, s}, age: measuredFor + 1, want: s},
 		"a very slow disk":         {writes: []time.Duration{4 * s, 4 * s, 4 * s}, want: 10 * s},
-		"a slow voter":             {answers: answers{"a": {2 * s, ms}}, votes: 1, want: 2 * s},
-		"a voter that was slow":    {answers: answers{"a": {2 * s}}, votes: 1, age: measuredFor + 1, want: s},
+		"a slow voter":             {answers: answers{"a": {ms, 2 * s}}, votes: 1, want: 2 * s},
+		"a voter that was slow":    {answers: answers{"a": {2 * s, ms}}, votes: 1, want: s},
 		"a slow voter and a spare": {answers: answers{"a": {2 * s}, "b": {ms}}, votes: 1, want: s},
 		"a slow voter of five":     {answers: answers{"a": {2 * s}, "b": {ms}}, votes: 2, want: 2 * s},
 		"too few answers":          {answers: answers{"a": {2 * s}}, votes: 2, want: s},
@@ -73,4 +73,21 @@ func TestTimeoutFollowsWhatARoundNeeds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One answer that was late during a fault delayed the next failover by seconds.
+func TestLeaderEndsTheMemoryOfAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startHosts(t, 3)
+		defer g.stop()
+		s := g.leader().seat
+		s.elections.stands(99)
+		s.elections.answered("0", time.Minute)
+		s.elections.answered("1", time.Minute)
+		s.elections.answered("2", time.Minute)
+		s.KeepPace()
+		if got := s.Raft.ReloadableConfig().ElectionTimeout; got != time.Second {
+			t.Errorf("the timeout is %s", got)
+		}
+	})
 }
