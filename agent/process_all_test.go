@@ -231,6 +231,7 @@ func TestProcessBehindItsGate(t *testing.T) {
 	for name, run := range map[string]func(leased){
 		"it continues with its memory and requests":  leased.continues,
 		"it starts anew after another writer":        leased.startsAnew,
+		"it notices another writer while it is idle": leased.noticesWriter,
 		"a hold kills it while its disk hangs":       leased.isHeld,
 		"responses wait for files, but not for logs": leased.awaitsFiles,
 		"a file that is not stored gets no success":  leased.losesFile,
@@ -288,6 +289,15 @@ func (p leased) continues() {
 func (p leased) startsAnew() {
 	p.lapse()
 	p.takeVolume()
+	p.answers("globalThis.kept", "undefined")
+}
+
+func (p leased) noticesWriter() {
+	p.takeVolume()
+	p.until("the end of the run", func() bool {
+		got, err := p.ask(http.MethodGet, "globalThis.kept")
+		return err != nil || got != "kept"
+	})
 	p.answers("globalThis.kept", "undefined")
 }
 

@@ -173,6 +173,8 @@ type deposableCluster struct {
 
 	voters []string
 	full   atomic.Bool // the log takes no entries
+
+	barriers atomic.Int32
 }
 
 func (c *deposableCluster) Apply(ctx context.Context, cmd *pb.Command) error {
@@ -182,8 +184,12 @@ func (c *deposableCluster) Apply(ctx context.Context, cmd *pb.Command) error {
 	return c.storingCluster.Apply(ctx, cmd)
 }
 
-func (c *deposableCluster) Voters() []string                  { return c.voters }
-func (c *deposableCluster) Barrier(ctx context.Context) error { return c.VerifyLeader(ctx) }
+func (c *deposableCluster) Voters() []string { return c.voters }
+
+func (c *deposableCluster) Barrier(ctx context.Context) error {
+	c.barriers.Add(1)
+	return c.VerifyLeader(ctx)
+}
 
 func (c *deposableCluster) VerifyLeader(ctx context.Context) error {
 	return votingCluster{deposed: c.deposed.Load()}.VerifyLeader(ctx)
@@ -400,5 +406,39 @@ func TestRequestWithoutAnIDIsNotAcknowledgedAsARetry(t *testing.T) {
 		&pb.UpdateInstancesRequest{Update: &pb.Update{Name: "blog.web", Count: 2}},
 	} {
 		r.refuses("want a UUID", req)
+	}
+}
+
+// Followers learn of a commit only with the next entry. A live node may report sooner that it has
+// dropped its instances, and they would forget these.
+func TestVotersLearnAtOnceThatALiveNodeIsLost(t *testing.T) {
+	r := servesShop(t)
+	if !r.losses.declareLost(r.raft.members[1]) || r.raft.barriers.Load() == 0 {
+		t.Error("no entry has followed the loss")
+	}
+}
+
+func TestLeaderPromisesNothingThatAnOlderNodeCannotKeep(t *testing.T) {
+	for _, upgraded := range []bool{true, false} {
+		r := servesShop(t)
+		if !upgraded {
+			n, _ := r.fsm.Node("n1")
+			n = proto.CloneOf(n)
+			n.Capabilities = []string{feature.AppData.Name}
+			write(t, r.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: n}}})
+		}
+		erased, err := (&appService{server: r.s}).EraseHistory(t.Context(), &pb.EraseHistoryRequest{App: "shop"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for what, got := range map[string]bool{
+			"previews count as erased":     len(erased.GetPreviews()) > 0,
+			"instances name their release": r.s.apps.releaseOf(&pb.InstanceSpec{App: "shop"}) != 0,
+			"the reach is asked for":       !strings.Contains(r.s.reachOf(t.Context(), "keys").Unknown, "upgrade"),
+		} {
+			if got != upgraded {
+				t.Errorf("all nodes are upgraded: %t; %s: %t", upgraded, what, got)
+			}
+		}
 	}
 }

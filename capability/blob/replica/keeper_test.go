@@ -335,3 +335,13 @@ func TestDeletedBlobsOfPreviewsAndOfTheLargestAppGoFirst(t *testing.T) {
 		t.Errorf("the history is shortened for %v, %v", apps, err)
 	}
 }
+
+// An empty answer would say that a restore reaches as far back as the history of the names.
+func TestReachIsUnknownUntilTheContentsAreCounted(t *testing.T) {
+	t.Parallel()
+	_, nodes := newCluster(t, still, 1, 0)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", photo)
+	restarted := &Engine{cfg: nodes[0].cfg, keeper: &keeper{}}
+	_, err := restarted.Shortened()
+	wantError(t, err, capability.Unavailable, "not been counted")
+}

@@ -464,3 +464,42 @@ func TestClockThatOthersContradictDeletesNoChanges(t *testing.T) {
 	r.Tidy(at(14).Add(Kept))
 	r.wantReach(1)
 }
+
+// Thinning reads segments without the lock, so an erasure may delete one of them meanwhile.
+func TestReplacementBringsNoErasedSegmentBack(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.commit(9)
+	first := r.segments[0]
+	raw, err := os.ReadFile(r.files()[0])
+	if err == nil {
+		err = r.Erase(t.Context(), []Erasure{{Until: at(8), Of: func(Key) bool { return true }}}, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	left := r.files()
+	if err := r.replace([]*segment{first}, raw); !errors.Is(err, ErrHole) || !slices.Equal(r.files(), left) {
+		t.Errorf("got %v and the files %q, want a hole and %q", err, r.files(), left)
+	}
+}
+
+func TestReplacedSegmentsStayUntilTheNewNameIsSynced(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.commit(9)
+	before := r.files()
+	raw, err := os.ReadFile(before[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	disktest.Intercept(t, r.cfg.Dir, func(f *os.File) error {
+		if f.Name() == r.cfg.Dir {
+			return os.ErrClosed
+		}
+		return nil
+	})
+	if err := r.replace(slices.Clone(r.segments[:2]), raw); err == nil || !slices.Equal(r.files(), before) {
+		t.Errorf("got %v and the files %q, want an error and %q", err, r.files(), before)
+	}
+}
