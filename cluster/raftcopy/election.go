@@ -100,6 +100,23 @@ func (e *elections) timeout(t Timing, votes int) time.Duration {
 	return max(t.Election, min(time.Duration(float64(needed)*factor), 2*t.DiskHang))
 }
 
+// RequestPreVote holds an answer back for a quarter of its time. A voter that answers late has
+// probably been storing its own vote, and grants a pre-vote for that term all the same. Its request
+// for a vote must arrive first, or this node votes for itself, and neither wins.
+func (t holdingTransport) RequestPreVote(
+	id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	began := time.Now()
+	if err := t.Transport.RequestPreVote(id, target, req, resp); err != nil {
+		return err
+	}
+	select {
+	case <-time.After(time.Since(began) / 4):
+	case <-t.seat.done:
+	}
+	return nil
+}
+
 // RequestVote counts the round, and measures the answer. Both set the timeout of the next round,
 // which may begin before or after that answer.
 func (t holdingTransport) RequestVote(

@@ -15,13 +15,7 @@ func TestHostsWithSlowDisksElectALeader(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := startHosts(t, 3)
 			defer g.stop()
-			first := g.leader()
-			for _, h := range g.all {
-				h.syncTime.Store(int64(write))
-				h.voteTime.Store(int64(write))
-			}
-			first.stop()
-			g.all = slices.DeleteFunc(g.all, func(h *host) bool { return h == first })
+			g.loseLeader(write)
 			next := g.leader()
 			next.seat.KeepPace()
 			if got := next.seat.Raft.ReloadableConfig().ElectionTimeout; (got == time.Second) != (write == 0) {
@@ -90,4 +84,30 @@ func TestLeaderEndsTheMemoryOfAnElection(t *testing.T) {
 			t.Errorf("the timeout is %s", got)
 		}
 	})
+}
+
+// A candidate that was still storing its own vote granted the other's pre-vote, and both stood.
+func TestSlowCandidateGetsNoRival(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			g := startHosts(t, 3)
+			defer g.stop()
+			term := g.loseLeader(800 * time.Millisecond)
+			if rounds := g.leader().seat.Raft.CurrentTerm() - term; rounds > 2 { // the first one measures the disk
+				t.Errorf("the election has taken %d rounds", rounds)
+			}
+		})
+	}
+}
+
+// loseLeader makes all writes slow, and stops the leader. It returns the leader's term.
+func (g *hosts) loseLeader(write time.Duration) uint64 {
+	first := g.leader()
+	for _, h := range g.all {
+		h.syncTime.Store(int64(write))
+		h.voteTime.Store(int64(write))
+	}
+	first.stop()
+	g.all = slices.DeleteFunc(g.all, func(h *host) bool { return h == first })
+	return first.seat.Raft.CurrentTerm()
 }
