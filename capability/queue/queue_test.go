@@ -410,6 +410,15 @@ func TestPurgeOfAnUnknownStateDeletesNothing(t *testing.T) {
 	r.want("1 0 0")
 }
 
+// Each retry counted as sent by the wrong clock, so a job used up its attempts at once.
+func TestClockThatOthersContradictRetriesNoJobEarly(t *testing.T) {
+	r := newRig(t, time.Hour)
+	r.group.Clock = clocktest.Ahead(2 * time.Hour)
+	r.send(capability.Job{})
+	r.exec(r.sql(), "UPDATE wasmatrix_jobs SET failures = 1, due = due - 3600*1000")
+	r.wantNone("one", 1)
+}
+
 func TestClockThatOthersContradictStartsNoDelayedJobEarly(t *testing.T) {
 	r := newRig(t, time.Hour)
 	r.group.Clock = clocktest.Ahead(2 * time.Hour)

@@ -22,11 +22,11 @@ const (
 	lookAtJobs = `SELECT id, attempt FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'running'
 UNION ALL SELECT NULL, min(due) FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting'`
 
-	// ?4 is the time that other nodes confirm. A job that was sent after it has got its time from
-	// the same wrong clock as ?2.
+	// ?4 is the time that other nodes confirm. A job that was sent after it has got its first time
+	// from the same wrong clock as ?2.
 	claimJobs = `UPDATE wasmatrix_jobs SET state = 'running', attempt = attempt + 1 WHERE rowid IN
-(SELECT rowid FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting' AND due <= ?2 AND (+due <= ?4 OR sent > ?4)
-ORDER BY due LIMIT ?3)
+(SELECT rowid FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'waiting' AND due <= ?2
+AND (+due <= ?4 OR sent > ?4 AND failures = 0) ORDER BY due LIMIT ?3)
 RETURNING ` + jobColumns + `, data`
 
 	// The plus keeps SQLite from searching the queue instead of the id.
@@ -179,10 +179,20 @@ func (d *dispatcher) record(ctx context.Context, o *pb.JobOutcome) (err error) {
 	return err
 }
 
+// now returns the later one of the times by which jobs get theirs: the host's, and the one without
+// its jump.
+func (d *dispatcher) now() time.Time {
+	wall, steady := time.Now().Round(0), d.clock.Now().Round(0)
+	if steady.After(wall) {
+		return steady
+	}
+	return wall
+}
+
 // claimDue claims jobs, and returns the one that was due first at the front.
 func (d *dispatcher) claimDue(ctx context.Context, most int) (jobs []*pb.Job, _ error) {
-	now := time.Now()
-	r, err := d.db.do(ctx, claimJobs, d.queue, now.UnixMilli(), int64(most), d.clock.Limit(now).UnixMilli())
+	now := d.now()
+	r, err := d.db.do(ctx, claimJobs, d.queue, now.UnixMilli(), int64(most), d.clock.Due(now).UnixMilli())
 	for _, row := range rowsOf(r) {
 		jobs = append(jobs, row.job(pb.JobState_JOB_STATE_RUNNING))
 	}
@@ -209,7 +219,7 @@ func (d *dispatcher) followLocked(v view, claimed []*pb.Job) time.Time {
 	}
 	if !v.due.IsZero() && v.due.Before(next) && d.roomLocked(len(v.running)) > 0 {
 		next = v.due
-		if now := time.Now(); len(claimed) == 0 && !next.After(now) && next.After(d.clock.Limit(now)) {
+		if now := time.Now(); len(claimed) == 0 && !next.After(now) && next.After(d.clock.Due(now)) {
 			next = now.Add(clock.RoundEvery) // only this host's clock says that the job is due
 		}
 	}

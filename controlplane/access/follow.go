@@ -250,16 +250,22 @@ func (s *Server) renew(ctx context.Context, settings func() (*pb.Security, error
 	return s.store()
 }
 
+// lastResort is how long before its end a certificate is renewed although other clocks disagree.
+// Only more than half of the voters can prevent that.
+const lastResort = 24 * time.Hour
+
 // renewal reports whether a certificate must be replaced, and returns the time for the new one. A
 // certificate from the future was issued by a wrong clock.
 func renewal(cert *x509.Certificate, c *clock.Clock) (at time.Time, due bool) {
 	latest := c.Latest()
-	agreed := c.Limit(latest)
+	agreed, urgent := c.Limit(latest), c.Due(latest)
 	switch {
 	case latest.Before(cert.NotBefore):
 		return latest, true
 	case agreed.IsZero(): // no node is heard, and an expired certificate may be the reason
 		return latest, !identity.ValidAt(cert, latest)
+	case urgent.Add(lastResort).After(cert.NotAfter):
+		return urgent, true
 	}
 	return agreed, !agreed.Before(identity.RenewAt(cert))
 }

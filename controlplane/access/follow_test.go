@@ -137,6 +137,8 @@ const day = 24 * time.Hour
 
 func TestCertificateIsRenewedByTheTimeOfMostNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		besideSlow := clock.New()
+		besideSlow.Heard("other", time.Unix(0, 0), 0)
 		for name, c := range map[string]struct {
 			age   time.Duration // by this host's clock
 			clock *clock.Clock
@@ -151,6 +153,8 @@ func TestCertificateIsRenewedByTheTimeOfMostNodes(t *testing.T) {
 			"future by one clock":       {-39 * day, clocktest.Ahead(-40 * day), false, 0},
 			"old, and nobody heard":     {11 * day, clock.New(), false, 0},
 			"expired, and nobody heard": {31 * day, clock.New(), true, 0},
+			"old by one clock of two":   {11 * day, besideSlow, false, 0},
+			"ending by one of two":      {30*day - time.Hour, besideSlow, true, 0},
 			"future, and nobody heard":  {-40 * day, clock.New(), true, 0},
 		} {
 			from := time.Now().Add(-c.age)

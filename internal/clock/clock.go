@@ -31,10 +31,11 @@ type Clock struct {
 	wall    func(now time.Time) time.Time // returns its argument, except in tests
 	current atomic.Pointer[state]
 
-	mu    sync.Mutex       // guards the fields below, and changes of current
-	peers map[string]*peer // by node id
-	led   int              // for how many rounds this node has known a leader
-	alone bool
+	mu     sync.Mutex       // guards the fields below, and changes of current
+	peers  map[string]*peer // by node id
+	voters []string         // their ids; empty if this node doesn't know them
+	led    int              // for how many rounds this node has known a leader
+	alone  bool
 }
 
 // state is a verdict, and the readings that it was made for.
@@ -82,13 +83,26 @@ func (c *Clock) Heard(nodeID string, told time.Time, roundTrip time.Duration) {
 		c.peers[nodeID] = p
 	}
 	if p.latest.ahead(told, at).Abs() > Noise {
-		p.agreed = 0
+		p.agreed, p.settled = 0, reading{}
 	}
 	p.latest, p.agreed, p.rounds = reading{told, at}, p.agreed+1, 0
 	if p.agreed >= inARow {
 		p.settled = p.latest
 	}
 	c.decideLocked()
+}
+
+// SetVoters names the nodes whose clocks can outvote another one. Other nodes are less trusted, and
+// may be many. Without any ids, all nodes count.
+func (c *Clock) SetVoters(ids []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.voters = ids
+	c.decideLocked()
+}
+
+func (c *Clock) votesLocked(nodeID string) bool {
+	return len(c.voters) == 0 || slices.Contains(c.voters, nodeID)
 }
 
 // Round tells the clock how many nodes are known, including this one and the dead ones, and whether
@@ -114,8 +128,16 @@ func (c *Clock) decideLocked() *state {
 	last, now := c.current.Load(), time.Now()
 	wall := c.wall(now)
 	e := evidence{before: last.time.ahead(wall, now), confirmed: last.standing == confirmed, alone: c.alone}
-	for _, p := range c.peers {
-		e.peers = append(e.peers, p.latest.ahead(wall, now))
+	jumped := last.wall.ahead(wall, now).Abs() > Noise
+	for id, p := range c.peers {
+		offset := p.latest.ahead(wall, now)
+		e.peers = append(e.peers, offset)
+		if c.votesLocked(id) {
+			e.voters = append(e.voters, offset)
+		}
+		if jumped { // only its next answer shows whether its clock has jumped, too
+			p.settled = reading{}
+		}
 	}
 	next := &state{verdict: decide(e), wall: reading{wall, now}, time: last.time}
 	if next.shift == 0 {
@@ -154,6 +176,16 @@ func (c *Clock) Now() time.Time {
 // returns the zero time while this node has yet to hear the others. Whatever deletes by age must
 // pass its present through Limit. A nil Clock returns t.
 func (c *Clock) Limit(t time.Time) time.Time {
+	return c.holdBack(t, func(v verdict) time.Duration { return v.most })
+}
+
+// Due is like [Clock.Limit], for work that must not be late either. Only more than half of the
+// voters hold the time back, so one slow clock of two delays nothing on the other host.
+func (c *Clock) Due(t time.Time) time.Time {
+	return c.holdBack(t, func(v verdict) time.Duration { return v.outvoted })
+}
+
+func (c *Clock) holdBack(t time.Time, by func(verdict) time.Duration) time.Time {
 	if c == nil {
 		return t
 	}
@@ -161,17 +193,17 @@ func (c *Clock) Limit(t time.Time) time.Time {
 	if v.standing == unknown {
 		return time.Time{}
 	}
-	if limit := now.Round(0).Add(min(v.most, 0)); limit.Before(t) {
+	if limit := now.Round(0).Add(min(by(v), 0)); limit.Before(t) {
 		return limit
 	}
 	return t
 }
 
-// Latest is like [Clock.Now], but returns the time of most nodes if that is later. A lifetime that
+// Latest is like [Clock.Now], but returns the time of most voters if that is later. A lifetime that
 // begins at this time isn't cut short when a slow clock is corrected.
 func (c *Clock) Latest() time.Time {
 	now, v := c.read()
-	return now.Round(0).Add(max(v.most, 0))
+	return now.Round(0).Add(max(v.outvoted, 0))
 }
 
 // Expired reports whether a credential with this end has expired, by this host's clock or by
@@ -185,6 +217,11 @@ func (c *Clock) Expired(end time.Time) bool {
 func (c *Clock) Offsets() map[string]time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.offsetsLocked()
+}
+
+func (c *Clock) offsetsLocked() map[string]time.Duration {
+	c.decideLocked() // it notices a jump
 	offsets, now := map[string]time.Duration{}, time.Now()
 	for id, p := range c.peers {
 		if !p.settled.at.IsZero() {
@@ -194,12 +231,14 @@ func (c *Clock) Offsets() map[string]time.Duration {
 	return offsets
 }
 
-// Outvoted reports whether the wall clock of a node differs from most clocks by more than a
-// duration. self is the id of this node.
+// Outvoted reports whether the wall clock of a node differs from those of most voters by more than
+// a duration. self is the id of this node.
 func (c *Clock) Outvoted(nodeID, self string, by time.Duration) bool {
-	offsets := c.Offsets()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	offsets := c.offsetsLocked()
 	offsets[self] = 0
-	low, high := medians(slices.Collect(maps.Values(offsets)))
+	maps.DeleteFunc(offsets, func(id string, _ time.Duration) bool { return id != nodeID && !c.votesLocked(id) })
 	offset, known := offsets[nodeID]
-	return known && (offset < low-by || offset > high+by)
+	return known && outvote(offset, slices.Collect(maps.Values(offsets)), by) != 0
 }

@@ -179,6 +179,56 @@ func TestOnlyAClockThatMostContradictIsOutvoted(t *testing.T) {
 	}
 }
 
+func TestOneSlowClockOfTwoDelaysOnlyDeletions(t *testing.T) {
+	run(t, func(h *host) {
+		h.hears(-day)
+		h.tells(0, -day, 0)
+		if by := -time.Until(h.Due(time.Now())); by != 0 {
+			t.Errorf("work is %s late", by)
+		}
+		h.hears(-day, -2*day)
+		if by := -time.Until(h.Due(time.Now())); by != day {
+			t.Errorf("beside two slow clocks, work is %s late", by)
+		}
+	})
+}
+
+func TestNodesWithoutAVoteOutvoteNobody(t *testing.T) {
+	for _, off := range []time.Duration{day, -day} {
+		run(t, func(h *host) {
+			h.SetVoters([]string{"self", "a", "b"})
+			for range inARow {
+				h.hears(0, 0, off, off, off, off)
+			}
+			if h.Outvoted("self", "self", Tolerance) || h.Outvoted("a", "self", Tolerance) || !h.Outvoted("c", "self", Tolerance) {
+				t.Error("the verdicts are wrong")
+			}
+			if h.Expired(time.Now().Add(time.Hour)) || !h.Due(time.Now()).Equal(time.Now()) {
+				t.Error("a credential has expired early, or work is late")
+			}
+		})
+	}
+}
+
+// When a virtual machine resumed, its monotonic clock had stood still, and it gave up its leadership.
+func TestNodeIsNotOutvotedByClocksThatJumpWithItsOwn(t *testing.T) {
+	for _, others := range []time.Duration{day, 0} {
+		run(t, func(h *host) {
+			for range inARow {
+				h.hears(0, 0)
+			}
+			h.off = day
+			if h.Outvoted("self", "self", Tolerance) {
+				t.Error("it is outvoted before the others have answered")
+			}
+			h.hears(others, others)
+			if got := h.Outvoted("self", "self", Tolerance); got != (others == 0) {
+				t.Errorf("beside clocks that are off by %s, it is outvoted: %t", others, got)
+			}
+		})
+	}
+}
+
 // Whatever one clock does, and whichever it is, no node deletes ahead of the true time.
 func TestOneWrongClockNeverBringsADeletionForward(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

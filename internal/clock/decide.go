@@ -18,7 +18,8 @@ type evidence struct {
 	before    time.Duration // the time that follows from the last verdict; not 0 after a jump
 	confirmed bool          // the last verdict was confirmed
 	peers     []time.Duration
-	alone     bool // no other node is going to tell its time
+	voters    []time.Duration // those of the peers
+	alone     bool            // no other node is going to tell its time
 }
 
 // standing says what the other clocks make of a node's time.
@@ -35,6 +36,9 @@ type verdict struct {
 	standing standing
 	shift    time.Duration // how far the time is ahead of the wall clock; 0 unless a jump is ignored
 	most     time.Duration // if disputed, how far most clocks are at least ahead of the time
+	// outvoted is how far more than half of the voters are at least ahead of the time, or behind it.
+	// It is 0 within the tolerance.
+	outvoted time.Duration
 }
 
 // decide chooses between the wall clock and the time before its jump, and compares the choice with
@@ -60,7 +64,18 @@ func decide(e evidence) (v verdict) {
 	if distance(v.shift) > Tolerance {
 		v.standing, v.most = disputed, low-v.shift
 	}
+	v.outvoted = outvote(v.shift, append(slices.Clone(e.voters), v.shift), Tolerance)
 	return v
+}
+
+// outvote returns how far more than half of all times are at least ahead of one of them, or behind
+// it. It returns 0 unless that exceeds a tolerance.
+func outvote(one time.Duration, all []time.Duration, tolerance time.Duration) time.Duration {
+	low, high := medians(all)
+	if by := min(max(one, low), high) - one; by.Abs() > tolerance {
+		return by
+	}
+	return 0
 }
 
 // medians sorts the values, and returns the two in the middle. They are the same for an odd number.

@@ -10,7 +10,8 @@
 // [Clock.Limit], which holds the time back to what most nodes say.
 //
 // Gossip is no authority: the times of other nodes can delay a deletion, but not bring it forward.
-// They never make a token or a certificate last longer.
+// They never make a token or a certificate last longer. Only more than half of the voters can delay
+// work, end a token early, or count a node's clock as wrong.
 //
 // The package sets no clock, and guests see that of their host. Timeouts and leases don't need it,
 // because they use the monotonic clock.

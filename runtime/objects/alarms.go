@@ -92,7 +92,7 @@ func (all *alarms) expire(a *alarm) {
 	case a.taken || all.all[a.database] != a:
 	case time.Now().UnixMilli() < a.due:
 		all.scheduleLocked(a, 0)
-	case all.clock.Limit(time.Now()).UnixMilli() < a.due: // an alarm that has rung early is gone
+	case all.clock.Due(time.Now()).UnixMilli() < a.due: // an alarm that has rung early is gone
 		all.scheduleLocked(a, clock.RoundEvery)
 	default:
 		if all.classes[prefix] == nil {

@@ -266,11 +266,9 @@ func (f *fsm) checked(err error) error {
 	return errBroken
 }
 
-// expiredKeys reports whether there are expired keys to remove, and returns the time for that.
-func (f *fsm) expiredKeys() (now int64, found bool) {
-	limit := f.host.Limit(time.Unix(0, f.now()))
-	if limit.IsZero() || f.isBroken() {
-		return 0, false
-	}
-	return limit.UnixNano(), f.store.Load().hasExpired(limit.UnixNano())
+// expiredKeys reports whether there are expired keys to remove. None are while the time is in
+// doubt: a sweep with an earlier time than the writes around it would spoil the history's times.
+func (f *fsm) expiredKeys() bool {
+	now := f.host.Now()
+	return !f.isBroken() && now.Sub(f.host.Limit(now)) <= disorder && f.store.Load().hasExpired(f.now())
 }

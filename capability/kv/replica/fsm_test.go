@@ -445,11 +445,11 @@ func TestKeysAreNotSweptByAClockThatOthersContradict(t *testing.T) {
 	c := command{Op: opSet, CallID: NewCallID(), Key: "k", Now: time.Now().Add(-2 * time.Hour).UnixNano(), TTL: time.Hour}
 	f.Apply(&raft.Log{Index: 1, Data: c.encode()})
 	for host, want := range map[*clock.Clock]bool{
-		clock.New(): false, clocktest.Ahead(2 * time.Hour): false, clocktest.Ahead(0): true,
+		clock.New(): false, clocktest.Ahead(2 * time.Hour): false, clocktest.Ahead(time.Minute): false, clocktest.Ahead(0): true,
 	} {
 		f.host = host
-		if now, expired := f.expiredKeys(); expired != want {
-			t.Errorf("the key has expired by %s: %t", time.Unix(0, now), expired)
+		if expired := f.expiredKeys(); expired != want {
+			t.Errorf("with the confirmed time %s, the key is swept: %t", host.Limit(time.Now()), expired)
 		}
 	}
 }

@@ -123,11 +123,10 @@ func answerCall(_ context.Context, s *seat, request []byte) []byte {
 
 // sweep removes expired keys and reports whether there may be more.
 func sweep(ctx context.Context, s *seat) (more bool) {
-	now, expired := s.State.expiredKeys()
-	if !expired {
+	if !s.State.expiredKeys() {
 		return false
 	}
-	c := command{Op: opSweep, Now: now, Limit: sweepLimit}
+	c := command{Op: opSweep, Now: s.State.host.Now().UnixNano(), Limit: sweepLimit}
 	f := s.Raft.Apply(c.encode(), raftgroup.EnqueueTimeout)
 	if err := s.Wait(ctx, f); err != nil {
 		return false // the next leader does that

@@ -319,10 +319,7 @@ func (s *Store) claim(ctx context.Context, at *seat, c *command) error {
 			return s.group.readError(err)
 		}
 		err = at.State.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
-		if err == nil || !more {
-			return ended(err)
-		}
-		if _, expired := at.State.expiredKeys(); !expired {
+		if err == nil || !more || !at.State.expiredKeys() {
 			return ended(err)
 		}
 		more = sweep(ctx, at)
