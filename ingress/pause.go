@@ -3,7 +3,6 @@ package ingress
 import (
 	"context"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/stall"
@@ -41,10 +40,8 @@ func (w *response) watchWrites(write func()) {
 	if w.request.ProtoMajor == 1 {
 		stall.FollowConn(ctx, conn)
 	} else {
-		var shared atomic.Pointer[net.Conn]
-		shared.Store(&conn)
-		stall.Share(ctx, &shared)
-		stall.Follow(ctx, w.pieces.Load)
+		drained := stall.Drained(conn) // other traffic, such as pings, says nothing about this stream
+		stall.Follow(ctx, func() uint64 { return w.pieces.Load() + drained() })
 	}
 	done := make(chan struct{})
 	defer close(done)

@@ -61,6 +61,20 @@ func FollowConn(ctx context.Context, conn net.Conn) {
 	Follow(ctx, func() uint64 { return trafficOf(conn).total() })
 }
 
+// Drained returns a count for [Follow], which grows while a connection delivers bytes and more of
+// them wait. That needs Linux.
+func Drained(conn net.Conn) func() uint64 {
+	var delivered, count uint64
+	return func() uint64 {
+		now := trafficOf(conn)
+		if now.backlog && now.delivered > delivered {
+			count++
+		}
+		delivered = now.delivered
+		return count
+	}
+}
+
 // Share says that the transfer of ctx shares a connection, on which its next message may wait
 // behind other data. While the connection is busy, the patience is up to twelve times as long. That
 // needs Linux. The connection may be replaced, or be nil.
