@@ -8,6 +8,7 @@ import { Pipe } from '../net/wire';
 import { wrap } from '../node/buffer';
 import { checkFunction, invalidType, type NodeError, nodeError } from '../node/errors';
 import { listen } from '../node/events';
+import { soon } from '../node/tasks';
 import { serverChannels } from './channels';
 import { uniqueNames } from './headers';
 import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
@@ -151,7 +152,7 @@ class Client implements Listener {
         parser.feed(chunk);
         if (parser.paused && parser.buffered > maxHeaderSize()) socket.pause();
       }),
-      listen(socket, 'end', () => socket.end()),
+      listen(socket, 'end', () => this.#left()),
       listen(socket, 'drain', () => this.#response?._drained()),
       listen(socket, 'timeout', () => this.#timedOut()),
       listen(socket, 'error', (error) => this.error(error)),
@@ -247,8 +248,15 @@ class Client implements Listener {
       this.#parser.paused = false;
       socket.resume();
       this.#parser.feed();
+      if (socket._readableState.endEmitted) soon(() => this.#left());
     });
     if (closes) socket.end(() => socket.destroy());
+  }
+
+  /** Ends the connection of a client that sends no more. Node.js would have emitted a request that still waits. */
+  #left(): void {
+    if (this.#parser.paused && this.#parser.hasBegun) this.socket.setTimeout(this.server.keepAliveTimeout);
+    else this.socket.end();
   }
 
   #timedOut(): void {

@@ -136,3 +136,16 @@ test('after close, a busy connection of the script stays open for keepAliveTimeo
   await exchange(server, requestFor('/'));
   assert.equal(timeouts, 1);
 });
+
+// The node uses a connection again once it has the head of a response to HEAD.
+test('a request behind an unfinished response arrives although its client has left', async () => {
+  const { promise, resolve } = Promise.withResolvers();
+  const server = http.createServer((request, response) => {
+    if (request.method === 'POST') resolve(text(request));
+    else request.socket.on('end', () => setImmediate(() => response.end()));
+  });
+  const socket = net.connect(await portOf(server), '127.0.0.1');
+  socket.end(`${requestFor('/')}POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nbody`);
+  await text(socket);
+  assert.equal(await Promise.race([promise, new Promise((lose) => setImmediate(lose, 'lost'))]), 'body');
+});
