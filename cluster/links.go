@@ -17,7 +17,7 @@ func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
 // Clock returns the clock that hears the times of the other nodes.
 func (c *Cluster) Clock() *clock.Clock { return c.udp.cfg.Clock }
 
-// keepTime tells the clock who votes, and whether there are other nodes to wait for, until ctx ends.
+// keepTime tells the clock who votes, and whether it must wait for other nodes, until ctx ends.
 func (c *Cluster) keepTime(ctx context.Context) error {
 	for range wake.Every(ctx, clock.RoundEvery) {
 		c.Clock().SetVoters(c.seats.configuredVoters())

@@ -210,7 +210,7 @@ func TestNodesWithoutAVoteOutvoteNobody(t *testing.T) {
 	}
 }
 
-// When a virtual machine resumed, its monotonic clock had stood still, and it gave up its leadership.
+// A virtual machine that resumed gave up its leadership, because its monotonic clock had stopped.
 func TestNodeIsNotOutvotedByClocksThatJumpWithItsOwn(t *testing.T) {
 	for _, others := range []time.Duration{day, 0} {
 		run(t, func(h *host) {
