@@ -17,6 +17,7 @@ type fuel struct {
 	counters []counter // of the modules that have run; components have several
 	retired  int64     // by modules that were closed
 	out      bool      // the budget is exhausted
+	sparing  bool      // see spare
 	used     atomic.Uint64
 }
 
@@ -52,6 +53,22 @@ func (f *fuel) reset() {
 	f.used.Store(0)
 }
 
+// spare does work that neither counts nor has a limit. The guest's code must not be running.
+func (f *fuel) spare(work func()) {
+	f.note()
+	budget, before := f.budget, f.sum()
+	f.budget, f.sparing = 0, true
+	defer func() {
+		for i, c := range f.counters { // they may hold more than the budget
+			f.counters[i].given -= int64(c.global.Get())
+			c.global.Set(0)
+		}
+		f.retired -= f.sum() - before
+		f.budget, f.sparing = budget, false
+	}()
+	work()
+}
+
 // retire keeps what a module has used, and forgets the module.
 func (f *fuel) retire(m api.Module) {
 	n := f.of(m)
@@ -62,14 +79,22 @@ func (f *fuel) retire(m api.Module) {
 // note records the fuel that was used. The guest pays before the code runs, so it has not used what
 // exceeds the budget.
 func (f *fuel) note() {
-	used := f.retired
-	for _, c := range f.counters {
-		used += c.given - int64(c.global.Get())
+	if f.sparing {
+		return
 	}
+	used := f.sum()
 	if f.budget > 0 && used > f.budget {
 		f.out, used = true, f.budget
 	}
 	f.used.Store(uint64(used))
+}
+
+func (f *fuel) sum() int64 {
+	used := f.retired
+	for _, c := range f.counters {
+		used += c.given - int64(c.global.Get())
+	}
+	return used
 }
 
 // give returns the new value of a counter: the requested units, or what remains of the budget. left

@@ -248,6 +248,9 @@ func (r *scriptRun) Renew() {
 	}
 }
 
+// WithoutFuel implements [js.Scheduler].
+func (r *scriptRun) WithoutFuel(work func()) { r.host.work.fuel.spare(work) }
+
 // scriptRandom is the name under which warming notes that a script has used crypto.
 const scriptRandom = "crypto"
 

@@ -36,6 +36,8 @@ type Scheduler interface {
 	Leave()
 	// Renew gives the guest its limits of time and fuel anew, for another event.
 	Renew()
+	// WithoutFuel does work for which the guest pays no fuel.
+	WithoutFuel(work func())
 }
 
 // ScriptError is an error that a script has not caught.
@@ -166,21 +168,12 @@ func (l *loop) loadLibrary() error {
 		chosen = extendedLibrary
 	}
 	if chosen.bytecode.Load() == nil {
-		source, err := chosen.source()
+		var err error
+		// The same work must cost the same fuel, also for the first process of a node.
+		l.WithoutFuel(func() { err = l.compileLibrary(chosen) })
 		if err != nil {
 			return err
 		}
-		e.Unrecorded = true // RegExp.$1 belongs to the app
-		code := e.Compile(libraryFile, source, false)
-		e.Unrecorded = false
-		if code.Threw() {
-			return l.caughtInLibrary()
-		}
-		bytecode := e.Bytecode(code)
-		if e.Free(code); bytecode == nil {
-			return quickjs.ErrMemory
-		}
-		chosen.bytecode.Store(&bytecode)
 	}
 	exports := e.Evaluate(e.ReadBytecode(*chosen.bytecode.Load()))
 	if exports.Threw() {
@@ -197,6 +190,27 @@ func (l *loop) loadLibrary() error {
 		e.KeepLastMatch(array)
 	}
 	return l.tell("prepare")
+}
+
+func (l *loop) compileLibrary(chosen *library) error {
+	source, err := chosen.source()
+	if err != nil {
+		return err
+	}
+	e := l.engine
+	e.Unrecorded = true // RegExp.$1 belongs to the app
+	code := e.Compile(libraryFile, source, false)
+	e.Unrecorded = false
+	if code.Threw() {
+		return l.caughtInLibrary()
+	}
+	bytecode := e.Bytecode(code)
+	e.Free(code)
+	if bytecode == nil {
+		return quickjs.ErrMemory
+	}
+	chosen.bytecode.Store(&bytecode)
+	return nil
 }
 
 // caughtInLibrary returns what was thrown before the library could describe it.

@@ -92,12 +92,13 @@ func FuzzCheck(f *testing.F) {
 	})
 }
 
+// The first process of a node also paid for compiling the library, which takes more than this.
 func TestCodeThatAProcessCompilesUsesItsFuel(t *testing.T) {
 	app := appWith(t, "")
 	app.Source = fmt.Sprintf(`const module = new WebAssembly.Module(Uint8Array.fromHex('%x'));
 		console.log('compiled');
 		try { new WebAssembly.Instance(module, { js: { call() {} } }).exports.spin(0) } catch {}`, app.Imported[0].Content)
-	app.Imported, app.Spec.Fuel = nil, 2e9
+	app.Imported, app.Spec.Fuel = nil, 1e9
 	if exit, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app); !exit.OutOfFuel || output != "compiled\n" {
 		t.Errorf("got %+v and %q", exit, output)
 	}
