@@ -87,7 +87,8 @@ func TestScheduleIgnoresAJumpOfItsHostsClock(t *testing.T) {
 		if err := c.Get(now.NodeName).StepClock(by); err != nil {
 			t.Fatal(err)
 		}
-		if runsAgain(); time.Since(now.Runs.LastDueAt).Abs() > time.Hour {
+		runsAgain()
+		if time.Since(now.Runs.LastDueAt).Abs() > time.Hour {
 			t.Errorf("with a clock that is off by %s, the last run was due at %s", by, now.Runs.LastDueAt)
 		}
 	}

@@ -123,7 +123,8 @@ func TestNodeThatIsCutOffTrustsItsClockUntilItJumps(t *testing.T) {
 		}
 		h.tells(0, 0, 0)
 		h.off = 40 * day
-		if h.waits(); time.Until(h.Now()) != h.off {
+		h.waits()
+		if time.Until(h.Now()) != h.off {
 			h.t.Error("a host that was suspended would never renew its certificate")
 		}
 	})
@@ -151,7 +152,8 @@ func TestGossipNeitherBringsADeletionForwardNorRevivesACredential(t *testing.T) 
 		h.hears(400*day, 400*day)
 		h.tells(0, 0, 400*day)
 		h.hears(-400*day, -400*day)
-		if h.tells(0, -400*day, 0); !h.Expired(time.Now()) || h.Expired(time.Now().Add(time.Second)) {
+		h.tells(0, -400*day, 0)
+		if !h.Expired(time.Now()) || h.Expired(time.Now().Add(time.Second)) {
 			h.t.Error("the others decide what has expired")
 		}
 	})

@@ -159,8 +159,9 @@ func (b *Book) tidyLocked() {
 	all, used, began := b.allApps(), int64(0), time.Now()
 	for _, a := range all {
 		for kind := range a.tracks {
+			b.warn(a.tracks[kind].expire(now))
 			// After a restart, all apps have something to seal, which must not hold up new entries.
-			if b.warn(a.tracks[kind].expire(now)); time.Since(began) < time.Second/4 {
+			if time.Since(began) < time.Second/4 {
 				b.warn(a.tracks[kind].sealDue(min(segmentSize, max(b.room/16, sureWaiting))))
 			}
 		}

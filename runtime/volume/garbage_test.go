@@ -69,7 +69,8 @@ func TestWrongClockOfTheDatabaseDeletesNoOrphanEarly(t *testing.T) {
 		_, err := r.tables().rows(ctx, "UPDATE garbage SET since = since - ?", int64(step.passed.Seconds()))
 		r.must(err)
 		m.volume.cfg.Clock = clocktest.Ahead(step.ahead)
-		if r.must(m.volume.Collect(ctx, r.tables(), 0)); r.countBlobs() != step.blobs {
+		r.must(m.volume.Collect(ctx, r.tables(), 0))
+		if r.countBlobs() != step.blobs {
 			t.Fatalf("there are %d blobs after %+v", r.countBlobs(), step)
 		}
 	}
