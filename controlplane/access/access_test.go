@@ -281,9 +281,13 @@ func TestLeaderHandsOutNoJoinTokenBeforeItHasAppliedItsLog(t *testing.T) {
 }
 
 func TestSlowClockAcceptsNoExpiredToken(t *testing.T) {
-	s, _ := leadAlone(t)
+	s, _, stop := runNode(t, newApplicant(t))
 	req := &pb.CreateTokenRequest{Name: "vera", Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(time.Hour))}
 	resp, err := s.CreateToken(t.Context(), req)
+	must(t, err)
+	stop() // each second, a running node would tell its clock that it is the only voter
+	s.cluster.Clock().SetVoters(nil)
+	_, err = s.User(resp.GetToken())
 	must(t, err)
 	clocktest.SetAhead(s.cluster.Clock(), -2*time.Hour)
 	_, err = s.User(resp.GetToken())
