@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/boltfile"
 )
 
 const (
@@ -37,6 +37,7 @@ type Bolt struct {
 	closed  atomic.Bool
 
 	panicked atomic.Pointer[damage.Error] // bbolt can't be used after that
+	broken   chan struct{}                // closed once panicked is set
 	ahead    atomic.Pointer[ahead]
 }
 
@@ -100,14 +101,16 @@ func (b *Bolt) entry(index uint64, e *raft.Log) error {
 
 func (b *Bolt) decode(index uint64, e *raft.Log) error {
 	*e = raft.Log{}
-	switch err := b.store.GetLog(index, e); {
-	case errors.Is(err, ErrClosed):
+	var read raft.Log
+	switch err := b.call(func() error { return b.store.GetLog(index, &read) }); {
+	case errors.Is(err, ErrClosed), damage.Is(err):
 		return err
 	case err != nil: // not wrapped: Raft would take a missing entry for a compacted one
 		return damage.Errorf(b.file.Name(), "entry %d can't be read: %s", index, err.Error())
-	case e.Index != index:
-		return damage.Errorf(b.file.Name(), "entry %d has index %d", index, e.Index)
+	case read.Index != index:
+		return damage.Errorf(b.file.Name(), "entry %d has index %d", index, read.Index)
 	}
+	*e = read
 	return nil
 }
 
@@ -256,7 +259,7 @@ func (b *Bolt) write(bucket string, touched walk, commit func() error) error {
 		if err := p.walk(bucket, touched); err != nil {
 			return err
 		}
-		if err := commit(); err != nil {
+		if err := b.call(commit); err != nil {
 			return err
 		}
 		b.commit.Store(p.commit + 1)
@@ -279,19 +282,34 @@ func (b *Bolt) use(do func(*pages) error) error {
 	})
 }
 
-// guard survives damage that happens after the pages were checked.
-func (b *Bolt) guard(do func() error) (err error) {
+// call runs a function that uses bbolt. A fault in one call may leave a mutex locked that other
+// calls wait for, so each runs in a goroutine that can be left behind. After an error, the caller
+// must not touch what do writes to.
+func (b *Bolt) call(do func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- b.guard(do) }()
+	select {
+	case err := <-done:
+		return err
+	case <-b.broken:
+		return b.usable()
+	}
+}
+
+// guard survives damage that happens after the pages were checked. A fault counts as damage even
+// if the disk recovers, since only a new Bolt can go on, and Raft panics on other errors of a read.
+func (b *Bolt) guard(do func() error) error {
 	if err := b.usable(); err != nil {
 		return err
 	}
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt maps the file into memory
-	defer func() {
-		if cause := recover(); cause != nil {
-			b.panicked.Store(panicError(b.file.Name(), cause))
-			err = b.usable()
-		}
-	}()
-	return do()
+	err := boltfile.Catch(do)
+	if !errors.Is(err, boltfile.ErrPanicked) {
+		return err
+	}
+	if b.panicked.CompareAndSwap(nil, &damage.Error{Path: b.file.Name(), Cause: err}) {
+		close(b.broken)
+	}
+	return b.usable()
 }
 
 func (b *Bolt) usable() error {
@@ -311,15 +329,17 @@ func (b *Bolt) Close() error {
 	if b.closed.Swap(true) {
 		return nil
 	}
-	if b.panicked.Load() == nil {
-		return b.store.Close()
-	}
 	closed := make(chan error, 1)
-	go func() { closed <- b.store.Close() }() // leaks if the panic has left bbolt locked
+	go func() { closed <- b.store.Close() }() // leaks if a panic has left bbolt locked
+	select {
+	case err := <-closed:
+		return err
+	case <-b.broken:
+	}
 	select {
 	case err := <-closed:
 		return err
 	case <-time.After(lockTimeout):
-		return b.file.Close()
+		return boltfile.Abandon(b.file)
 	}
 }

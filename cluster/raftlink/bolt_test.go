@@ -107,15 +107,25 @@ func TestLostWriteOfATermIsReported(t *testing.T) {
 	}
 }
 
-// The fault also leaves bbolt's locks held.
-func TestFileThatIsCutOffDuringACallIsReported(t *testing.T) {
+// The fault leaves bbolt's mutexes locked. A write that was in flight waited for them forever, and
+// so did Close. The mapping kept the file locked, so that it seemed to be in use by another agent.
+func TestFaultDuringACallEndsAllCallsAndFreesTheFile(t *testing.T) {
 	t.Parallel()
-	b := openBolt(t, filepath.Join(t.TempDir(), "raft.db"))
+	path := filepath.Join(t.TempDir(), "raft.db")
+	b := openBolt(t, path)
 	fill(t, b, 1, 1, 5)
-	err := b.read(func(*pages) error { return errors.Join(b.file.Truncate(0), b.entry(1, new(raft.Log))) })
-	if !damage.Is(err) || !damage.Is(b.StoreLog(entryAt(2, 5))) {
-		t.Error(err)
+	intact, read := readFile(t, path), make(chan error, 1)
+	written := b.write(valuesBucket, walk{}, func() error {
+		read <- b.guard(func() error { return errors.Join(b.file.Truncate(0), b.entry(1, new(raft.Log))) })
+		return b.store.Set(voteKey, nil)
+	})
+	for _, err := range []error{<-read, written, b.StoreLog(entryAt(2, 5))} {
+		if !damage.Is(err) {
+			t.Errorf("a call returns %v", err)
+		}
 	}
+	must(t, errors.Join(b.Close(), os.WriteFile(path, intact, 0o600)))
+	must(t, readAll(t, openBolt(t, path), 1, 5))
 }
 
 func TestIntactFileIsNeverReported(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/boltfile"
 )
 
 const (
@@ -54,10 +54,9 @@ func open(options raftboltdb.Options) (*Bolt, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bolt{}
+	b := &Bolt{broken: make(chan struct{})}
 	b.held.Store(&found.held)
-	options.BoltOptions = boltOptions(&b.file)
-	if b.store, err = raftboltdb.New(options); err != nil {
+	if b.store, b.file, err = openStore(options); err != nil {
 		return nil, err
 	}
 	err = b.use(func(p *pages) error {
@@ -80,7 +79,7 @@ func create(path string) error {
 	if err := atomicfile.Remove(temporary); err != nil {
 		return err
 	}
-	store, err := raftboltdb.New(raftboltdb.Options{Path: temporary, BoltOptions: boltOptions(new(*os.File)), NoSync: true})
+	store, _, err := openStore(raftboltdb.Options{Path: temporary, NoSync: true})
 	if err == nil {
 		err = errors.Join(atomicfile.SyncPath(temporary), store.Close())
 	}
@@ -90,14 +89,21 @@ func create(path string) error {
 	return os.Rename(temporary, path) // open syncs the name
 }
 
+// openStore opens a file that is new or was just surveyed. So a fault is a failure of the disk, and
+// no reason to give up the copy. If the file is damaged after all, the next survey finds that.
+func openStore(options raftboltdb.Options) (store *raftboltdb.BoltStore, file *os.File, err error) {
+	options.BoltOptions = boltOptions(&file)
+	err = boltfile.Catch(func() (err error) { store, err = raftboltdb.New(options); return err })
+	if errors.Is(err, boltfile.ErrPanicked) {
+		err = errors.Join(err, boltfile.Abandon(file))
+	}
+	return store, file, err
+}
+
 // boltOptions returns options with which bbolt shares the file that it opens.
 func boltOptions(file **os.File) *bbolt.Options {
 	return &bbolt.Options{
-		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
-		OpenFile: func(path string, flag int, mode os.FileMode) (_ *os.File, err error) {
-			*file, err = os.OpenFile(path, flag, mode)
-			return *file, err
-		},
+		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, OpenFile: boltfile.Share(file),
 	}
 }
 
@@ -110,35 +116,34 @@ type contents struct {
 
 // survey checks all pages and values of a file, before bbolt may rely on them.
 func survey(path string) (found contents, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = panicError(path, cause)
-		}
-	}()
 	var file *os.File
 	options := boltOptions(&file)
 	options.ReadOnly = true // takes the lock, and reads only the meta pages
-	db, err := bbolt.Open(path, 0, options)
-	if _, system := errors.AsType[syscall.Errno](err); system || errors.Is(err, bbolterrors.ErrTimeout) {
-		return found, ReadError(path, err)
-	}
-	if err != nil {
-		return found, &damage.Error{Path: path, Cause: err}
-	}
-	defer db.Close()
-	p, err := readPages(file, map[uint64]bool{})
-	if err == nil {
-		err = p.checkLength()
-	}
-	if err == nil {
-		err = found.read(p)
+	err = boltfile.Catch(func() error {
+		db, err := bbolt.Open(path, 0, options)
+		if _, system := errors.AsType[syscall.Errno](err); system || errors.Is(err, bbolterrors.ErrTimeout) {
+			return ReadError(path, err)
+		}
+		if err != nil {
+			return &damage.Error{Path: path, Cause: err}
+		}
+		return errors.Join(found.read(file), db.Close())
+	})
+	if errors.Is(err, boltfile.ErrPanicked) {
+		err = errors.Join(&damage.Error{Path: path, Cause: err}, boltfile.Abandon(file))
 	}
 	return found, err
 }
 
-func (c *contents) read(p *pages) error {
-	err := p.walk(valuesBucket, walk{visit: func(key, value []byte) error {
+func (c *contents) read(file *os.File) error {
+	p, err := readPages(file, map[uint64]bool{})
+	if err != nil {
+		return err
+	}
+	if err := p.checkLength(); err != nil {
+		return err
+	}
+	err = p.walk(valuesBucket, walk{visit: func(key, value []byte) error {
 		if isOldValue(key, value) {
 			c.oldValues = append(c.oldValues, element{key: key, value: value})
 		} else if _, intact := unseal(value, key); !intact {
@@ -202,8 +207,4 @@ func (b *Bolt) sealOld(found contents) error {
 		}
 	}
 	return nil
-}
-
-func panicError(path string, cause any) *damage.Error {
-	return &damage.Error{Path: path, Cause: fmt.Errorf("bbolt can't read it: %v", cause)}
 }

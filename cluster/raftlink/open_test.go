@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
+	"github.com/wasmatrix/wasmatrix/internal/boltfile"
 )
 
 var termKey, voteKey = []byte("CurrentTerm"), []byte("LastVoteCand")
@@ -238,4 +239,24 @@ func TestOldEntryUnderAnotherIndexIsReported(t *testing.T) {
 			t.Errorf("index %d gives %v", wrong, err)
 		}
 	}
+}
+
+// A disk that failed reads ended the node with SIGBUS while bbolt opened a new file. A file that is
+// cut off after its meta pages gives the same signal.
+func TestFaultWhileANewFileIsOpenedIsNotDamage(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "raft.db")
+	var intact []byte
+	disktest.Intercept(t, dir, func(f *os.File) error {
+		if f.Name() != path+unfinished {
+			return nil
+		}
+		intact = readFile(t, f.Name())
+		return os.Truncate(f.Name(), int64(2*os.Getpagesize()))
+	})
+	if _, err := Open(raftboltdb.Options{Path: path, NoSync: true}); !errors.Is(err, boltfile.ErrPanicked) || damage.Is(err) {
+		t.Fatalf("got %v", err)
+	}
+	must(t, os.WriteFile(path, intact, 0o600))
+	fill(t, openBolt(t, path), 1, 1, 5)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	"github.com/wasmatrix/wasmatrix/internal/boltfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -143,17 +144,24 @@ func sortKey(k *pb.BackupKey) (b []byte) {
 }
 
 func (f *keyFile) with(do func(*bbolt.Bucket) error) error {
-	db, err := bbolt.Open(f.path, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true})
-	if err != nil {
-		return fmt.Errorf("sort the keys: %w", err)
-	}
-	return errors.Join(db.Update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists([]byte("keys"))
+	var file *os.File
+	err := boltfile.Catch(func() error {
+		db, err := bbolt.Open(f.path, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, OpenFile: boltfile.Share(&file)})
 		if err != nil {
-			return err
+			return fmt.Errorf("sort the keys: %w", err)
 		}
-		return do(b)
-	}), db.Close())
+		return errors.Join(db.Update(func(tx *bbolt.Tx) error {
+			b, err := tx.CreateBucketIfNotExists([]byte("keys"))
+			if err != nil {
+				return err
+			}
+			return do(b)
+		}), db.Close())
+	})
+	if errors.Is(err, boltfile.ErrPanicked) {
+		return errors.Join(fmt.Errorf("sort the keys in %s: %w", f.path, err), boltfile.Abandon(file))
+	}
+	return err
 }
 
 // all calls each for all keys, in order.

@@ -3,12 +3,17 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"go.etcd.io/bbolt"
+
 	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/internal/boltfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -40,6 +45,20 @@ func TestDeletedKeysAreNotReplayed(t *testing.T) {
 	if !slices.Equal(got, []string{"kept"}) {
 		t.Errorf("the buckets are %q", got)
 	}
+}
+
+// A file that is cut off gives the same SIGBUS as a disk that fails a read.
+func TestKeysThatCannotBeReadFromDiskAreAnError(t *testing.T) {
+	c, f := &world{T: t}, keyFile{path: filepath.Join(t.TempDir(), "keys")}
+	key := &pb.BackupKey{Revision: 1, Value: make([]byte, batchBytes)}
+	c.must(f.put(key))
+	err := f.with(func(b *bbolt.Bucket) error { return errors.Join(os.Truncate(f.path, 0), b.Delete(sortKey(key))) })
+	if !errors.Is(err, boltfile.ErrPanicked) {
+		t.Fatalf("got %v", err)
+	}
+	db, err := bbolt.Open(f.path, 0o600, &bbolt.Options{Timeout: time.Nanosecond})
+	c.must(err)
+	c.must(db.Close())
 }
 
 func TestBackupOfALaterVersionIsNotRestoredInPart(t *testing.T) {
