@@ -29,13 +29,17 @@ import (
 type secretLeader struct {
 	pb.UnimplementedSecretServiceServer
 
-	value atomic.Pointer[string]
-	from  time.Time // before that, it doesn't lead
+	value   atomic.Pointer[string]
+	from    time.Time   // before that, it doesn't lead
+	refuses atomic.Bool // the next request
 }
 
 func (l *secretLeader) FetchSecrets(context.Context, *pb.FetchSecretsRequest) (*pb.FetchSecretsResponse, error) {
 	if time.Now().Before(l.from) {
 		return nil, rpc.Errorf(rpc.NoLeader, "there is no quorum")
+	}
+	if l.refuses.Swap(false) {
+		return nil, rpc.Errorf(rpc.PermissionDenied, "the instance has no proof")
 	}
 	value := *l.value.Load()
 	return &pb.FetchSecretsResponse{Secrets: map[string]*pb.Secret{"key": {Value: value, Version: value}}}, nil
@@ -91,6 +95,17 @@ func TestInstanceWaitsForItsSecretsAsLongAsItTakes(t *testing.T) {
 	(&secretLeader{from: time.Now().Add(2 * time.Second)}).lead(h)
 	if rec := h.mustStart(withSecret(spec(hash, "print", "hello")), newID()); rec.GetSecretState().GetVersions()["key"] != "0" {
 		t.Errorf("the record is %v", rec)
+	}
+}
+
+func TestInstanceDoesNotWaitForSecretsThatAreRefused(t *testing.T) {
+	t.Parallel()
+	h, leader := newHost(t, "n1", nil, nil), &secretLeader{}
+	leader.refuses.Store(true)
+	leader.lead(h)
+	rec, err := h.start(withPolicy(withSecret(spec(h.push(actor(t)), "print", "hello")), never, 0, 0), newID(), 1)
+	if got := fmt.Sprint(rec, err); !strings.Contains(got, "the instance has no proof") {
+		t.Errorf("got %s", got)
 	}
 }
 

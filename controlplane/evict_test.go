@@ -1,6 +1,8 @@
 package controlplane
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -8,8 +10,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func TestEvictionPassesOverANodeThatStopsNothing(t *testing.T) {
@@ -70,5 +75,32 @@ func TestEvictionOfAMadeUpPreviewIsNoStopInProduction(t *testing.T) {
 	err := r.evictor.evict(t.Context(), r.rollouts, &eviction{victims: []*pb.Instance{i}})
 	if stopped := r.s.apps.history("shop").Current().GetStopped(); len(stopped) > 0 || !hasKey(&r.others.called, "StopInstance") {
 		t.Errorf("the release of shop has the stops %v, or the node got no order: %v", stopped, err)
+	}
+}
+
+// A repair that can't start all instances fails, and is not tried again.
+func TestRepairEvictsPreviewsOnlyIfItThenFitsAndBeginsOnlyWithRoom(t *testing.T) {
+	for _, c := range []struct {
+		previews, wanted int // the cluster has room for four
+		begins, evicts   bool
+	}{{3, 1, true, false}, {4, 1, false, true}, {4, 5, false, false}} {
+		r, shop := servesShop(t), releaseOf(specOf("shop"))
+		shop.Components[0].Count = uint32(c.wanted)
+		r.put(raftfsm.PutRelease(shop))
+		for at, n := range r.fsm.Nodes() {
+			n = proto.CloneOf(n)
+			n.Limits = &pb.NodeLimits{MaxInstances: 1}
+			write(t, r.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: n}}})
+			if at < c.previews {
+				i := instance(uuid.NewString(), n.GetNodeId(), 1, 1, running)
+				i.Spec = specOf(fmt.Sprint("shop-", at), previewOfShop)
+				r.s.ledger.Heard(i)
+			}
+		}
+		err := r.rollouts.repairApp("shop", true)
+		began, evicts := len(r.fsm.Releases("shop")) > 1, len(r.evictor.next) > 0
+		if began != c.begins || (err == nil) != c.begins || evicts != c.evicts || errors.Is(err, errEvicting) != c.evicts {
+			t.Errorf("%+v: began: %t, evicts: %t, %v", c, began, evicts, err)
+		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -431,7 +432,13 @@ func TestLeaderPromisesNothingThatAnOlderNodeCannotKeep(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		deploy, listed := deployOf(specOf("blog", &pb.InstanceSpec{MemoryUnreserved: true})), false
+		r.accepts(deploy)
+		r.s.cfg.Data = func(context.Context) (problem.Data, error) { listed = true; return problem.Data{}, nil }
+		r.s.problemsOfData(t.Context(), nil, nil)
 		for what, got := range map[string]bool{
+			"memory is unreserved":         r.fsm.Releases("blog")[0].GetComponents()[0].GetSpec().GetMemoryUnreserved(),
+			"the data is listed":           listed,
 			"previews count as erased":     len(erased.GetPreviews()) > 0,
 			"instances name their release": r.s.apps.releaseOf(&pb.InstanceSpec{App: "shop"}) != 0,
 			"the reach is asked for":       !strings.Contains(r.s.reachOf(t.Context(), "keys").Unknown, "upgrade"),
@@ -440,5 +447,30 @@ func TestLeaderPromisesNothingThatAnOlderNodeCannotKeep(t *testing.T) {
 				t.Errorf("all nodes are upgraded: %t; %s: %t", upgraded, what, got)
 			}
 		}
+	}
+}
+
+func TestSearchNamesANodeThatKeepsNoLogs(t *testing.T) {
+	r := servesShop(t)
+	withProviders(t, r.s, []string{"n1"}) // it has none of the features
+	m, _ := r.s.cluster.Member("n1")
+	_, err := (&logService{server: r.s}).ask(t.Context(), m, &pb.SearchLogsRequest{})
+	if err == nil || !strings.Contains(err.Error(), "keeps no logs") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestOlderClusterGetsANewDefaultProviderOnceAllNodesHaveItsType(t *testing.T) {
+	r := servesShop(t)
+	if err := putSetting(t.Context(), r.s.cluster, settingSeeded, "1"); err != nil {
+		t.Fatal(err)
+	}
+	r.install("n1", false) // it has none of the types
+	for _, upgraded := range []bool{false, true} {
+		done := r.providers.seedProviders()
+		if _, seeded := r.fsm.Provider(capability.TypeSQL); !done || seeded != upgraded {
+			t.Errorf("upgraded: %t, done: %t, seeded: %t", upgraded, done, seeded)
+		}
+		withProviders(t, r.s, []string{"n1"})
 	}
 }

@@ -137,6 +137,32 @@ func TestLostLogIsNotRegainedWithoutTheEntryThatTheLeaderWasSyncing(t *testing.T
 	})
 }
 
+// aheadOnce is a leader that has another entry at the first question.
+type aheadOnce struct {
+	*raft.Raft
+
+	asked atomic.Bool
+}
+
+func (a *aheadOnce) LastIndex() uint64 {
+	if a.asked.Swap(true) {
+		return a.Raft.LastIndex()
+	}
+	return a.Raft.LastIndex() + 1
+}
+
+func TestLostLogIsRegainedOnlyAfterTwoGoodAnswers(t *testing.T) {
+	withHosts(t, 2, func(g *hosts, leader *host) {
+		t := g.t
+		leader.seat.Gate.Answer(&aheadOnce{Raft: leader.seat.Raft})
+		for _, want := range []bool{false, true} {
+			if got := g.all[1].seat.hasRegainedLog(t.Context()); got != want {
+				t.Errorf("got %t, want %t", got, want)
+			}
+		}
+	})
+}
+
 func TestRaftWaitsForAFullQueue(t *testing.T) {
 	withHosts(t, 2, func(g *hosts, leader *host) {
 		t := g.t

@@ -80,14 +80,7 @@ func runNode(t *testing.T, a *Applicant) (s *Server, addr string, stop func()) {
 	admitted, err := Admit(t.Context(), *a)
 	must(t, err)
 	s = New(admitted.Identity, nil, raftfsm.New(), rpc.NewPeers(admitted.Identity), a.Files, func(*pb.Event) {}, a.Log)
-	port := serve(t, s.identity, s)
-	ip, gossipPort := "127.0.0.1", int(netip.MustParseAddrPort(freeport.Addr(t)).Port())
-	s.cluster, err = cluster.New(cluster.Config{
-		NodeID: a.NodeID, NodeName: a.NodeID, DataDir: a.Files.Dir, Bind: ip, Advertise: ip, GossipPort: gossipPort, Join: a.Join,
-		RPCPort: port.Addr().(*net.TCPAddr).Port, Identity: s.identity, Founder: admitted.Founder, Strangers: port.Take,
-	}, s.fsm, func() cluster.StreamLayer { return port.RaftStream(port.Addr().String()) })
-	must(t, err)
-	must(t, s.cluster.Start(t.Context()))
+	addr = startCluster(t, s, a, admitted.Founder)
 	running, cancel := context.WithCancel(t.Context())
 	work, ctx := errgroup.WithContext(running)
 	work.Go(func() error { return s.cluster.Run(ctx) })
@@ -102,7 +95,22 @@ func runNode(t *testing.T, a *Applicant) (s *Server, addr string, stop func()) {
 		}
 	}
 	must(t, s.restore(ctx))
-	return s, port.Addr().String(), stop
+	return s, addr, stop
+}
+
+// startCluster gives a server its port and its cluster, and returns its address.
+func startCluster(t *testing.T, s *Server, a *Applicant, founder bool) string {
+	t.Helper()
+	port := serve(t, s.identity, s)
+	ip, gossipPort := "127.0.0.1", int(netip.MustParseAddrPort(freeport.Addr(t)).Port())
+	c, err := cluster.New(cluster.Config{
+		NodeID: a.NodeID, NodeName: a.NodeID, DataDir: a.Files.Dir, Bind: ip, Advertise: ip, GossipPort: gossipPort, Join: a.Join,
+		RPCPort: port.Addr().(*net.TCPAddr).Port, Identity: s.identity, Founder: founder, Strangers: port.Take,
+	}, s.fsm, func() cluster.StreamLayer { return port.RaftStream(port.Addr().String()) })
+	must(t, err)
+	s.cluster = c
+	must(t, s.cluster.Start(t.Context()))
+	return port.Addr().String()
 }
 
 // askAt asks for a certificate until an attempt ends in time.
@@ -267,6 +275,22 @@ func TestNodeJoinsOnlyWithATokenAndTheTimeOfTheCluster(t *testing.T) {
 	must(t, err)
 	a.Token = &token
 	_, err = Admit(t.Context(), *a)
+	wantError(t, err, "ahead of that of the other node")
+}
+
+func TestNodeTakesNoRenewalFromAVoterWithAnotherTime(t *testing.T) {
+	t.Parallel()
+	voter, _ := leadAlone(t)
+	a := newApplicant(t)
+	a.NodeID = voter.identity.Current().Node.ID
+	a.Join = []string{serve(t, voter.identity, lateClock{voter}).Addr().String()}
+	s := New(voter.identity, nil, raftfsm.New(), voter.peers, a.Files, voter.announce, a.Log)
+	startCluster(t, s, a, false) // it doesn't run, so it knows only that address
+	t.Cleanup(func() { must(t, s.cluster.Close()) })
+	_, err := s.askRenewal(t.Context(), s.identity.Current())
+	for err != nil && rpc.CodeOf(err) == rpc.Timeout {
+		_, err = s.askRenewal(t.Context(), s.identity.Current())
+	}
 	wantError(t, err, "ahead of that of the other node")
 }
 

@@ -87,6 +87,28 @@ func TestContentsThatStayInTheBackupAreCheckedWhenTheyAreRead(t *testing.T) {
 	}
 }
 
+func TestRepairFindsOnlyTheContentsThatItWantsAndTheBackupHas(t *testing.T) {
+	a := newAlbum(t)
+	a.put("wanted", "wanted")
+	a.put("other", "other")
+	a.must(a.round(time.Second))
+	etag := func(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+	q := Query{Storage: a.server.Storage, Keys: []age.Identity{a.key}}
+	open, err := FindContents(t.Context(), q, func(of string) bool { return of != etag("other") })
+	a.must(err)
+	for _, want := range []string{"other", "absent"} {
+		if _, err := open(t.Context(), &pb.BlobInfo{Etag: etag(want)}); !errors.Is(err, snapshotfile.ErrLost) {
+			t.Errorf("%s: got %v", want, err)
+		}
+	}
+	content, err := open(t.Context(), &pb.BlobInfo{Etag: etag("wanted"), SizeBytes: int64(len("wanted"))})
+	a.must(err)
+	defer content.Close()
+	if got, err := io.ReadAll(content); err != nil || string(got) != "wanted" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 // A bootstrap gives up a lost content for good, but tries again after any other error.
 func TestContentIsLostOnlyIfItsOwnBackupIsThere(t *testing.T) {
 	c := newWorld(t)

@@ -382,3 +382,17 @@ func TestRemovalKeepsWhatHasAppearedSinceItsCheck(t *testing.T) {
 		c.want(t, err, want, "database /data/db", "directory /data/dir")
 	}
 }
+
+func TestManyFilesAreRemovedInSeveralTransactions(t *testing.T) {
+	t.Parallel()
+	c := startShop(t, &stores{})
+	d, err := findDisk(t.Context(), c, "shop")
+	must(t, err)
+	must(t, d.alone(t.Context(), func(ctx context.Context) error {
+		must(t, errors.Join(d.root.MkdirAll("data/a"), d.root.MkdirAll("data/b"), d.volume.Sync(ctx)))
+		removed := removalsAtOnce - 2
+		must(t, d.remove(ctx, "data/a", false, &removed))
+		c.want(t, d.remove(ctx, "data/absent", false, &removed), "<nil>", "directory /data/b")
+		return nil
+	}))
+}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"crypto/sha256"
 	"errors"
 	"io"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -95,6 +97,44 @@ func TestArchivedObjectIsReportedAndReplaced(t *testing.T) {
 		t.Errorf("the new object doesn't count: %v", err)
 	}
 	blobtest.Want(t, n.blobs(), "b", "a", photo)
+}
+
+// Such an object can be read today, so the doubt would end, and the last file would be evicted.
+func TestTemporaryCopyOfAnArchivedObjectStaysDoubted(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	c, nodes := evictedIn(t, b, 1, 0, photo)
+	n, hash := nodes[0], sha256.Sum256(photo)
+	b.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		w.Header().Set("X-Amz-Restore", `ongoing-request="false", expiry-date="Fri, 01 Jan 2100 00:00:00 GMT"`)
+		server.ServeHTTP(w, r)
+	})
+	for _, archived := range []bool{true, false} {
+		cat, en, err := lookUp(c.view(n).Find, hash)
+		c.must(errors.Join(err, n.doubt(t.Context(), hash, en.GetObject())))
+		known := n.clearDoubt(t.Context(), cat, en)
+		en, err = readEntry(c.view(n).Find, hash)
+		if err != nil || !known || en.GetDoubted() != archived {
+			t.Errorf("archived: %t, known: %t, doubted: %t, %v", archived, known, en.GetDoubted(), err)
+		}
+		b.Mend()
+	}
+}
+
+func TestAuditAsksNoBucketThatIsForgottenOrAway(t *testing.T) {
+	t.Parallel()
+	c, nodes := evictedIn(t, newBucket(t), 1, 0, photo)
+	n := nodes[0]
+	cat, en, err := lookUp(c.view(n).Find, sha256.Sum256(photo))
+	c.must(err)
+	en.Object = "forgotten/" + en.GetObject()
+	if err := n.readObject(t.Context(), cat, en); !errors.Is(err, errNoFile) {
+		t.Errorf("an object in an unknown folder: %v", err)
+	}
+	n.s3Failed.Store(new(time.Now().Add(time.Hour))) // however slow the machine is
+	if err := n.auditDeleted(t.Context(), cat, nil); !errors.Is(err, errSilent) {
+		t.Errorf("after a failed read: %v", err)
+	}
 }
 
 func TestErasedContentLeavesNoVersionOrIsReported(t *testing.T) {

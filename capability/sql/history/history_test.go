@@ -390,6 +390,26 @@ func TestClosedLogDeletesNothing(t *testing.T) {
 	}
 }
 
+// A closed log keeps a segment whose file is gone, so a reader would find it again and again.
+func TestMissingSegmentIsAHole(t *testing.T) {
+	t.Parallel()
+	for _, closed := range []bool{false, true} {
+		r := newReplica(t)
+		r.commit(6)
+		if closed {
+			r.Close()
+		}
+		if err := os.Remove(r.files()[0]); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the first read of an open log drops the segment
+			if _, err := r.part(1); !errors.Is(err, ErrHole) {
+				t.Errorf("closed: %t, got %v", closed, err)
+			}
+		}
+	}
+}
+
 func TestReplayReportsADatabaseThatItCannotBuild(t *testing.T) {
 	for name, test := range map[string]struct {
 		commit       *pb.ChangeCommit

@@ -4,10 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // The simulation in e2e/sim/data has the rules that need elections and lost messages.
@@ -72,6 +75,27 @@ func TestCommitsThatAreSentAgainOverwriteNoOtherWriter(t *testing.T) {
 	rival.want("SELECT DISTINCT v FROM t", "rival")
 	again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed")
 	again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed", []byte("ids"), []byte{})
+}
+
+func TestIncompleteCommitsThatAreSentAgainAreRefused(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g, _ := inBurst(t, n)
+	last, next, again := g.limits.Early.last.id, newCall().ID, n.connect(t, "db")
+	again.limits.Fence = g.limits.Fence
+	both, whole := slices.Concat(last[:], next[:]), &pb.DatabaseCommit{Size: 2 * pages.BlockSize}
+	for _, bad := range []struct {
+		ids    []byte
+		commit *pb.DatabaseCommit
+	}{{last[:], whole}, {both[:len(both)-1], whole}, {both, nil}} {
+		e := &pb.DatabaseEntry{ProviderId: g.db.provider, Name: "db", Commit: bad.commit}
+		entry, err := encodeEntry(e, pages.NewChanges(nil, ""), []uint32{1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed", bad.ids, entry)
+	}
+	again.want("SELECT count(*) FROM t", "2")
 }
 
 func TestProcessThatEndsLearnsOfLostCommits(t *testing.T) {

@@ -325,3 +325,19 @@ func TestAnswerOfAnEarlierVersionEndsTheSession(t *testing.T) {
 		t.Errorf("got %v", why)
 	}
 }
+
+// The call's id is how a holder learns later whether its commit has happened.
+func TestLentCommitNamesExactlyOneCall(t *testing.T) {
+	good := remember(newCall(), nil)
+	for _, calls := range [][]*pb.CommittedCall{nil, {{CallId: []byte("short")}}, {good, good}} {
+		l := &lent{partial: pages.NewChanges(nil, "")}
+		e := &pb.DatabaseEntry{ProviderId: "sql", Name: "db", Commit: &pb.DatabaseCommit{Size: pages.BlockSize, Calls: calls}}
+		entry, err := encodeEntry(e, l.partial, []uint32{0})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := l.receiveLocked(&pb.LoanMessage{Entry: entry}); !errors.Is(err, errMalformed) {
+			t.Errorf("the calls %v give %v", calls, err)
+		}
+	}
+}

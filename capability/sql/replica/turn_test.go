@@ -85,3 +85,17 @@ func onlyUrgentRecallEvictsAProcess(t *testing.T, s loanScene) {
 	s.other.want("INSERT INTO t VALUES (2); SELECT v FROM t", "2")
 	s.process.fails("COMMIT", capability.Conflict, "because it was idle")
 }
+
+// It can only fail, and its wait could cost the writer the turn.
+func TestOutdatedTransactionDoesNotWaitForTheTurn(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	reader, writer := n.connect(t, "db"), n.connect(t, "db")
+	writer.do("CREATE TABLE t(v)")
+	reader.do("BEGIN; SELECT v FROM t")
+	writer.do("INSERT INTO t VALUES (1)")
+	writer.do("BEGIN; INSERT INTO t VALUES (2)")
+	reader.fails("INSERT INTO t VALUES (3)", capability.Conflict, "it has changed since")
+	writer.do("COMMIT")
+	writer.want("SELECT sum(v) FROM t", "3")
+}

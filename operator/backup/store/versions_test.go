@@ -4,10 +4,12 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestProtectionIsWhatATestObjectShows(t *testing.T) {
@@ -58,6 +60,38 @@ func TestProtectionIsWhatATestObjectShows(t *testing.T) {
 		}
 		if got, err := Protection(t.Context(), s); got != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("server %d is %q, want %q: %v", n, got, c.want, err)
+		}
+	}
+}
+
+func TestDirectoryHasNoProtection(t *testing.T) {
+	t.Parallel()
+	s, err := Open(&pb.BackupStorage{Url: "file://" + t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Protection(t.Context(), s); got != Unversioned || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// A second deletion would leave a marker in a bucket with versions, forever.
+func TestTestObjectIsDeletedOnce(t *testing.T) {
+	t.Parallel()
+	for n, server := range []*storetest.Server{storetest.Start(t), storetest.StartVersioned(t)} {
+		var deletions atomic.Int32
+		server.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+			if r.Method == http.MethodDelete {
+				deletions.Add(1)
+			}
+			server.ServeHTTP(w, r)
+		})
+		s, err := Open(server.Storage)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Protection(t.Context(), s); err != nil || deletions.Load() != 1 {
+			t.Errorf("server %d got %d deletions: %v", n, deletions.Load(), err)
 		}
 	}
 }
