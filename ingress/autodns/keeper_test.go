@@ -94,6 +94,8 @@ type world struct {
 	dead    string // ids
 	badDisk string // ids
 	deposed bool   // without knowing it
+	behind  bool   // its barriers fail
+	terms   uint64 // that have ended
 	voters  map[string]*Keeper
 }
 
@@ -139,9 +141,22 @@ func (w *world) elect() {
 	w.t.Cleanup(w.stop)
 }
 
-func (*world) Leadership() cluster.Leadership { return cluster.Leadership{Self: true, Term: 1} }
-func (*world) HostAddrs(string) []netip.Addr  { return nil }
-func (*world) Barrier(context.Context) error  { return nil }
+func (*world) HostAddrs(string) []netip.Addr { return nil }
+
+func (w *world) Leadership() cluster.Leadership {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return cluster.Leadership{Self: true, Term: w.terms + 1}
+}
+
+func (w *world) Barrier(context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.behind {
+		return raft.ErrLeadershipLost
+	}
+	return nil
+}
 
 func (w *world) Member(id string) (cluster.Member, bool) {
 	w.mu.Lock()
@@ -467,5 +482,125 @@ func TestChallengeOfASingleNameHidesNothing(t *testing.T) {
 		if len(answers) != 1 || w.keeper.Prove(ctx, "a.example.test", "answer") == nil {
 			w.t.Errorf("the zone has %v", all)
 		}
+	})
+}
+
+func (w *world) refuses(err error, reason string) {
+	w.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), reason) {
+		w.t.Errorf("got %v, want %q", err, reason)
+	}
+}
+
+func (w *world) trySet(url string, adopt ...string) error {
+	_, err := w.keeper.SetDNS(w.t.Context(), &pb.SetDNSRequest{Url: url, Secret: secret, Adopt: adopt})
+	return err
+}
+
+// Its metadata may lack nodes, or have settings that were removed.
+func TestLeaderChangesNothingBeforeItHasAppliedItsLog(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.after(time.Minute, "123")
+		w.locked(func() { w.behind, w.terms = true, 1 })
+		if state := w.keeper.Status().GetNames()[0].GetState(); state != pending {
+			w.t.Errorf("an earlier term's round makes the name %s", state)
+		}
+		w.setDead("1")
+		w.calls()
+		w.refuses(w.trySet(testURL), "leadership lost")
+		w.refuses(w.remove(""), "leadership lost")
+		w.after(time.Minute, "123")
+		if _, writes := w.calls(); writes > 0 {
+			w.t.Errorf("it has made %d changes", writes)
+		}
+		w.locked(func() { w.behind = false })
+		w.after(time.Second, "23")
+	})
+}
+
+func TestStepsEndWhenTheirReasonsHaveChanged(t *testing.T) {
+	for _, change := range []func(*world){
+		func(w *world) { w.set() },
+		func(w *world) { w.setState("2", pb.NodeState_NODE_STATE_DRAINING) },
+	} {
+		simulate(t, func(w *world) {
+			s := w.fsm.DNS()
+			a, err := w.keeper.connect(s)
+			w.must(err)
+			v, steps := w.keeper.view(s), []step{{zone.Record{Name: shop, Type: "A", Value: subnet + "1"}, true}}
+			change(w)
+			w.refuses(w.keeper.take(w.t.Context(), a, v, steps), errOutdated.Error())
+		})
+	}
+}
+
+func TestSettingsStayUnlessTheNewOnesCanWork(t *testing.T) {
+	simulate(t, func(w *world) {
+		before := w.fsm.DNS().GetRevision()
+		w.refuses(w.trySet(testURL, "elsewhere.test"), "can't adopt")
+		w.locked(func() { w.names, w.silent = nil, "other.test" })
+		w.refuses(w.trySet(testURL, "all"), "doesn't know the routes")
+		w.refuses(w.trySet(testURL), "the settings stay as they were")
+		if w.fsm.DNS().GetRevision() != before {
+			w.t.Error("the settings have changed")
+		}
+	})
+}
+
+func TestOlderNodeAllowsNeitherSettingsNorWildcards(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.names = []string{"*.example.test"} })
+		older := &pb.Node{NodeId: "4", Name: "4", State: pb.NodeState_NODE_STATE_ACTIVE}
+		w.must(w.Apply(w.t.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: older}}}))
+		w.refuses(w.trySet(testURL), "does not support")
+		if all := w.keeper.Wildcards(); all != nil {
+			w.t.Errorf("it offers certificates for %v", all)
+		}
+	})
+}
+
+func TestNameIsRemovedOnlyIfItIsKnownToBeUnneeded(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.locked(func() { w.names = nil })
+		w.refuses(w.remove(shop), "doesn't know the routes")
+		w.locked(func() { w.names = []string{"*.example.test", "api.eu.example.test"} })
+		w.after(time.Minute, "123")
+		w.refuses(w.remove("eu.example.test"), "needs records")
+		w.refuses(w.remove("elsewhere.test"), "is no name in")
+		w.must(w.remove(""))
+		w.refuses(w.remove(shop), "keeps no DNS records")
+		w.refuses(w.trySet(""), "keeps no DNS records")
+	})
+}
+
+func TestChallengesStayInsideTheZones(t *testing.T) {
+	simulate(t, func(w *world) {
+		ctx := w.t.Context()
+		w.must(w.Add(ctx, "", zone.Record{Name: "eu.example.test", Type: "NS", Value: "ns.elsewhere.test"}))
+		w.calls()
+		w.refuses(w.keeper.Prove(ctx, "elsewhere.test", "answer"), "none of the zones")
+		w.refuses(w.keeper.Retract(ctx, "elsewhere.test", "answer"), "none of the zones")
+		if reads, writes := w.calls(); reads+writes > 0 {
+			w.t.Errorf("the service got %d reads and %d changes", reads, writes)
+		}
+		w.refuses(w.keeper.Prove(ctx, "a.eu.example.test", "answer"), "a zone of its own")
+	})
+}
+
+func TestVoterIsCheckedOnceAnHourAndOnlyWithTheNewSettings(t *testing.T) {
+	simulate(t, func(w *world) {
+		service, other := &memory{}, New(Config{Metadata: w.fsm})
+		other.open = func(string, string) (*zone.Access, error) { return &zone.Access{Service: service}, nil }
+		w.locked(func() { w.voters = map[string]*Keeper{"2": other} })
+		w.after(time.Minute, "123")
+		service.locked(func() {
+			if service.reads != 2 {
+				w.t.Errorf("the voter has read its two zones %d times", service.reads)
+			}
+		})
+		ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
+		defer cancel()
+		_, err := other.CheckDNS(ctx, &pb.CheckDNSRequest{Revision: "later"})
+		w.refuses(err, "doesn't have the settings yet")
 	})
 }

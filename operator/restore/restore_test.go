@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -94,5 +95,14 @@ func TestFailedStatementIsAnError(t *testing.T) {
 	_, err := run(t.Context(), capability.Statement{Text: "COMMIT"})
 	if rpc.CodeOf(err) != rpc.Code(capability.Conflict.String()) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestRepairTakesNoContentThatTheFileLacks(t *testing.T) {
+	f, _ := save(t, func(w *snapshotfile.Writer) error { return w.Blob(emptyBlob("saved")) })
+	part, open, err := Lost{"absent": {{}}}.In(f)
+	must(t, err)
+	if _, err := open(t.Context(), &pb.BlobInfo{Etag: "absent"}); len(part) > 0 || !errors.Is(err, snapshotfile.ErrLost) {
+		t.Errorf("the file has %v, and opening gives %v", part, err)
 	}
 }

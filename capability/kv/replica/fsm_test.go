@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -451,5 +452,12 @@ func TestKeysAreNotSweptByAClockThatOthersContradict(t *testing.T) {
 		if expired := f.expiredKeys(); expired != want {
 			t.Errorf("with the confirmed time %s, the key is swept: %t", host.Limit(time.Now()), expired)
 		}
+	}
+}
+
+func TestSnapshotWithTooManyCallsIsRefused(t *testing.T) {
+	count := bufio.NewReader(bytes.NewReader(binary.AppendUvarint(nil, maxCalls+1)))
+	if err := new(fsm).readCalls(count); !errors.Is(err, errSnapshot) {
+		t.Errorf("got %v", err)
 	}
 }

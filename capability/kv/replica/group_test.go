@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -399,5 +400,30 @@ func TestPendingWritesAreBounded(t *testing.T) {
 	work.Wait()
 	if ended.Load() != 2*maxPendingBytes/capability.MaxValue {
 		t.Errorf("%d writes returned Timeout or Unavailable, want all", ended.Load())
+	}
+}
+
+func TestWriteThatGetsNoRoomIsNotCarriedOut(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	kv, pending := n.Store("kv", capability.DefaultQuota), n.Current().State.pending
+	put(t, kv, "k", "before")
+	pending.Take(t.Context(), "", maxPendingBytes)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if _, err := kv.Set(ctx, "b", "k", []byte("after"), capability.SetOptions{}); err == nil {
+		t.Error("the write is acknowledged")
+	}
+	pending.Give("", maxPendingBytes)
+	put(t, kv, "later", "")
+	wantValue(t, kv, "k", "before")
+}
+
+func TestInvalidBucketsAndKeysAreRefused(t *testing.T) {
+	for _, name := range [][2]string{{"", "k"}, {strings.Repeat("b", maxName+1), "k"}, {"b", ""}} {
+		_, err := new(Store).Set(t.Context(), name[0], name[1], nil, capability.SetOptions{})
+		if e := capability.FromError(err); e == nil || e.Status != capability.InvalidRequest {
+			t.Errorf("%.20q: got %v", name, err)
+		}
 	}
 }

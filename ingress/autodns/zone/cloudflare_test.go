@@ -2,6 +2,7 @@ package zone
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -168,6 +169,17 @@ func TestRemovalsGoOnAfterTheBurst(t *testing.T) {
 		if len(local.records) > 0 {
 			t.Errorf("%d records are left", len(local.records))
 		}
+	})
+}
+
+func TestRequestThatGivesUpItsTurnIsNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := servedBy("token", func(http.ResponseWriter, *http.Request) { t.Error("a request has arrived") })
+		c.limiter.ReserveN(time.Now(), cloudflareBurst)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := c.List(ctx, example)
+		wantError(t, err, "wait for its rate limit")
 	})
 }
 

@@ -58,3 +58,10 @@ func TestWrongURLsAreRefusedWithoutAQuote(t *testing.T) {
 		t.Errorf("got %v, %v", a, err)
 	}
 }
+
+func TestSecretIsOneWord(t *testing.T) {
+	for _, secret := range []string{"", "Bearer token", "token\n"} {
+		_, err := Open("cloudflare://a.test", secret)
+		wantError(t, err, "as one word")
+	}
+}
