@@ -38,4 +38,7 @@ func TestNodeThatHasNotRegisteredIsNotTakenForAnOldOne(t *testing.T) {
 	if err := require(); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
 		t.Errorf("an old node: %v", err)
 	}
+	if err := require(feature.Secrets.Name); err == nil || !strings.Contains(err.Error(), "n1") {
+		t.Errorf("a node with other features: %v", err)
+	}
 }

@@ -2,6 +2,7 @@ package retry
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"testing"
@@ -36,4 +37,12 @@ func TestWatchLooksUntilItIsStopped(t *testing.T) {
 			t.Errorf("%d looks", looks)
 		}
 	})
+}
+
+func TestOnlyAGateRefusesAnAttempt(t *testing.T) {
+	replaced := errors.New("another copy runs")
+	gated := WithGate(t.Context(), func(context.Context) error { return replaced })
+	if without, with := Pass(t.Context()), Pass(gated); without != nil || !errors.Is(with, replaced) {
+		t.Errorf("got %v without a gate, and %v with one", without, with)
+	}
 }

@@ -13,8 +13,11 @@ import (
 	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -149,6 +152,28 @@ func TestCredentialsAreNotDeletedRightAfterAChange(t *testing.T) {
 		s.changedAt = time.Now().Add(-age)
 		if err := s.forget(t.Context()); l.commands != want {
 			t.Errorf("after %s: %d commands, %v", age, l.commands, err)
+		}
+	}
+}
+
+// A limit without its unit would delete the history, and an older leader would ignore any limit.
+func TestHistoryGetsOnlyALimitThatCanBeMeantAndKept(t *testing.T) {
+	for _, c := range []struct {
+		limit    int64
+		features []string
+		want     string
+	}{{leastHistory, feature.Names(), "<nil>"}, {500, feature.Names(), "with its unit"}, {leastHistory, nil, "upgrade all nodes"}} {
+		l, metadata := &fakeLeader{}, raftfsm.New()
+		n := &pb.Node{NodeId: "n1", Name: "n1", State: pb.NodeState_NODE_STATE_ACTIVE, Capabilities: c.features}
+		raw, err := proto.Marshal(&pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: n}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		metadata.Apply(&raft.Log{Data: raw})
+		req := &pb.MoveBlobsRequest{ToDisks: true, HistoryLimitBytes: &c.limit}
+		_, err = New(Config{Cluster: l, Metadata: metadata}).MoveBlobs(t.Context(), req)
+		if !strings.Contains(fmt.Sprint(err), c.want) || (l.commands > 0) != (err == nil) {
+			t.Errorf("got %v and %d commands, want %s", err, l.commands, c.want)
 		}
 	}
 }
