@@ -57,6 +57,9 @@ func (g *gossip) NodeMeta(limit int) []byte {
 	for len(g.published.GetBrokenLinks()) > 0 && proto.Size(g.published) > limit {
 		g.published.BrokenLinks = g.published.GetBrokenLinks()[1:]
 	}
+	for told := g.published.GetHealth(); len(told.GetFindings()) > 1 && proto.Size(g.published) > limit; {
+		told.Findings = told.GetFindings()[:len(told.GetFindings())-1]
+	}
 	for len(g.published.GetHostAddrs()) > 0 && proto.Size(g.published) > limit {
 		g.published.HostAddrs = g.published.GetHostAddrs()[:len(g.published.GetHostAddrs())-1]
 	}
@@ -92,7 +95,7 @@ func (g *gossip) meta() *pb.GossipMeta {
 		Voter: voter, LeaderId: leader.NodeID, LeaderTerm: leader.Term,
 		BootstrapExpect: uint32(g.cfg.BootstrapExpect), Unfounded: id == "", Leaving: g.leaving,
 		AgentOnly: !g.cfg.Identity.MayVote(), DiskFails: g.seats.disk.Bad(), Stopping: g.stopping.Load(),
-		BrokenLinks: g.brokenLinks(),
+		BrokenLinks: g.brokenLinks(), Health: proto.CloneOf(g.scores.told.Load()),
 	}
 }
 

@@ -26,6 +26,7 @@ type Cluster struct {
 	admission *admission
 	finder    *finder
 	udp       *udpWatch
+	scores    *scoreKeeper
 	gossip    *gossip
 	joiner    *joiner
 	founder   *founder
@@ -75,9 +76,12 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	security := newSecurity(cfg, c.admission.foreign.note)
 	c.finder = &finder{cfg: cfg, peers: peers, security: security}
 	c.udp = newUDPWatch(cfg, c.roster)
+	c.scores = &scoreKeeper{
+		cfg: cfg, news: news, metrics: metrics, roster: c.roster, seats: c.seats, overview: c.overview, links: c.udp.links,
+	}
 	c.gossip = &gossip{
 		cfg: cfg, security: security, metrics: metrics,
-		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp,
+		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp, scores: c.scores,
 		distances: &distances{PingDelegate: c.udp, nodeID: cfg.NodeID, pings: map[string][]time.Duration{}},
 	}
 	c.joiner = &joiner{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
@@ -138,6 +139,8 @@ type timing struct {
 	gossipInterval time.Duration
 	// Interval between the leader's heartbeats, which go to all voters at once.
 	beat time.Duration
+	// Interval between the steps of the scores.
+	score time.Duration
 	// How long another voter may take to say how far its log is.
 	ask time.Duration
 	// How long a node must be alive before it becomes a voter, and how long a dead voter that the
@@ -157,6 +160,7 @@ func (c Config) timing() timing {
 		probeTimeout:   x(200 * time.Millisecond),
 		gossipInterval: 250 * time.Millisecond,
 		beat:           x(125 * time.Millisecond),
+		score:          x(health.Tick),
 		ask:            x(time.Second),
 		settle:         x(2 * time.Second),
 	}

@@ -41,8 +41,8 @@ func (c Copy) HandOver(ctx context.Context, nodeID string) error {
 	if !contains(c.overview.heirs(), nodeID) {
 		return fmt.Errorf("%w: it is dead or leaving", raftcopy.ErrUnfit)
 	}
-	if c.overview.roster.get(nodeID).BadDisk {
-		return fmt.Errorf("%w: its disk is bad", raftcopy.ErrUnfit)
+	if c.overview.roster.get(nodeID).Sick() {
+		return fmt.Errorf("%w: its host is sick", raftcopy.ErrUnfit)
 	}
 	return c.seat().HandOver(ctx, func(id string) bool { return id == nodeID })
 }

@@ -29,6 +29,7 @@ type gossip struct {
 	overview  *overview
 	admission *admission
 	udp       *udpWatch
+	scores    *scoreKeeper
 	distances *distances
 
 	list    *memberlist.Memberlist // set by start

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 )
 
 // voteTimeout is how long a leaving voter waits until the leader has removed it.
@@ -76,8 +78,12 @@ func (c *Cluster) TransferLeadership(ctx context.Context) error {
 
 // transferLeadership implements [Cluster.TransferLeadership].
 func (k *voterKeeper) transferLeadership(ctx context.Context) error {
-	heirs := k.overview.heirs()
-	return k.seats.current().copy.HandOver(ctx, func(id string) bool { return contains(heirs, id) })
+	heirs, seat := k.overview.heirs(), k.seats.current().copy
+	err := seat.HandOver(ctx, func(id string) bool { return contains(heirs, id) && !k.roster.get(id).Sick() })
+	if !errors.Is(err, raftcopy.ErrNoHeir) || !slices.ContainsFunc(heirs, func(id string) bool { return k.roster.get(id).Sick() }) {
+		return err
+	}
+	return seat.HandOver(ctx, func(id string) bool { return contains(heirs, id) })
 }
 
 // handVoteOver waits until the leader has removed this node from the voters, and reports whether it

@@ -35,7 +35,7 @@ func (c *Cluster) ProbeFailed(nodeID string) (failed, losesLarge bool) {
 // LinkFaults returns the faults of the nodes that are alive, which include this one.
 func (c *Cluster) LinkFaults(alive []string) linkwatch.Findings {
 	found := c.udp.links.Findings(alive)
-	found.Broken = c.BrokenLinks()
+	found.Broken, found.Slow = c.BrokenLinks(), c.SlowLinks()
 	return found
 }
 

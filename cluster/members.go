@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -32,11 +33,19 @@ type Member struct {
 	ClaimsVote bool
 	// AgentOnly marks a node that can't become a voter.
 	AgentOnly bool
-	// BadDisk marks a node whose disk hangs or fails: see package diskwatch.
+	// BadDisk marks a node whose disk hangs or fails at present: see package diskwatch.
 	BadDisk bool
-	Version string
-	Self    bool
+	// Aside is the reason for which the node is set aside, or nil: see package health. Witnessed is
+	// set if this node's own measurements are among the evidence.
+	Aside     *health.Finding
+	Witnessed bool
+	Version   string
+	Self      bool
 }
+
+// Sick reports whether other nodes should do the work of the node. A node doesn't take the word of
+// gossip for that: if the other voters find it sick, they replace it as their leader.
+func (m Member) Sick() bool { return m.BadDisk || m.Aside != nil && (!m.Self || m.Witnessed) }
 
 // MostVotersWork reports whether a majority of the voters is alive and has good disks. Only then
 // can the cluster do without a node whose disk is bad.
@@ -54,9 +63,10 @@ func MostVotersWork(members []Member, voters []string) bool {
 // never changed in place, so it may be read without the roster's lock.
 type member struct {
 	Member
-	meta  *pb.GossipMeta
-	addrs []netip.Addr // all of its host
-	since time.Time    // when State last changed
+	meta      *pb.GossipMeta
+	addrs     []netip.Addr // all of its host
+	since     time.Time    // when State last changed
+	diskSince time.Time    // when BadDisk did
 }
 
 // metaOf returns what a node says about itself. It returns an error unless all ids are valid.

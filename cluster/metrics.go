@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -23,6 +24,7 @@ type metrics struct {
 	elections, leaders, hangs       prometheus.Counter
 	failedProbes, refutes, mutedUDP prometheus.Counter
 	apply, logWrite                 prometheus.Histogram
+	diskScore, worstScore           prometheus.Gauge
 
 	logBytes   atomic.Int64
 	term       atomic.Uint64 // of the last counted leader
@@ -46,6 +48,13 @@ func newMetrics() *metrics {
 		refutes: counter("wasmatrix_gossip_refutes_total", "Times that this node had to refute a suspicion that it is dead."),
 		mutedUDP: counter("wasmatrix_gossip_udp_failures_total",
 			"Probes that reached a node by TCP but not by UDP, for example because of a firewall."),
+		diskScore: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "wasmatrix_health_disk_score", Help: "Recent trouble of this node's disk, from 0 to 1. At 1, the node is found sick.",
+		}),
+		worstScore: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "wasmatrix_health_link_score",
+			Help: "Recent trouble of the worst link from this voter to another node, from 0 to 1. At 1, that node is found slow.",
+		}),
 		apply: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "wasmatrix_raft_apply_seconds", Buckets: writes,
 			Help: "Duration of metadata writes on the leader, from request to effect.",
@@ -97,6 +106,16 @@ func (m *metrics) wrote(path string, took time.Duration) {
 	if info, err := os.Stat(path); err == nil {
 		m.logBytes.Store(info.Size())
 	}
+}
+
+// scored records the levels of the scores.
+func (m *metrics) scored(disk health.Disk, links health.Links) {
+	worst := 0.0
+	for _, l := range links {
+		worst = max(worst, l.Level)
+	}
+	m.diskScore.Set(disk.Level)
+	m.worstScore.Set(worst)
 }
 
 // datedSnapshots records when snapshots are taken.
@@ -155,7 +174,9 @@ func (m *metrics) register(cfg Config, seats *seatKeeper, overview *overview, go
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read)
 	}
 	for _, one := range []prometheus.Collector{
-		m.elections, m.leaders, m.hangs, m.failedProbes, m.refutes, m.mutedUDP, m.apply, m.logWrite,
+		m.elections, m.leaders, m.hangs, m.failedProbes, m.refutes, m.mutedUDP, m.apply, m.logWrite, m.diskScore, m.worstScore,
+		gauge("wasmatrix_health_set_aside", "1 if this node is set aside because its host is sick, otherwise 0.",
+			func() float64 { return oneIf(gossip.scores.aside.Load()) }),
 		gauge("wasmatrix_raft_is_leader",
 			"1 if this node is the leader, otherwise 0.", func() float64 { return oneIf(overview.leadership().Self) }),
 		gauge("wasmatrix_raft_is_voter",

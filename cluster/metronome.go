@@ -9,6 +9,7 @@ type metronome struct {
 
 	start  time.Time
 	period time.Duration
+	due    time.Time // of the next tick
 }
 
 func newMetronome(start time.Time, period time.Duration) *metronome {
@@ -18,6 +19,10 @@ func newMetronome(start time.Time, period time.Duration) *metronome {
 }
 
 // next schedules the next tick. Missed ticks are skipped.
-func (m *metronome) next() { m.Reset(m.period - time.Since(m.start)%m.period) }
+func (m *metronome) next() {
+	wait := m.period - time.Since(m.start)%m.period
+	m.due = time.Now().Add(wait)
+	m.Reset(wait)
+}
 
 func (m *metronome) stop() { m.Stop() }

@@ -71,11 +71,12 @@ func (k *voterKeeper) measure() {
 	for _, id := range holders {
 		seen[id] = sighting{Left: true}
 	}
-	for id, m := range k.roster.all() {
+	members := k.roster.all()
+	for id, m := range members {
 		if left := m.meta.GetLeaving(); !m.AgentOnly {
 			seen[id] = sighting{
 				Voter: contains(voters, id), Left: left, Size: k.cfg.Size(id),
-				Alive: m.Self || m.State == stateAlive && !left && !m.BadDisk,
+				Alive: m.Self || m.State == stateAlive && !left && !givesUpVote(m, members, voters),
 			}
 		}
 	}
@@ -185,5 +186,22 @@ func (k *voterKeeper) isMissing(nodeID string) bool {
 // hasSpare reports whether a node without a vote could take one.
 func (k *voterKeeper) hasSpare() bool {
 	voters := k.seats.configuredVoters()
-	return slices.ContainsFunc(k.heirs(), func(id string) bool { return !contains(voters, id) && !k.isMissing(id) })
+	return slices.ContainsFunc(k.heirs(), func(id string) bool {
+		return !contains(voters, id) && !k.isMissing(id) && k.roster.get(id).Aside == nil
+	})
+}
+
+// givesUpVote reports whether a live node counts as missing. A voter that is set aside still
+// replicates, so it keeps its vote unless enough other nodes are well.
+func givesUpVote(m *member, members map[string]*member, voters []string) bool {
+	if m.BadDisk || m.Aside == nil || !contains(voters, m.NodeID) {
+		return m.Sick()
+	}
+	well := 0
+	for _, other := range members {
+		if other.State == stateAlive && !other.AgentOnly && !other.meta.GetLeaving() && !other.BadDisk && other.Aside == nil {
+			well++
+		}
+	}
+	return well >= (len(voters)-1)|1 // while a voter is being replaced, there is one too many
 }

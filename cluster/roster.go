@@ -89,7 +89,7 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 			AgentOnly: meta.GetAgentOnly(), BadDisk: meta.GetDiskFails(), Self: n.Name == r.cfg.NodeID,
 		},
 		meta:  meta,
-		since: time.Now(),
+		since: time.Now(), diskSince: time.Now(),
 	}
 	if port := meta.GetNatsRoutePort(); port != 0 {
 		now.NATSRouteAddr = at(port)
@@ -103,6 +103,12 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 	old := r.members[n.Name]
 	if old != nil && old.State == state {
 		now.since = old.since
+	}
+	if old != nil {
+		now.Aside, now.Witnessed = old.Aside, old.Witnessed
+	}
+	if old != nil && old.BadDisk == now.BadDisk {
+		now.diskSince = old.diskSince
 	}
 	r.members[n.Name] = now
 	// There are only a few voters, and losing one is urgent.

@@ -243,7 +243,7 @@ func (k *voterKeeper) votersView(elected time.Time) votersView {
 		v.Moving = v.Moving || moving && departed
 		v.Nodes = append(v.Nodes, nodeView{
 			ID: id, Voter: contains(voters, id), Standby: contains(standbys, id), Left: left, Removed: removed,
-			Alive:   m.State == stateAlive && !left && (m.Self || !m.BadDisk), // a leader hands over first
+			Alive:   m.State == stateAlive && !left && (m.Self || !givesUpVote(m, members, voters)), // a leader hands over first
 			Settled: m.Self || time.Since(m.since) >= settle && (slices.Contains(voters, id) || mayRise(id, m)),
 		})
 	}

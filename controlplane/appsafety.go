@@ -72,6 +72,8 @@ func (s *Server) safetyFacts(l *lead) safety.Facts {
 		f.Hosts[m.GetName()], hostsByID[m.GetNodeId()] = host, host
 		if known, _ := s.cluster.Member(m.GetNodeId()); known.BadDisk {
 			f.BadDisks = append(f.BadDisks, m.GetName())
+		} else if known.Aside != nil {
+			f.Aside = append(f.Aside, m.GetName())
 		}
 	}
 	for _, m := range s.vacancy.allVoters() {

@@ -116,9 +116,10 @@ func (ls *leases) hold(i *pb.Instance) {
 	})
 }
 
-// unreliable reports whether another node is alive, but may never carry out an order.
+// unreliable reports whether another node may be alive, but never carry out an order. One that is
+// set aside may keep dying and returning.
 func (ls *leases) unreliable(m cluster.Member) bool {
-	return reachable(m) && m.NodeID != ls.nodes.selfID && (m.BadDisk || !ls.connected(m.NodeID))
+	return m.NodeID != ls.nodes.selfID && (m.Aside != nil || reachable(m) && (m.BadDisk || !ls.connected(m.NodeID)))
 }
 
 // connected reports whether a node has answered this leader, and its reports arrive.
@@ -138,7 +139,7 @@ func (ls *leases) interrupt(ctx context.Context, i *pb.Instance) error {
 	sent := time.Now()
 	patient, cancel := context.WithTimeout(ctx, holdPatience)
 	defer cancel()
-	if !ls.connected(m.NodeID) || ls.orders.orderHold(patient, i) != nil {
+	if m.Aside != nil || !ls.connected(m.NodeID) || ls.orders.orderHold(patient, i) != nil {
 		if err := ls.holdOrExpire(ctx, i); err != nil {
 			return err
 		}

@@ -149,7 +149,7 @@ func TestOnlyALiveNodeWithoutContactIsEvacuatedAndOnlyAfterItsLease(t *testing.T
 		l.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
 		for _, expired := range []bool{false, true} {
 			for _, m := range c.members[:3] {
-				if cause := l.balancer.impairmentOf(m, c.members); (cause != nil) != (expired && m.NodeID == "n1") {
+				if cause := l.balancer.impairmentsOf(m); (cause != nil) != (expired && m.NodeID == "n1") {
 					t.Errorf("expired is %t, and %s is evacuated for %v", expired, m.NodeID, cause)
 				}
 			}

@@ -21,6 +21,8 @@ const (
 	// returnAfter is how long such a node must be ready, and no drain may have taken place. So a quick
 	// rolling restart ends before anything returns.
 	returnAfter = 10 * time.Second
+	// returnToSickAfter replaces it for a node that was set aside, because its fault may only pause.
+	returnToSickAfter = 2 * time.Minute
 	// returnWithin is how long instances may still return after their node has become ready.
 	returnWithin = 10 * time.Minute
 	// mostDisplaced keeps the list below 1 MB.
@@ -34,6 +36,16 @@ type origin struct {
 	NodeID string `json:"node"`
 	// The generation that the drain gives the instance. A later one means that it has moved again.
 	Generation uint64 `json:"generation"`
+	// The node was set aside.
+	Sick bool `json:"sick,omitempty"`
+}
+
+// wait returns how long the node must be ready until the instance returns.
+func (o origin) wait() time.Duration {
+	if o.Sick {
+		return returnToSickAfter
+	}
+	return returnAfter
 }
 
 // awaits reports whether an instance is still where a drain has put it.
@@ -54,7 +66,7 @@ func (b *balancer) beginDrain(ctx context.Context, nodeID string) []*pb.Instance
 		byID[i.GetInstanceId()] = i
 	}
 	instances := slices.Collect(maps.Values(byID))
-	if err := b.noteOrigins(ctx, instances); err != nil {
+	if err := b.noteOrigins(ctx, instances, false); err != nil {
 		b.log.WarnContext(ctx, "could not record which instances a drain moves; they won't return by themselves", "err", err)
 	}
 	return instances
@@ -74,7 +86,7 @@ func (b *balancer) drainedRecently() bool {
 
 // noteOrigins lists the instances that a drain is about to move. An instance that an earlier drain
 // has brought here keeps its first origin.
-func (b *balancer) noteOrigins(ctx context.Context, instances []*pb.Instance) error {
+func (b *balancer) noteOrigins(ctx context.Context, instances []*pb.Instance, sick bool) error {
 	return b.editDisplaced(ctx, func(list displaced) {
 		for _, i := range instances {
 			o, listed := list[i.GetInstanceId()]
@@ -82,7 +94,7 @@ func (b *balancer) noteOrigins(ctx context.Context, instances []*pb.Instance) er
 				o.NodeID = i.GetNodeId()
 			}
 			if fact.Live(i.GetStatus()) && harmOfMove(i.GetSpec()) == "" && (listed || len(list) < mostDisplaced) {
-				list[i.GetInstanceId()] = origin{o.NodeID, i.GetGeneration() + 1}
+				list[i.GetInstanceId()] = origin{o.NodeID, i.GetGeneration() + 1, sick}
 			}
 		}
 	})
@@ -167,7 +179,7 @@ func (b *balancer) returnDisplaced(ctx context.Context, list displaced, readySin
 		case i == nil && len(b.recovery.missing()) > 0: // a silent node may have it
 		case !o.awaits(i) && (ready || !fact.Live(i.GetStatus()) || i.GetGeneration() > o.Generation):
 			over[id] = o
-		case ready && time.Since(since) >= returnAfter:
+		case ready && time.Since(since) >= o.wait():
 			due[id] = o
 		}
 	}

@@ -141,7 +141,7 @@ func (mv *mover) move(
 		return nil, rpc.Errorf(rpc.InvalidRequest, "its restart policy is never, so it is not moved to another node")
 	}
 	from := i.GetNodeId()
-	if !mv.recovery.hasAnswered(from) && reason != noContact.reason {
+	if !mv.recovery.hasAnswered(from) && reason != noContact.reason && reason != setAside.reason {
 		// the leader's records may be outdated: some instances may have been stopped since
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"node %s has not reported its instances to the new leader yet; drain it again when it is back. "+

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -10,18 +11,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
-	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// evacuateLook is how often the leader looks for nodes that are alive, but impaired.
+// evacuateLook is how often the leader looks for nodes that are impaired.
 const evacuateLook = time.Second
 
 // evacuateAgain is the delay between two evacuations of a node. A move that fails may have
 // restarted a process.
 var evacuateAgain = retry.Backoff{First: 2 * time.Second, Most: time.Minute}
 
-// impairment is a fault that keeps a live node from running some of its instances.
+// impairment is a fault that keeps a node from running some of its instances.
 type impairment struct {
 	reason   string
 	patience time.Duration // how long it must last
@@ -29,12 +29,12 @@ type impairment struct {
 }
 
 var (
-	// A command stays on a bad disk: it keeps its memory, and reaches its data through other voters.
-	// The patience covers hosts that share their storage, and recover one after the other.
-	badDisk = &impairment{"the disk of its node is bad", 2 * time.Second, func(s *pb.InstanceSpec) bool {
+	// A command stays on a sick host: it keeps its memory, and reaches its data through other voters.
+	setAside = &impairment{"its node is set aside", 0, func(s *pb.InstanceSpec) bool {
 		return fact.KindOf(s) != fact.Command || s.GetProcess()
 	}}
-	// The patience lets the leadership move to a voter that the node reaches, which restarts nothing.
+	// These instances have stopped, because their lease has ended. The patience lets the leadership
+	// move to a voter that the node reaches, which restarts nothing.
 	noContact = &impairment{"its node has no contact with the leader", 6 * time.Second, func(s *pb.InstanceSpec) bool {
 		return fact.StopsOnPartition(s) && !fact.HasSchedule(s)
 	}}
@@ -42,7 +42,6 @@ var (
 
 // evacuation is the progress of moving the instances off one node.
 type evacuation struct {
-	cause   *impairment
 	due     time.Time
 	tries   int
 	running atomic.Bool
@@ -56,37 +55,50 @@ func (b *balancer) keepEvacuating() {
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
-	evacuations := map[string]*evacuation{} // by node id
-	for now := range wake.Every(ctx, evacuateLook) {
-		members := b.cluster.Members()
-		for _, m := range members {
-			switch cause, e := b.impairmentOf(m, members), evacuations[m.NodeID]; {
-			case cause == nil:
-				delete(evacuations, m.NodeID)
-			case e == nil || e.cause != cause:
-				evacuations[m.NodeID] = &evacuation{cause: cause, due: now.Add(cause.patience - evacuateLook/2)}
-			case now.After(e.due) && !e.running.Swap(true):
-				e.due, e.tries = now.Add(evacuateAgain.Delay(e.tries)), e.tries+1
+	type key struct {
+		nodeID string
+		cause  *impairment
+	}
+	for evacuations := map[key]*evacuation{}; ; {
+		changed, before := b.cluster.Changed(), evacuations
+		evacuations = map[key]*evacuation{}
+		for _, m := range b.cluster.Members() {
+			for _, cause := range b.impairmentsOf(m) {
+				k := key{m.NodeID, cause}
+				e := cmp.Or(before[k], &evacuation{due: time.Now().Add(cause.patience - evacuateLook/2)})
+				evacuations[k] = e
+				if time.Now().Before(e.due) || e.running.Swap(true) {
+					continue
+				}
+				e.due, e.tries = time.Now().Add(evacuateAgain.Delay(e.tries)), e.tries+1
 				work.Go(func() {
 					defer e.running.Store(false)
 					b.evacuate(ctx, m, cause)
 				})
 			}
 		}
+		select {
+		case <-changed:
+		case <-time.After(evacuateLook):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
-// impairmentOf returns what is wrong with another live node, or nil.
-func (b *balancer) impairmentOf(m cluster.Member, members []cluster.Member) *impairment {
-	switch {
-	case !b.leases.unreliable(m):
+// impairmentsOf returns what is wrong with another node. The records of a node that hasn't answered
+// are only current once most voters have sent their copies.
+func (b *balancer) impairmentsOf(m cluster.Member) (all []*impairment) {
+	if !b.leases.unreliable(m) {
 		return nil
-	case m.BadDisk && cluster.MostVotersWork(members, b.cluster.Voters()):
-		return badDisk
-	case !b.leases.connected(m.NodeID) && b.recovery.hasMostCopies() && time.Now().After(b.leases.endOn(m.NodeID)):
-		return noContact
 	}
-	return nil
+	if m.Aside != nil && (b.recovery.hasAnswered(m.NodeID) || b.recovery.hasMostCopies()) {
+		all = append(all, setAside)
+	}
+	if reachable(m) && !b.leases.connected(m.NodeID) && b.recovery.hasMostCopies() && time.Now().After(b.leases.endOn(m.NodeID)) {
+		all = append(all, noContact)
+	}
+	return all
 }
 
 // evacuate moves the affected instances of a node to reliable nodes. If none has room, they stay.
@@ -96,17 +108,18 @@ func (b *balancer) evacuate(ctx context.Context, from cluster.Member, cause *imp
 	})
 	asking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if len(instances) == 0 || cause == badDisk && b.isReady(asking, from.NodeID) { // gossip may be outdated or forged
+	// Gossip may be outdated or forged.
+	if len(instances) == 0 || cause == setAside && !from.Witnessed && b.isReady(asking, from.NodeID) {
 		return
 	}
 	// A return would restart a resident guest once more.
 	returning := slices.DeleteFunc(slices.Clone(instances), func(i *pb.Instance) bool { return fact.TraitsOf(i.GetSpec()).Resident })
-	if err := b.noteOrigins(ctx, returning); err != nil {
+	if err := b.noteOrigins(ctx, returning, cause == setAside); err != nil {
 		b.log.WarnContext(ctx, "could not record which instances leave a node; they won't return by themselves", "err", err)
 	}
 	var unreliable []string
 	for _, m := range b.cluster.Members() {
-		if m.BadDisk || b.leases.unreliable(m) {
+		if m.Sick() || b.leases.unreliable(m) {
 			unreliable = append(unreliable, m.NodeID)
 		}
 	}

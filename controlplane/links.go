@@ -11,8 +11,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// linksAndClocks names the links that are broken or lose large packets, and the clocks that are
-// off.
+// linksAndClocks names the links that are broken, slow or lose large packets, and the clocks that
+// are off.
 func linksAndClocks(members []*pb.Member, found linkwatch.Findings) (all problem.List) {
 	alive := aliveByID(members)
 	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Broken[m.GetNodeId()] }) {
@@ -26,6 +26,11 @@ func linksAndClocks(members []*pb.Member, found linkwatch.Findings) (all problem
 			"large packets are lost between %s and %s, so calls and replication hang: "+
 				"lower the MTU of the hosts to the MTU of the network path, or allow ICMP in the firewalls", l.node.GetName(), l.others)
 	}
+	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return onlySlow(found, m.GetNodeId()) }) {
+		all.Add(problem.Warning, problem.Link, l.node.GetName()+" slow", "/nodes",
+			"the link between %s and %s is much slower than the others, or loses packets: check the network between their hosts",
+			l.node.GetName(), l.others)
+	}
 	for _, id := range slices.Sorted(maps.Keys(alive)) {
 		if offset, off := found.Clocks[id]; off {
 			name, way := alive[id].GetName(), "ahead of"
@@ -37,6 +42,16 @@ func linksAndClocks(members []*pb.Member, found linkwatch.Findings) (all problem
 		}
 	}
 	return all
+}
+
+// onlySlow returns the nodes that a voter finds slow, unless the cause of that is known.
+func onlySlow(found linkwatch.Findings, nodeID string) []string {
+	finds := func(a, b string) bool {
+		return slices.Contains(found.Broken[a], b) || slices.Contains(found.Unreached[a], b)
+	}
+	return slices.DeleteFunc(slices.Clone(found.Slow[nodeID]), func(other string) bool {
+		return finds(nodeID, other) || finds(other, nodeID)
+	})
 }
 
 // deathNoticedWithin is how long gossip may take to find a node dead, if most nodes die at once.

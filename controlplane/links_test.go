@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -49,4 +51,31 @@ func TestNodeThatHasJustFallenSilentHasNoBrokenLink(t *testing.T) {
 			time.Sleep(deathNoticedWithin)
 		}
 	})
+}
+
+func TestSlowLinkIsNamedUnlessItsCauseIsKnown(t *testing.T) {
+	members := []*pb.Member{{NodeId: "1", Name: "a"}, {NodeId: "2", Name: "b"}}
+	found := linkwatch.Findings{Slow: map[string][]string{"1": {"2"}, "2": {"1"}}}
+	for _, want := range []string{"between a and b is much slower", "large packets are lost"} {
+		if got := linksAndClocks(members, found).Texts(); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		found.Unreached = map[string][]string{"2": {"1"}}
+	}
+}
+
+func TestSickHostHasOneProblem(t *testing.T) {
+	slow := &health.Finding{Symptom: health.SlowDisk, Took: 4 * time.Second, Usual: 3 * time.Millisecond}
+	got := sickHosts([]cluster.Member{
+		{Name: "a", State: "alive"}, {Name: "b", State: "alive", Aside: slow}, {Name: "c", State: "alive", Aside: slow, BadDisk: true},
+		{Name: "d", State: "dead", Aside: &health.Finding{Symptom: health.SlowLink}},
+	}).Texts()
+	for n, want := range []string{
+		"node b is set aside, and other nodes do its work until it is well again: its disk needed 4s or more",
+		"writes to the disk of node c hang", "node d is set aside",
+	} {
+		if len(got) != 3 || !strings.HasPrefix(got[n], want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
 }

@@ -275,7 +275,7 @@ func (k *moduleKeeper) moduleSources(spec *pb.InstanceSpec, named []string) []*p
 	var impaired []*pb.ModuleSource
 	for _, id := range uniqueStrings(holders) {
 		switch m, _ := k.nodes.member(id); {
-		case k.nodes.inReach(m) && !m.BadDisk:
+		case k.nodes.inReach(m) && !m.Sick():
 			sources = append(sources, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})
 		case reachable(m):
 			impaired = append(impaired, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})

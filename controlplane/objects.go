@@ -90,7 +90,7 @@ func (mv *mover) deploying() func(name string) bool {
 // moveToVoter moves one instance, if a host lacks one.
 func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 	for _, host := range hosts {
-		if m, _ := mv.nodes.member(host); m.BadDisk {
+		if m, _ := mv.nodes.member(host); m.Sick() {
 			continue
 		}
 		i := placement.Spare(named, hosts, host)

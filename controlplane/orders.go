@@ -121,7 +121,7 @@ type stopOrder struct {
 // later orders to start it; without moved, these instances are returned.
 func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*pb.Instance,
 	how stopOrder) (unknown []*pb.Instance, err error) {
-	if how.moved && m.BadDisk { // the agent obeys, but answers only when its journal has the stop
+	if how.moved && m.Sick() { // the agent obeys, but answers only when its journal has the stop
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, callTimeout)
 		defer cancel()

@@ -93,7 +93,7 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
 			SameName:     spread[n.GetNodeId()],
-			BadDisk:      vitals.GetDiskProblem() != "" || members[n.GetNodeId()].BadDisk,
+			Sick:         vitals.GetDiskProblem() != "" || members[n.GetNodeId()].Sick(),
 			Crowded:      placement.Crowded(vitals.GetMemoryBudget()),
 		}
 		if at := slices.Index(hosts, c.NodeID); at >= 0 {

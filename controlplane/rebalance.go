@@ -91,8 +91,8 @@ func (b *balancer) rebalance(ctx context.Context, onlyPlan bool) (*pb.RebalanceR
 		switch {
 		case c.Refusal != "":
 			skipped["node "+c.Name] = c.Refusal
-		case c.BadDisk || c.Crowded:
-			skipped["node "+c.Name] = "it is short of memory or disk space, or its disk fails"
+		case c.Sick || c.Crowded:
+			skipped["node "+c.Name] = "it is short of memory or disk space, or its host is sick"
 		}
 	}
 	resp := &pb.RebalanceResponse{Skipped: skipped}

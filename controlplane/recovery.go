@@ -133,7 +133,7 @@ func (r *recovery) askSome(g *errgroup.Group, todo []cluster.Member, answered ch
 }
 
 // toAsk returns the reachable members that have not answered yet. During recovery it skips nodes
-// that refuse connections or are out of reach; they are asked again later, in case they come back.
+// that refuse connections, are out of reach or were found slow; they are asked again later.
 func (r *recovery) toAsk() []cluster.Member {
 	recovering := r.recovering()
 	r.mu.Lock()
@@ -149,7 +149,7 @@ func (r *recovery) toAsk() []cluster.Member {
 		}
 		_, answered := r.answered[m.NodeID]
 		_, gone := r.gone[m.NodeID]
-		if !answered && (!gone && r.nodes.inReach(m) || !recovering) {
+		if !answered && (!gone && r.nodes.inReach(m) && (m.Self || !m.Witnessed) || !recovering) {
 			ask = append(ask, m)
 		}
 	}

@@ -100,10 +100,11 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
+	work.Go(rt.keepRoutesOfSick)
 	for resent := time.Now(); ; {
 		began, members := time.Now(), rt.cluster.Changed()
 		round := time.NewTimer(routeRound)
-		if failed := rt.sendRoutes(rt.term.ctx); failed > 0 {
+		if failed := rt.sendRoutesToWell(rt.term.ctx); failed > 0 {
 			round.Reset(routeAgain)
 		}
 		then(&work)
@@ -125,6 +126,24 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	}
 }
 
+// keepRoutesOfSick serves the nodes that are set aside in rounds of their own, so that they hold up
+// no other node.
+func (rt *router) keepRoutesOfSick() {
+	for range wake.Every(rt.term.ctx, routeAgain) {
+		if slices.ContainsFunc(rt.cluster.Members(), isAside) {
+			rt.sendRoutesIf(rt.term.ctx, isAside)
+		}
+	}
+}
+
+func isAside(m cluster.Member) bool { return m.Aside != nil && !m.Self }
+
+func (rt *router) sendRoutesToWell(ctx context.Context) (failed int) {
+	failed = rt.sendRoutesIf(ctx, func(m cluster.Member) bool { return !isAside(m) })
+	rt.missed.Store(failed > 0)
+	return failed
+}
+
 // announceRoutes sends the HTTP routes to all nodes, but waits only a short time for their
 // answers. keepRoutes tries the slow nodes again.
 func (rt *router) announceRoutes(ctx context.Context) {
@@ -134,12 +153,17 @@ func (rt *router) announceRoutes(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	rt.sendRoutes(ctx)
+	rt.sendRoutesToWell(ctx)
 }
 
 // sendRoutes sends the HTTP routes to all reachable nodes that don't have them. It returns how many
 // did not answer. Before the recovery it sends nothing: the leader doesn't know all instances yet.
 func (rt *router) sendRoutes(ctx context.Context) (failed int) {
+	return rt.sendRoutesIf(ctx, reachable)
+}
+
+// sendRoutesIf is like sendRoutes, for some of the nodes.
+func (rt *router) sendRoutesIf(ctx context.Context, chosen func(cluster.Member) bool) (failed int) {
 	select {
 	case <-rt.recovery.recovered:
 	default:
@@ -159,7 +183,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	g.SetLimit(sendAtOnce)
 	var mu sync.Mutex // guards failed
 	for _, m := range rt.cluster.Members() {
-		if !reachable(m) || rt.has(m.NodeID, table) {
+		if !reachable(m) || !chosen(m) || rt.has(m.NodeID, table) {
 			continue
 		}
 		g.Go(func() error {
@@ -173,7 +197,6 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 		})
 	}
 	_ = g.Wait() // errors are counted
-	rt.missed.Store(failed > 0)
 	return failed
 }
 

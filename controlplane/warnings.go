@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -26,7 +27,7 @@ const cutOff = "this node lost contact with most others at the same time, so it 
 
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
-	all := append(s.cfg.Warnings(), s.badDisks()...)
+	all := append(s.cfg.Warnings(), sickHosts(s.cluster.Members())...)
 	var found linkwatch.Findings
 	if s.cfg.Links != nil {
 		found = s.cfg.Links(slices.Sorted(maps.Keys(aliveByID(members))))
@@ -87,17 +88,26 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 	return names
 }
 
-// badDisks names the live nodes whose disks hang or fail.
-func (s *Server) badDisks() (all problem.List) {
-	for _, m := range s.cluster.Members() {
-		if m.BadDisk && reachable(m) {
-			all.Add(problem.Critical, problem.Disk, m.Name+" bad", "/nodes/"+url.PathEscape(m.Name),
+// sickHosts names the nodes that are set aside, and the live ones whose disks hang or fail.
+func sickHosts(members []cluster.Member) (all problem.List) {
+	for _, m := range members {
+		page := "/nodes/" + url.PathEscape(m.Name)
+		switch {
+		case m.BadDisk && reachable(m):
+			all.Add(problem.Critical, problem.Disk, m.Name+" bad", page,
 				"writes to the disk of node %s hang or fail, so the node can't store anything: "+
 					"its log has the cause. Free or repair the disk, or replace the host", m.Name)
+		case m.Aside == nil:
+		case m.Aside.OfDisk():
+			all.Add(problem.Critical, problem.Disk, m.Name+" bad", page, asideText, m.Name, m.Aside)
+		default:
+			all.Add(problem.Critical, problem.Node, m.Name+" aside", page, asideText, m.Name, m.Aside)
 		}
 	}
 	return all
 }
+
+const asideText = "node %s is set aside, and other nodes do its work until it is well again: %s"
 
 // fullDisks names the voters that soon can't keep their copies current.
 func fullDisks(members []*pb.Member) (all []string) {

@@ -51,7 +51,7 @@ const (
 	// lossCheck is how often a long request checks that its node is still there.
 	lossCheck = time.Second
 	// After a move, an agent gives the requests of a process 10 seconds to finish, and others 30.
-	// These limits apply if that agent has a bad disk, on which it may hang.
+	// These limits apply if that agent is sick, and so may hang.
 	afterProcessMove, afterMove = 12 * time.Second, 35 * time.Second
 	// nodeConnIdle is how long a connection is kept for further requests.
 	nodeConnIdle = 30 * time.Second
@@ -149,7 +149,7 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 }
 
 // awaitLoss returns when ctx ends, or when an instance won't answer: its node is dead and no route
-// leads there, or it has left a bad disk some time ago. The kernel of a frozen node keeps its
+// leads there, or it has left a sick node some time ago. The kernel of a frozen node keeps its
 // connections open, and a node with a hanging disk even stays alive.
 func (s *Server) awaitLoss(ctx context.Context, to *target) {
 	var overdue <-chan time.Time
@@ -160,7 +160,7 @@ func (s *Server) awaitLoss(ctx context.Context, to *target) {
 			overdue = nil
 		case !s.cfg.Alive(to.nodeID):
 			return
-		case s.cfg.BadDisk == nil || !s.cfg.BadDisk(to.nodeID):
+		case s.cfg.Sick == nil || !s.cfg.Sick(to.nodeID):
 			overdue = nil // transfers of blobs and WebSockets of objects outlast a move
 		case now == nil || overdue != nil:
 		case to.process:

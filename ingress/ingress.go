@@ -57,8 +57,10 @@ type Config struct {
 	Obey func(context.Context, *pb.Fence) error
 	// Alive reports whether a node can be reached.
 	Alive func(nodeID string) bool
-	// BadDisk reports whether the disk of a node hangs or fails; nil for never.
-	BadDisk func(nodeID string) bool
+	// Sick reports whether a node is set aside, or its disk hangs or fails; nil for never.
+	Sick func(nodeID string) bool
+	// SlowLink reports whether the link between two nodes is much worse than others; nil for never.
+	SlowLink func(a, b string) bool
 	// Nodes returns the nodes that are alive. Without it, requests take only direct links.
 	Nodes func() []Node
 	// OtherVersion reports whether a node may run another version than this one; nil for never.

@@ -114,7 +114,8 @@ func (p *peer) newTransport(limit nodeLimit, silence time.Duration, makeRoom fun
 func (p *peer) confirm(ctx context.Context, repeatable bool) error {
 	p.mu.Lock()
 	trusted := !p.failed && (repeatable || time.Since(p.heard) < heardFor)
-	if p.via != (Node{}) && time.Since(p.searched) > directAgain {
+	if waited := time.Since(p.searched); p.via != (Node{}) && waited > directAgain ||
+		p.via == (Node{}) && waited > pingWithin && p.hasSlowLink() {
 		p.searched = time.Now()
 		p.checks.DoChan("search", p.search)
 	}
@@ -162,16 +163,7 @@ func (p *peer) ping() bool {
 
 // search chooses the way to the node: the direct link if it works, or else a third node.
 func (p *peer) search() (any, error) {
-	var via Node
-	conn, err := p.dial(via, nodeSilence)
-	// A node that is slow or frozen still has its connections accepted, and a detour wouldn't help.
-	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
-		for _, via = range p.detours() {
-			if conn, err = p.dial(via, nodeSilence); err == nil {
-				break
-			}
-		}
-	}
+	via, conn, err := p.connect()
 	if err != nil {
 		return p, fmt.Errorf("%w: %w", errUnsent, err)
 	}
@@ -186,6 +178,37 @@ func (p *peer) search() (any, error) {
 	}
 	p.noteAnswer()
 	return p, nil
+}
+
+// connect returns a connection by the best way that works.
+func (p *peer) connect() (via Node, conn net.Conn, err error) {
+	var detours []Node
+	if p.hasSlowLink() {
+		detours = p.detours()
+	}
+	for _, via = range detours {
+		if p.cfg.SlowLink(p.cfg.NodeID, via.ID) || p.cfg.SlowLink(via.ID, p.ID) {
+			continue
+		}
+		if conn, err = p.dial(via, nodeSilence); err == nil {
+			return via, conn, nil
+		}
+	}
+	conn, err = p.dial(Node{}, nodeSilence)
+	// A node that is slow or frozen still has its connections accepted, and a detour wouldn't help.
+	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
+		for _, via = range p.detours() {
+			if conn, err = p.dial(via, nodeSilence); err == nil {
+				return via, conn, nil
+			}
+		}
+	}
+	return Node{}, conn, err
+}
+
+// hasSlowLink reports whether the direct link is slow, and not the node itself.
+func (p *peer) hasSlowLink() bool {
+	return p.cfg.SlowLink != nil && p.cfg.SlowLink(p.cfg.NodeID, p.ID) && (p.cfg.Sick == nil || !p.cfg.Sick(p.ID))
 }
 
 func (p *peer) way() Node {

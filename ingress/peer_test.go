@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -148,6 +149,37 @@ func TestRequestsGoThroughAThirdNodeWhileALinkIsBroken(t *testing.T) {
 	}
 }
 
+func TestRequestsAvoidASlowLinkIfADetourIsBetter(t *testing.T) {
+	first, second := pair(t, sendBack)
+	_, third := pair(t, nil)
+	nodes := []Node{{"first", first.port.Addr().String()}, {"third", third.port.Addr().String()}}
+	cfg := &second.ingress().cfg
+	cfg.Nodes = func() []Node { return slices.Clone(nodes) }
+	third.ingress().cfg.Nodes = cfg.Nodes
+	place(t, second.ingress(), nodes[0], false)
+	for _, c := range []struct {
+		slow string
+		sick bool
+		want Node
+	}{
+		{"", false, Node{}}, {"second-first", true, Node{}}, {"second-first third-first", false, Node{}},
+		{"second-first second-third", false, Node{}}, {"second-first", false, nodes[1]},
+	} {
+		cfg.SlowLink = func(a, b string) bool { return strings.Contains(c.slow, a+"-"+b) }
+		cfg.Sick = func(string) bool { return c.sick }
+		if _, err := second.peer().search(); err != nil || second.peer().way() != c.want {
+			t.Errorf("%+v: the way is %v, %v", c, second.peer().way(), err)
+		}
+	}
+	slow := second.peer()
+	slow.via, slow.searched = Node{}, time.Time{}
+	for began := time.Now(); slow.way() == (Node{}); second.send(t, post) {
+		if time.Since(began) > time.Minute {
+			t.Fatal("requests keep using the slow link")
+		}
+	}
+}
+
 type fromNode identity.Node
 
 func (n fromNode) Peer() (identity.Node, bool) { return identity.Node(n), true }
@@ -255,7 +287,7 @@ func TestRequestsLeaveALiveNodeWhoseProcessHasMoved(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Second) // for the flusher
 			s := alone(t, sendBack, "far", true)
-			s.cfg.BadDisk = func(nodeID string) bool { return nodeID == "far" }
+			s.cfg.Sick = func(nodeID string) bool { return nodeID == "far" }
 			farNode(func(r *http.Request) error {
 				if r.Method == http.MethodOptions {
 					return nil
@@ -277,7 +309,7 @@ func TestRequestsLeaveALiveNodeWhoseProcessHasMoved(t *testing.T) {
 func TestTransferOutlastsAMoveFromAHealthyNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := alone(t, nil, "far", true)
-		s.cfg.BadDisk = func(string) bool { return false }
+		s.cfg.Sick = func(string) bool { return false }
 		farNode(func(r *http.Request) error {
 			if r.Method == http.MethodPut {
 				place(t, s, Node{ID: "here"}, true)

@@ -15,9 +15,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
-// If the link between two nodes is broken, a third node carries their connections: it answers
-// "CONNECT NODE-ID" like a proxy. The two ends use TLS inside of that tunnel, so the third node can
-// neither read requests nor lend them its own rights. Nodes up to version 0.5 refuse.
+// If the link between two nodes is broken or slow, a third node carries their connections: it
+// answers "CONNECT NODE-ID" like a proxy. The two ends use TLS inside of that tunnel, so the third
+// node can neither read requests nor lend them its own rights. Nodes up to version 0.5 refuse.
 
 // tunnelApp stands for all tunnels when connections are divided among apps. It is no valid name.
 const tunnelApp = "other nodes"

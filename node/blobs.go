@@ -104,7 +104,7 @@ func (b blobHolders) describe(id string) blobreplica.Node {
 		n.Outdated = !slices.Contains(n.Features, capability.TypeBlob)
 	}
 	if m, ok := b.cluster.Member(id); ok {
-		n.Name, n.Addr, n.Alive, n.BadDisk = m.Name, m.RPCAddr, m.State == "alive", m.BadDisk
+		n.Name, n.Addr, n.Alive, n.BadDisk, n.Aside = m.Name, m.RPCAddr, m.State == "alive", m.BadDisk, m.Aside != nil
 	}
 	return n
 }

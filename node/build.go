@@ -272,14 +272,20 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
 		Stuck: n.cluster.Disk().Report, Unfit: n.unfit, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
-		MayOverlap: n.mayOverlap, Clock: n.clock,
+		Barred: n.cluster.Barred, Aside: n.cluster.IsAside, MayOverlap: n.mayOverlap, Clock: n.clock,
 	}
 }
 
 // unfit reports whether a node shouldn't lead the keys or the databases. Their leaders decide what
 // has expired, and SQL's date functions read the leader's clock.
 func (n *node) unfit(nodeID string) bool {
-	return n.disks().bad(nodeID) || n.clock.Outvoted(nodeID, n.id, clock.Tolerance)
+	return n.sick(nodeID) || n.clock.Outvoted(nodeID, n.id, clock.Tolerance)
+}
+
+// sick is [cluster.Member.Sick] for the node with an id.
+func (n *node) sick(nodeID string) bool {
+	m, _ := n.cluster.Member(nodeID)
+	return m.Sick()
 }
 
 // mayOverlap reports whether all nodes can follow a leader that syncs its log while they do.

@@ -87,12 +87,6 @@ func (d disks) cramped(nodeID string) bool {
 	return d.vitals(nodeID).GetDiskNearlyFull()
 }
 
-// bad reports whether the disk of a node hangs or fails.
-func (d disks) bad(nodeID string) bool {
-	m, _ := d.cluster.Member(nodeID)
-	return m.BadDisk
-}
-
 // volumeRoom returns how many more bytes of volumes most voters can store.
 func (d disks) volumeRoom() (forRows, forBlobs int64) {
 	voters, reports := d.cluster.Voters(), []*pb.DiskBudget{d.own.Report()}

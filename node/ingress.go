@@ -27,7 +27,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 			m, _ := n.cluster.Member(nodeID)
 			return m.Version != n.cfg.Version
 		},
-		BadDisk: n.disks().bad,
+		Sick: n.sick, SlowLink: n.cluster.SlowLink,
 		Nodes: func() (alive []ingress.Node) {
 			for _, m := range n.cluster.Members() {
 				if m.State == "alive" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 )
 
@@ -20,6 +21,14 @@ func (n *node) probeLinks(ctx context.Context) error {
 			}
 			return others
 		},
+	})
+}
+
+// keepScores finds sick hosts, until ctx ends.
+func (n *node) keepScores(ctx context.Context) error {
+	return n.cluster.KeepScores(ctx, cluster.Host{
+		Dial: new(net.Dialer).DialContext, Usage: usage,
+		LacksCopy: func() bool { return n.replicas.Abstains() || n.databases.Abstains() },
 	})
 }
 

@@ -279,6 +279,7 @@ var chapters = []struct {
 	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "queue_", "blob_", "messaging_"}},
 	{"Raft", []string{"raft_"}},
 	{"Gossip", []string{"gossip_"}},
+	{"Sick hosts", []string{"health_"}},
 	{"Reports and events", []string{"report", "witness_", "event"}},
 	{"Journal", []string{"journal_"}},
 	{"gRPC and HTTP", []string{"api_", "http_"}},

@@ -177,6 +177,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("alerts", n.alerts.Run)
 	parts.start("contact", func(ctx context.Context) error { return keepContact(ctx, n.agent, n.self, n.cfg.Log) })
 	parts.start("links", n.probeLinks)
+	parts.start("scores", n.keepScores)
 	parts.start("tidying", func(ctx context.Context) error { return tidy(ctx, n.cfg, n.store, n.engine, n.budget.ForCode()) })
 	parts.start("reach of histories", n.measureHistories)
 	parts.start("histories", histories{n.budget, n.fsm, n.replicas, n.databases, n.blobs, n.cfg.Log}.run)

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/cluster"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
 
@@ -15,6 +16,25 @@ func (n *node) process() agent.Process {
 		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: n.budget.NearlyFull(), Disk: n.diskReport(),
 		UDPSilent: n.cluster.UDPSilent(), Memory: memoryReport(n.memory),
 	}
+}
+
+// usage returns what may explain why this node is slow. Without /proc, that is only its CPU time.
+func usage() cluster.Usage {
+	u := cluster.Usage{CPU: cpuTime()}
+	self, err := procfs.Self()
+	if err != nil {
+		return u
+	}
+	if io, err := self.IO(); err == nil {
+		u.DiskBytes = io.ReadBytes + io.WriteBytes
+	}
+	if interfaces, err := self.NetDev(); err == nil {
+		delete(interfaces, "lo")
+		for _, i := range interfaces { // bridges count the same packets again
+			u.NetworkBytes = max(u.NetworkBytes, i.RxBytes+i.TxBytes)
+		}
+	}
+	return u
 }
 
 // resident returns the memory that the process uses. Without /proc, it is the memory that Go has

@@ -87,9 +87,9 @@ func (w *farWatch) handOver(ctx context.Context, group string, own cluster.Dista
 }
 
 // otherVoters returns the states of the other voters, or nil unless all of them answer. It also
-// returns nil during a broken link, which matters more than the distance.
+// returns nil during a faulty link, which matters more than the distance.
 func (s *Service) otherVoters(ctx context.Context) (all []*pb.RaftState) {
-	if len(s.cluster.BrokenLinks()) > 0 {
+	if len(s.cluster.BrokenLinks())+len(s.cluster.SlowLinks()) > 0 {
 		return nil
 	}
 	states, _ := s.askAll(ctx, slices.DeleteFunc(s.cluster.Members(), func(m cluster.Member) bool { return !m.Voter }))

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// impairedLook is how often a leader checks its disk and its links.
+	// impairedLook is how often a leader checks its health and its links.
 	impairedLook = time.Second
 	// linkLooks is how many looks in a row must find a voter with better links. That voter may be
 	// about to report the same fault.
@@ -29,7 +29,7 @@ const (
 // node that closes its port to whoever leads must not keep the leadership moving.
 var impairedAgain = retry.Backoff{First: 3 * time.Second, Most: time.Hour}
 
-// impairedWatch hands over the groups that this node leads, if its disk is bad, or another voter
+// impairedWatch hands over the groups that this node leads, if its host is sick, or another voter
 // has fewer faulty links.
 type impairedWatch struct {
 	nodeID  string
@@ -58,13 +58,13 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 	)
 	for now := range wake.Every(ctx, impairedLook) {
 		c.StepDownIf(w.cantConnect) // a transfer would need new connections
-		heirs, badDisk := w.heirs(c)
+		heirs, sick := w.heirs(c)
 		if len(heirs) == 0 {
 			looks = 0
 			continue
 		}
 		looks++
-		if !badDisk && (looks < linkLooks || now.Before(notBefore)) {
+		if !sick && (looks < linkLooks || now.Before(notBefore)) {
 			continue
 		}
 		err := w.handOver(ctx, group, heirs)
@@ -74,7 +74,7 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 		if now.Sub(notBefore) > impairedAgain.Most {
 			transfers = 0
 		}
-		if !badDisk {
+		if !sick {
 			notBefore, transfers = time.Now().Add(impairedAgain.Delay(transfers)), transfers+1
 		}
 		if err != nil && ctx.Err() == nil && c.LeadsIn() != 0 {
@@ -85,8 +85,8 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 }
 
 // heirs returns the voters that are in better shape than this node, the best first, if this node
-// leads a group. It also reports whether this node's disk is bad.
-func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, badDisk bool) {
+// leads a group. It also reports whether this node is sick.
+func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, sick bool) {
 	if c.LeadsIn() == 0 {
 		return nil, false
 	}
@@ -97,14 +97,14 @@ func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, badDisk bool) {
 		if m.Voter {
 			voters = append(voters, m.NodeID)
 		}
-		badDisk = badDisk || m.NodeID == w.nodeID && m.BadDisk
+		sick = sick || m.NodeID == w.nodeID && m.Sick()
 	}
 	faults := w.links(alive).FaultyLinks(alive, voters)
 	members = slices.DeleteFunc(members, func(m cluster.Member) bool {
-		return !m.Voter || m.BadDisk || !badDisk && faults[m.NodeID] >= faults[w.nodeID]
+		return !m.Voter || m.Sick() || !sick && faults[m.NodeID] >= faults[w.nodeID]
 	})
 	slices.SortStableFunc(members, func(a, b cluster.Member) int { return faults[a.NodeID] - faults[b.NodeID] })
-	return members, badDisk
+	return members, sick
 }
 
 // handOver gives a group to the first voter that may lead it.

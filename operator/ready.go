@@ -23,9 +23,13 @@ func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse
 		return err
 	}
 	if s.cluster.Disk().Bad() && cluster.MostVotersWork(s.cluster.Members(), s.cluster.Voters()) {
-		return rpc.Errorf(rpc.NoLeader, "writes to this node's disk hang or fail, or have just done so; see its log")
+		return rpc.Errorf(rpc.NoLeader, "writes to this node's disk hang or fail; see its log")
 	}
-	if self, _ := s.cluster.Member(s.cfg.NodeID); self.AgentOnly {
+	self, _ := s.cluster.Member(s.cfg.NodeID)
+	if self.Aside != nil {
+		return rpc.Errorf(rpc.NoLeader, "this node is set aside: %s", self.Aside.String())
+	}
+	if self.AgentOnly {
 		return nil
 	}
 	if !slices.Contains(status.GetVoters(), s.cfg.NodeName) {

@@ -1,10 +1,10 @@
-// Package diskwatch detects when a node's disk hangs or fails.
+// Package diskwatch measures a node's disk.
 //
-// A disk is bad from the moment that a write hangs or fails. The Raft groups report their own
-// writes. A small probe covers idle groups, and nodes without a vote.
+// Package disktime times the node's real reads, writes and syncs. A small probe covers an idle
+// node. Package health scores these times.
 //
-// The disk is good again when no write is stuck and a probe is fast. So a disk that stays slow
-// doesn't switch back and forth. After a relapse, the probes must be fast for half a minute.
+// The watch also knows whether a write is stuck at present: the Raft groups report their own, and
+// so does the probe. That is a fact without a memory, for those who must not wait for the disk.
 //
 // The package only reports, and its readers never wait for the disk. cluster/DESIGN.md lists who
 // acts on the state.

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
-	// probeEvery is the pause between two probes, and probeAgain the pause while the disk is bad.
-	probeEvery, probeAgain = 3 * time.Second, 500 * time.Millisecond
-	// A disk that is bad again within relapseWithin must then work for the time of probation.
-	relapseWithin, probation = 10 * time.Minute, 30 * time.Second
+	// probeEvery is the interval between probes, and probeSoon the same while a disk is slow or stuck.
+	probeEvery, probeSoon = 3 * time.Second, 500 * time.Millisecond
 	// prober is the name under which the probe reports.
 	prober = "probe"
 )
@@ -28,96 +28,105 @@ const (
 type Config struct {
 	// Path is the file that the probe writes.
 	Path string
-	// Limit is the time after which a write hangs. A fast probe takes at most half of it.
+	// Limit is the time after which a write is stuck.
 	Limit time.Duration
 	// Alone reports whether there is no node that could take over. A good disk isn't probed then.
 	Alone func() bool
-	// Changed is called after the state has changed. It must not block.
+	// Changed is called after the result of [Watch.Bad] has changed. It must not block.
 	Changed func()
 	Log     *slog.Logger
 }
 
 // Watch holds the state of a disk. It is safe for concurrent use.
 type Watch struct {
-	cfg   Config
-	write func(path string) error
-	freed chan struct{} // has a token when a write is no longer stuck
-	bad   atomic.Bool   // changes only under mu
+	cfg     Config
+	write   func(path string) error
+	hurried chan struct{} // has a token when the next probe should come soon
+	bad     atomic.Bool   // changes only under mu
 
-	mu        sync.Mutex      // guards the fields below
-	stuck     map[string]bool // the writers whose write hangs or fails
-	troubled  time.Time       // when a write was last stuck or slow
-	recovered time.Time       // when the disk last became good
-	mustWork  time.Duration   // for how long, until it is good again
+	mu     sync.Mutex      // guards the fields below
+	stuck  map[string]bool // the writers whose write hangs or fails
+	totals disktime.Totals // at the last measurement
+	took   time.Duration   // by the operations that ended last
 }
 
 // New returns the watch of a good disk.
 func New(cfg Config) *Watch {
-	return &Watch{cfg: cfg, write: writeProbe, freed: make(chan struct{}, 1), stuck: map[string]bool{}}
+	return &Watch{cfg: cfg, write: writeProbe, hurried: make(chan struct{}, 1), stuck: map[string]bool{}, totals: disktime.Read()}
 }
 
-// Bad reports whether the disk hangs or fails, or hasn't recovered from that yet.
+// Bad reports whether a write hangs or fails.
 func (w *Watch) Bad() bool { return w.bad.Load() }
 
 // Report records whether the current write of a writer hangs or fails.
 func (w *Watch) Report(writer string, stuck bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stuck[writer] == stuck {
-		return
-	}
-	w.troubled = time.Now()
+	w.stuck[writer] = true
 	if !stuck {
 		delete(w.stuck, writer)
-		wake.Up(w.freed)
-		return
 	}
-	w.stuck[writer] = true
-	if w.bad.Swap(true) {
-		return
+	if bad := len(w.stuck) > 0; w.bad.Swap(bad) != bad {
+		w.cfg.Changed()
 	}
-	w.mustWork = 0
-	if time.Since(w.recovered) < relapseWithin {
-		w.mustWork = probation
-	}
-	w.cfg.Changed()
 }
+
+// Measure returns how long the disk takes at present, and whether it has returned an error since
+// the last call. A stuck write counts at least with the limit.
+func (w *Watch) Measure() (took time.Duration, failed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before, now := w.totals, disktime.Read()
+	if typical, anyEnded := now.Typical(before); anyEnded {
+		w.took = typical
+	}
+	w.totals, took = now, max(w.took, now.Oldest)
+	if w.Bad() {
+		took = max(took, w.cfg.Limit)
+	}
+	return took, now.Errors > before.Errors
+}
+
+// Hurry makes the next probe come soon.
+func (w *Watch) Hurry() { wake.Up(w.hurried) }
 
 // Run probes the disk until ctx ends.
 func (w *Watch) Run(ctx context.Context) error {
-	for pause := probeEvery; ; {
+	for began := time.Now(); retry.Pause(ctx, probeSoon-time.Since(began)); {
 		select {
-		case <-time.After(pause):
-		case <-w.freed:
+		case <-time.After(probeEvery - probeSoon):
+		case <-w.hurried:
 		case <-ctx.Done():
 			return nil
 		}
+		began = time.Now()
 		if w.Bad() || !w.cfg.Alone() {
 			w.probe()
 		}
-		pause = probeEvery
-		if w.Bad() {
-			pause = probeAgain
-		}
 	}
+	return nil
 }
 
 func (w *Watch) probe() {
-	began, reported := time.Now(), make(chan struct{})
+	reported := make(chan struct{})
 	stop := AfterHang(w.cfg.Limit, func() {
 		defer close(reported)
 		w.probeFailed(errors.New("a write hangs"))
 	})
+	op := disktime.Begin()
 	err := w.write(w.cfg.Path)
+	op.End(err)
 	if !stop() {
 		<-reported
 	}
 	if err != nil && !isShortage(err) {
 		w.probeFailed(err)
+		w.Hurry()
 		return
 	}
+	wasBad := w.Bad()
 	w.Report(prober, false)
-	if w.probed(time.Since(began)) {
+	if wasBad && !w.Bad() {
 		w.cfg.Log.Info("this node's disk is good again")
 	}
 }
@@ -129,24 +138,6 @@ func (w *Watch) probeFailed(err error) {
 	if !known {
 		w.cfg.Log.Error("this node's disk is bad, so other nodes take over its work; check the disk", "path", w.cfg.Path, "err", err)
 	}
-}
-
-// probed takes the duration of a probe that has succeeded, and reports whether that makes the disk
-// good again.
-func (w *Watch) probed(took time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if took > w.cfg.Limit/2 {
-		w.troubled = time.Now()
-		return false
-	}
-	if !w.Bad() || len(w.stuck) > 0 || time.Since(w.troubled) < w.mustWork {
-		return false
-	}
-	w.recovered = time.Now()
-	w.bad.Store(false)
-	w.cfg.Changed()
-	return true
 }
 
 // writeProbe overwrites a few bytes in place, which needs no free space on most file systems.

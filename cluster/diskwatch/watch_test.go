@@ -35,30 +35,48 @@ func watched(t *testing.T, write func() error) (*Watch, *atomic.Int32) {
 	return w, changes
 }
 
-func TestStateChangesOnceWhileADiskStaysTheSame(t *testing.T) {
+func TestProbeMeasuresAnIdleDisk(t *testing.T) {
 	for name, c := range map[string]struct {
-		seconds []int // of the probes, in turns
-		err     error
-		changes int32
+		takes, want time.Duration
+		err         error
+		bad, failed bool
 	}{
-		"good":             {[]int{0}, nil, 0},
-		"slow":             {[]int{4}, nil, 0},
-		"full":             {[]int{0}, syscall.ENOSPC, 0},
-		"hanging":          {[]int{1e4}, nil, 1},
-		"read-only":        {[]int{0}, syscall.EROFS, 1},
-		"around the limit": {[]int{6, 3, 4}, nil, 1},
-		"stalling often":   {[]int{6, 0, 0, 0}, nil, 3}, // it gets a second chance
+		"good":      {takes: time.Millisecond, want: time.Millisecond},
+		"slow":      {takes: 4 * time.Second, want: 4 * time.Second},
+		"full":      {takes: time.Millisecond, want: time.Millisecond, err: syscall.ENOSPC},
+		"hanging":   {takes: time.Hour, want: 57 * time.Second, bad: true},
+		"read-only": {takes: time.Millisecond, want: 5 * time.Second, err: syscall.EROFS, bad: true, failed: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			probes := 0
 			w, changes := watched(t, func() error {
-				time.Sleep(time.Duration(c.seconds[probes%len(c.seconds)]) * time.Second)
-				probes++
+				time.Sleep(c.takes)
 				return c.err
 			})
-			time.Sleep(time.Hour)
-			if changes.Load() != c.changes || w.Bad() != (c.changes > 0) {
-				t.Errorf("%s: bad is %t after %d changes, want %d", name, w.Bad(), changes.Load(), c.changes)
+			time.Sleep(time.Minute)
+			took, failed := w.Measure()
+			if took.Round(time.Millisecond) != c.want || failed != c.failed || w.Bad() != c.bad || c.bad != (changes.Load() == 1) {
+				t.Errorf("%s: it takes %s, fails: %t, and is bad: %t, after %d changes", name, took, failed, w.Bad(), changes.Load())
+			}
+			if again, failed := w.Measure(); again != took || failed {
+				t.Errorf("%s: without further work, it takes %s, and fails: %t", name, again, failed)
+			}
+		})
+	}
+}
+
+func TestProbesComeSoonerOnlyInAHurry(t *testing.T) {
+	for hurries, want := range map[bool]int32{false: 20, true: 120} {
+		synctest.Test(t, func(t *testing.T) {
+			var probes atomic.Int32
+			w, _ := watched(t, func() error { probes.Add(1); return nil })
+			for range 601 {
+				if hurries {
+					w.Hurry()
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			if probes.Load() != want {
+				t.Errorf("there were %d probes in a minute, want %d", probes.Load(), want)
 			}
 		})
 	}
@@ -68,24 +86,11 @@ func TestDiskIsBadUntilNoWriterIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := watched(t, func() error { return nil })
 		for n, step := range []struct {
-			writer string
-			stuck  bool
-			wait   time.Duration
-			bad    bool
-		}{
-			{"keys", true, 0, true},
-			{"keys", false, time.Millisecond, false},
-			{"keys", false, relapseWithin, false},
-			{"keys", true, 0, true},
-			{"databases", true, time.Minute, true},
-			{"keys", false, time.Minute, true},
-			{"databases", false, time.Second, false},
-			{"keys", true, 0, true},
-			{"keys", false, probation - time.Second, true},
-			{"keys", false, 2 * time.Second, false},
-		} {
+			writer     string
+			stuck, bad bool
+		}{{"keys", true, true}, {"databases", true, true}, {"keys", false, true}, {"databases", false, false}} {
 			w.Report(step.writer, step.stuck)
-			time.Sleep(step.wait)
+			time.Sleep(time.Minute)
 			if w.Bad() != step.bad {
 				t.Fatalf("after step %d, bad is %t", n, w.Bad())
 			}

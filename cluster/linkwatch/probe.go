@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
@@ -57,7 +58,7 @@ type Network struct {
 	Unanswered func() []string
 	// Votes reports whether this node is a voter.
 	Votes func() bool
-	Dial  func(ctx context.Context, network, addr string) (net.Conn, error)
+	Dial  Dial
 	Log   *slog.Logger
 }
 
@@ -85,6 +86,7 @@ func (w *Watch) Run(ctx context.Context, n Network) error {
 
 // Suspect has the link to a node probed in the next round.
 func (w *Watch) Suspect(nodeID string) {
+	w.timings.doubt(nodeID)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.suspects[nodeID] = true
@@ -129,6 +131,9 @@ func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, rou
 		probes.Go(func() {
 			began := time.Now()
 			found := n.probe(ctx, others[id].RPCAddr, size)
+			if found != noConnection || time.Since(began) > health.Noticeable { // a refusal says nothing
+				w.timings.measured(id, time.Since(began)/2) // it has taken two round trips
+			}
 			if ctx.Err() == nil && w.dialed(id, began, found != noConnection) {
 				n.Log.InfoContext(ctx, "a node seems alive, but this node can't connect to it", "peer", others[id].Name)
 			}

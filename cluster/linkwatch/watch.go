@@ -3,12 +3,14 @@ package linkwatch
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
@@ -17,26 +19,32 @@ const (
 	lostInARow = 2
 	// mostTold limits the nodes that one answer names.
 	mostTold = 4
-	// An answer has the time in milliseconds, the number of node ids, and those ids.
-	answerHead, idSize = 9, len(uuid.UUID{})
+	// An answer has the time in milliseconds, the number of node ids, and those ids. Nodes after 0.6
+	// add the milliseconds that their disk takes.
+	answerHead, idSize, diskSize = 9, len(uuid.UUID{}), 4
+	// diskCountsFor is how long the time of another node's disk counts.
+	diskCountsFor = 5 * time.Second
 )
 
 // Watch holds what a node knows about links and clocks.
 type Watch struct {
-	selfID string
-	clock  *clock.Clock // gets the times of the other nodes
+	selfID  string
+	clock   *clock.Clock // gets the times of the other nodes
+	timings timings
 
 	mu       sync.Mutex             // guards the fields below
 	peers    map[string]*peer       // by node id
 	losses   map[string]int         // by node id: how many large probes in a row were lost
 	failed   map[string]failedDials // by node id
 	suspects map[string]bool        // the ids of the nodes to probe in the next round
+	disk     time.Duration          // what this node's disk takes
 }
 
 // peer is what the answers of another node have said.
 type peer struct {
 	heard     time.Time
 	unreached []string
+	disk      time.Duration // -1 if it doesn't tell
 }
 
 // New returns the watch of a node.
@@ -44,6 +52,7 @@ func New(nodeID string, c *clock.Clock) *Watch {
 	return &Watch{
 		selfID: nodeID, clock: c, peers: map[string]*peer{}, losses: map[string]int{},
 		failed: map[string]failedDials{}, suspects: map[string]bool{},
+		timings: timings{nearest: map[string]time.Duration{}, doubted: map[string]time.Time{}, results: map[string]health.Peer{}},
 	}
 }
 
@@ -58,7 +67,20 @@ func (w *Watch) Answer() []byte {
 			answer[answerHead-1]++
 		}
 	}
-	return answer
+	return binary.BigEndian.AppendUint32(answer, uint32(min(w.disk.Milliseconds(), math.MaxUint32)))
+}
+
+// ShareDisk sets the time of this node's disk for its answers, and returns those of other nodes.
+func (w *Watch) ShareDisk(took time.Duration) (others []time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.disk = took
+	for _, p := range w.peers {
+		if p.disk >= 0 && time.Since(p.heard) < diskCountsFor {
+			others = append(others, p.disk)
+		}
+	}
+	return others
 }
 
 func (w *Watch) unreachedLocked() []string {
@@ -67,6 +89,7 @@ func (w *Watch) unreachedLocked() []string {
 
 // Heard takes the payload of an answer that has just arrived. Nodes of earlier versions send none.
 func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
+	w.timings.measured(nodeID, roundTrip)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(answer) < answerHead || len(answer) < answerHead+int(answer[answerHead-1])*idSize {
@@ -77,7 +100,10 @@ func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
 		w.peers[nodeID] = &peer{}
 	}
 	p := w.peers[nodeID]
-	p.heard, p.unreached = time.Now(), nil
+	p.heard, p.unreached, p.disk = time.Now(), nil, -1
+	if rest := answer[answerHead+int(answer[answerHead-1])*idSize:]; len(rest) >= diskSize {
+		p.disk = time.Duration(binary.BigEndian.Uint32(rest)) * time.Millisecond
+	}
 	for n := range min(int(answer[answerHead-1]), mostTold) {
 		p.unreached = append(p.unreached, uuid.UUID(answer[answerHead+n*idSize:]).String())
 	}
@@ -101,6 +127,8 @@ type Findings struct {
 	Unreached map[string][]string
 	// Broken has the nodes to which a voter can't connect. Package cluster adds them from gossip.
 	Broken map[string][]string
+	// Slow has the nodes that a voter finds much slower than others. They come from gossip, too.
+	Slow map[string][]string
 	// Clocks has the clocks that are off, and how far they are ahead of the median.
 	Clocks map[string]time.Duration
 }
@@ -124,12 +152,12 @@ func (w *Watch) Findings(alive []string) Findings {
 	return Findings{Unreached: unreached, Clocks: clocksOff(offsets, len(alive))}
 }
 
-// FaultyLinks counts the links between live nodes that are broken or lose large packets, by node
-// id. A link counts once for each end, if one of the trusted nodes has found the fault.
+// FaultyLinks counts the links between live nodes that are broken, slow or lose large packets, by
+// node id. A link counts once for each end, if one of the trusted nodes has found the fault.
 func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 	counts, seen := map[string]int{}, map[[2]string]bool{}
 	for _, a := range trusted {
-		for _, b := range slices.Concat(f.Broken[a], f.Unreached[a]) {
+		for _, b := range slices.Concat(f.Broken[a], f.Slow[a], f.Unreached[a]) {
 			if link := [2]string{min(a, b), max(a, b)}; !seen[link] && slices.Contains(alive, b) {
 				seen[link] = true
 				counts[a]++

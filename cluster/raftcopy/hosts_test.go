@@ -47,6 +47,8 @@ type host struct {
 	syncTime  atomic.Int64
 	voteTime  atomic.Int64 // for each write of the term or the vote
 	off       atomic.Bool
+	bars      atomic.Pointer[string] // the id of the node that it finds sick
+	led       atomic.Uint64          // the last term in which it was seen to lead
 }
 
 func startHosts(t *testing.T, count int) *hosts {
@@ -134,6 +136,7 @@ func (h *host) start(dir string) {
 		Timing: timing, Config: timing.RaftConfig(h.id, raftlink.LineLog{Log: log}), Log: log,
 		Store: h, MayOverlap: func() bool { return !h.of.outdated.Load() }, Snapshots: h.snapshots, State: h,
 		Stream: stream, Gate: raftlink.NewGate(stream, raftlink.Founding{}, log), Addr: func(id string) string { return id },
+		Barred: func(id string) bool { return h.bars.Load() != nil && *h.bars.Load() == id },
 	})
 	must(t, err)
 	if guard.Abstains() {

@@ -45,6 +45,10 @@ type Config struct {
 	TooSmall func(nodeID string) bool
 	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.
 	Unfit func(nodeID string) bool
+	// Barred reports whether a node is too sick to lead, so that the others refuse it. nil for never.
+	Barred func(nodeID string) bool
+	// Aside reports whether this node is set aside. nil for never.
+	Aside func() bool
 	// Stuck is called when a write to the log begins or ceases to hang or fail. nil for no calls.
 	Stuck func(group string, stuck bool)
 	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
@@ -76,6 +80,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Unfit == nil {
 		c.Unfit = func(string) bool { return false }
+	}
+	if c.Aside == nil {
+		c.Aside = func() bool { return false }
 	}
 	if c.TooSmall == nil {
 		c.TooSmall = func(string) bool { return false }

@@ -45,10 +45,24 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	if !leaving && !unfit && !g.cfg.Cramped(g.cfg.NodeID) {
 		return nil
 	}
-	return g.handOver(ctx, s, func(id string) bool {
-		return leaving || !g.cfg.Unfit(id) && (unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
+	skipped := false
+	err := g.handOver(ctx, s, func(id string) bool {
+		fit := !g.cfg.Unfit(id) && (leaving || unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
+		skipped = skipped || !fit
+		return fit
 	})
+	if leaving && skipped && errors.Is(err, raftcopy.ErrNoHeir) { // an unfit leader is better than none
+		return g.handOver(ctx, s, func(string) bool { return true })
+	}
+	return err
 }
+
+// Abstains reports whether this node has lost its copy, and doesn't have the new one yet.
+func (g *Group[S]) Abstains() bool { return g.guard.Abstains() }
+
+// MayLease reports whether this follower may ask for leases. Writes wait for the holder of a lease,
+// so a node that is set aside leaves its reads to the leader.
+func (g *Group[S]) MayLease() bool { return !g.cfg.Aside() }
 
 // LeadsIn returns the term in which this node leads and has applied all earlier writes, or 0.
 func (g *Group[S]) LeadsIn() uint64 {
@@ -65,7 +79,7 @@ func (g *Group[S]) HandOver(ctx context.Context, nodeID string) error {
 	case err != nil:
 		return err
 	case g.cfg.Unfit(nodeID):
-		return fmt.Errorf("%w: it is draining, its disk is bad, its clock is off, or its version is too old", raftcopy.ErrUnfit)
+		return fmt.Errorf("%w: it is draining, its host is sick, its clock is off, or its version is too old", raftcopy.ErrUnfit)
 	case g.cfg.Cramped(nodeID):
 		return fmt.Errorf("%w: its disk is nearly full", raftcopy.ErrUnfit)
 	}

@@ -26,7 +26,7 @@ func (t *Transport) mayTakePart(request any) error {
 func (t *Transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	if err := cmp.Or(t.mayTakePart(req), t.stuck.mayStand()); err != nil {
+	if err := cmp.Or(t.mayTakePart(req), t.stuck.mayStand(), t.mayLead(t.member.NodeID)); err != nil {
 		return err
 	}
 	if err := t.NetworkTransport.RequestPreVote(id, target, req, resp); err != nil {

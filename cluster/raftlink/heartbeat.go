@@ -15,6 +15,10 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {
 // answerHeartbeat passes a heartbeat to Raft's main loop. If that is busy, and this node follows in
 // the same term, the heartbeat would change nothing, and is answered here.
 func (t *Transport) answerHeartbeat(rpc raft.RPC) {
+	if err := t.senderMayLead(rpc.Command); err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
 	select {
 	case t.checked <- rpc:
 		return

@@ -40,6 +40,7 @@ func (l LineLog) Write(line []byte) (int, error) {
 func levelOf(line string) slog.Level {
 	repeated := []string{
 		"failed to accept", "failed to heartbeat", "failed to appendEntries", "failed to make requestVote", ErrAbstains.Error(),
+		errBarred.Error(),
 	}
 	for _, text := range repeated {
 		if strings.Contains(line, text) {

@@ -47,6 +47,9 @@ func (t *Transport) appendWatched(
 	if t.Abandoned(req.Term) {
 		return errStuck
 	}
+	if err := t.mayLead(t.member.NodeID); err != nil {
+		return err
+	}
 	if err := t.stuck.begin(id, req); err != nil {
 		return err
 	}

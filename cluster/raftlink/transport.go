@@ -14,7 +14,8 @@ import (
 //
 // It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), skips
 // snapshots that would take a node back (known.go), and passes heartbeats on in order
-// (heartbeat.go). It makes a leader step down whose entries don't arrive (stuck.go).
+// (heartbeat.go). It makes a leader step down whose entries don't arrive (stuck.go), and keeps a
+// sick node from leading (barred.go).
 type Transport struct {
 	*raft.NetworkTransport
 
@@ -32,6 +33,8 @@ type Member struct {
 	NodeID string
 	// Abstains reports whether the node must neither vote nor stand for election. nil for never.
 	Abstains func() bool
+	// Barred reports whether a node, which may be this one, must not lead. nil for never.
+	Barred func(nodeID string) bool
 	// Raft returns the node's Raft, or nil before it runs. nil for never.
 	Raft func() *raft.Raft
 	// Done is closed before Raft is shut down.
@@ -77,7 +80,7 @@ func (t *Transport) check() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if err := cmp.Or(flaw(rpc.Command), t.mayTakePart(rpc.Command)); err != nil {
+			if err := cmp.Or(flaw(rpc.Command), t.mayTakePart(rpc.Command), t.senderMayLead(rpc.Command)); err != nil {
 				rpc.Respond(nil, fmt.Errorf("rejected %T: %w", rpc.Command, err))
 				continue
 			}

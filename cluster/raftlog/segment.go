@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // segmentName is the name of a segment, with the index of its first entry and its salt.
@@ -84,7 +85,7 @@ func (s *segment) offset(index uint64) int64 {
 // read checks the entries from an index up to another one, and leaves the last of them in e.
 func (s *segment) read(from, next uint64, e *raft.Log) error {
 	raw := make([]byte, s.offset(next)-s.offset(from))
-	if _, err := s.File.ReadAt(raw, s.offset(from)); err != nil {
+	if _, err := disktime.Timed(s.File.ReadAt, raw, s.offset(from)); err != nil {
 		return fmt.Errorf("read entry %d: %w", from, raftlink.ReadError(s.File.Name(), err))
 	}
 	for index := from; index < next; index++ {

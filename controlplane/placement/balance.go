@@ -133,7 +133,7 @@ func (b *balancer) target(m movable, gain Gain) int {
 	for n := range b.nodes {
 		c := &b.nodes[n]
 		c.peak = m.Peak
-		if n == m.from || m.Home != "" && m.Home != c.NodeID || c.BadDisk || c.Crowded || b.gain(m, n) != gain {
+		if n == m.from || m.Home != "" && m.Home != c.NodeID || c.Sick || c.Crowded || b.gain(m, n) != gain {
 			continue
 		}
 		if reason, _ := Refuses(*c, spec); reason != "" {

@@ -73,7 +73,7 @@ func TestInstancesMoveOnlyForAGain(t *testing.T) {
 		"one return makes way for another":  {before: "ps:d:c ps:b:d ps:b", after: "ps:c ps:d ps:b"},
 		"a larger host is no gain":          {"p:a", "p:a", func(n []Candidate) { n[1].MaxMemory *= 8 }},
 		"hosts in trouble get nothing": {"p:a p:a", "p:a p:a", func(n []Candidate) {
-			n[1].BadDisk, n[2].Crowded, n[3].MaxMemory = true, true, 100*mib
+			n[1].Sick, n[2].Crowded, n[3].MaxMemory = true, true, 100*mib
 		}},
 	} {
 		if got := strings.Join(balance(strings.Fields(c.before), c.edit), " "); got != c.after {

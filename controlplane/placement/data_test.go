@@ -85,7 +85,7 @@ func TestNewVersionStaysOnItsNode(t *testing.T) {
 		"the leader has none":      {func(own, leader *Candidate) { own.Crowded, leader.Crowded = true, true }, "c"},
 		"another replica is there": {func(own, _ *Candidate) { own.SameName = 1 }, "d"},
 		"its objects have moved":   {func(_, leader *Candidate) { leader.Wanted = 3 }, "d"},
-		"on a bad disk":            {func(own, _ *Candidate) { own.BadDisk = true }, "d"},
+		"on a bad disk":            {func(own, _ *Candidate) { own.Sick = true }, "d"},
 	} {
 		h := smallHosts{fact.NewIndex()}
 		next := granted(process("app", 100), "sql")

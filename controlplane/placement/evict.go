@@ -47,7 +47,7 @@ func (e *Unplaceable) Victims(onNode func(nodeID string) []*pb.Instance, g fact.
 			continue
 		}
 		victims := c.victims(e.spec, onNode(c.NodeID), g)
-		order := cmp.Or(trueFirst(!c.BadDisk, !best.BadDisk), cmp.Compare(c.SameName, best.SameName), len(victims)-len(chosen))
+		order := cmp.Or(trueFirst(!c.Sick, !best.Sick), cmp.Compare(c.SameName, best.SameName), len(victims)-len(chosen))
 		if len(victims) > 0 && (chosen == nil || order < 0) {
 			chosen, best = victims, c
 		}

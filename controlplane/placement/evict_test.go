@@ -33,7 +33,7 @@ func TestOnlyPreviewsThatMakeEnoughRoomAreVictims(t *testing.T) {
 		"nothing helps":      {spec: process("shop", 600)},
 		"for a preview":      {spec: preview("new", 300)},
 		"a drained node":     {process("shop", 300), func(c *Candidate) { c.Refusal = "it is draining" }, "first second"},
-		"a bad disk":         {process("shop", 300), func(c *Candidate) { c.BadDisk = true }, "first second"},
+		"a bad disk":         {process("shop", 300), func(c *Candidate) { c.Sick = true }, "first second"},
 		"a copy on the node": {process("shop", 100), func(c *Candidate) { c.SameName = 1 }, "first"},
 	} {
 		nodes := h.nodes("a", "b")

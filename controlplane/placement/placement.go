@@ -35,8 +35,8 @@ type Candidate struct {
 	MaxCPU uint64
 	// How many live instances it has of the name that is being placed.
 	SameName int
-	// Its disk is nearly full or fails, so starts may fail.
-	BadDisk bool
+	// It is set aside, or its disk is nearly full or fails. So starts may fail.
+	Sick bool
 	// It has compiled the module. Only set for instances that are away, and should return quickly.
 	Ready bool
 	// How urgently the Durable Objects of the spec need an instance on it; 0 if they don't.
@@ -176,8 +176,8 @@ func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.N
 }
 
 func better(a, b Candidate, spec *pb.InstanceSpec) bool {
-	if a.BadDisk != b.BadDisk {
-		return b.BadDisk
+	if a.Sick != b.Sick {
+		return b.Sick
 	}
 	memory, cpu := cmp.Compare(a.Memory, b.Memory), compareCPU(a, b)
 	first, second := memory, cpu

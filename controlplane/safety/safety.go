@@ -20,10 +20,11 @@ import (
 // Facts is what the leader knows about the cluster at one moment.
 type Facts struct {
 	Now time.Time // by the clock of the histories
-	// Hosts has the host of each live node, by the node's name. BadDisks has some of these names.
-	Hosts    map[string]string
-	BadDisks []string
-	Voters   []string
+	// Hosts has the host of each live node, by the node's name. BadDisks and Aside have some of these
+	// names.
+	Hosts           map[string]string
+	BadDisks, Aside []string
+	Voters          []string
 	// Copies is empty while a new leader doesn't know the copies and the instances.
 	Copies []*pb.DataCopies
 	// Stranded has the components that the loss of a host would stop, by the name of their instances.
@@ -181,6 +182,8 @@ func goodVoters(f Facts, c *pb.DataCopies) (good, lacks []string) {
 			why = c.GetLacking()[n].GetReason()
 		} else if slices.Contains(f.BadDisks, name) {
 			why = "its disk hangs or fails"
+		} else if slices.Contains(f.Aside, name) {
+			why = "it is set aside"
 		} else if f.Hosts[name] != "" && slices.Contains(c.GetGood(), name) {
 			good = append(good, name)
 			continue

@@ -265,6 +265,15 @@ tests:
         eval_time: 9m
         exp_samples:
           - {labels: 'ALERTS{alertname="WasmatrixRaftLogHangs", alertstate="firing", severity="critical", cluster="c", instance="a:7402"}', value: 1}
+  - name: a host is set aside
+    interval: 15s
+    input_series:
+      - {series: 'wasmatrix_health_set_aside{cluster="c", instance="a:7402"}', values: 0x4 1x36}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="WasmatrixHostSetAside", alertstate="firing", severity="critical", cluster="c", instance="a:7402"}', value: 1}
   - name: a node is too slow for gossip
     interval: 15s
     input_series:

@@ -158,6 +158,14 @@ groups:
           summary: 'The disk of {{ $labels.instance }} hung or failed'
           description: 'A write to the Raft log failed or timed out, so the node paused its part in Raft and gave up any leadership. Its log has the reason.'
           runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixraftloghangs
+      - alert: WasmatrixHostSetAside
+        expr: wasmatrix_health_set_aside == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The host of {{ $labels.instance }} is sick'
+          description: 'Its disk, its network or its CPU is much worse than those of its peers, so other nodes do its work. wasmatrix status has the reason.'
+          runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixhostsetaside
       - alert: WasmatrixGossipStressed
         expr: wasmatrix_gossip_health_score > 0
         for: 10m

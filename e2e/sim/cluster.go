@@ -32,6 +32,7 @@ type clusterView struct {
 	hint    cluster.Leadership
 	last    outlook // at the last check, to detect changes
 	changed chan struct{}
+	scores  scores
 }
 
 // outlook is what a node can notice changes of. Each bit stands for a node.
@@ -186,6 +187,9 @@ func (c *clusterView) membersLocked() []cluster.Member {
 		}
 		if p.alive {
 			m.State = "alive"
+		}
+		if v, aside := c.scores.aside[m.NodeID]; aside {
+			m.Aside, m.Witnessed = &v.Finding, slices.Contains(v.Witnesses, c.life.node.id)
 		}
 		all = append(all, m)
 	}

@@ -5,11 +5,12 @@
 // Each seed produces a schedule: a number of nodes, clients that start and stop instances and drain
 // nodes, and rounds of faults. The nodes run the real control plane, agents, journals and guests in
 // a testing/synctest bubble, where a minute passes in a fraction of a second. The network
-// (network.go), Raft (raft.go) and gossip (cluster.go) are simulated. The faults and the checks are
-// those of package [github.com/wasmatrix/wasmatrix/e2e/chaos], which tests real processes. In some
-// schedules, instances must never run twice, and once.go checks that all the time. In some, the
-// leader updates a group of instances (fleet.go), guests run at the times of cron (jobs.go), and an
-// app with a step and a secret is deployed (releases.go).
+// (network.go), Raft (raft.go) and gossip (cluster.go) are simulated. The real scores find sick
+// hosts (scores.go). The faults and the checks are those of package
+// [github.com/wasmatrix/wasmatrix/e2e/chaos], which tests real processes. In some schedules,
+// instances must never run twice, and once.go checks that all the time. In some, the leader updates
+// a group of instances (fleet.go), guests run at the times of cron (jobs.go), and an app with a
+// step and a secret is deployed (releases.go).
 //
 // Other schedules have exactly three hosts, and two overlapping faults in each round. These also
 // wipe disks and damage files (disk.go), while clients store secrets and releases. A wiped host

@@ -42,6 +42,32 @@ func TestInstanceThatCannotGetItsLeaseMoves(t *testing.T) {
 	})
 }
 
+// Gossip finds the node alive in each good second, so it is never lost.
+func TestInstancesLeaveAFlappingLinkAndNeverRunTwice(t *testing.T) {
+	for seed := range uint64(3) {
+		play(t, seed, 3, func(s scene) {
+			s.startThree("alone", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_STOP)
+			s.must(s.startGroup(s.t.Context(), s.random, 3, &pb.InstanceSpec{
+				Name: "daily", ModuleHash: s.sim.module, Schedule: "@every 24h",
+			}))
+			flapping, others := s.follower()
+			for range 6 {
+				s.sim.net.change(func() {
+					for _, n := range s.sim.nodes {
+						s.sim.net.cut[way{flapping.addr, n.addr}], s.sim.net.cut[way{n.addr, flapping.addr}] = n != flapping, n != flapping
+					}
+				})
+				time.Sleep(2 * time.Second)
+				s.sim.net.change(func() { clear(s.sim.net.cut) })
+				time.Sleep(time.Second)
+			}
+			time.Sleep(15 * time.Second)
+			s.runsOn("daily", others)
+			s.runsOn("alone", "n1 n2 n3") // a command stays while it has its lease
+		})
+	}
+}
+
 func TestSchedulesLeaveABadDiskAndReturnButCommandsStay(t *testing.T) {
 	play(t, 1, 3, func(s scene) {
 		s.startThree("daemon", pb.PolicyType_POLICY_TYPE_ALWAYS, pb.OnPartition_ON_PARTITION_KEEP)
@@ -63,13 +89,15 @@ func TestSchedulesLeaveABadDiskAndReturnButCommandsStay(t *testing.T) {
 		for _, n := range s.sim.nodes {
 			n.badDisk.Store(n == bad)
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(10 * time.Second)
 		s.runsOn("daily", others)
 		s.runsOn("daemon", "n1 n2 n3")
 
 		bad.badDisk.Store(false)
 		bad.life.ready.Resume()
 		time.Sleep(time.Minute)
+		s.runsOn("daily", others) // the fault may only pause
+		time.Sleep(2 * time.Minute)
 		s.runsOn("daily", "n1 n2 n3")
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -246,11 +247,11 @@ func (s *Sim) judge(ctx context.Context, round int, formed time.Time) ([]chaos.V
 		s.checkJobs(round, formed, history)), nil
 }
 
-// drive performs the steps of Raft and gossip.
+// drive performs the steps of Raft, gossip and the scores.
 func (s *Sim) drive(ctx context.Context) {
 	tick := time.NewTicker(pace)
 	defer tick.Stop()
-	for n := 0; ; n++ {
+	for n, scored := 0, time.Now(); ; n++ {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -260,6 +261,10 @@ func (s *Sim) drive(ctx context.Context) {
 		if n%int(gossipEvery/pace) == 0 {
 			s.replaceVoters()
 			s.gossip()
+		}
+		if time.Since(scored) >= health.Tick {
+			scored = scored.Add(health.Tick)
+			s.score()
 		}
 	}
 }

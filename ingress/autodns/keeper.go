@@ -157,7 +157,7 @@ func (k *Keeper) nodes() (all []*pb.DNSEntry) {
 		if !seen && before != nil {
 			h.wait = readyAfter
 		}
-		k.health[id] = h.after(passed, m.State == "alive" && !m.BadDisk && !left, left)
+		k.health[id] = h.after(passed, m.State == "alive" && !m.Sick() && !left, left)
 		if left || n.GetIngressUrl() == "" {
 			continue
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"iter"
 	"os"
+
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // A small write that makes a file longer adds this many zeros. The next writes replace them, so
@@ -35,7 +37,7 @@ func (l *Log) Append(records []byte) error {
 	end := l.size + int64(len(records))
 	pads := end > l.length && len(records) < smallWrite
 	l.length = max(l.length, end)
-	_, err := l.File.WriteAt(records, l.size)
+	_, err := disktime.Timed(l.File.WriteAt, records, l.size)
 	if err == nil && pads {
 		err = l.pad(min(end+padding, l.PadUpTo))
 	}
@@ -83,7 +85,13 @@ func (l *Log) Tidy() (err error) {
 	return err
 }
 
-func (l *Log) sync() error { return syncWith(syncData, l.File) }
+// sync is timed, unlike other syncs, whose files may be on another disk, such as that of a backup.
+func (l *Log) sync() error {
+	op := disktime.Begin()
+	err := syncWith(syncData, l.File)
+	op.End(err)
+	return err
+}
 
 // Codec knows the records of one format. Its methods get a file's content from some place on.
 type Codec interface {

@@ -10,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // sumSize is the length of a checksum in a file.
@@ -61,7 +62,7 @@ func (f *File) FillPiece(n int64, into *blob.Buffer) (int, error) {
 		return 0, err
 	}
 	data, sum := into[:length], make([]byte, sumSize)
-	if _, err = f.file.ReadAt(data, n*blob.PieceSize); err == nil {
+	if _, err = disktime.Timed(f.file.ReadAt, data, n*blob.PieceSize); err == nil {
 		_, err = f.file.ReadAt(sum, f.size+n*sumSize)
 	}
 	switch {

@@ -64,6 +64,7 @@ type Node struct {
 	ID, Name, Addr string
 	Alive          bool
 	BadDisk        bool     // its writes hang or fail
+	Aside          bool     // it is set aside, so uploads that can do without it hardly wait for it
 	Outdated       bool     // its version has no blobs
 	Features       []string // the names that it has registered
 }

@@ -148,7 +148,8 @@ func (f *fanout) enqueue(l *leg, c *chunk) error {
 	for began, stalls := time.Now(), 0; l.failure == nil && f.enough() == nil; {
 		patience := neededStall
 		if !l.votes || f.voters(func(l *leg) bool { return l.failure == nil }) > f.needed {
-			if patience = spareStall; !l.Alive {
+			patience = spareStall
+			if !l.Alive || l.Aside {
 				patience = leastLinger
 			}
 		}
@@ -270,7 +271,7 @@ func (f *fanout) awaitPlaced(ctx context.Context) error {
 func (f *fanout) linger() {
 	late := time.After(min(leastLinger+time.Since(f.placing), spareStall))
 	for _, l := range f.legs {
-		for l.Alive && !l.placed && l.failure == nil {
+		for l.Alive && !l.Aside && !l.placed && l.failure == nil {
 			select {
 			case ended := <-f.ended:
 				f.note(ended)

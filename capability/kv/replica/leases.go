@@ -33,7 +33,7 @@ func (g *Group) OwnCopy(providerID string) capability.KV {
 // readOwn is like [Store.read] on a follower. fn must return errAskLeader for an expired key.
 func (g *Group) readOwn(slot lease.Slot, fn func(w *working, now int64) error) error {
 	s := g.Current()
-	if s == nil {
+	if s == nil || !g.MayLease() {
 		return errAskLeader
 	}
 	r, ok := s.State.leases.Begin(slot)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // Disk is a file in a [Dir], which is opened when it is used. It is safe for concurrent use.
@@ -103,7 +104,7 @@ func (d *Disk) ReadAt(to []byte, at int64) (int, error) {
 		return 0, err
 	}
 	defer d.done()
-	return file.ReadAt(to, at)
+	return disktime.Timed(file.ReadAt, to, at)
 }
 
 // WriteAt implements [io.WriterAt].
@@ -113,7 +114,7 @@ func (d *Disk) WriteAt(from []byte, at int64) (int, error) {
 		return 0, err
 	}
 	defer d.written()
-	return file.WriteAt(from, at)
+	return disktime.Timed(file.WriteAt, from, at)
 }
 
 // Append is like WriteAt, for a large file that is written in order. The disk begins at once, so

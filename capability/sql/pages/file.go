@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // File is a database on disk, with the checksums of its blocks. It is safe for concurrent use.
@@ -172,7 +174,7 @@ func (f *File) readDiskLocked(n uint32, to []byte) error {
 	} else {
 		length = lengthOf(n, f.now.Size)
 	}
-	read, err := from.ReadAt(to[:length], position)
+	read, err := disktime.Timed(from.ReadAt, to[:length], position)
 	clear(to[read:])
 	switch {
 	case errors.Is(err, os.ErrClosed):

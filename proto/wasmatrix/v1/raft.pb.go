@@ -22,6 +22,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What was measured.
+type HealthFinding_Symptom int32
+
+const (
+	HealthFinding_SYMPTOM_UNSPECIFIED  HealthFinding_Symptom = 0
+	HealthFinding_SYMPTOM_SLOW_LINK    HealthFinding_Symptom = 1
+	HealthFinding_SYMPTOM_SLOW_ANSWERS HealthFinding_Symptom = 2
+	HealthFinding_SYMPTOM_SLOW_DISK    HealthFinding_Symptom = 3
+	HealthFinding_SYMPTOM_FAILING_DISK HealthFinding_Symptom = 4
+)
+
+// Enum value maps for HealthFinding_Symptom.
+var (
+	HealthFinding_Symptom_name = map[int32]string{
+		0: "SYMPTOM_UNSPECIFIED",
+		1: "SYMPTOM_SLOW_LINK",
+		2: "SYMPTOM_SLOW_ANSWERS",
+		3: "SYMPTOM_SLOW_DISK",
+		4: "SYMPTOM_FAILING_DISK",
+	}
+	HealthFinding_Symptom_value = map[string]int32{
+		"SYMPTOM_UNSPECIFIED":  0,
+		"SYMPTOM_SLOW_LINK":    1,
+		"SYMPTOM_SLOW_ANSWERS": 2,
+		"SYMPTOM_SLOW_DISK":    3,
+		"SYMPTOM_FAILING_DISK": 4,
+	}
+)
+
+func (x HealthFinding_Symptom) Enum() *HealthFinding_Symptom {
+	p := new(HealthFinding_Symptom)
+	*p = x
+	return p
+}
+
+func (x HealthFinding_Symptom) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HealthFinding_Symptom) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_raft_proto_enumTypes[0].Descriptor()
+}
+
+func (HealthFinding_Symptom) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_raft_proto_enumTypes[0]
+}
+
+func (x HealthFinding_Symptom) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HealthFinding_Symptom.Descriptor instead.
+func (HealthFinding_Symptom) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_raft_proto_rawDescGZIP(), []int{14, 0}
+}
+
 // Command is an entry of the Raft log. It must never contain instances, modules, logs or messages,
 // so that starting a million instances needs no Raft write.
 type Command struct {
@@ -846,12 +902,14 @@ type GossipMeta struct {
 	HostAddrs [][]byte `protobuf:"bytes,17,rep,name=host_addrs,json=hostAddrs,proto3" json:"host_addrs,omitempty"`
 	// The node joined with an agent token, so it can't become a voter.
 	AgentOnly bool `protobuf:"varint,18,opt,name=agent_only,json=agentOnly,proto3" json:"agent_only,omitempty"`
-	// The node's disk hangs or fails, or hasn't recovered from that yet.
+	// A write to the node's disk hangs or fails.
 	DiskFails bool `protobuf:"varint,19,opt,name=disk_fails,json=diskFails,proto3" json:"disk_fails,omitempty"`
 	// The voter is about to stop, so the leader must not wait for another one that is missing.
 	Stopping bool `protobuf:"varint,20,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	// Some live nodes to which this voter can't connect, as UUIDs of 16 bytes.
-	BrokenLinks   [][]byte `protobuf:"bytes,21,rep,name=broken_links,json=brokenLinks,proto3" json:"broken_links,omitempty"`
+	BrokenLinks [][]byte `protobuf:"bytes,21,rep,name=broken_links,json=brokenLinks,proto3" json:"broken_links,omitempty"`
+	// Nodes up to version 0.6 send none.
+	Health        *NodeHealth `protobuf:"bytes,22,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1033,6 +1091,164 @@ func (x *GossipMeta) GetBrokenLinks() [][]byte {
 	return nil
 }
 
+func (x *GossipMeta) GetHealth() *NodeHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+// What a node has measured of itself and of other nodes.
+type NodeHealth struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Findings []*HealthFinding       `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
+	// The node's own work uses up its CPU or its link, so its answers may be late.
+	BusyCpu     bool `protobuf:"varint,2,opt,name=busy_cpu,json=busyCpu,proto3" json:"busy_cpu,omitempty"`
+	BusyNetwork bool `protobuf:"varint,3,opt,name=busy_network,json=busyNetwork,proto3" json:"busy_network,omitempty"`
+	// The node has lost a copy of some data, and doesn't have the new one yet.
+	LacksCopy     bool `protobuf:"varint,4,opt,name=lacks_copy,json=lacksCopy,proto3" json:"lacks_copy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeHealth) Reset() {
+	*x = NodeHealth{}
+	mi := &file_wasmatrix_v1_raft_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeHealth) ProtoMessage() {}
+
+func (x *NodeHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_raft_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeHealth.ProtoReflect.Descriptor instead.
+func (*NodeHealth) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_raft_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *NodeHealth) GetFindings() []*HealthFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *NodeHealth) GetBusyCpu() bool {
+	if x != nil {
+		return x.BusyCpu
+	}
+	return false
+}
+
+func (x *NodeHealth) GetBusyNetwork() bool {
+	if x != nil {
+		return x.BusyNetwork
+	}
+	return false
+}
+
+func (x *NodeHealth) GetLacksCopy() bool {
+	if x != nil {
+		return x.LacksCopy
+	}
+	return false
+}
+
+// The finding that a node is much slower than its peers.
+type HealthFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A UUID of 16 bytes.
+	NodeId  []byte                `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Symptom HealthFinding_Symptom `protobuf:"varint,2,opt,name=symptom,proto3,enum=wasmatrix.v1.HealthFinding_Symptom" json:"symptom,omitempty"`
+	// How long the late work took, and the same work on other nodes.
+	TookMs  uint32 `protobuf:"varint,3,opt,name=took_ms,json=tookMs,proto3" json:"took_ms,omitempty"`
+	UsualMs uint32 `protobuf:"varint,4,opt,name=usual_ms,json=usualMs,proto3" json:"usual_ms,omitempty"`
+	// False while the node works well again, but is on probation.
+	Acute         bool `protobuf:"varint,5,opt,name=acute,proto3" json:"acute,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HealthFinding) Reset() {
+	*x = HealthFinding{}
+	mi := &file_wasmatrix_v1_raft_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HealthFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HealthFinding) ProtoMessage() {}
+
+func (x *HealthFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_raft_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HealthFinding.ProtoReflect.Descriptor instead.
+func (*HealthFinding) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_raft_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *HealthFinding) GetNodeId() []byte {
+	if x != nil {
+		return x.NodeId
+	}
+	return nil
+}
+
+func (x *HealthFinding) GetSymptom() HealthFinding_Symptom {
+	if x != nil {
+		return x.Symptom
+	}
+	return HealthFinding_SYMPTOM_UNSPECIFIED
+}
+
+func (x *HealthFinding) GetTookMs() uint32 {
+	if x != nil {
+		return x.TookMs
+	}
+	return 0
+}
+
+func (x *HealthFinding) GetUsualMs() uint32 {
+	if x != nil {
+		return x.UsualMs
+	}
+	return 0
+}
+
+func (x *HealthFinding) GetAcute() bool {
+	if x != nil {
+		return x.Acute
+	}
+	return false
+}
+
 var File_wasmatrix_v1_raft_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_raft_proto_rawDesc = "" +
@@ -1093,7 +1309,7 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\bsecurity\x18\x05 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x05\n" +
 	"\n" +
 	"GossipMeta\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
@@ -1122,7 +1338,27 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\n" +
 	"disk_fails\x18\x13 \x01(\bR\tdiskFails\x12\x1a\n" +
 	"\bstopping\x18\x14 \x01(\bR\bstopping\x12!\n" +
-	"\fbroken_links\x18\x15 \x03(\fR\vbrokenLinksB\xad\x01\n" +
+	"\fbroken_links\x18\x15 \x03(\fR\vbrokenLinks\x120\n" +
+	"\x06health\x18\x16 \x01(\v2\x18.wasmatrix.v1.NodeHealthR\x06health\"\xa2\x01\n" +
+	"\n" +
+	"NodeHealth\x127\n" +
+	"\bfindings\x18\x01 \x03(\v2\x1b.wasmatrix.v1.HealthFindingR\bfindings\x12\x19\n" +
+	"\bbusy_cpu\x18\x02 \x01(\bR\abusyCpu\x12!\n" +
+	"\fbusy_network\x18\x03 \x01(\bR\vbusyNetwork\x12\x1d\n" +
+	"\n" +
+	"lacks_copy\x18\x04 \x01(\bR\tlacksCopy\"\xb8\x02\n" +
+	"\rHealthFinding\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\fR\x06nodeId\x12=\n" +
+	"\asymptom\x18\x02 \x01(\x0e2#.wasmatrix.v1.HealthFinding.SymptomR\asymptom\x12\x17\n" +
+	"\atook_ms\x18\x03 \x01(\rR\x06tookMs\x12\x19\n" +
+	"\busual_ms\x18\x04 \x01(\rR\ausualMs\x12\x14\n" +
+	"\x05acute\x18\x05 \x01(\bR\x05acute\"\x84\x01\n" +
+	"\aSymptom\x12\x17\n" +
+	"\x13SYMPTOM_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11SYMPTOM_SLOW_LINK\x10\x01\x12\x18\n" +
+	"\x14SYMPTOM_SLOW_ANSWERS\x10\x02\x12\x15\n" +
+	"\x11SYMPTOM_SLOW_DISK\x10\x03\x12\x18\n" +
+	"\x14SYMPTOM_FAILING_DISK\x10\x04B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tRaftProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -1137,54 +1373,61 @@ func file_wasmatrix_v1_raft_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_raft_proto_rawDescData
 }
 
-var file_wasmatrix_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wasmatrix_v1_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wasmatrix_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_wasmatrix_v1_raft_proto_goTypes = []any{
-	(*Command)(nil),               // 0: wasmatrix.v1.Command
-	(*FoundCluster)(nil),          // 1: wasmatrix.v1.FoundCluster
-	(*PutNode)(nil),               // 2: wasmatrix.v1.PutNode
-	(*SetNodeState)(nil),          // 3: wasmatrix.v1.SetNodeState
-	(*RaiseNodeEpoch)(nil),        // 4: wasmatrix.v1.RaiseNodeEpoch
-	(*PutProvider)(nil),           // 5: wasmatrix.v1.PutProvider
-	(*RemoveProvider)(nil),        // 6: wasmatrix.v1.RemoveProvider
-	(*PutSetting)(nil),            // 7: wasmatrix.v1.PutSetting
-	(*GiveUpNode)(nil),            // 8: wasmatrix.v1.GiveUpNode
-	(*RestoreMetadata)(nil),       // 9: wasmatrix.v1.RestoreMetadata
-	(*PutSecurity)(nil),           // 10: wasmatrix.v1.PutSecurity
-	(*Metadata)(nil),              // 11: wasmatrix.v1.Metadata
-	(*GossipMeta)(nil),            // 12: wasmatrix.v1.GossipMeta
-	nil,                           // 13: wasmatrix.v1.Metadata.SettingsEntry
-	(*Node)(nil),                  // 14: wasmatrix.v1.Node
-	(NodeState)(0),                // 15: wasmatrix.v1.NodeState
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*Provider)(nil),              // 17: wasmatrix.v1.Provider
-	(*Security)(nil),              // 18: wasmatrix.v1.Security
+	(HealthFinding_Symptom)(0),    // 0: wasmatrix.v1.HealthFinding.Symptom
+	(*Command)(nil),               // 1: wasmatrix.v1.Command
+	(*FoundCluster)(nil),          // 2: wasmatrix.v1.FoundCluster
+	(*PutNode)(nil),               // 3: wasmatrix.v1.PutNode
+	(*SetNodeState)(nil),          // 4: wasmatrix.v1.SetNodeState
+	(*RaiseNodeEpoch)(nil),        // 5: wasmatrix.v1.RaiseNodeEpoch
+	(*PutProvider)(nil),           // 6: wasmatrix.v1.PutProvider
+	(*RemoveProvider)(nil),        // 7: wasmatrix.v1.RemoveProvider
+	(*PutSetting)(nil),            // 8: wasmatrix.v1.PutSetting
+	(*GiveUpNode)(nil),            // 9: wasmatrix.v1.GiveUpNode
+	(*RestoreMetadata)(nil),       // 10: wasmatrix.v1.RestoreMetadata
+	(*PutSecurity)(nil),           // 11: wasmatrix.v1.PutSecurity
+	(*Metadata)(nil),              // 12: wasmatrix.v1.Metadata
+	(*GossipMeta)(nil),            // 13: wasmatrix.v1.GossipMeta
+	(*NodeHealth)(nil),            // 14: wasmatrix.v1.NodeHealth
+	(*HealthFinding)(nil),         // 15: wasmatrix.v1.HealthFinding
+	nil,                           // 16: wasmatrix.v1.Metadata.SettingsEntry
+	(*Node)(nil),                  // 17: wasmatrix.v1.Node
+	(NodeState)(0),                // 18: wasmatrix.v1.NodeState
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*Provider)(nil),              // 20: wasmatrix.v1.Provider
+	(*Security)(nil),              // 21: wasmatrix.v1.Security
 }
 var file_wasmatrix_v1_raft_proto_depIdxs = []int32{
-	1,  // 0: wasmatrix.v1.Command.found_cluster:type_name -> wasmatrix.v1.FoundCluster
-	2,  // 1: wasmatrix.v1.Command.put_node:type_name -> wasmatrix.v1.PutNode
-	3,  // 2: wasmatrix.v1.Command.set_node_state:type_name -> wasmatrix.v1.SetNodeState
-	4,  // 3: wasmatrix.v1.Command.raise_node_epoch:type_name -> wasmatrix.v1.RaiseNodeEpoch
-	5,  // 4: wasmatrix.v1.Command.put_provider:type_name -> wasmatrix.v1.PutProvider
-	6,  // 5: wasmatrix.v1.Command.remove_provider:type_name -> wasmatrix.v1.RemoveProvider
-	7,  // 6: wasmatrix.v1.Command.put_setting:type_name -> wasmatrix.v1.PutSetting
-	8,  // 7: wasmatrix.v1.Command.give_up_node:type_name -> wasmatrix.v1.GiveUpNode
-	9,  // 8: wasmatrix.v1.Command.restore_metadata:type_name -> wasmatrix.v1.RestoreMetadata
-	10, // 9: wasmatrix.v1.Command.put_security:type_name -> wasmatrix.v1.PutSecurity
-	14, // 10: wasmatrix.v1.PutNode.node:type_name -> wasmatrix.v1.Node
-	15, // 11: wasmatrix.v1.SetNodeState.state:type_name -> wasmatrix.v1.NodeState
-	16, // 12: wasmatrix.v1.RaiseNodeEpoch.at:type_name -> google.protobuf.Timestamp
-	17, // 13: wasmatrix.v1.PutProvider.provider:type_name -> wasmatrix.v1.Provider
-	11, // 14: wasmatrix.v1.RestoreMetadata.metadata:type_name -> wasmatrix.v1.Metadata
-	18, // 15: wasmatrix.v1.PutSecurity.security:type_name -> wasmatrix.v1.Security
-	14, // 16: wasmatrix.v1.Metadata.nodes:type_name -> wasmatrix.v1.Node
-	17, // 17: wasmatrix.v1.Metadata.providers:type_name -> wasmatrix.v1.Provider
-	13, // 18: wasmatrix.v1.Metadata.settings:type_name -> wasmatrix.v1.Metadata.SettingsEntry
-	18, // 19: wasmatrix.v1.Metadata.security:type_name -> wasmatrix.v1.Security
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	2,  // 0: wasmatrix.v1.Command.found_cluster:type_name -> wasmatrix.v1.FoundCluster
+	3,  // 1: wasmatrix.v1.Command.put_node:type_name -> wasmatrix.v1.PutNode
+	4,  // 2: wasmatrix.v1.Command.set_node_state:type_name -> wasmatrix.v1.SetNodeState
+	5,  // 3: wasmatrix.v1.Command.raise_node_epoch:type_name -> wasmatrix.v1.RaiseNodeEpoch
+	6,  // 4: wasmatrix.v1.Command.put_provider:type_name -> wasmatrix.v1.PutProvider
+	7,  // 5: wasmatrix.v1.Command.remove_provider:type_name -> wasmatrix.v1.RemoveProvider
+	8,  // 6: wasmatrix.v1.Command.put_setting:type_name -> wasmatrix.v1.PutSetting
+	9,  // 7: wasmatrix.v1.Command.give_up_node:type_name -> wasmatrix.v1.GiveUpNode
+	10, // 8: wasmatrix.v1.Command.restore_metadata:type_name -> wasmatrix.v1.RestoreMetadata
+	11, // 9: wasmatrix.v1.Command.put_security:type_name -> wasmatrix.v1.PutSecurity
+	17, // 10: wasmatrix.v1.PutNode.node:type_name -> wasmatrix.v1.Node
+	18, // 11: wasmatrix.v1.SetNodeState.state:type_name -> wasmatrix.v1.NodeState
+	19, // 12: wasmatrix.v1.RaiseNodeEpoch.at:type_name -> google.protobuf.Timestamp
+	20, // 13: wasmatrix.v1.PutProvider.provider:type_name -> wasmatrix.v1.Provider
+	12, // 14: wasmatrix.v1.RestoreMetadata.metadata:type_name -> wasmatrix.v1.Metadata
+	21, // 15: wasmatrix.v1.PutSecurity.security:type_name -> wasmatrix.v1.Security
+	17, // 16: wasmatrix.v1.Metadata.nodes:type_name -> wasmatrix.v1.Node
+	20, // 17: wasmatrix.v1.Metadata.providers:type_name -> wasmatrix.v1.Provider
+	16, // 18: wasmatrix.v1.Metadata.settings:type_name -> wasmatrix.v1.Metadata.SettingsEntry
+	21, // 19: wasmatrix.v1.Metadata.security:type_name -> wasmatrix.v1.Security
+	14, // 20: wasmatrix.v1.GossipMeta.health:type_name -> wasmatrix.v1.NodeHealth
+	15, // 21: wasmatrix.v1.NodeHealth.findings:type_name -> wasmatrix.v1.HealthFinding
+	0,  // 22: wasmatrix.v1.HealthFinding.symptom:type_name -> wasmatrix.v1.HealthFinding.Symptom
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_raft_proto_init() }
@@ -1211,13 +1454,14 @@ func file_wasmatrix_v1_raft_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_raft_proto_rawDesc), len(file_wasmatrix_v1_raft_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   14,
+			NumEnums:      1,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wasmatrix_v1_raft_proto_goTypes,
 		DependencyIndexes: file_wasmatrix_v1_raft_proto_depIdxs,
+		EnumInfos:         file_wasmatrix_v1_raft_proto_enumTypes,
 		MessageInfos:      file_wasmatrix_v1_raft_proto_msgTypes,
 	}.Build()
 	File_wasmatrix_v1_raft_proto = out.File

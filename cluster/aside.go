@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"math"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/cluster/health"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// mostFindings limits the findings that a node announces.
+	mostFindings = 4
+	// oldDiskPatience is how long the disk of a node without a score must be bad. It covers hosts that
+	// share their storage, and recover one after the other.
+	oldDiskPatience = 2 * time.Second
+)
+
+func encodeFindings(findings []health.Finding) (all []*pb.HealthFinding) {
+	ms := func(d time.Duration) uint32 { return uint32(min(d.Milliseconds(), math.MaxUint32)) }
+	for _, f := range findings {
+		if id, err := uuid.Parse(f.NodeID); err == nil && len(all) < mostFindings {
+			all = append(all, &pb.HealthFinding{
+				NodeId: id[:], Symptom: f.Symptom, TookMs: ms(f.Took), UsualMs: ms(f.Usual), Acute: f.Acute,
+			})
+		}
+	}
+	return all
+}
+
+// decodeFindings returns what a node has told. A node up to 0.6 only tells that its disk is bad.
+func decodeFindings(m *member, told *pb.NodeHealth) (all []health.Finding) {
+	if told == nil && m.BadDisk && time.Since(m.diskSince) >= oldDiskPatience {
+		return []health.Finding{{NodeID: m.NodeID, Symptom: health.FailingDisk, Acute: true}}
+	}
+	for _, f := range told.GetFindings() {
+		if id, err := uuid.FromBytes(f.GetNodeId()); err == nil {
+			all = append(all, health.Finding{
+				NodeID: id.String(), Symptom: f.GetSymptom(), Acute: f.GetAcute(),
+				Took: time.Duration(f.GetTookMs()) * time.Millisecond, Usual: time.Duration(f.GetUsualMs()) * time.Millisecond,
+			})
+		}
+	}
+	return all
+}
+
+// findingsOf returns what a node announces, if it is known and alive.
+func findingsOf(m *member) []health.Finding {
+	if m == nil || m.State != stateAlive {
+		return nil
+	}
+	return decodeFindings(m, m.meta.GetHealth())
+}
+
+// setAside records the verdicts. It returns the nodes that are newly set aside, or have returned.
+func (r *roster) setAside(verdicts map[string]health.Verdict) (news []Member) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, m := range r.members {
+		v, aside := verdicts[id]
+		if !aside && m.Aside == nil {
+			continue
+		}
+		now := *m
+		now.Aside, now.Witnessed = nil, slices.Contains(v.Witnesses, r.cfg.NodeID)
+		if aside {
+			now.Aside = &v.Finding
+		}
+		if reflect.DeepEqual(now.Member, m.Member) {
+			continue
+		}
+		r.members[id] = &now
+		r.changes.wake()
+		if aside != (m.Aside != nil) {
+			news = append(news, now.Member)
+		}
+	}
+	return news
+}
+
+// IsAside reports whether this node is set aside. It takes no lock.
+func (c *Cluster) IsAside() bool { return c.scores.aside.Load() }
+
+// Barred reports whether a node must not lead: it is set aside, and not on the word of gossip
+// alone.
+func (c *Cluster) Barred(nodeID string) bool { return c.roster.barred(nodeID) }
+
+// barred implements [Cluster.Barred].
+func (r *roster) barred(nodeID string) bool {
+	m := r.get(nodeID)
+	return m != nil && m.Witnessed
+}
+
+// SlowLinks returns the nodes that each live voter finds slow, by node id. It leaves out the links
+// of nodes that are set aside or dead.
+func (c *Cluster) SlowLinks() map[string][]string {
+	slow := map[string][]string{}
+	for _, id := range c.Voters() {
+		m := c.roster.get(id)
+		for _, f := range findingsOf(m) {
+			other := c.roster.get(f.NodeID)
+			if other != nil && other.NodeID != id && other.State == stateAlive && other.Aside == nil && m.Aside == nil {
+				slow[id] = append(slow[id], f.NodeID)
+			}
+		}
+	}
+	return slow
+}
+
+// SlowLink reports whether one of two nodes finds the other slow.
+func (c *Cluster) SlowLink(a, b string) bool {
+	finds := func(id, about string) bool {
+		return slices.ContainsFunc(findingsOf(c.roster.get(id)), func(f health.Finding) bool { return f.NodeID == about })
+	}
+	return a != b && (finds(a, b) || finds(b, a))
+}

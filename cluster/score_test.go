@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/cluster/health"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Only the probes are slow, so the leader would keep its office if the others didn't refuse it.
+func TestSlowLeaderIsSetAsideAndReplaced(t *testing.T) {
+	t.Parallel()
+	var slow atomic.Pointer[testNode]
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if n := slow.Load(); n != nil && n.cfg.rpcAddr() == addr {
+			retry.Pause(ctx, health.Patience)
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	run := func(c *Cluster, ctx context.Context) error {
+		g, ctx := errgroup.WithContext(ctx)
+		g.Go(func() error { return c.Run(ctx) })
+		g.Go(func() error {
+			return c.KeepScores(ctx, Host{Dial: dial, Usage: func() Usage { return Usage{} }, LacksCopy: func() bool { return false }})
+		})
+		return g.Wait()
+	}
+	nodes := []*testNode{startWith(t, config(t, "a"), run)}
+	for _, name := range []string{"b", "c"} {
+		nodes = append(nodes, startWith(t, config(t, name, gossipAddr(nodes[0].cfg)), run))
+	}
+	waitSettled(t, nodes)
+	sick := leaderOf(t, nodes)
+	slow.Store(sick)
+	id := sick.cfg.NodeID
+	waitFor(t, "another leader", func() string {
+		without(nodes, sick)[0].Links().Suspect(id) // the third voter follows its finding
+		for _, n := range nodes {
+			m, _ := n.Member(id)
+			if leader := n.Leadership().NodeID; m.Aside == nil || leader == "" || leader == id {
+				return fmt.Sprintf("%s sees %+v, and follows %q", n.cfg.NodeName, m, leader)
+			}
+			if n.Barred(id) != (n != sick) || m.Sick() != (n != sick) || n.IsAside() != (n == sick) || len(n.SlowLinks()) > 0 {
+				return fmt.Sprintf("%s sees %+v, and the slow links %v", n.cfg.NodeName, m, n.SlowLinks())
+			}
+		}
+		return ""
+	})
+}
+
+func TestVerdictOutlastsNewsOfItsNode(t *testing.T) {
+	r, id := silentRoster(), idOf("a")
+	hear(t, r, stateAlive, &pb.GossipMeta{Name: "a"})
+	verdicts := map[string]health.Verdict{id: {Witnesses: []string{"others"}}}
+	if news := r.setAside(verdicts); len(news) != 1 || r.barred(id) {
+		t.Errorf("the news are %v, and gossip alone bars the node: %t", news, r.barred(id))
+	}
+	hear(t, r, stateDead, &pb.GossipMeta{Name: "a"})
+	if r.get(id).Aside == nil || len(r.setAside(verdicts)) > 0 {
+		t.Error("the verdict was forgotten")
+	}
+	if news := r.setAside(nil); len(news) != 1 || news[0].Sick() {
+		t.Errorf("the news are %v", news)
+	}
+}
+
+func TestBadDiskIsAFindingOnlyOfEarlierVersions(t *testing.T) {
+	m := &member{Member: Member{NodeID: "a", BadDisk: true}}
+	if old, now := decodeFindings(m, nil), decodeFindings(m, &pb.NodeHealth{}); len(old) != 1 || !old[0].Acute || len(now) > 0 {
+		t.Errorf("the findings are %v and %v", old, now)
+	}
+	m.diskSince = time.Now().Add(time.Hour)
+	if early := decodeFindings(m, nil); len(early) > 0 {
+		t.Errorf("a disk that has just become bad has the findings %v", early)
+	}
+}
+
+func TestNodeIsBusyOnlyIfItsOwnWorkDelaysIt(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		used      Usage // in one second
+		lag       time.Duration
+		slowLinks bool
+		want      load
+	}{
+		"overloaded":    {Usage{CPU: 900 * ms}, 100 * ms, true, load{busyCPU: true}},
+		"working":       {Usage{CPU: 900 * ms, NetworkBytes: 9 << 20, DiskBytes: 5}, ms, false, load{diskBytes: 5}},
+		"starved":       {Usage{CPU: 50 * ms}, 900 * ms, true, load{}},
+		"a full link":   {Usage{NetworkBytes: 9 << 20}, ms, true, load{busyNetwork: true}},
+		"a narrow link": {Usage{NetworkBytes: 9 << 10}, ms, true, load{}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var m loadMeter
+			m.after(Usage{}, 0, false)
+			time.Sleep(time.Second)
+			if got := m.after(c.used, c.lag, c.slowLinks); got != c.want {
+				t.Errorf("%s: got %+v", name, got)
+			}
+			time.Sleep(busyCPUFor)
+			if got := m.after(Usage{CPU: c.used.CPU}, c.lag, c.slowLinks); got != (load{}) {
+				t.Errorf("%s: later, got %+v", name, got)
+			}
+		})
+	}
+}
+
+func TestVoterThatIsSetAsideGivesItsVoteOnlyToASpareNode(t *testing.T) {
+	for _, c := range []struct {
+		nodes, voters string // a is set aside
+		want          bool
+	}{
+		{"abc", "abc", false}, {"abcd", "abc", true}, {"abcd", "abcd", true}, {"abcde", "abcde", false}, {"abcdef", "abcde", true},
+		{"abc", "bc", true},
+	} {
+		members := map[string]*member{}
+		for id := range strings.SplitSeq(c.nodes, "") {
+			members[id] = &member{Member: Member{NodeID: id, State: stateAlive}}
+		}
+		members["a"].Aside = &health.Finding{}
+		voters := strings.Split(c.voters, "")
+		if givesUpVote(members["a"], members, voters) != c.want || givesUpVote(members["b"], members, voters) {
+			t.Errorf("%+v: wrong", c)
+		}
+	}
+}
