@@ -56,6 +56,7 @@ CONVERSATIONS_SEED ?= $(shell date +%s)000000
 # `make faults FAULTS=1 FAULTS_SEED=4711` repeats one fault.
 FAULTS      ?= 100
 FAULTS_SEED ?= $(shell date +%s)000
+STRAIN_TIME ?= 30m
 
 # `make sim SIM_SEED=4711 SIM_RUNS=1` repeats a schedule. See e2e/sim/sim_test.go for SIM_FLAGS.
 SIM_RUNS  ?= 500
@@ -68,12 +69,12 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-build engine check lint-go test setup setup-and-compile availability faults sim sim-data test-arm64 test-wazero fuzz mutate: $(PATCHED)
+build engine check lint-go test setup setup-and-compile availability faults strain sim sim-data test-arm64 test-wazero fuzz mutate: $(PATCHED)
 
 $(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
@@ -356,6 +357,10 @@ availability: ## check that apps answer while a fault lasts, for each fault and 
 faults: ## check the same for faults that are drawn at random
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 2 -v -run DuringDrawn ./e2e/availability \
 		-availability.count $(FAULTS) -availability.seed $(FAULTS_SEED)
+
+strain: ## check that nothing moves while all hosts are slow or busy, for STRAIN_TIME
+	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v -run SlowOrBusy ./e2e/availability \
+		-availability.strain $(STRAIN_TIME) -availability.seed $(FAULTS_SEED)
 
 conversations: setup ## compare random HTTP conversations with a process and with the native server
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/conversations \

@@ -32,12 +32,13 @@ func outages(b *bench) {
 }
 
 func interruptions(b *bench) {
-	interruptThrice(b, "pauses", func(s *availability.Site) { s.Victim.Continue() }, "pause")
-	interruptThrice(b, "cuts", func(s *availability.Site) { s.Network.Heal() }, "cut-off")
+	interruptThrice(b, "pauses", func(s *availability.Site) { s.Victim.Continue() }, "pause", 0)
+	// Each cut keeps the app away for more than 5 s, so its host is set aside, and the app moves.
+	interruptThrice(b, "cuts", func(s *availability.Site) { s.Network.Heal() }, "cut-off", 1)
 }
 
 // interruptThrice gives the app's host a fault for 3 s at a time. At first, that host also leads.
-func interruptThrice(b *bench, what string, repair func(*availability.Site), fault string) {
+func interruptThrice(b *bench, what string, repair func(*availability.Site), fault string, restarts int) {
 	seen := visitDuring(b, availability.Everything, func(s *availability.Site) {
 		for range 3 {
 			availability.Faults[fault].Apply(s)
@@ -47,7 +48,11 @@ func interruptThrice(b *bench, what string, repair func(*availability.Site), fau
 		}
 	})
 	what = "three " + what + " of the app's host for 3 s"
-	b.reportNone(what+": restarts", float64(seen.restarts))
+	if restarts == 0 {
+		b.reportNone(what+": restarts", float64(seen.restarts))
+	} else {
+		report(b, what+": restarts", seen.restarts, restarts, "")
+	}
 	report(b, what+": longest time without reads or writes", seen.gap, 0, "")
 	report(b, what+": failed requests", seen.failed, 0, "")
 }

@@ -229,13 +229,14 @@ func (r *row) countLate(visits []Visit) (good, bad int) {
 	return good, bad
 }
 
-// explain prints the course of all requests, and keeps the nodes' state, logs and goroutines.
+// explain keeps the course of all requests, and the nodes' state, logs and goroutines.
 func (r *row) explain(healthy *rig.Node) {
 	for _, n := range r.Nodes() {
 		r.t.Logf("/readyz of %s:%s", n.Name, r.timeline(r.probes[n]))
 	}
+	var course strings.Builder
 	for _, v := range r.visitors {
-		r.t.Logf("%s:%s", v, r.timeline(v.Stop()))
+		fmt.Fprintf(&course, "%s:%s\n", v, r.timeline(v.Stop()))
 	}
 	dir, err := os.MkdirTemp("", "wasmatrix-availability-") // it outlasts the test
 	if err != nil {
@@ -246,7 +247,8 @@ func (r *row) explain(healthy *rig.Node) {
 			r.t.Error(err)
 		}
 	}
-	for _, command := range [][]string{{"status"}, {"ps"}, {"operator", "raft", "ls"}} {
+	keep("requests.txt", fmt.Sprintf("the fault began at %s\n%s", r.began.Format(time.StampMilli), &course))
+	for _, command := range [][]string{{"status"}, {"ps"}, {"events"}, {"operator", "raft", "ls"}} {
 		result := healthy.CLI(command...)
 		keep(strings.Join(command, "-")+".json", result.Stdout+result.Stderr)
 	}
@@ -257,7 +259,7 @@ func (r *row) explain(healthy *rig.Node) {
 		keep(n.Name+".log", n.Log())
 	}
 	r.OmitLogs()
-	r.t.Logf("the state of the cluster, and the nodes' logs and goroutines are in %s", dir)
+	r.t.Logf("the course of the requests, the state of the cluster, and the nodes' logs and goroutines are in %s", dir)
 }
 
 // timeline returns a line for each change of the outcome, with the seconds since the fault.

@@ -8,14 +8,15 @@
 // each fault with each role, and package bench measures some of these rows.
 //
 // Real faults lie between these rows. So [Draw] takes a fault's kind, amount and course from
-// continuous ranges, and the same visitors judge it.
+// continuous ranges, and the same visitors judge it. Another test makes all hosts slow or busy, and
+// checks that nothing moves.
 //
 // Each row has a new cluster. A cluster remembers a fault for up to an hour, and then handles the
 // next one differently: for example, it doesn't repeat an alert.
 //
-// All apps in testdata answer alike. POST /APP/ID stores an item in each kind of storage that the
-// app has. GET /APP/ID answers 404 unless all of that is there. A process answers with a random
-// text that it chose when it started.
+// Except for busy, the apps in testdata answer alike. POST /APP/ID stores an item in each kind of
+// storage that the app has. GET /APP/ID answers 404 unless all of that is there. A process answers
+// with a random text that it chose when it started.
 //
 // The package needs Linux and root.
 package availability

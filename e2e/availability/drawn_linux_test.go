@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,15 +21,23 @@ var (
 	drawnSeed  = flag.Uint64("availability.seed", 0, "the seed of the first drawn fault")
 )
 
+// sampleSeeds draw slow syncs of the database leader, and a delay of the host that does everything.
+var sampleSeeds = []uint64{5, 105}
+
+// Without -availability.count, only the sample runs.
 func TestAppsAnswerDuringDrawnFaults(t *testing.T) {
-	if *drawnCount == 0 {
-		t.Skip("needs -availability.count")
+	seeds := sampleSeeds
+	if *drawnCount > 0 {
+		seeds = nil
+		for n := range *drawnCount {
+			seeds = append(seeds, *drawnSeed+n)
+		}
 	}
 	product, err := rig.BuildClient(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for seed := *drawnSeed; seed < *drawnSeed+*drawnCount; seed++ {
+	for _, seed := range seeds {
 		d := Draw(seed)
 		t.Run(fmt.Sprint(seed, "-", d.kind.name), func(t *testing.T) {
 			t.Parallel()
@@ -59,16 +68,44 @@ func (r *row) runDrawn(d Drawn) {
 			v.abandon()
 		}
 	}
-	var all []Visit
+	var (
+		all     []Visit
+		longest time.Duration
+	)
 	for _, v := range healthy {
-		all = append(all, v.Stop()...)
+		all, longest = append(all, v.Stop()...), max(longest, LongestGap(v.Stop(), r.began))
 		if late, ok := lateGap(v.Stop(), r.began, end); ok {
 			r.t.Errorf("%s: %s", v, late)
 		}
 	}
-	r.t.Logf("the median request took %s before the fault, and %s at its end",
-		medianLatency(all, healthySince, r.began), medianLatency(all, end.Add(-watchFor), end))
+	aside := r.everSetAside()
+	r.t.Logf("the longest gap was %.1f s; the median request took %s before the fault, and %s at its end; set aside: %v",
+		longest.Seconds(), medianLatency(all, healthySince, r.began), medianLatency(all, end.Add(-watchFor), end), aside)
+	if slices.ContainsFunc(aside, func(name string) bool { return name != r.Victim.Name }) {
+		r.t.Errorf("a healthy host was set aside: %v", aside)
+	}
+	if r.stayedAside(end) && !r.alerted([]string{`\bn1\b`}) {
+		r.t.Error("n1 is set aside, but no alert names it")
+	}
 	r.verify()
+}
+
+var setAsideLine = regexp.MustCompile(`a node is set aside.*?\bpeer\W+(n\d)`)
+
+// everSetAside returns the names of the nodes that any node has set aside.
+func (r *row) everSetAside() (names []string) {
+	for _, n := range r.Nodes() {
+		for _, match := range setAsideLine.FindAllStringSubmatch(n.Log(), -1) {
+			names = append(names, match[1])
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// stayedAside reports whether the victim was set aside, and has withdrawn long enough for an alert.
+func (r *row) stayedAside(end time.Time) bool {
+	return slices.Contains(r.everSetAside(), r.Victim.Name) && r.hasWithdrawn(r.Victim, end.Add(-40*time.Second))
 }
 
 // hasWithdrawn reports whether a node's /readyz has always failed since a time.

@@ -41,9 +41,6 @@ var Faults = map[string]Fault{
 	"power-loss": {Victim: Withdraws, Alert: namesNode, Apply: losePower},
 
 	"hanging-disk":   badDisk(rig.DiskHangs),
-	"hanging-syncs":  badDisk(rig.SyncsHang),
-	"failing-disk":   badDisk(rig.DiskFails),
-	"failing-syncs":  badDisk(rig.SyncsFail),
 	"read-only-disk": badDisk(rig.DiskReadOnly),
 	"full-disk":      {Victim: Withdraws, Alert: namesDisk, Apply: func(s *Site) { s.Victim.Disk.Fill() }},
 
@@ -58,12 +55,11 @@ var Faults = map[string]Fault{
 		s.Network.Cut([]*rig.Node{s.Victim}, []*rig.Node{s.Peer})
 	}},
 	"blocked-udp": {Alert: []string{`\bn1\b`, `UDP`}, Apply: func(s *Site) { s.Network.BlockUDP(rig.Host{IP: s.Victim.IP}) }},
-	"wrong-mtu":   {Victim: ServesOrWithdraws, Alert: []string{`\bn1\b`, `large packets`}, Apply: slow(rig.Weather{Largest: 1400})},
-	"lossy-link":  {Apply: slow(rig.Weather{Delay: 20 * time.Millisecond, Lost: 2, Doubled: 2, HeldUp: 5})},
-	"narrow-link": {Apply: slow(rig.Weather{Rate: 4 * rig.Mbit})},
+	"wrong-mtu": {Victim: ServesOrWithdraws, Alert: []string{`\bn1\b`, `large packets`}, Apply: func(s *Site) {
+		s.Network.Slow(s.Victim, rig.Weather{Largest: 1400})
+	}},
 
-	"clock-ahead":  wrongClock(time.Hour),
-	"clock-behind": wrongClock(-time.Hour),
+	"clock-ahead": wrongClock(time.Hour),
 }
 
 func cutOff(s *Site) { s.Network.Cut([]*rig.Node{s.Victim}, s.Others(s.Victim)) }
@@ -77,8 +73,6 @@ func losePower(s *Site) {
 func badDisk(fault rig.DiskFault) Fault {
 	return Fault{Victim: Withdraws, Alert: namesDisk, Apply: func(s *Site) { s.Victim.Disk.Break(fault) }}
 }
-
-func slow(w rig.Weather) func(*Site) { return func(s *Site) { s.Network.Slow(s.Victim, w) } }
 
 func wrongClock(by time.Duration) Fault {
 	return Fault{Alert: []string{`clock of n1`}, Apply: func(s *Site) {
