@@ -24,11 +24,13 @@ func TestTooManyAddressesDoNotHideTheNode(t *testing.T) {
 	n.gossip.mu.Lock()
 	n.gossip.addrs = many
 	n.gossip.mu.Unlock()
+	n.scores.told.Store(&pb.NodeHealth{Findings: []*pb.HealthFinding{{Acute: true}, {}}})
 	n.gossip.telling.Lock() // as gossip does
 	defer n.gossip.telling.Unlock()
 	var meta pb.GossipMeta
 	err := proto.Unmarshal(n.gossip.NodeMeta(memberlist.MetaMaxSize), &meta)
-	if err != nil || meta.GetName() != n.cfg.NodeName || len(meta.GetHostAddrs()) == 0 {
+	if err != nil || meta.GetName() != n.cfg.NodeName || len(meta.GetHostAddrs()) == 0 ||
+		len(meta.GetHealth().GetFindings()) != 1 {
 		t.Errorf("the node announces %v, %v", &meta, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -309,6 +310,7 @@ func TestLeadershipGoesOnlyToANodeThatCanKeepIt(t *testing.T) {
 	for name, fault := range map[string]func(*member){
 		"has left":       func(m *member) { m.State = stateLeft },
 		"has a bad disk": func(m *member) { m.BadDisk = true },
+		"is set aside":   func(m *member) { m.Aside = &health.Finding{} },
 	} {
 		n.sees(heir, fault)
 		err := n.Metadata().HandOver(t.Context(), heir.cfg.NodeID)
@@ -318,6 +320,35 @@ func TestLeadershipGoesOnlyToANodeThatCanKeepIt(t *testing.T) {
 	}
 	n.sees(heir, func(*member) {})
 	must(t, n.Metadata().HandOver(t.Context(), heir.cfg.NodeID))
+}
+
+func TestLeavingLeaderPrefersAnHeirThatIsWell(t *testing.T) {
+	t.Parallel()
+	for sick, want := range map[string]string{"a": "b", "b": "a", "ab": "ab"} {
+		heirs := []*testNode{idle(t, "a"), idle(t, "b")}
+		n := idleLeader(t, heirs...)
+		for _, heir := range heirs {
+			must(t, errors.Join(n.voters.takeStep(voterChange{Promote: heir.cfg.NodeID}), n.Barrier(t.Context())))
+			if strings.Contains(sick, heir.cfg.NodeName) {
+				n.sees(heir, func(m *member) { m.Aside = &health.Finding{} })
+			}
+		}
+		waitFor(t, "both heirs to have the log", func() string {
+			if n.seats.raft().LastIndex() > min(heirs[0].seats.raft().LastIndex(), heirs[1].seats.raft().LastIndex()) {
+				return "one is behind"
+			}
+			return ""
+		})
+		must(t, n.TransferLeadership(t.Context()))
+		waitFor(t, "one of "+want+" to lead", func() string {
+			for _, heir := range heirs {
+				if heir.Leadership().Self && strings.Contains(want, heir.cfg.NodeName) {
+					return ""
+				}
+			}
+			return "none does"
+		})
+	}
 }
 
 func TestVerifyReadsTheWholeCopyOrFails(t *testing.T) {

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -154,6 +156,31 @@ func TestOnlyALiveNodeWithoutContactIsEvacuatedAndOnlyAfterItsLease(t *testing.T
 				}
 			}
 			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// Gossip may find a node with a flapping link dead at any moment.
+func TestNodeThatIsSetAsideIsEvacuatedOnceItsRecordsAreKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l, c := leads(t)
+		surroundingsOf(s).Cluster = votingCluster{c, []string{"me", "n1", "n2"}, new(atomic.Uint64), false}
+		l.recovery.allCopied = make(chan struct{})
+		self, sick := c.members[0], c.members[1]
+		self.Aside, sick.Aside, sick.State = &health.Finding{}, &health.Finding{}, "dead"
+		want := func(when string, evacuated bool) {
+			t.Helper()
+			if got := l.balancer.impairmentsOf(sick); slices.Equal(got, []*impairment{setAside}) != evacuated {
+				t.Errorf("%s, it is evacuated for %v", when, got)
+			}
+		}
+		want("after its answer", true)
+		delete(l.recovery.answered, sick.NodeID)
+		want("without any records", false)
+		close(l.recovery.allCopied)
+		want("with the copies of the voters", true)
+		if got := l.balancer.impairmentsOf(self); len(got) > 0 {
+			t.Errorf("the leader evacuates itself for %v", got)
 		}
 	})
 }

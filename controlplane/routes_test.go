@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -73,4 +76,30 @@ func TestRoutesOfAppsStayWhileANodeHasNotAnswered(t *testing.T) {
 	want("/blog 1 true")
 	delete(l.recovery.answered, "me")
 	want("/blog 1 true", "/shop 0 true")
+}
+
+// A node with a slow link held up each change of the routes for three seconds.
+func TestNodeThatIsSetAsideGetsItsRoutesInARoundOfItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := servesShop(t)
+		l, err := r.s.leading()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.raft.members[1].Aside = &health.Finding{}
+		has := func(id string) bool {
+			l.router.mu.Lock()
+			defer l.router.mu.Unlock()
+			return l.router.sent[id] != nil
+		}
+		l.router.announceRoutes(t.Context())
+		if has("n1") || !has("n2") {
+			t.Errorf("an announcement reaches the sick node: %t, and a healthy one: %t", has("n1"), has("n2"))
+		}
+		go l.router.keepRoutesOfSick()
+		time.Sleep(2 * routeAgain)
+		if !has("n1") {
+			t.Error("the sick node never gets the routes")
+		}
+	})
 }

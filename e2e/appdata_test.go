@@ -73,6 +73,7 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 	undo = tells(t, n, 0, `--to (\S+)`, "app", "rm", "board", "--data", "--yes")[1]
 	tells(t, n, 1, "--yes", "app", "restore", "board", "--to", undo)
 	for _, app := range []string{"board", "staging"} {
+		tells(t, n, 1, "--yes", "app", "erase-history", app)
 		tells(t, n, 0, "", "app", "erase-history", app, "--yes")
 	}
 	n.Kill() // the log brings the changes back

@@ -14,10 +14,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// The disk of a process's host is slow at first, and then hangs. A second disk hangs meanwhile.
+// The disk of a process's host stalls once, and then hangs. A second disk hangs meanwhile.
 //
 //test:large
-func TestLargeAppOutlastsASlowDiskAndTwoBadOnes(t *testing.T) {
+func TestLargeAppOutlastsAStallAndTwoBadOnes(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
 		t.Skip("waits for minutes; run `make large`")
 	}
@@ -33,14 +33,12 @@ func TestLargeAppOutlastsASlowDiskAndTwoBadOnes(t *testing.T) {
 	before, term := c.Any().Inspect("gallery.web"), c.Any().Status().Term
 	first := c.Get(before.NodeName)
 
-	for range 10 {
-		first.Disk.Break(rig.DiskHangs)
-		<-time.After(2 * time.Second)
-		first.Disk.Repair()
-		<-time.After(100 * time.Millisecond)
-	}
+	first.Disk.Break(rig.DiskHangs)
+	<-time.After(2 * time.Second)
+	first.Disk.Repair()
+	w.waitForMore(t, "a disk that has stalled")
 	if now := first.Inspect("gallery.web"); !now.StartedAt.Equal(*before.StartedAt) || first.Status().Term != term {
-		t.Errorf("a slow disk has restarted the process, or ended term %d: %+v", term, now)
+		t.Errorf("one stall has restarted the process, or ended term %d: %+v", term, now)
 	}
 
 	first.Disk.Break(rig.DiskHangs)

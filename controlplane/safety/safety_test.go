@@ -96,7 +96,8 @@ func TestAppSurvivesOnlyIfEachPartIsChecked(t *testing.T) {
 		"no: only 2 of 3 voters have a current copy of the metadata (b: it doesn't answer)": func(w *world) {
 			delete(w.Hosts, "b")
 		},
-		"no: only 2 of 3 voters have a current copy of the metadata (a: its disk": func(w *world) { w.BadDisks = []string{"a"} },
+		"no: only 2 of 3 voters have a current copy of the metadata (a: its disk":  func(w *world) { w.BadDisks = []string{"a"} },
+		"no: only 2 of 3 voters have a current copy of the metadata (a: it is set": func(w *world) { w.Aside = []string{"a"} },
 		"no: only 2 # data without a grant": func(w *world) {
 			w.stateless()
 			w.lag()

@@ -159,3 +159,15 @@ func TestViewWaitsForAWriteThatMustPrecedeIt(t *testing.T) {
 		t.Error("the write was refused")
 	}
 }
+
+// Each write would wait for the sick holder of a lease.
+func TestFollowerThatIsSetAsideLeavesReadsToTheLeader(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	put(t, c.leader().Store("kv", capability.DefaultQuota), "k", "v")
+	n := c.holder("k")
+	n.aside.Store(true)
+	if _, err := n.OwnCopy("kv").Get(t.Context(), "b", "k"); !errors.Is(err, errAskLeader) {
+		t.Errorf("got %v", err)
+	}
+}

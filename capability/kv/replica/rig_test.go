@@ -52,6 +52,7 @@ type node struct {
 	port    *rpc.Port
 	stream  atomic.Pointer[rpc.RaftStream]
 	full    atomic.Bool
+	aside   atomic.Bool
 	deaf    sync.RWMutex // see muffler
 	end     func()
 }
@@ -109,7 +110,7 @@ func (c *cluster) start(id, dir string) *node {
 		log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", id)
 	}
 	n.Group, err = New(Config{
-		NodeID: id, Dir: dir, Addr: c.where.addr, Log: log, TimingMultiplier: 1,
+		NodeID: id, Dir: dir, Addr: c.where.addr, Log: log, TimingMultiplier: 1, Aside: n.aside.Load,
 		Full: func() error {
 			if n.full.Load() {
 				return errors.New("full")

@@ -48,7 +48,7 @@ type leased struct {
 // that its copy is current. With mayLag, any earlier state will do.
 func (r *lessee) view(s *seat, k key, g *Group, mayLag bool) (*pages.View, *pool) {
 	stored := s.State.withFile(k)
-	if stored == nil || !mayLag && !g.MayLease() || !s.State.catchUp(s) || s.State.isBroken() || stored.file.Damage() != nil {
+	if stored == nil || !s.State.catchUp(s) || s.State.isBroken() || stored.file.Damage() != nil {
 		return nil, nil
 	}
 	l, current := r.current(k, stored, mayLag, func() *pool { return g.newPool(s.State.dir, k) })

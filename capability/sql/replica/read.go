@@ -26,7 +26,7 @@ func (g *Group) Read(
 	ctx context.Context, provider, name string, s capability.Statement, l Limits,
 ) (r capability.Result, err error) {
 	seat := g.Current()
-	if seat == nil || !isQuery(s.Text) {
+	if seat == nil || !isQuery(s.Text) || !s.MayLag && !g.MayLease() {
 		return r, ErrElsewhere
 	}
 	q := &query{group: g, key: key{provider, name}, limits: l}

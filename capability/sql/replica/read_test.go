@@ -67,6 +67,11 @@ func TestFollowerAnswersQueriesLikeTheLeader(t *testing.T) {
 		t.Errorf("with the state of a connection, it returned %q and %v", got, err)
 	}
 	n.wantOwn(t, "SELECT v FROM t", "1 2")
+	n.aside.Store(true) // each write would wait for this sick node to return its lease
+	if got, err := n.read(t.Context(), capability.SQLState{}, "SELECT v FROM t"); !errors.Is(err, ErrElsewhere) {
+		t.Errorf("a follower that is set aside returned %q and %v", got, err)
+	}
+	n.aside.Store(false)
 	if _, err := n.ownAnswer(t, state, "SELECT * FROM missing"); err == nil || !strings.Contains(err.Error(), "no such table") {
 		t.Errorf("a wrong query returned %v", err)
 	}

@@ -39,6 +39,7 @@ type node struct {
 	id, dir string
 	stream  atomic.Pointer[rpc.RaftStream]
 	full    atomic.Bool
+	aside   atomic.Bool
 	lends   atomic.Int64 // to transactions that delete, while it is full
 	spare   atomic.Int64 // for the history; 0 for plenty
 	unsaved atomic.Int64 // for the changes that a backup needs
@@ -93,7 +94,7 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 		timing = 1
 	}
 	cfg := Config{
-		NodeID: id, Dir: dir, TimingMultiplier: timing,
+		NodeID: id, Dir: dir, TimingMultiplier: timing, Aside: n.aside.Load,
 		Addr: func(id string) string {
 			addr, _ := c.addrs.LoadOrStore(id, "")
 			return addr.(string)
