@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -96,18 +97,23 @@ func (r *roster) barred(nodeID string) bool {
 }
 
 // SlowLinks returns the nodes that each live voter finds slow, by node id. It leaves out the links
-// of nodes that are set aside or dead.
+// of nodes that are dead or set aside, or that several voters find slow.
 func (c *Cluster) SlowLinks() map[string][]string {
-	slow := map[string][]string{}
+	slow, accusers := map[string][]string{}, map[string]int{}
 	for _, id := range c.Voters() {
 		m := c.roster.get(id)
 		for _, f := range findingsOf(m) {
 			other := c.roster.get(f.NodeID)
 			if other != nil && other.NodeID != id && other.State == stateAlive && other.Aside == nil && m.Aside == nil {
 				slow[id] = append(slow[id], f.NodeID)
+				accusers[f.NodeID]++
 			}
 		}
 	}
+	for id, others := range slow {
+		slow[id] = slices.DeleteFunc(others, func(other string) bool { return accusers[other] > 1 })
+	}
+	maps.DeleteFunc(slow, func(_ string, others []string) bool { return len(others) == 0 })
 	return slow
 }
 

@@ -93,3 +93,12 @@ func TestAnswersCarryTheTimeOfTheDisk(t *testing.T) {
 		}
 	})
 }
+
+// A leader that found a sick host slow before the other voters did handed its leadership over.
+func TestSlowLinkIsFaultyOnlyIfBothEndsFindIt(t *testing.T) {
+	all := []string{"a", "b", "c"}
+	got := Findings{Slow: map[string][]string{"a": {"b", "c"}, "b": {"a"}}}.FaultyLinks(all, all)
+	if fmt.Sprint(got) != "map[a:1 b:1]" {
+		t.Errorf("the faulty links are %v", got)
+	}
+}

@@ -154,10 +154,14 @@ func (w *Watch) Findings(alive []string) Findings {
 
 // FaultyLinks counts the links between live nodes that are broken, slow or lose large packets, by
 // node id. A link counts once for each end, if one of the trusted nodes has found the fault.
+//
+// Both ends must find a link slow. If only one does, the other may be a sick host, and a second
+// voter may be about to find that, too.
 func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 	counts, seen := map[string]int{}, map[[2]string]bool{}
 	for _, a := range trusted {
-		for _, b := range slices.Concat(f.Broken[a], f.Slow[a], f.Unreached[a]) {
+		slow := slices.DeleteFunc(slices.Clone(f.Slow[a]), func(b string) bool { return !slices.Contains(f.Slow[b], a) })
+		for _, b := range slices.Concat(f.Broken[a], slow, f.Unreached[a]) {
 			if link := [2]string{min(a, b), max(a, b)}; !seen[link] && slices.Contains(alive, b) {
 				seen[link] = true
 				counts[a]++
