@@ -109,7 +109,8 @@ func failoverStopsNothing(t *testing.T, c *rig.Cluster) {
 func isolatedNodeStopsFirst(t *testing.T, c *rig.Cluster, network *rig.Network) {
 	t.Helper()
 	stop, keep := startTicking(t, c, "isolated-stop", "stop", normalTick), startTicking(t, c, "isolated-keep", "keep", normalTick)
-	isolated := c.Followers()[0]
+	followers := c.Followers()
+	isolated := followers[len(followers)-1] // a second cut of the first follower would set it aside
 	rest := without(c.Nodes(), isolated)
 	elsewhere := func(_ string, i rig.Instance) bool { return i.NodeName != isolated.Name }
 	maps.DeleteFunc(stop, elsewhere)
@@ -215,7 +216,12 @@ func isolatedWorkerEndsFirst(t *testing.T, c *rig.Cluster, network *rig.Network)
 func drainStopsFirst(t *testing.T, c *rig.Cluster) {
 	t.Helper()
 	started := startTicking(t, c, "drained", "stop", fineTick)
-	drained := c.Followers()[0]
+	// A node that was cut off twice is set aside, and has got no instance.
+	followers, hosts := c.Followers(), map[string]bool{}
+	for _, i := range started {
+		hosts[i.NodeName] = true
+	}
+	drained := followers[max(0, slices.IndexFunc(followers, func(n *rig.Node) bool { return hosts[n.Name] }))]
 	via := without(c.Nodes(), drained)[0]
 	maps.DeleteFunc(started, func(_ string, i rig.Instance) bool { return i.NodeName != drained.Name })
 	if len(started) == 0 {
