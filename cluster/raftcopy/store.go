@@ -112,6 +112,25 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, content, err
 }
 
+// newRaft is like [raft.NewRaft], but returns the error of an entry that can't be read. Raft panics
+// with that error, before it has started any goroutine.
+func newRaft(
+	cfg *raft.Config, state raft.FSM, log raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, peers raft.Transport,
+) (_ *raft.Raft, err error) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case runtime.Error:
+			panic(cause)
+		case error:
+			err = cause
+		default:
+			panic(cause)
+		}
+	}()
+	return raft.NewRaft(cfg, state, log, stable, snaps, peers)
+}
+
 // explain returns the error of starting Raft together with the damage that caused it, if any. Raft
 // keeps only the text of its stores' errors.
 func (s *Seat) explain(err error) error {

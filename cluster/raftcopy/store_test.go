@@ -74,6 +74,18 @@ func leadingWith(t *testing.T, state raft.FSM) (*Seat, *rotting) {
 	return s, store
 }
 
+// A disk that failed some of its reads passed the check of the log, and then ended the node.
+func TestEntryThatCannotBeReadAtTheStartIsAnError(t *testing.T) {
+	store, cfg := &rotting{InmemStore: raft.NewInmemStore()}, raft.DefaultConfig()
+	cfg.LocalID, cfg.Logger = "n1", hclog.NewNullLogger()
+	must(t, store.StoreLogs([]*raft.Log{{Index: 1}, {Index: 2}}))
+	store.rotten.Store(true)
+	_, transport := raft.NewInmemTransport("")
+	if _, err := newRaft(cfg, stateless{}, store, store, raft.NewInmemSnapshotStore(), transport); !damage.Is(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
 // A leader reads its oldest entry every ten seconds, for a metric. If that was damaged, a single
 // node closed its copy and could not open it again, although its state was intact.
 func TestDamageOfTheOldestEntryLeavesTheCopyOpen(t *testing.T) {

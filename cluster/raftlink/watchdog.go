@@ -11,6 +11,7 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // Store holds Raft's log, term and vote.
@@ -97,8 +98,9 @@ func (w *Watchdog) watch(write func() error) error {
 		w.startTimerLocked()
 	}()
 	for {
-		began := time.Now()
+		began, op := time.Now(), disktime.Begin() // as a whole, because bbolt also reads and syncs in it
 		err := write()
+		op.End(err)
 		if w.Wrote != nil {
 			w.Wrote(time.Since(began))
 		}
