@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/internal/disktime"
 )
 
 // slowStore is a store on a slow disk.
@@ -53,8 +55,12 @@ func TestHangingWriteCutsConnectionsUntilItReturns(t *testing.T) {
 					}
 				},
 			}
+			before := disktime.Read()
 			if err := w.StoreLogs(nil); err != nil {
 				t.Fatal(err)
+			}
+			if timed := disktime.Read().Seconds - before.Seconds; timed < test.takes.Seconds()-0.1 {
+				t.Errorf("a write of %s counts for the disk's score with %.1f s", test.takes, timed)
 			}
 			cut, restored := stream.cut.Load(), stream.restored.Load()
 			if cut != test.cuts || restored != test.cuts || hung != test.cuts {
