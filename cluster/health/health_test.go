@@ -109,6 +109,9 @@ func TestSickHostIsSetAsideInTime(t *testing.T) {
 		"slow syncs":             {changes{syncs("c", 4*s, 0)}, 4 * s, "its disk needed 4s or more to read or write"},
 		"syncs on slow ground":   {changes{slowGround, syncs("c", 2*s, 0)}, 4 * s, "and the disks of other nodes 300ms"},
 		"a busy disk that hangs": {changes{syncs("c", 6*s, 1<<30)}, 4 * s, "its disk needed 6s"},
+		"slow syncs after a large file": {changes{onDisk("c", func(now time.Duration) DiskWork {
+			return DiskWork{Took: s, Bytes: uint64(oneIf(now == 0)) << 30}
+		})}, 10 * s, "its disk needed 1s"},
 		"a disk that often stalls": {changes{onDisk("c", func(now time.Duration) DiskWork {
 			return DiskWork{Took: max(now%(6*s)-3*s, ms)}
 		})}, 20 * s, "its disk needed"},

@@ -19,6 +19,20 @@ func (g *hosts) wait(d time.Duration) {
 	}
 }
 
+// wantNoWinOf holds some elections, which a host must not win.
+func (g *hosts) wantNoWinOf(sick *host) {
+	g.t.Helper()
+	term := g.leader().seat.Raft.CurrentTerm()
+	for range 10 {
+		leader := g.leader()
+		leader.seat.transport.Abandon(leader.seat.Raft.CurrentTerm())
+		g.wait(15 * time.Second)
+	}
+	if sick.led.Load() > term {
+		g.t.Error("the sick node has led again")
+	}
+}
+
 func TestVotersReplaceASickLeaderWithoutItsHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startHosts(t, 3)
@@ -30,6 +44,9 @@ func TestVotersReplaceASickLeaderWithoutItsHelp(t *testing.T) {
 			}
 		}
 		g.wait(10 * time.Second)
+		if sick.seat.Leads() {
+			t.Fatal("its heartbeats keep it in office")
+		}
 		next := g.leader()
 		term := next.seat.Raft.CurrentTerm()
 		g.wait(time.Minute)
@@ -38,14 +55,7 @@ func TestVotersReplaceASickLeaderWithoutItsHelp(t *testing.T) {
 		if next == sick || next.seat.Raft.CurrentTerm() != term || !sick.has(next.seat.Raft.LastIndex()) {
 			t.Fatalf("%s leads since term %d, and the sick %s is at entry %d", next.id, term, sick.id, sick.seat.Raft.LastIndex())
 		}
-		for range 10 { // it wins no later election, however long ago the first one was
-			leader := g.leader()
-			leader.seat.transport.Abandon(leader.seat.Raft.CurrentTerm())
-			g.wait(15 * time.Second)
-		}
-		if sick.led.Load() > term {
-			t.Error("the sick node has led again")
-		}
+		g.wantNoWinOf(sick)
 	})
 }
 
@@ -61,8 +71,9 @@ func TestSickLeaderGetsTimeToHandOverAndThenStepsDown(t *testing.T) {
 		}
 		g.wait(10 * time.Second)
 		if g.leader() == sick {
-			t.Error("it still leads")
+			t.Fatal("it still leads")
 		}
+		g.wantNoWinOf(sick)
 	})
 }
 
