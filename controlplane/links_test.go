@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -29,7 +30,8 @@ func TestBrokenLinkIsNotTakenForBlockedUDP(t *testing.T) {
 		{NodeId: "1", Name: "a"}, {NodeId: "2", Name: "b", Vitals: &pb.NodeVitals{UdpSilentIds: []string{"1"}}}, {NodeId: "3"},
 	}
 	found := linkwatch.Findings{Broken: map[string][]string{"1": {"2"}}}
-	got := append(linksAndClocks(members, found), warnings(members, found.Broken)...).Texts()
+	broken := func(a, b string) bool { return slices.Contains(found.Broken[a], b) }
+	got := append(linksAndClocks(members, found), warnings(members, broken)...).Texts()
 	if len(got) != 1 || !strings.Contains(got[0], "between a and b is broken") {
 		t.Errorf("%q", got)
 	}
@@ -51,6 +53,19 @@ func TestNodeThatHasJustFallenSilentHasNoBrokenLink(t *testing.T) {
 			time.Sleep(deathNoticedWithin)
 		}
 	})
+}
+
+func TestBrokenLinkOfASlowHostIsNoFurtherProblem(t *testing.T) {
+	s, _, c := leads(t)
+	s.cfg.Links = func([]string) linkwatch.Findings {
+		return linkwatch.Findings{Broken: map[string][]string{"me": {"n1"}, "n1": {"n2"}}}
+	}
+	for symptom, want := range map[health.Symptom]bool{health.SlowLink: false, health.SlowDisk: true} {
+		c.members[1].Aside = &health.Finding{Symptom: symptom}
+		if got := strings.Join(s.warnings(s.members()).Texts(), "; "); strings.Contains(got, "is broken") != want {
+			t.Errorf("with %v, the warnings are %q", symptom, got)
+		}
+	}
 }
 
 func TestSlowLinkIsNamedUnlessItsCauseIsKnown(t *testing.T) {

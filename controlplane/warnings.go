@@ -32,7 +32,9 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	if s.cfg.Links != nil {
 		found = s.cfg.Links(slices.Sorted(maps.Keys(aliveByID(members))))
 		for id, others := range found.Broken {
-			found.Broken[id] = slices.DeleteFunc(others, s.mayHaveDied)
+			found.Broken[id] = slices.DeleteFunc(others, func(other string) bool {
+				return s.mayHaveDied(other) || s.isSlowHost(id) || s.isSlowHost(other)
+			})
 		}
 		all = append(all, linksAndClocks(members, found)...)
 	}
@@ -57,7 +59,9 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	all = append(all, copies...)
 	all.AddTexts(problem.Warning, problem.Disk, fullDisks(members)...)
 	all.AddTexts(problem.Warning, problem.Node, shortOfMemory(members)...)
-	all = append(all, warnings(members, found.Broken)...)
+	all = append(all, warnings(members, func(a, b string) bool {
+		return slices.Contains(found.Broken[a], b) || slices.Contains(found.Slow[a], b) || s.isSlowHost(a)
+	})...)
 	all.AddTexts(problem.Warning, problem.Version, proofs...)
 	all.AddTexts(problem.Warning, problem.Certificate, s.autoTLSWarnings()...)
 	return all
@@ -86,6 +90,12 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 		}
 	}
 	return names
+}
+
+// isSlowHost reports whether a node is set aside for a cause that also explains its lost packets.
+func (s *Server) isSlowHost(nodeID string) bool {
+	m, _ := s.cluster.Member(nodeID)
+	return m.Aside != nil && !m.Aside.OfDisk()
 }
 
 // sickHosts names the nodes that are set aside, and the live ones whose disks hang or fail.
@@ -135,14 +145,15 @@ func shortOfMemory(members []*pb.Member) (all []string) {
 	return all
 }
 
-// warnings returns what an operator should change although everything seems to work.
-func warnings(members []*pb.Member, brokenLinks map[string][]string) (all problem.List) {
+// warnings returns what an operator should change although everything seems to work. faulty
+// reports whether the link from one node to another has a problem of its own.
+func warnings(members []*pb.Member, faulty func(a, b string) bool) (all problem.List) {
 	alive := aliveByID(members)
 	if len(alive) == 2 {
 		all.AddTexts(problem.Note, problem.Cluster,
 			"only two nodes are alive, so nothing moves if one of them is lost: start a third one")
 	}
-	all.AddTexts(problem.Warning, problem.Cluster, blockedUDP(alive, brokenLinks)...)
+	all.AddTexts(problem.Warning, problem.Cluster, blockedUDP(alive, faulty)...)
 	return all
 }
 
@@ -157,10 +168,10 @@ func aliveByID(members []*pb.Member) map[string]*pb.Member {
 }
 
 // blockedUDP names the nodes that can't exchange UDP packets with others, although TCP works.
-func blockedUDP(alive map[string]*pb.Member, brokenLinks map[string][]string) (all []string) {
+func blockedUDP(alive map[string]*pb.Member, faulty func(a, b string) bool) (all []string) {
 	silent := func(m *pb.Member) []string {
 		return slices.DeleteFunc(slices.Clone(m.GetVitals().GetUdpSilentIds()), func(other string) bool {
-			return slices.Contains(brokenLinks[m.GetNodeId()], other) || slices.Contains(brokenLinks[other], m.GetNodeId())
+			return faulty(m.GetNodeId(), other) || faulty(other, m.GetNodeId())
 		})
 	}
 	for _, l := range groupLinks(alive, silent) {

@@ -50,7 +50,7 @@ func TestWarningsNameWhatToChange(t *testing.T) {
 		for _, id := range test.dead {
 			members = append(members, &pb.Member{NodeId: "id-" + id, Name: id, State: "dead"})
 		}
-		if got := warnings(members, nil).Texts(); !slices.Equal(got, test.want) {
+		if got := warnings(members, func(string, string) bool { return false }).Texts(); !slices.Equal(got, test.want) {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}

@@ -21,7 +21,7 @@ const (
 	// impairedLook is how often a leader checks its health and its links.
 	impairedLook = time.Second
 	// linkLooks is how many looks in a row must find a voter with better links. That voter may be
-	// about to report the same fault.
+	// about to report the same fault. A score has waited for that already.
 	linkLooks = 3
 )
 
@@ -58,13 +58,13 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 	)
 	for now := range wake.Every(ctx, impairedLook) {
 		c.StepDownIf(w.cantConnect) // a transfer would need new connections
-		heirs, sick := w.heirs(c)
+		heirs, sick, scored := w.heirs(c)
 		if len(heirs) == 0 {
 			looks = 0
 			continue
 		}
 		looks++
-		if !sick && (looks < linkLooks || now.Before(notBefore)) {
+		if !sick && (looks < linkLooks && !scored || now.Before(notBefore)) {
 			continue
 		}
 		err := w.handOver(ctx, group, heirs)
@@ -85,10 +85,11 @@ func (w *impairedWatch) watch(ctx context.Context, group string, c Copy) {
 }
 
 // heirs returns the voters that are in better shape than this node, the best first, if this node
-// leads a group. It also reports whether this node is sick.
-func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, sick bool) {
+// leads a group. It also reports whether this node is sick, and whether the scores of both ends
+// have found one of its links slow.
+func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, sick, scored bool) {
 	if c.LeadsIn() == 0 {
-		return nil, false
+		return nil, false, false
 	}
 	members := slices.DeleteFunc(w.members(), func(m cluster.Member) bool { return m.State != "alive" })
 	var alive, voters []string
@@ -99,12 +100,13 @@ func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, sick bool) {
 		}
 		sick = sick || m.NodeID == w.nodeID && m.Sick()
 	}
-	faults := w.links(alive).FaultyLinks(alive, voters)
+	found := w.links(alive)
+	faults := found.FaultyLinks(alive, voters)
 	members = slices.DeleteFunc(members, func(m cluster.Member) bool {
 		return !m.Voter || m.Sick() || !sick && faults[m.NodeID] >= faults[w.nodeID]
 	})
 	slices.SortStableFunc(members, func(a, b cluster.Member) int { return faults[a.NodeID] - faults[b.NodeID] })
-	return members, sick
+	return members, sick, len(found.MutuallySlow(w.nodeID)) > 0
 }
 
 // handOver gives a group to the first voter that may lead it.

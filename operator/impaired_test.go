@@ -23,10 +23,10 @@ func (deposed) LeadsIn() uint64 { return 0 }
 func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 	type links = map[string][]string
 	for name, c := range map[string]struct {
-		badDisks string
-		broken   links
-		longer   time.Duration // than three looks
-		want     string
+		badDisks     string
+		broken, slow links
+		longer       time.Duration // than three looks
+		want         string
 	}{
 		"all is well":                  {},
 		"a bad disk":                   {badDisks: "a", want: "bbb"},
@@ -34,6 +34,9 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 		"only bad disks":               {badDisks: "abc"},
 		"a follower's bad disk":        {badDisks: "b"},
 		"a broken link":                {broken: links{"a": {"b"}, "b": {"a"}}, want: "c"},
+		"a link that has just broken":  {broken: links{"a": {"b"}, "b": {"a"}}, longer: -2 * time.Second},
+		"a slow link":                  {slow: links{"a": {"b"}, "b": {"a"}}, longer: -2 * time.Second, want: "c"},
+		"a voter that may be sick":     {slow: links{"a": {"b"}}},
 		"only the other end knows":     {broken: links{"b": {"a"}}, want: "c"},
 		"a link between followers":     {broken: links{"b": {"c"}}},
 		"a link to an agent":           {broken: links{"a": {"x"}, "b": {"x"}}, want: "c"},
@@ -48,7 +51,7 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 			w := &impairedWatch{
 				nodeID: "a", log: slog.New(slog.DiscardHandler),
 				copies: map[string]Copy{raftcopy.Keys: keys, raftcopy.Databases: deposed{keys}},
-				links:  func([]string) linkwatch.Findings { return linkwatch.Findings{Broken: c.broken} },
+				links:  func([]string) linkwatch.Findings { return linkwatch.Findings{Broken: c.broken, Slow: c.slow} },
 				members: func() []cluster.Member {
 					all := []cluster.Member{{NodeID: "z", State: "dead", Voter: true}, {NodeID: "x", State: "alive"}}
 					for _, id := range []string{"a", "b", "c"} {

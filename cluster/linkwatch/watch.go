@@ -154,14 +154,10 @@ func (w *Watch) Findings(alive []string) Findings {
 
 // FaultyLinks counts the links between live nodes that are broken, slow or lose large packets, by
 // node id. A link counts once for each end, if one of the trusted nodes has found the fault.
-//
-// Both ends must find a link slow. If only one does, the other may be a sick host, and a second
-// voter may be about to find that, too.
 func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 	counts, seen := map[string]int{}, map[[2]string]bool{}
 	for _, a := range trusted {
-		slow := slices.DeleteFunc(slices.Clone(f.Slow[a]), func(b string) bool { return !slices.Contains(f.Slow[b], a) })
-		for _, b := range slices.Concat(f.Broken[a], slow, f.Unreached[a]) {
+		for _, b := range slices.Concat(f.Broken[a], f.MutuallySlow(a), f.Unreached[a]) {
 			if link := [2]string{min(a, b), max(a, b)}; !seen[link] && slices.Contains(alive, b) {
 				seen[link] = true
 				counts[a]++
@@ -170,6 +166,12 @@ func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 		}
 	}
 	return counts
+}
+
+// MutuallySlow returns the nodes that a node finds slow, and that find it slow, too. If only one
+// end does, the other may be a sick host, and a second voter may be about to find that.
+func (f Findings) MutuallySlow(nodeID string) []string {
+	return slices.DeleteFunc(slices.Clone(f.Slow[nodeID]), func(other string) bool { return !slices.Contains(f.Slow[other], nodeID) })
 }
 
 // clocksOff compares clocks with their median. It returns none while the nodes that are not

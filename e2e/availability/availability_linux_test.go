@@ -49,7 +49,7 @@ func TestAppsAnswerWhileAFaultLasts(t *testing.T) {
 			if row := name + "/" + role.Name; all || slices.Contains(sample, row) {
 				t.Run(row, func(t *testing.T) {
 					t.Parallel()
-					newRow(t, product, role).run(Faults[name])
+					newRow(t, product, role, time.Second).run(Faults[name])
 				})
 			}
 		}
@@ -69,7 +69,7 @@ type row struct {
 	alerts []string
 }
 
-func newRow(t *testing.T, product rig.Product, role Role) *row {
+func newRow(t *testing.T, product rig.Product, role Role, every time.Duration) *row {
 	t.Helper()
 	if strings.Contains(t.Name(), "clock") {
 		if err := rig.CanStepClocks(t); err != nil {
@@ -96,7 +96,7 @@ func newRow(t *testing.T, product rig.Product, role Role) *row {
 	r.Victim.JSON(new(any), "alert", "add", receiver.URL)
 	for _, n := range r.Nodes() {
 		for _, app := range apps {
-			r.visitors = append(r.visitors, r.Visit(app, n, time.Second))
+			r.visitors = append(r.visitors, r.Visit(app, n, every))
 		}
 	}
 	return r

@@ -42,9 +42,18 @@ func TestAppsAnswerDuringDrawnFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed, "-", d.kind.name), func(t *testing.T) {
 			t.Parallel()
 			t.Logf("%s; to repeat it: make faults FAULTS=1 FAULTS_SEED=%d", d, seed)
-			newRow(t, product, d.Role).runDrawn(d)
+			newRow(t, product, d.Role, d.pace()).runDrawn(d)
 		})
 	}
+}
+
+// pace returns the interval of the visitors. The Node.js process commits one write at a time, and
+// needs time to spare on slow hosts, or it wouldn't work off the requests of an outage.
+func (d Drawn) pace() time.Duration {
+	if d.sync+2*d.roundTrip > 80*time.Millisecond {
+		return 2 * time.Second
+	}
+	return time.Second
 }
 
 func (r *row) runDrawn(d Drawn) {

@@ -50,7 +50,7 @@ func TestNothingMovesWhileHostsAreSlowOrBusy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, random := newRow(t, product, AppHost), rand.New(rand.NewPCG(*drawnSeed, 0))
+	r, random := newRow(t, product, AppHost, 2*time.Second), rand.New(rand.NewPCG(*drawnSeed, 0))
 	r.Victim.JSON(new(any), "deploy", "--yes", filepath.Join("testdata", "busy"))
 	r.began = time.Now()
 	done := map[string]int{}
