@@ -27,7 +27,7 @@ const (
 	// contactMargin is added for the time that an agent takes to stop instances after its lease
 	// expired, and for clocks that run at different rates.
 	contactMargin = time.Second
-	// holdPatience is how long a node with a bad disk may take to interrupt an instance. Then its
+	// holdPatience is how long a sick node may take to interrupt an instance. Then its
 	// lease is withheld, which affects its other instances, too.
 	holdPatience = 2 * time.Second
 )
@@ -139,7 +139,7 @@ func (ls *leases) interrupt(ctx context.Context, i *pb.Instance) error {
 	sent := time.Now()
 	patient, cancel := context.WithTimeout(ctx, holdPatience)
 	defer cancel()
-	if m.Aside != nil || !ls.connected(m.NodeID) || ls.orders.orderHold(patient, i) != nil {
+	if !ls.connected(m.NodeID) || ls.orders.orderHold(patient, i) != nil {
 		if err := ls.holdOrExpire(ctx, i); err != nil {
 			return err
 		}
