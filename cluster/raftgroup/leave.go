@@ -60,6 +60,9 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 // Abstains reports whether this node has lost its copy, and doesn't have the new one yet.
 func (g *Group[S]) Abstains() bool { return g.guard.Abstains() }
 
+// Unfit is [Config.Unfit].
+func (g *Group[S]) Unfit(nodeID string) bool { return g.cfg.Unfit(nodeID) }
+
 // MayLease reports whether this follower may ask for leases. Writes wait for the holder of a lease,
 // so a node that is set aside leaves its reads to the leader.
 func (g *Group[S]) MayLease() bool { return !g.cfg.Aside() }

@@ -91,6 +91,35 @@ func TestLoanOfASilentHolderEndsForGood(t *testing.T) {
 	}
 }
 
+// A read hung in a transaction of the old process, and its successor waited for the turn meanwhile.
+func TestLoanEndsAtOnceIfItsProcessHasMovedOffASickNode(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		sick, moved bool
+		want        string
+	}{{true, true, "moved off a sick node"}, {true, false, "didn't answer"}, {false, true, "didn't answer"}} {
+		g := founded(t, 1)
+		g.do("db", "CREATE TABLE t(v)")
+		g.do("web.volume", "PRAGMA user_version = 1")
+		n := g.leader()
+		h := n.holderEnd(t)
+		m := h.request("db")
+		m.FenceDatabase, m.FenceWriter = "web.volume", 1
+		h.take(t.Context(), m)
+		must(t, h.await(pb.LoanMessage_KIND_BORROW))
+		loan := n.lender.find(key{"sql", "db"})
+		if c.moved {
+			g.do("web.volume", "PRAGMA user_version = 2")
+		}
+		n.aside.Store(c.sick)
+		n.full.Store(true) // so the leader wants the turn back
+		loan.db.wanted.send()
+		if err := h.await(pb.LoanMessage_KIND_ENDED); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: the loan has ended with %v", c, err)
+		}
+	}
+}
+
 // The rest of its transaction would be committed without those blocks.
 func TestDamagedEntryEndsItsLoan(t *testing.T) {
 	t.Parallel()

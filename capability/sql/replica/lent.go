@@ -26,6 +26,7 @@ const (
 type lent struct {
 	id       uint64
 	holderID string
+	fence    Fence // of the process that has asked for the loan
 	db       *database
 	to       *holderLine
 	base     pages.State // of the file at the grant
@@ -56,7 +57,8 @@ type arrived struct {
 
 func newLent(d *database, to *holderLine, ask *pb.LoanMessage, base pages.State, end context.CancelCauseFunc) *lent {
 	return &lent{
-		id: ask.GetId(), holderID: ask.GetHolderId(), db: d, to: to, base: base, end: end, shown: base.Transactions,
+		id: ask.GetId(), holderID: ask.GetHolderId(), fence: fenceOf(ask), db: d, to: to,
+		base: base, end: end, shown: base.Transactions,
 		silence: min(holderSilence, max(lease, ask.GetPatience().AsDuration())),
 		whole:   make(chan *arrived, mostUnacknowledged), over: make(chan struct{}), partial: pages.NewChanges(nil, d.seat.State.dir),
 	}
@@ -164,6 +166,9 @@ func (l *lent) run(ctx context.Context) error {
 		case <-recalls:
 			if l.ignored.Add(1) >= mostRecalls {
 				return noLoan(errors.New("the node of the process didn't answer while another writer waited"))
+			}
+			if d.group.Unfit(l.holderID) && errors.Is(d.group.checkFence(l.fence), capability.ErrReplaced) {
+				return noLoan(errors.New("the process has moved off a sick node")) // where its transaction may hang in a read
 			}
 			// A holder answers even if its disk hangs. With an entry to store, its watchdog cuts the lines.
 			if repeated++; repeated%mostRecalls == 0 {

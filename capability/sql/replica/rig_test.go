@@ -95,6 +95,7 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 	}
 	cfg := Config{
 		NodeID: id, Dir: dir, TimingMultiplier: timing, Aside: n.aside.Load,
+		Unfit: func(nodeID string) bool { return nodeID == id && n.aside.Load() },
 		Addr: func(id string) string {
 			addr, _ := c.addrs.LoadOrStore(id, "")
 			return addr.(string)
