@@ -171,7 +171,7 @@ func (f Findings) FaultyLinks(alive, trusted []string) map[string]int {
 // MutuallySlow returns the nodes that a node finds slow, and that find it slow, too. If only one
 // end does, the other may be a sick host, and a second voter may be about to find that.
 func (f Findings) MutuallySlow(nodeID string) []string {
-	return slices.DeleteFunc(slices.Clone(f.Slow[nodeID]), func(other string) bool { return !slices.Contains(f.Slow[other], nodeID) })
+	return slices.DeleteFunc(slices.Clone(f.Slow[nodeID]), func(id string) bool { return !slices.Contains(f.Slow[id], nodeID) })
 }
 
 // clocksOff compares clocks with their median. It returns none while the nodes that are not
