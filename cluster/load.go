@@ -41,7 +41,8 @@ type loadMeter struct {
 	busyCPU, busyNetwork time.Time // when they were last seen
 }
 
-// measure is called at a tick that was due at a time. slowLinks says whether pings are slow.
+// measure returns the load since its last call. due is the time for which this call was scheduled,
+// and slowLinks reports whether pings are slow.
 func (m *loadMeter) measure(due time.Time, usage func() Usage, slowLinks bool) load {
 	runtime.Gosched() // a timer gets ahead of the goroutines that wait, and a connection doesn't
 	return m.after(usage(), time.Since(due), slowLinks)
