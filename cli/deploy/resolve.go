@@ -36,6 +36,7 @@ type Resolved struct {
 	exported map[string]bool // the classes of objects that a component with routes may export
 	deleting []fact.Class    // their objects are deleted after the release
 
+	workdirs   map[string]string // those of [upload.Program], by component
 	provenance *pb.Provenance
 	apps       []*pb.App                      // all that the cluster has
 	databases  func() ([]*pb.Database, error) // likewise; it asks the cluster once
@@ -45,6 +46,7 @@ type Resolved struct {
 // close the result.
 func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err error) {
 	r := &Resolved{source: a, builder: a.Builder, modules: map[string]*upload.File{}, exported: map[string]bool{}}
+	r.workdirs = map[string]string{}
 	defer func() {
 		if err != nil {
 			r.Close()
@@ -143,7 +145,7 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 // askCluster fetches what the app is compared with.
 func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Brief: true})
-	if r.apps, r.provenance = resp.GetApps(), (&pb.Provenance{}); !r.source.isDev() {
+	if r.apps, r.provenance = resp.GetApps(), (&pb.Provenance{Workdirs: r.workdirs}); !r.source.isDev() {
 		r.provenance.Project = strings.ToValidUTF8(r.source.project(ctx), "?")
 	}
 	r.databases = sync.OnceValues(func() ([]*pb.Database, error) {
@@ -182,6 +184,9 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 	case upload.IsProgram(req.Module):
 		program := upload.ProgramFor(req)
 		program.Script, program.Tags = r.source.Scripts[one.Name], one.Get("build-tags").Words
+		if program.Workdir != "" {
+			r.workdirs[one.Name] = program.Workdir
+		}
 		key := fmt.Sprint(program) // a server and a release step may come from one directory
 		if r.modules[key] == nil {
 			file, err := r.builder.Open(ctx, c, program)

@@ -145,12 +145,21 @@ func (r *Resolved) changedProjects() (all []caution) {
 		was, next := c.GetSpec(), specs[c.GetName()]
 		hasData := fact.OwnVolume(was) != "" ||
 			slices.ContainsFunc(was.GetGrants(), func(g *pb.Grant) bool { return isOfType(g, "sql") })
-		if !hasData || !was.GetProcess() || !next.GetProcess() || placement.HasProject(was) == placement.HasProject(next) {
+		if !hasData || !was.GetProcess() || !next.GetProcess() {
 			continue
 		}
-		change := "with `project`, a path such as ./db.sqlite means /app/db.sqlite instead of /db.sqlite"
-		if placement.HasProject(was) {
+		var change string
+		switch before, after := r.earlierProvenance().GetWorkdirs()[c.GetName()], r.workdirs[c.GetName()]; {
+		case before != after && after != "":
+			change = "a path such as ./db.sqlite follows PWD, and now means " + path.Join(after, "db.sqlite")
+		case before != after && before != path.Clean(next.GetEnv()["PWD"]):
+			change = "PWD has changed, so a path such as ./db.sqlite no longer means " + path.Join(before, "db.sqlite")
+		case after != "", placement.HasProject(was) == placement.HasProject(next):
+			continue
+		case placement.HasProject(was):
 			change = "without `project`, a path such as ./db.sqlite means /db.sqlite instead of /app/db.sqlite"
+		default:
+			change = "with `project`, a path such as ./db.sqlite means /app/db.sqlite instead of /db.sqlite"
 		}
 		all = append(all, caution{fmt.Sprintf("%s may start without its data: %s; give the program the old paths, "+
 			"or copy the data with `wasmatrix volume get` and `put`", was.GetName(), change), required})

@@ -26,6 +26,17 @@ func TestProcessesAreBundledAsNodeLoadsThem(t *testing.T) {
 	}
 }
 
+func TestBundleStartsInTheDirectoryOfPWD(t *testing.T) {
+	t.Parallel()
+	o := project(t, files{"src/index.ts": "console.log(process.cwd()); await 0; export {}"})
+	o.Settings.Process, o.Settings.FollowsPWD = true, true
+	app := jstest.App{Script: build(t, o).Script}
+	app.Spec.Env = map[string]string{"PWD": "/tmp"}
+	if _, got := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app); got != "/tmp\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestServerWithoutTheSettingGetsAdvice(t *testing.T) {
 	o := project(t, files{"src/index.ts": "import http from 'node:http'; http.createServer().listen(1)"})
 	if _, err := jsbuild.Build(t.Context(), o); err == nil || !strings.Contains(err.Error(), "process: true") {

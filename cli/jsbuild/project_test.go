@@ -155,6 +155,25 @@ func TestProjectLoadsModulesAsNodeDoes(t *testing.T) {
 	}
 }
 
+func TestProcessStartsInTheDirectoryOfPWD(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		pwd, want string
+		follows   bool
+	}{
+		{"/app/api", "/app/api shop", true}, {"/", "/ shop", true},
+		{"/app/api", "/app shop", false}, // a release of version 0.6
+		{"/app/none", "no effect; correct it, or list the directory in mkdir /app shop", true},
+	} {
+		all := files{"api/a.js": "console.log(process.cwd(), process.env.npm_package_name)", "package.json": `{"name": "shop"}`}
+		o := asProject(t, "api/a.js", all)
+		o.Settings.FollowsPWD = c.follows
+		if got := runProject(t, o, files{"pwd": c.pwd}); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
 // pnpm and workspaces install packages as links.
 func TestLinkedPackageHasItsRealPath(t *testing.T) {
 	t.Parallel()

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -28,6 +30,8 @@ type Program struct {
 	Tags []string
 	// Project is the directory from which a process loads its modules, or "".
 	Project string
+	// Workdir is the directory in which a Node.js process starts, or "" for the usual one.
+	Workdir string
 	// Script says how JavaScript is bundled. Its Entry is ignored.
 	Script jsbuild.Options
 }
@@ -42,14 +46,32 @@ func IsCompileError(err error) bool {
 
 // ProgramFor returns the program of a request.
 func ProgramFor(req *spec.Request) Program {
-	path := filepath.Clean(req.Module)
+	module := filepath.Clean(req.Module)
 	switch s := cmp.Or(req.Updated, req.Spec); {
 	case s.GetProcess():
-		return Program{Path: path, Kind: gobuild.Process, Project: req.Project}
+		return Program{Path: module, Kind: gobuild.Process, Project: req.Project, Workdir: workdirOf(req, s.GetEnv()["PWD"])}
 	case len(s.GetHttp()) > 0:
-		return Program{Path: path, Kind: gobuild.Server}
+		return Program{Path: module, Kind: gobuild.Server}
 	}
-	return Program{Path: path, Kind: gobuild.Command}
+	return Program{Path: module, Kind: gobuild.Command}
+}
+
+// workdirOf returns the directory that PWD names, or "" if a Node.js process starts there anyway.
+// Such a process, as a member of a workspace, still runs on nodes of version 0.6.
+func workdirOf(req *spec.Request, pwd string) string {
+	usual := "/"
+	if req.Project != "" {
+		usual = jsbuild.ProjectPath
+	}
+	if pwd = path.Clean(pwd); !path.IsAbs(pwd) || pwd == usual || !jsbuild.Is(req.Module) {
+		return ""
+	}
+	if member, isBelow := strings.CutPrefix(pwd, usual+"/"); isBelow {
+		if _, err := os.Stat(filepath.Join(req.Project, member, "package.json")); err == nil {
+			return ""
+		}
+	}
+	return pwd
 }
 
 // Builder builds the programs of one deploy. The zero value is for a cluster in production.
@@ -161,6 +183,7 @@ func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, targe
 	}
 	s := *shared
 	s.Settings = p.Script.Settings.WithBundle(shared.Settings)
+	s.Settings.FollowsPWD = p.Workdir != ""
 	s.ResolveVersion()
 	module, err := s.Module()
 	if err == nil {

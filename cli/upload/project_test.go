@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 // newProject returns the request for an empty project with the module dist/main.js.
@@ -172,5 +173,28 @@ func TestMemberOfAWorkspaceHasItsOwnIgnoreFile(t *testing.T) {
 	}
 	if got := strings.Join(names, " "); got != "apps apps/api apps/api/kept dist dist/main.js uploads uploads/a" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestOnlyAnotherWorkingDirectoryNeedsANewNode(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, "member/package.json", "{}")
+	for _, c := range []struct{ project, pwd, want string }{
+		{req.Project, "/app/dist/", "/app/dist"}, {req.Project, "/", "/"}, {req.Project, "/app", ""}, {req.Project, "", ""},
+		{req.Project, "/app/member", ""}, {req.Project, "sesame", ""}, {"", "/app", "/app"}, {"", "/", ""},
+	} {
+		req.Project, req.Spec = c.project, &pb.InstanceSpec{Process: true, Env: map[string]string{"PWD": c.pwd}}
+		file, err := new(Builder).Open(t.Context(), &client.Client{IO: output.IO{Err: io.Discard}}, ProgramFor(req))
+		if err != nil {
+			t.Fatal(err)
+		}
+		module, err := io.ReadAll(io.NewSectionReader(file, 0, file.Size))
+		if err := errors.Join(err, file.Close()); err != nil {
+			t.Fatal(err)
+		}
+		s, err := script.Read(module)
+		if got := ProgramFor(req).Workdir; err != nil || got != c.want || s.Settings.FollowsPWD != (c.want != "") {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
 	}
 }

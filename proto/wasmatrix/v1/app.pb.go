@@ -535,7 +535,7 @@ type Provenance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The repository, directory or image that the app comes from.
 	Project string `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
-	// The other fields are for Workers apps. These are the values of --without and --route.
+	// The next five fields are for Workers apps. These are the values of --without and --route.
 	Without []string `protobuf:"bytes,2,rep,name=without,proto3" json:"without,omitempty"`
 	Routes  []string `protobuf:"bytes,3,rep,name=routes,proto3" json:"routes,omitempty"`
 	// The names of databases and buckets, by their bindings and by their ids at Cloudflare.
@@ -543,7 +543,10 @@ type Provenance struct {
 	// The app has the route / only because version 0.3 gave it that.
 	KeptRoute bool `protobuf:"varint,5,opt,name=kept_route,json=keptRoute,proto3" json:"kept_route,omitempty"`
 	// Likewise, its --env-file is not read as dotenv does.
-	KeptSyntax    bool `protobuf:"varint,6,opt,name=kept_syntax,json=keptSyntax,proto3" json:"kept_syntax,omitempty"`
+	KeptSyntax bool `protobuf:"varint,6,opt,name=kept_syntax,json=keptSyntax,proto3" json:"kept_syntax,omitempty"`
+	// The directories in which Node.js processes start because of PWD, by component. Version 0.6
+	// ignored that variable, except for the members of a workspace, which aren't listed.
+	Workdirs      map[string]string `protobuf:"bytes,7,rep,name=workdirs,proto3" json:"workdirs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -618,6 +621,13 @@ func (x *Provenance) GetKeptSyntax() bool {
 		return x.KeptSyntax
 	}
 	return false
+}
+
+func (x *Provenance) GetWorkdirs() map[string]string {
+	if x != nil {
+		return x.Workdirs
+	}
+	return nil
 }
 
 // StagedSecrets are the values that a release in progress has brought.
@@ -2188,7 +2198,7 @@ type Erasures_Erasure struct {
 
 func (x *Erasures_Erasure) Reset() {
 	*x = Erasures_Erasure{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2210,7 @@ func (x *Erasures_Erasure) String() string {
 func (*Erasures_Erasure) ProtoMessage() {}
 
 func (x *Erasures_Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2306,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\rrestore_error\x18* \x01(\tR\frestoreError\x1a:\n" +
 	"\fStoppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x03\n" +
 	"\n" +
 	"Provenance\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
@@ -2306,8 +2316,12 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
 	"kept_route\x18\x05 \x01(\bR\tkeptRoute\x12\x1f\n" +
 	"\vkept_syntax\x18\x06 \x01(\bR\n" +
-	"keptSyntax\x1a9\n" +
+	"keptSyntax\x12B\n" +
+	"\bworkdirs\x18\a \x03(\v2&.wasmatrix.v1.Provenance.WorkdirsEntryR\bworkdirs\x1a9\n" +
 	"\vStoresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rWorkdirsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
 	"\rStagedSecrets\x12\x10\n" +
@@ -2483,7 +2497,7 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(ReleaseCause)(0),              // 0: wasmatrix.v1.ReleaseCause
 	(Change_Kind)(0),               // 1: wasmatrix.v1.Change.Kind
@@ -2516,96 +2530,98 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(*Erasures)(nil),               // 28: wasmatrix.v1.Erasures
 	nil,                            // 29: wasmatrix.v1.Release.StoppedEntry
 	nil,                            // 30: wasmatrix.v1.Provenance.StoresEntry
-	(*Erasures_Erasure)(nil),       // 31: wasmatrix.v1.Erasures.Erasure
-	nil,                            // 32: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	(*InstanceSpec)(nil),           // 33: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 34: google.protobuf.Timestamp
-	(UpdateState)(0),               // 35: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 36: wasmatrix.v1.StartFailure
-	(*Secret)(nil),                 // 37: wasmatrix.v1.Secret
-	(*Preview)(nil),                // 38: wasmatrix.v1.Preview
-	(*SetSecretRequest)(nil),       // 39: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 40: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 41: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 42: wasmatrix.v1.Copy
-	(*StartExecRequest)(nil),       // 43: wasmatrix.v1.StartExecRequest
-	(*ContinueExecRequest)(nil),    // 44: wasmatrix.v1.ContinueExecRequest
-	(*StartExecResponse)(nil),      // 45: wasmatrix.v1.StartExecResponse
-	(*ContinueExecResponse)(nil),   // 46: wasmatrix.v1.ContinueExecResponse
+	nil,                            // 31: wasmatrix.v1.Provenance.WorkdirsEntry
+	(*Erasures_Erasure)(nil),       // 32: wasmatrix.v1.Erasures.Erasure
+	nil,                            // 33: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	(*InstanceSpec)(nil),           // 34: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 35: google.protobuf.Timestamp
+	(UpdateState)(0),               // 36: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 37: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 38: wasmatrix.v1.Secret
+	(*Preview)(nil),                // 39: wasmatrix.v1.Preview
+	(*SetSecretRequest)(nil),       // 40: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 41: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 42: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 43: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 44: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 45: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 46: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 47: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	33, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	34, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
 	8,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	34, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	34, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	35, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	36, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	35, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	35, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	36, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	37, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
 	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
 	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	34, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	35, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
 	4,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
 	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
-	34, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	35, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
 	29, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	34, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	35, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
 	30, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	37, // 16: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	34, // 17: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	1,  // 18: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	33, // 19: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	2,  // 20: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	3,  // 21: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	38, // 22: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
-	10, // 23: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
-	11, // 24: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 25: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 26: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
-	34, // 27: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
-	2,  // 28: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 29: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 30: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	34, // 31: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 32: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	39, // 33: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	3,  // 34: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 35: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 36: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	40, // 37: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	41, // 38: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 39: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 40: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	42, // 41: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	31, // 42: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	26, // 43: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	34, // 44: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	32, // 45: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	34, // 46: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
-	12, // 47: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	14, // 48: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	16, // 49: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	18, // 50: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	20, // 51: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	22, // 52: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	43, // 53: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	44, // 54: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	24, // 55: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	26, // 56: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	13, // 57: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	15, // 58: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	17, // 59: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	19, // 60: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	21, // 61: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	23, // 62: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	45, // 63: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	46, // 64: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	25, // 65: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	27, // 66: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	57, // [57:67] is the sub-list for method output_type
-	47, // [47:57] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	31, // 16: wasmatrix.v1.Provenance.workdirs:type_name -> wasmatrix.v1.Provenance.WorkdirsEntry
+	38, // 17: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	35, // 18: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	1,  // 19: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	34, // 20: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 21: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	3,  // 22: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	39, // 23: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	10, // 24: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
+	11, // 25: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 26: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 27: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
+	35, // 28: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
+	2,  // 29: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 30: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 31: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	35, // 32: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 33: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	40, // 34: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	3,  // 35: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 36: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 37: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	41, // 38: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	42, // 39: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 40: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 41: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	43, // 42: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	32, // 43: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	26, // 44: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	35, // 45: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	33, // 46: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	35, // 47: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
+	12, // 48: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	14, // 49: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	16, // 50: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	18, // 51: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	20, // 52: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	22, // 53: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	44, // 54: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	45, // 55: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	24, // 56: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	26, // 57: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	13, // 58: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	15, // 59: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	17, // 60: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	19, // 61: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	21, // 62: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	23, // 63: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	46, // 64: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	47, // 65: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	25, // 66: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	27, // 67: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	58, // [58:68] is the sub-list for method output_type
+	48, // [48:58] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -2628,7 +2644,7 @@ func file_wasmatrix_v1_app_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,7 @@ export interface Settings {
   listeners?: boolean;
   process?: boolean;
   commonJS?: boolean;
+  followsPWD?: boolean;
   bindings?: { name: string; kind: string; target?: string; delay?: number }[];
   cron?: string;
   wipesAlarm?: boolean;

@@ -16,7 +16,7 @@ import { resolve, workingDirectory } from '../node/path';
 import base from '../node/process';
 import { Readable } from '../node/stream';
 import { memoryUsage, signals } from '../node/system';
-import { type Project, start } from '../project';
+import { type Project, start, usualDirectoryOf } from '../project';
 import { holders, weakOperations } from './alive';
 import { connected, ready } from './clients';
 
@@ -98,6 +98,20 @@ const process = Object.assign(base, {
 
 process.env.PORT ??= `${usualPort}`;
 
+/** Changes to the directory of the variable PWD, and reports whether that has worked. */
+function followPWD(): boolean {
+  if (!host.settings().followsPWD || !process.env.PWD) return false;
+  try {
+    process.chdir(process.env.PWD);
+    return true;
+  } catch {
+    host.print(2, 'wasmatrix: note: PWD names no directory, so it has no effect; correct it, or list the directory in mkdir');
+    return false;
+  }
+}
+
+const hasDirectory = followPWD();
+
 // A log has lines, but the user of `wasmatrix exec` gets the bytes as they are.
 if (host.processAttached()) {
   for (const [n, stream] of [process.stdout, process.stderr].entries()) {
@@ -153,6 +167,7 @@ export function startProcess(program: Callback | Promise<void> | Project, export
   if (typeof program === 'function') {
     nextTick(() => program.call(main.exports, require, main, main.exports));
   } else if ('entry' in program) {
+    if (!hasDirectory) workingDirectory.path = usualDirectoryOf(program);
     nextTick(() => awaitTopLevel(start(program)));
   } else {
     deferTicks(); // Node.js evaluates a module in a microtask

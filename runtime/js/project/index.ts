@@ -10,7 +10,7 @@ import process from '../node/process';
 import url, { fileURLToPath } from '../node/url';
 import { bare, isBuiltin, loadBuiltin, replacementOf, type Signature } from './builtins';
 import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation';
-import { directoryOf, fileAt, findModule, packagePaths, readJSON, readText, type Search } from './resolve';
+import { directoryOf, fileAt, findModule, packageAround, packagePaths, readJSON, readText, type Search } from './resolve';
 import { type Loader, threadOfTransports } from './transports';
 
 /** The value of a project's script. See cli/jsbuild/project.go. */
@@ -241,15 +241,16 @@ async function importLater(name: unknown, parent?: Module): Promise<object> {
   return namespace;
 }
 
-/** A member of a workspace starts in its own directory, which the variable PWD names. */
-function workingDirectoryOf({ dir }: Project): string {
+/** Returns where a script without followsPWD starts: PWD counts only for a member of a workspace. */
+export function usualDirectoryOf({ dir }: Project): string {
   const wanted = resolve(process.env.PWD ?? dir);
   return wanted.startsWith(`${dir}/`) && fileAt(`${wanted}/package.json`) ? wanted : dir;
 }
 
-/** Sets the variables that `npm start` takes from package.json. */
+/** Sets the variables of `npm start`. */
 function setVariablesOfNpm(): void {
-  const file = `${workingDirectory.path}/package.json`;
+  process.env.PWD ??= workingDirectory.path;
+  const file = `${packageAround(workingDirectory.path)?.dir ?? project.dir}/package.json`;
   const { name, version, config } = (fileAt(file) ? readJSON(file) : {}) as Record<string, unknown>;
   const set = (variable: string, value: unknown): void => {
     if (typeof value === 'object') for (const [key, inner] of Object.entries(value ?? {})) set(`${variable}_${key}`, inner);
@@ -261,7 +262,6 @@ function setVariablesOfNpm(): void {
 /** Runs the modules of NODE_OPTIONS and the main module. It returns a promise unless all are CommonJS. */
 export function start(given: Project): Promise<unknown> | undefined {
   project = given;
-  workingDirectory.path = workingDirectoryOf(project);
   process.env.NODE_ENV ??= project.mode;
   setVariablesOfNpm();
   Object.assign(process.argv, { 1: project.entry });

@@ -24,6 +24,9 @@ type Settings struct {
 	// Project says that the process loads its modules from files. Its source is an object that says
 	// where they are.
 	Project bool `json:"project,omitzero"`
+	// FollowsPWD says that the process starts in the directory that the variable PWD names. Nodes of
+	// version 0.6 would look for its data elsewhere, and must reject the script.
+	FollowsPWD bool `json:"followsPWD,omitzero"`
 	// NativeAwait says that the script needs an engine whose await carries an AsyncLocalStorage.
 	// Nodes of version 0.3 lack that, and must reject the script.
 	NativeAwait bool `json:"nativeAwait,omitzero"`
