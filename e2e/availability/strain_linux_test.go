@@ -61,6 +61,7 @@ func TestNothingMovesWhileHostsAreSlowOrBusy(t *testing.T) {
 		}
 		r.Network.SetRoundTrip(roundTrip)
 		for _, host := range r.Nodes() {
+			host.Disk.Sync() // frees the memory of deleted files, which a power failure could bring back
 			host.Disk.Degrade(rig.DiskSyncs, syncs, 0)
 		}
 		work, via := strains[n%len(strains)], r.Nodes()[random.IntN(len(r.Nodes()))]

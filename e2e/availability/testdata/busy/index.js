@@ -1,7 +1,11 @@
 // This Worker gives its host work: a GET uses the CPU, and a POST stores and reads 8 MiB.
+
+// The history keeps each content, and the simulated disks keep the history in memory.
+const contents = 64;
+
 async function serve({ method }, { BUCKET }) {
   if (method === 'POST') {
-    await BUCKET.put('large', new Uint8Array(8 << 20).fill(Math.random() * 256));
+    await BUCKET.put('large', new Uint8Array(8 << 20).fill(Math.random() * contents));
     const stored = await BUCKET.get('large');
     return new Response(`${(await stored.arrayBuffer()).byteLength}`);
   }
