@@ -161,6 +161,15 @@ func TestUpdatesOfManyInstancesEndWithOneVersion(t *testing.T) {
 	}
 }
 
+// In 77293, the leader never heard that a replacement had started. Its stop rightly left the old
+// instance running, but the client expected both to end.
+func TestStopOfAReplacementThatIsStillStartingKeepsTheOldInstance(t *testing.T) {
+	if *runs > 0 || *seed > 0 {
+		t.Skip("-sim.runs or -sim.seed selects other schedules")
+	}
+	check(t, 77293, mode{updates: true, fleet: true, jobs: true, releases: true})
+}
+
 // On three hosts, instances, secrets and releases survive a lost disk during another fault.
 func TestOverlappingFaultsLoseNothing(t *testing.T) {
 	if *runs > 0 || *seed > 0 {

@@ -24,7 +24,7 @@ func (c *user) update(random *rand.Rand, via *node, which int, timeout time.Dura
 	replaces := append([]string{old}, c.replaced[old]...)
 	ended := c.sim.history.Invoke(chaos.Event{What: chaos.Run, Via: via.name, Instance: next, Policy: "always"})
 	control, on := pb.NewControlPlaneServiceClient(c.sim.ask(via)), ""
-	attempts := 0
+	attempts, ran := 0, false
 	phase, err := c.attempt(random, timeout, func(ctx context.Context) error {
 		attempts++
 		spec := c.spec("always")
@@ -36,7 +36,8 @@ func (c *user) update(random *rand.Rand, via *node, which int, timeout time.Dura
 		if len(resp.GetInstances()) == 0 {
 			return rpc.Errorf(rpc.Code(resp.GetFailures()[0].GetErrorCode()), "%s", resp.GetFailures()[0].GetMessage())
 		}
-		on = resp.GetInstances()[0].GetNodeName()
+		started := resp.GetInstances()[0]
+		on, ran = started.GetNodeName(), ran || started.GetStartedAt() != nil
 		return c.gone(ctx, control, replaces)
 	})
 	if phase == chaos.Failed && attempts > 1 { // an earlier attempt may have started it
@@ -56,7 +57,7 @@ func (c *user) update(random *rand.Rand, via *node, which int, timeout time.Dura
 		return
 	}
 	c.replaced[next] = replaces
-	c.ran[next] = on != ""
+	c.ran[next] = ran
 }
 
 // stopReplaced notes that the stop of an instance that ran also stops those that it was to replace.
