@@ -24,9 +24,9 @@ const (
 func encodeFindings(findings []health.Finding) (all []*pb.HealthFinding) {
 	ms := func(d time.Duration) uint32 { return uint32(min(d.Milliseconds(), math.MaxUint32)) }
 	for _, f := range findings {
-		if id, err := uuid.Parse(f.NodeID); err == nil && len(all) < mostFindings {
+		if id := encodeID(f.NodeID); id != nil && len(all) < mostFindings {
 			all = append(all, &pb.HealthFinding{
-				NodeId: id[:], Symptom: f.Symptom, TookMs: ms(f.Took), UsualMs: ms(f.Usual), Acute: f.Acute,
+				NodeId: id, Symptom: f.Symptom, TookMs: ms(f.Took), UsualMs: ms(f.Usual), Acute: f.Acute,
 			})
 		}
 	}
@@ -39,14 +39,32 @@ func decodeFindings(m *member, told *pb.NodeHealth) (all []health.Finding) {
 		return []health.Finding{{NodeID: m.NodeID, Symptom: health.FailingDisk, Acute: true}}
 	}
 	for _, f := range told.GetFindings() {
-		if id, err := uuid.FromBytes(f.GetNodeId()); err == nil {
+		if id := decodeID(f.GetNodeId()); id != "" {
 			all = append(all, health.Finding{
-				NodeID: id.String(), Symptom: f.GetSymptom(), Acute: f.GetAcute(),
+				NodeID: id, Symptom: f.GetSymptom(), Acute: f.GetAcute(),
 				Took: time.Duration(f.GetTookMs()) * time.Millisecond, Usual: time.Duration(f.GetUsualMs()) * time.Millisecond,
 			})
 		}
 	}
 	return all
+}
+
+// encodeID returns the 16 bytes of a node id, or nil if it is no UUID.
+func encodeID(nodeID string) []byte {
+	id, err := uuid.Parse(nodeID)
+	if err != nil {
+		return nil
+	}
+	return id[:]
+}
+
+// decodeID returns the node id of 16 bytes, or "" for any other length.
+func decodeID(raw []byte) string {
+	id, err := uuid.FromBytes(raw)
+	if err != nil {
+		return ""
+	}
+	return id.String()
 }
 
 // findingsOf returns what a node announces, if it is known and alive.

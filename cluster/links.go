@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -48,8 +46,8 @@ func (c *Cluster) BrokenLinks() map[string][]string {
 			continue
 		}
 		for _, raw := range m.meta.GetBrokenLinks() {
-			if other, err := uuid.FromBytes(raw); err == nil && c.staysAlive(other.String()) {
-				broken[id] = append(broken[id], other.String())
+			if other := decodeID(raw); c.staysAlive(other) {
+				broken[id] = append(broken[id], other)
 			}
 		}
 	}
@@ -72,8 +70,8 @@ func (g *gossip) brokenLinks() (ids [][]byte) {
 		return nil
 	}
 	for _, nodeID := range g.udp.links.Broken() {
-		if id, err := uuid.Parse(nodeID); err == nil {
-			ids = append(ids, id[:])
+		if id := encodeID(nodeID); id != nil {
+			ids = append(ids, id)
 		}
 	}
 	return ids

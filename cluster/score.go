@@ -110,6 +110,7 @@ func (k *scoreKeeper) scoreLinks(members map[string]*member, voters []string) {
 		p.Answered = p.Answered || wasDead[id] && !p.Dead
 		told := m.meta.GetHealth() // nodes up to 0.6 don't say whether they are busy
 		p.BusyCPU, p.BusyNetwork = told == nil || told.GetBusyCpu(), told == nil || told.GetBusyNetwork()
+		p.Suspects = decodeID(told.GetSuspect()) == k.cfg.NodeID
 		peers[id], k.dead[id] = p, p.Dead
 	}
 	k.scores = k.scores.After(peers)
@@ -162,6 +163,7 @@ func (k *scoreKeeper) announce(load load, lacksCopy bool) {
 	}
 	now := &pb.NodeHealth{
 		Findings: encodeFindings(findings), BusyCpu: load.busyCPU, BusyNetwork: load.busyNetwork, LacksCopy: lacksCopy,
+		Suspect: encodeID(k.scores.Suspect()),
 	}
 	if !proto.Equal(k.told.Swap(now), now) {
 		wake.Up(k.news)

@@ -196,6 +196,27 @@ func TestOneBadLinkIsFoundButSetsNobodyAside(t *testing.T) {
 	}
 }
 
+// A drawn fault broke one link for 5 of every 14 s. It was found only when it returned, and
+// visitors waited for both outages.
+func TestShortOutageOfOneLinkIsFoundOnceAndForgotten(t *testing.T) {
+	w := newWorld(1, "a", "b", "c")
+	w.probe = func(now time.Duration, from, to string) (Probe, bool) {
+		if from != "c" && to != "c" && now < 2*s {
+			return Probe{Patience, Patience}, false
+		}
+		return roundTrip(ms)
+	}
+	for _, step := range []struct {
+		after time.Duration
+		want  int
+	}{{s, 0}, {1500 * ms, 1}, {18 * s, 1}, {2 * s, 0}, {time.Minute, 0}} {
+		ids, _ := w.run(step.after)
+		if a, b := w.links["a"].Findings(), w.links["b"].Findings(); len(ids) > 0 || len(a) != step.want || len(b) != step.want {
+			t.Errorf("after %s, %v are set aside, with the findings %v and %v", w.now, ids, a, b)
+		}
+	}
+}
+
 func TestOneOfTwoVotersBlamesNobody(t *testing.T) {
 	w := newWorld(1, "a", "b")
 	delayed("b", s)(w)

@@ -25,6 +25,8 @@ const (
 	// pauseWeight is what a silent tick counts for if the node's host accepts connections. A pause
 	// loses no packet, so its harm ends with it.
 	pauseWeight = 0.6
+	// A voter is a suspect from this level on, if at most this share of its best peer's probes is late.
+	suspectFrom, wellUpTo = 0.4, 0.05
 )
 
 // Probe holds the durations of one probe, which connects to a node and waits for its answer. A step
@@ -42,6 +44,8 @@ type Peer struct {
 	Probes []Probe
 	// Answered is set if any probe was answered, however late, or the node has returned in gossip.
 	Answered bool
+	// Suspects is set if the scoring node is this node's [Links.Suspect].
+	Suspects bool
 }
 
 // Link is a voter's score of another node.
@@ -56,6 +60,7 @@ type Link struct {
 	unanswered int           // probes since the last answer
 	silent     float64       // the bad ticks that they have counted for
 	unwatched  time.Duration // since the last probe
+	suspect    bool
 	finding    Finding
 }
 
@@ -79,7 +84,7 @@ func (all Links) After(peers map[string]Peer) Links {
 		if best := slices.IndexFunc(voters, func(other string) bool { return other != id }); best >= 0 {
 			l = l.afterProbes(p, all[voters[best]])
 		} else { // nothing shows which end of the link is to blame
-			l.Score = l.after(0)
+			l.Score, l.suspect = l.after(0), false
 		}
 		if l.Score != (Score{}) || l.took > 0 || p.Voter {
 			next[id] = l
@@ -121,7 +126,11 @@ func (l Link) afterProbes(p Peer, best Link) Link {
 		}
 		bad += late - peerWeight*best.late
 	}
-	if l.silent > silentTicks && len(p.Probes) > 0 && (p.Dead || time.Duration(l.unanswered)*Tick < longSilence) {
+	l.suspect = p.Voter && !p.Dead && l.Level >= suspectFrom && best.late <= wellUpTo
+	switch {
+	case l.suspect && p.Suspects && !l.sick(): // both ends are well with others, so neither has paused
+		bad = 1 / gain
+	case l.silent > silentTicks && len(p.Probes) > 0 && (p.Dead || time.Duration(l.unanswered)*Tick < longSilence):
 		return l
 	}
 	if !l.sick() {
@@ -157,6 +166,17 @@ func oneIf(condition bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// Suspect returns the id of a voter that has just been late while another one wasn't, or "". If two
+// voters suspect each other, their link is to blame, and their scores are full at once.
+func (all Links) Suspect() (nodeID string) {
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		if all[id].suspect && all[id].Level > all[nodeID].Level {
+			nodeID = id
+		}
+	}
+	return nodeID
 }
 
 // Findings returns the findings about other nodes. The acute ones come first.

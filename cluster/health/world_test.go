@@ -78,6 +78,7 @@ func (w *world) tick() {
 				p := w.peer(w.now, other)
 				probe, answered := w.probe(w.now, id, other)
 				p.Voter, p.Probes, p.Answered = true, []Probe{probe}, answered
+				p.Suspects = w.links[other].Suspect() == id
 				peers[other] = p
 				work.Peers = append(work.Peers, w.disk(max(w.now-time.Second, 0), other).Took)
 			}

@@ -14,6 +14,7 @@ type scores struct {
 	disk     health.Disk
 	findings []health.Finding
 	heard    map[string][]health.Finding // by node id
+	suspects map[string]string           // by the id of the node that has told it
 	aside    map[string]health.Verdict
 }
 
@@ -35,19 +36,19 @@ func (c *clusterView) score(lives map[*node]*life) {
 	defer c.mu.Unlock()
 	peers, nodes := map[string]health.Peer{}, []health.Node(nil)
 	if c.scores.heard == nil {
-		c.scores.heard = map[string][]health.Finding{}
+		c.scores.heard, c.scores.suspects = map[string][]health.Finding{}, map[string]string{}
 	}
 	for _, p := range c.peers {
 		id, votes := p.node.id, slices.Contains(voters, p.node.id)
 		if l := lives[p.node]; l != nil && (p.reached || p.node == self) {
-			c.scores.heard[id] = l.cluster.scores.findings
+			c.scores.heard[id], c.scores.suspects[id] = l.cluster.scores.findings, l.cluster.scores.links.Suspect()
 		}
 		if p.known || votes {
 			nodes = append(nodes, health.Node{ID: id, Voter: votes, Alive: p.alive, Findings: c.scores.heard[id]})
 		}
 		if p.known && p.node != self && slices.Contains(voters, self.id) {
 			probed := c.probe(p.node, lives[p.node] != nil)
-			probed.Voter, probed.Dead = votes, !p.alive
+			probed.Voter, probed.Dead, probed.Suspects = votes, !p.alive, c.scores.suspects[id] == self.id
 			peers[id] = probed
 		}
 	}

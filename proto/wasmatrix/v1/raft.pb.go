@@ -1106,7 +1106,9 @@ type NodeHealth struct {
 	BusyCpu     bool `protobuf:"varint,2,opt,name=busy_cpu,json=busyCpu,proto3" json:"busy_cpu,omitempty"`
 	BusyNetwork bool `protobuf:"varint,3,opt,name=busy_network,json=busyNetwork,proto3" json:"busy_network,omitempty"`
 	// The node has lost a copy of some data, and doesn't have the new one yet.
-	LacksCopy     bool `protobuf:"varint,4,opt,name=lacks_copy,json=lacksCopy,proto3" json:"lacks_copy,omitempty"`
+	LacksCopy bool `protobuf:"varint,4,opt,name=lacks_copy,json=lacksCopy,proto3" json:"lacks_copy,omitempty"`
+	// The id of a voter that has just been late, while another voter wasn't: a UUID of 16 bytes.
+	Suspect       []byte `protobuf:"bytes,5,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1167,6 +1169,13 @@ func (x *NodeHealth) GetLacksCopy() bool {
 		return x.LacksCopy
 	}
 	return false
+}
+
+func (x *NodeHealth) GetSuspect() []byte {
+	if x != nil {
+		return x.Suspect
+	}
+	return nil
 }
 
 // The finding that a node is much slower than its peers.
@@ -1339,14 +1348,15 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"disk_fails\x18\x13 \x01(\bR\tdiskFails\x12\x1a\n" +
 	"\bstopping\x18\x14 \x01(\bR\bstopping\x12!\n" +
 	"\fbroken_links\x18\x15 \x03(\fR\vbrokenLinks\x120\n" +
-	"\x06health\x18\x16 \x01(\v2\x18.wasmatrix.v1.NodeHealthR\x06health\"\xa2\x01\n" +
+	"\x06health\x18\x16 \x01(\v2\x18.wasmatrix.v1.NodeHealthR\x06health\"\xbc\x01\n" +
 	"\n" +
 	"NodeHealth\x127\n" +
 	"\bfindings\x18\x01 \x03(\v2\x1b.wasmatrix.v1.HealthFindingR\bfindings\x12\x19\n" +
 	"\bbusy_cpu\x18\x02 \x01(\bR\abusyCpu\x12!\n" +
 	"\fbusy_network\x18\x03 \x01(\bR\vbusyNetwork\x12\x1d\n" +
 	"\n" +
-	"lacks_copy\x18\x04 \x01(\bR\tlacksCopy\"\xb8\x02\n" +
+	"lacks_copy\x18\x04 \x01(\bR\tlacksCopy\x12\x18\n" +
+	"\asuspect\x18\x05 \x01(\fR\asuspect\"\xb8\x02\n" +
 	"\rHealthFinding\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\fR\x06nodeId\x12=\n" +
 	"\asymptom\x18\x02 \x01(\x0e2#.wasmatrix.v1.HealthFinding.SymptomR\asymptom\x12\x17\n" +
