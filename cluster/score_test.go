@@ -10,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster/health"
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -56,6 +58,23 @@ func TestSlowLeaderIsSetAsideAndReplaced(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func TestSuspectTravelsThroughGossip(t *testing.T) {
+	self, other, third := uuid.NewString(), uuid.NewString(), uuid.NewString()
+	k := &scoreKeeper{cfg: Config{NodeID: self}, metrics: newMetrics(), links: linkwatch.New(self, nil)}
+	late := []health.Probe{{Connect: health.Patience, Total: health.Patience}}
+	for range 8 {
+		k.scores = k.scores.After(map[string]health.Peer{other: {Voter: true, Probes: late}, third: {Voter: true}})
+	}
+	for findings, suspect := range []string{third, self} {
+		told := &pb.GossipMeta{Health: &pb.NodeHealth{Suspect: encodeID(suspect)}}
+		k.scoreLinks(map[string]*member{other: {meta: told}, third: {}}, []string{self, other, third})
+		k.announce(load{}, false)
+		if ours := k.told.Load(); decodeID(ours.GetSuspect()) != other || len(ours.GetFindings()) != findings {
+			t.Errorf("the other end suspects this node: %t; this node announces %v", suspect == self, ours)
+		}
+	}
 }
 
 func TestVerdictOutlastsNewsOfItsNode(t *testing.T) {

@@ -1,9 +1,18 @@
 package operator
 
 import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -20,4 +29,28 @@ func TestNodeThatIsAboutToVoteIsNotReady(t *testing.T) {
 			t.Errorf("a voter is absent: %t; got %v", absent, err)
 		}
 	}
+}
+
+func TestNodeThatIsSetAsideIsNotReady(t *testing.T) {
+	t.Parallel()
+	nodes := threeVoters(t)
+	sick, id := nodes[2], nodes[2].cfg.NodeID
+	host := cluster.Host{
+		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == sick.byID()[id].RPCAddr {
+				retry.Pause(ctx, health.Patience)
+			}
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		},
+		Usage: func() cluster.Usage { return cluster.Usage{} }, LacksCopy: func() bool { return false },
+	}
+	var scoring errgroup.Group
+	t.Cleanup(func() { must(t, scoring.Wait()) })
+	for _, n := range nodes {
+		scoring.Go(func() error { return n.cluster.KeepScores(t.Context(), host) })
+	}
+	waitFor(t, "the node to withdraw", func() bool {
+		nodes[0].cluster.Links().Suspect(id)
+		return strings.Contains(fmt.Sprint(sick.Ready(t.Context(), nil)), "set aside")
+	})
 }

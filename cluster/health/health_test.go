@@ -217,6 +217,21 @@ func TestShortOutageOfOneLinkIsFoundOnceAndForgotten(t *testing.T) {
 	}
 }
 
+func TestNodeWhoseOtherLinkIsLateTooSuspectsNobody(t *testing.T) {
+	late := Peer{Voter: true, Probes: []Probe{{Patience, Patience}}}
+	var links Links
+	for range 8 {
+		links = links.After(map[string]Peer{"b": late, "c": {Voter: true}})
+	}
+	before := links.Suspect()
+	for range 2 {
+		links = links.After(map[string]Peer{"b": late, "c": late})
+	}
+	if before != "b" || links.Suspect() != "" {
+		t.Errorf("it suspects %q, and then %q", before, links.Suspect())
+	}
+}
+
 func TestOneOfTwoVotersBlamesNobody(t *testing.T) {
 	w := newWorld(1, "a", "b")
 	delayed("b", s)(w)

@@ -1,6 +1,8 @@
 package raftgroup
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -58,5 +60,16 @@ func TestFounderTakesNoWritesWithoutItsOtherVoters(t *testing.T) {
 	a.Follow(founding(1, a.at, &placeOf{NodeId: "b"}, &placeOf{NodeId: "c"}))
 	if a.Gathered(a.Current()) == nil {
 		t.Error("one of three voters takes writes")
+	}
+}
+
+func TestReaderWithoutALeaseDoesNotRelyOnARunningRound(t *testing.T) {
+	t.Parallel()
+	a, s := elect(t)
+	s.confirmer.running = true // and never ends
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := a.Confirm(ctx, s); !errors.Is(err, context.Canceled) {
+		t.Errorf("the reader doesn't wait for the next round: %v", err)
 	}
 }
