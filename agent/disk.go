@@ -64,7 +64,7 @@ const loaders = 8
 func (g *guests) openDisk(ctx, life context.Context, i *instance, lost, kill context.CancelCauseFunc) (*disk, error) {
 	spec := i.rec.Load().GetSpec()
 	d, caller := &disk{guests: g, of: i}, capability.CallerOf(i.id, spec)
-	d.Path, d.Explain = spec.GetVolume(), i.out.remarkOnce
+	d.Path, d.Writable, d.Explain = spec.GetVolume(), spec.GetWritableFiles(), i.out.remarkOnce
 	d.own = capability.NewSession(caller, caller.DiskGrants(), g.providers, g.calls.of(i))
 	if dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); (fact.WritesAlone(spec) || fact.PausesProcess(spec)) &&
 		(err != nil || dialect == capability.SQLite) {

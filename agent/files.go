@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 
@@ -98,19 +99,25 @@ func (ms *modules) openFiles(ctx context.Context, i *instance) error {
 
 // openImage fetches and opens packed files, and adds them to those of an instance.
 func (ms *modules) openImage(ctx context.Context, i *instance, hash modulestore.Hash) error {
+	opened, err := ms.fetchImage(ctx, hash, i.order.sources)
+	if err == nil {
+		i.images = append(i.images, opened)
+	}
+	return err
+}
+
+// fetchImage fetches and opens packed files. The caller must release them.
+func (ms *modules) fetchImage(ctx context.Context, hash modulestore.Hash, sources []*pb.ModuleSource) (*image, error) {
 	defer ms.keeper.use(hash)() // an open file can be deleted
-	err := ms.fetcher.fetch(ctx, hash, i.order.sources)
+	err := ms.fetcher.fetch(ctx, hash, sources)
 	var opened *image
 	if err == nil {
 		opened, err = ms.images.acquire(hash)
 	}
 	if errors.Is(err, modulestore.ErrNotFound) {
-		return rpc.Errorf(rpc.ModuleNotFound, "%w", err)
+		return nil, rpc.Errorf(rpc.ModuleNotFound, "%w", err)
 	}
-	if err == nil {
-		i.images = append(i.images, opened)
-	}
-	return err
+	return opened, err
 }
 
 // mounts returns the instance's files as the runtime needs them.
@@ -124,4 +131,41 @@ func (i *instance) mounts() []files.Mount {
 		all = append(all, files.Mount{Path: mount.GetPath(), Image: i.images[n].Image, Deployed: deployed})
 	}
 	return all
+}
+
+// DescribeFiles implements the RPC of that name.
+func (s *moduleService) DescribeFiles(ctx context.Context, req *pb.DescribeFilesRequest) (*pb.DescribeFilesResponse, error) {
+	if err := fact.ValidateMounts(req.GetFiles(), req.GetVolume()); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	done, err := s.agent.beginWork()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	var mounts []files.Mount
+	var opened []*image
+	defer func() { s.agent.modules.images.release(opened) }()
+	for _, mount := range req.GetFiles() {
+		one, err := s.agent.modules.fetchImage(ctx, modulestore.Hash(mount.GetFilesHash()), nil)
+		if err != nil {
+			return nil, err
+		}
+		opened, mounts = append(opened, one), append(mounts, files.Mount{Path: mount.GetPath(), Image: one.Image})
+	}
+	describe, all := files.Describe(mounts, req.GetVolume()), map[string]*pb.ShippedFile{}
+	for _, name := range req.GetPaths() {
+		switch file, err := describe(name); {
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case errors.Is(err, files.ErrNotExist):
+		case err != nil:
+			return nil, fmt.Errorf("read the shipped file %.200q: %w", name, err)
+		default:
+			all[name] = &pb.ShippedFile{
+				Directory: file.Kind == files.Directory, Digest: file.Digest, InBuild: file.InBuild, Temporary: file.Temporary,
+			}
+		}
+	}
+	return &pb.DescribeFilesResponse{Files: all}, nil
 }

@@ -45,6 +45,8 @@ type Instance struct {
 	Process     bool   `json:"process"`
 	Volume      string `json:"volume"`
 	VolumeBytes uint64 `json:"volume_bytes"`
+	// Whether the process can change the shipped files that lie in its volume.
+	WritableFiles bool `json:"writable_files"`
 	// The SQLite file that is the app's own database; empty unless it was chosen.
 	DatabaseFile string `json:"database_file"`
 	// Whether the process continues while its commits are stored.
@@ -195,6 +197,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Process:           spec.GetProcess(),
 		Volume:            fact.OwnVolume(spec),
 		VolumeBytes:       spec.GetVolumeBytes(),
+		WritableFiles:     spec.GetWritableFiles(),
 		DatabaseFile:      spec.GetDatabaseFile(),
 		EarlyCommits:      spec.GetEarlyCommits(),
 		Objects:           notNil(spec.GetObjects()),

@@ -29,7 +29,7 @@ var commandGroups = []group{
 var instanceFlagGroups = []group{
 	{"Instances", "name count process project env secret capability constraint objects attach instance-id"},
 	{"HTTP", "http* start-timeout static* redirect header basic-auth rate-limit warm"},
-	{"Files", "files scratch volume* database early-commits"},
+	{"Files", "files scratch volume* writable-files database early-commits"},
 	{"Schedules and jobs", "schedule queue on-message concurrency attempts"},
 	{"Limits", "memory cpu* fuel run-timeout"},
 	{"Restarts", "restart max-retries backoff on-partition"},

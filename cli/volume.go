@@ -45,7 +45,8 @@ func volumeCommand() *cli.Command {
 			},
 			{
 				Name: "rm", Usage: "delete a file or a directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
-				Description: "The process is stopped during the deletion. For the file of a database, run `wasmatrix sql --delete` first.",
+				Description: "The process is stopped during the deletion. For the file of a database, run `wasmatrix sql --delete` first.\n" +
+					"With writable-files, shipped files that were changed or deleted at PATH return.",
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "delete a directory with all that it contains"},
 				),

@@ -63,6 +63,8 @@ func validateProcess(s *pb.InstanceSpec) error {
 	switch {
 	case !s.GetProcess() && s.GetEarlyCommits():
 		return errors.New("only a process has --early-commits, because other guests don't share a connection: add --process")
+	case !s.GetProcess() && s.GetWritableFiles():
+		return errors.New("only a process has --writable-files, because other guests keep no files: add --process and --volume")
 	case !s.GetProcess():
 	case !TraitsOf(s).Guests || IsWorker(s):
 		return errors.New("--process runs a program from its start, so it can't have --static, --redirect, --queue or --on-message")

@@ -183,6 +183,14 @@ func validateFiles(s *pb.InstanceSpec) error {
 	return nil
 }
 
+// ValidateMounts returns an error unless a spec could have these files and a volume at this path.
+func ValidateMounts(mounts []*pb.FileMount, volume string) error {
+	if !validMount(volume) {
+		return fmt.Errorf("volume %.80q: want an absolute path such as /data", volume)
+	}
+	return validateFiles(&pb.InstanceSpec{Files: mounts})
+}
+
 // Stored returns the hashes of what an instance needs from the module stores: its module, and its
 // files.
 func Stored(s *pb.InstanceSpec) []string {

@@ -72,6 +72,7 @@ func TestSettingsThatContradictEachOtherOrExceedALimitAreRefused(t *testing.T) {
 		{restarting + "release_step: true", "runs once to its end"},
 
 		{"early_commits: true", "only a process has --early-commits"},
+		{"writable_files: true", "only a process has --writable-files"},
 		{`process: true queue: "jobs"`, "from its start"},
 		{withRoute + "process: true http_reuse: true", "gets all requests"},
 		{`volume: "/data"`, "only a process has a --volume"},

@@ -42,6 +42,7 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if req.ModuleNodeIds, err = r.upload(ctx, c); err != nil {
 		return o, err
 	}
+	o.Cautions = append(o.Cautions, announce(c, hiddenShippedFiles(ctx, c, r.source.App, r.Components))...)
 	o.Ran, err = r.migrate(ctx, c, work)
 	req.MigratedAfter, o.Undo = undoOf(work)
 	if o.preview != nil { // a new copy undoes them

@@ -62,7 +62,11 @@ func Release(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest)
 			_, err = fmt.Fprintln(c.IO.Out, req.GetApp()+" was removed.")
 			return err
 		}
-		return Outcome{Release: r, Changed: changed}.Print(ctx, c)
+		o := Outcome{Release: r, Changed: changed}
+		if req.RollbackTo != nil {
+			o.Cautions = announce(c, hiddenShippedFiles(ctx, c, r.GetApp(), r.GetComponents()))
+		}
+		return o.Print(ctx, c)
 	})
 }
 

@@ -29,6 +29,10 @@ func processFlags() []cli.Flag {
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
 			Usage: "maximum `SIZE` of the volume"},
+		&cli.BoolFlag{
+			Name: "writable-files", EnvVars: flags.Env("writable-files"),
+			Usage: "let a process change the shipped files that lie in its volume; the volume keeps the changes",
+		},
 		&cli.StringFlag{
 			Name: "database", DefaultText: "the first one that it opens", EnvVars: flags.Env("database"),
 			Usage: "the `PATH` of a process's SQLite file that is the app's own database",
@@ -66,7 +70,7 @@ func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	if file := strings.TrimSpace(c.String("database")); file != "" {
 		spec.DatabaseFile = path.Clean(file)
 	}
-	spec.EarlyCommits = c.Bool("early-commits")
+	spec.EarlyCommits, spec.WritableFiles = c.Bool("early-commits"), c.Bool("writable-files")
 	if c.IsSet("volume-size") {
 		if spec.GetVolume() == "" && c.Command.Name != "update" {
 			return usage.Errorf(c, "--volume-size needs a --volume")

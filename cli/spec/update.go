@@ -45,6 +45,7 @@ var FieldsOf = map[string]string{
 	"rate-limit": "rate_limit",
 
 	"early-commits":   "early_commits",
+	"writable-files":  "writable_files",
 	"start-timeout":   "start_timeout",
 	"http-max-body":   "http_max_body_bytes",
 	"static":          "static",

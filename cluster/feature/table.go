@@ -44,6 +44,7 @@ var (
 	Reach           = declare("reach", "telling how far back apps can be restored")
 	StartTimeout    = declare("start-timeout", "the setting start-timeout")
 	MaxBody         = declare("http-max-body", "the setting http-max-body")
+	WritableFiles   = declare("writable-files", "the setting writable-files")
 )
 
 var declared []string

@@ -51,7 +51,7 @@ func actFor(spec *pb.InstanceSpec, r *pb.Release, records Records) {
 	if fact.PausesProcess(spec) {
 		owner, _ = fact.VolumeOwner(spec, r.GetComponents()) // checked when the release began
 	}
-	spec.ActsFor, spec.VolumeBytes = owner.GetName(), owner.GetVolumeBytes()
+	spec.ActsFor, spec.VolumeBytes, spec.WritableFiles = owner.GetName(), owner.GetVolumeBytes(), owner.GetWritableFiles()
 	if live, _ := rollout.Newest(records(owner.GetName())); len(live) > 0 {
 		spec.Beside = []string{live[0].GetInstanceId()}
 	}

@@ -36,7 +36,7 @@ func (c Calls) Request(user *pb.User, message any) error {
 		return nil
 	case *pb.FollowLogsRequest: // its handler finds the instance, and checks that
 		return nil
-	case *pb.StatModuleRequest, *pb.PushModuleRequest, *healthpb.HealthCheckRequest:
+	case *pb.StatModuleRequest, *pb.PushModuleRequest, *pb.DescribeFilesRequest, *healthpb.HealthCheckRequest:
 		return nil
 	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
 		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest, *pb.WaitRestoreRequest, *pb.CancelRestoreRequest:

@@ -113,6 +113,7 @@ var doors = []door{
 	{name: "ModuleService/StatModule", who: "operator admin agent voter token"},
 	{name: "ModuleService/PushModule", who: "operator admin agent voter token"},
 	{name: "ModuleService/FetchModule", who: "agent voter"},
+	{name: "ModuleService/DescribeFiles", who: "operator admin voter token"},
 	{name: "ModuleService/ListModules", who: "viewer operator admin agent voter"},
 	{name: "ModuleService/KeepModules", who: "voter"},
 	{name: "ModuleService/EnsureModule", who: "voter"},

@@ -27,6 +27,8 @@ type disk struct {
 	app         string
 	catalog     *volume.Catalog
 	replaceable []string // databases; the user has agreed
+	// replaces has the digests of the shipped files that a copy replaces, by their absolute paths.
+	replaces map[string]string
 
 	volume *volume.Volume
 	fs     *files.FS
@@ -119,6 +121,15 @@ func (d *disk) resolve(name string) string {
 
 // names returns the sorted names in a directory.
 func (d *disk) names(dir string) (all []string, _ error) {
+	entries, err := d.entries(dir)
+	for _, e := range entries {
+		all = append(all, e.Name)
+	}
+	slices.Sort(all)
+	return all, err
+}
+
+func (d *disk) entries(dir string) (all []files.Entry, _ error) {
 	f, err := d.root.Open(dir, files.How{Follow: true})
 	if err != nil {
 		return nil, err
@@ -126,12 +137,19 @@ func (d *disk) names(dir string) (all []string, _ error) {
 	defer f.Close()
 	err = f.List(0, func(e files.Entry) bool {
 		if path.Join(dir, e.Name) != "tmp" {
-			all = append(all, e.Name)
+			all = append(all, e)
 		}
 		return true
 	})
-	slices.Sort(all)
 	return all, err
+}
+
+// typeOf returns the type of the file at an absolute path for users, and its database or "".
+func (d *disk) typeOf(at string, kind files.Kind) (_, database string) {
+	if database = d.catalog.Name(at); database != "" {
+		return "database", database
+	}
+	return [...]string{files.Regular: "file", files.Directory: "directory", files.Link: "link"}[kind], ""
 }
 
 // failed returns the error for a file of the guest, or nil.

@@ -57,15 +57,11 @@ func List(ctx context.Context, c Cluster, name, dir string) ([]api.VolumeEntry, 
 	all := []api.VolumeEntry{}
 	for _, name := range names {
 		info, failed := d.root.Lookup(path.Join(dir, name), false)
-		e := api.VolumeEntry{
-			Path: path.Join("/", dir, name), SizeBytes: info.Size, Modified: time.Unix(0, info.Modified).UTC(),
-			Type: [...]string{files.Regular: "file", files.Directory: "directory", files.Link: "link"}[info.Kind],
-		}
-		if e.Database = d.catalog.Name(e.Path); e.Database != "" {
-			e.Type = "database"
-		}
+		e := api.VolumeEntry{Path: path.Join("/", dir, name), SizeBytes: info.Size, Modified: time.Unix(0, info.Modified).UTC()}
+		e.Type, e.Database = d.typeOf(e.Path, info.Kind)
 		all, err = append(all, e), cmp.Or(err, failed)
 	}
+	d.noteDeleted(dir)
 	return all, d.failed(dir, err)
 }
 

@@ -42,8 +42,7 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 		return nil, err
 	}
 	to := d.resolve(given)
-	there, _ := d.root.Lookup(to, true) // it needn't exist
-	if info, err := os.Stat(from); err == nil && !info.IsDir() && (there.Kind == files.Directory || strings.HasSuffix(given, "/")) {
+	if info, err := os.Stat(from); err == nil && !info.IsDir() && (strings.HasSuffix(given, "/") || d.isDirectory(ctx, to)) {
 		to = path.Join(to, filepath.Base(from))
 	}
 	items, err := d.list(from, to)
@@ -54,8 +53,7 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; nothing was copied", err)
 	}
-	d.noteMounts(items)
-	return items, nil
+	return items, d.meetShipped(ctx, items)
 }
 
 func (d *disk) list(from, to string) (items []item, _ error) {
@@ -215,20 +213,6 @@ func checkQuota(items []item, others []*pb.Database) error {
 		}
 	}
 	return nil
-}
-
-// noteMounts names the directories of `files` into which something is copied. Only a node knows
-// which names they have, so its log has the exact ones, also for a project.
-func (d *disk) noteMounts(items []item) {
-	noted := map[string]bool{"/": true, "/app": true}
-	for _, mount := range d.spec.GetFiles() {
-		dir := mount.GetPath()
-		isBelow := func(it item) bool { return !it.IsDir() && strings.HasPrefix("/"+it.to, dir+"/") }
-		if !noted[dir] && slices.ContainsFunc(items, isBelow) {
-			d.cluster.Remark("%s is also in `files`: where both have a name, the app sees the deployed file, and not this copy", dir)
-		}
-		noted[dir] = true
-	}
 }
 
 // checkName returns the size of the plain file that an item replaces, or an error if the item can't

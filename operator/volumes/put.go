@@ -51,6 +51,9 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 	return copied, d.alone(ctx, func(ctx context.Context) error {
 		for n, it := range items {
 			err := d.failed(it.to, d.put(ctx, it, databases, copied))
+			if err == nil {
+				err = d.failed(it.to, d.recordReplaced(it))
+			}
 			if err == nil && (n+1)%filesAtOnce == 0 {
 				err = d.volume.Sync(ctx)
 			}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
@@ -49,7 +48,8 @@ type stores struct {
 	capability.SQL
 	memory.Blobs
 
-	short bool // the disks have little room
+	short   bool // the disks have little room
+	release release
 }
 
 func (s *stores) Connect(name string, readOnly bool) capability.SQLConn {
@@ -81,13 +81,12 @@ func (o onlyBlobs) RegisterService(desc *grpc.ServiceDesc, service any) {
 type shop struct {
 	pb.UnimplementedAppServiceServer
 	*data.Service
+
+	release *release
 }
 
-func (shop) ListApps(context.Context, *pb.ListAppsRequest) (*pb.ListAppsResponse, error) {
-	const app = `apps {name: "shop" components {spec {name: "shop" volume: "/data" volume_bytes: 100000000
-		files {path: "/data/static"}}}}`
-	list := &pb.ListAppsResponse{}
-	return list, prototext.Unmarshal([]byte(app), list)
+func (s shop) ListApps(context.Context, *pb.ListAppsRequest) (*pb.ListAppsResponse, error) {
+	return &pb.ListAppsResponse{Apps: []*pb.App{{Name: "shop", Components: []*pb.Component{{Spec: s.release.spec()}}}}}, nil
 }
 
 func (shop) ListDatabases(context.Context, *pb.ListDatabasesRequest) (*pb.ListDatabasesResponse, error) {
@@ -99,10 +98,11 @@ func startShop(t *testing.T, s *stores) Cluster {
 	t.Helper()
 	s.SQL = sqltest.Open(t)
 	n, server := fakeNode{stores: s}, rpc.NewServer(rpc.ServerConfig{})
-	services := shop{Service: data.New(data.Config{Cluster: n, Control: n, Providers: n})}
+	services := shop{Service: data.New(data.Config{Cluster: n, Control: n, Providers: n}), release: &s.release}
 	services.Register(onlyBlobs{server})
 	pb.RegisterAppServiceServer(server, services)
 	pb.RegisterDataServiceServer(server, services)
+	pb.RegisterModuleServiceServer(server, &s.release)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	var serving sync.WaitGroup
@@ -259,11 +259,13 @@ func TestInterruptedCopyTakesNoRoomFromTheNext(t *testing.T) {
 
 func TestLargeDatabaseAndHiddenFilesAreNamedBeforeTheAppStops(t *testing.T) {
 	t.Parallel()
-	c, said := startShop(t, &stores{}), ""
+	s := &stores{}
+	s.release.ship(t, map[string]string{"static/logo.png": ""})
+	c, said := startShop(t, s), ""
 	c.Remark = func(format string, args ...any) { said += fmt.Sprintf(format+"\n", args...) }
 	files := fstest.MapFS{"a.db": {Data: []byte(SQLiteMagic + strings.Repeat(" ", 1000))}, "static/logo.png": {}}
 	c.want(t, c.put(t, ".", user{}, files), "exceeds the quota of 1000 B for a database")
-	if !strings.Contains(said, "/data/static is also in `files`") || strings.Contains(said, "stops") {
+	if !strings.Contains(said, "won't see the copy at /data/static/logo.png") || strings.Contains(said, "stops") {
 		t.Errorf("it has said:\n%s", said)
 	}
 }

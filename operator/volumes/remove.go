@@ -14,7 +14,8 @@ import (
 )
 
 // Remove deletes a file or an empty directory of a process, which stops meanwhile. It deletes the
-// file of a database only once that database is deleted.
+// file of a database only once that database is deleted. Shipped files that the process has changed
+// or deleted at and below that path return.
 func Remove(ctx context.Context, c Cluster, name, file string) error {
 	return remove(ctx, c, name, file, false)
 }
@@ -45,7 +46,11 @@ func remove(ctx context.Context, c Cluster, name, file string, recursive bool) e
 	}
 	return d.alone(ctx, func(ctx context.Context) error {
 		removed := 0
-		if err := cmp.Or(d.remove(ctx, file, recursive, &removed), d.volume.Sync(ctx)); err != nil || !d.volume.Short() {
+		err := d.forgetReplaced(ctx, file) // first, or an interruption would leave a changed file as a deleted one
+		if err == nil {
+			err = d.remove(ctx, file, recursive, &removed)
+		}
+		if err := cmp.Or(err, d.volume.Sync(ctx)); err != nil || !d.volume.Short() {
 			return err
 		}
 		return d.volume.Collect(ctx, d.tables(ctx), 0) // the process may be unable to run until there is room
@@ -60,7 +65,7 @@ func (d *disk) checkRemoval(ctx context.Context, file string, recursive bool) er
 		return err
 	}
 	info, err := d.root.Lookup(file, false)
-	if err != nil {
+	if err != nil && (!errors.Is(err, files.ErrNotExist) || len(d.replacedAt(file)) == 0) {
 		return err
 	}
 	if info.Kind == files.Directory && !recursive {
@@ -74,9 +79,24 @@ func (d *disk) checkRemoval(ctx context.Context, file string, recursive bool) er
 }
 
 // databasesAt returns the paths of the databases at and below a path.
-func (d *disk) databasesAt(file string) []string {
+func (d *disk) databasesAt(file string) []string { return atOrBelow(file, d.catalog.Paths()) }
+
+// atOrBelow filters absolute paths in place.
+func atOrBelow(file string, paths []string) []string {
 	top := strings.TrimSuffix(path.Join("/", file), "/") + "/"
-	return slices.DeleteFunc(d.catalog.Paths(), func(at string) bool { return !strings.HasPrefix(at+"/", top) })
+	return slices.DeleteFunc(paths, func(at string) bool { return !strings.HasPrefix(at+"/", top) })
+}
+
+func (d *disk) forgetReplaced(ctx context.Context, file string) error {
+	for some := range slices.Chunk(d.replacedAt(file), removalsAtOnce) {
+		for _, at := range some {
+			d.fs.ForgetReplaced(at)
+		}
+		if err := d.volume.Sync(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // remove keeps the volume's own directory, and those above it.
@@ -88,7 +108,7 @@ func (d *disk) remove(ctx context.Context, file string, recursive bool, removed 
 	}
 	info, err := d.root.Lookup(file, false)
 	switch {
-	case errors.Is(err, files.ErrNotExist): // it existed only for a database
+	case errors.Is(err, files.ErrNotExist): // it existed only for a database, or as a deleted shipped file
 		return nil
 	case err != nil:
 		return d.failed(file, err)

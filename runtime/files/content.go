@@ -162,10 +162,6 @@ func (f *FS) slots(c *content, size int64) error {
 // resize changes the size of a file. New bytes are zeros.
 func (f *FS) resize(n *node, size int64) error {
 	switch c := &n.data; {
-	case size < 0:
-		return ErrInvalid
-	case size > MaxLimit:
-		return ErrTooLarge
 	case size < c.size:
 		if rest := size % blockSize; rest > 0 && c.block(size/blockSize) != 0 {
 			var zeros [blockSize]byte

@@ -67,6 +67,10 @@ func (f *FS) showDatabases() {
 	for _, name := range f.disk.Databases.Paths() {
 		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
 		at, err := f.findDatabase(name)
+		if err == nil && at.node != nil && f.isShipped(at.node) { // like the volume's files, a database covers it
+			at.dir.hide(at.name)
+			at.node = nil
+		}
 		switch {
 		case err != nil:
 		case at.node != nil && (at.node.database != nil || at.node.data.size > 0 || len(at.node.packed) > 0):
@@ -93,6 +97,9 @@ func (f *FS) findDatabase(name string) (location, error) {
 func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 	defer f.waiting()()
 	at, err := f.findDatabase(name)
+	if err == nil {
+		err = f.copyUpDatabase(at)
+	}
 	switch n := at.node; {
 	case err != nil:
 		return "", err

@@ -5,7 +5,7 @@
 // from the module store. An [FS] belongs to one guest. It records what the guest changed, and keeps
 // written data in one unlinked temporary file: memory is what a node has least of, and the page
 // cache makes small files as fast as memory. Everything that a guest creates counts towards its
-// limit.
+// limit. A process keeps its changes in a [Volume] instead, if it has one.
 //
 // Names are looked up in these structures and never passed to the operating system. So no path of
 // the host is reachable, whatever a guest does with links and "..". WASI preview 1 and 0.2 are thin

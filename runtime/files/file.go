@@ -104,7 +104,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	case len(b) == 0:
 		return 0, nil
 	}
-	if err := h.change(); err != nil {
+	if err := h.change(MaxLimit); err != nil {
 		return 0, err
 	}
 	if h.node.stored != 0 {
@@ -130,31 +130,41 @@ func (h *File) Append(b []byte, at int64) (int, error) {
 
 // SetSize changes the size of a regular file. New bytes are zeros.
 func (h *File) SetSize(size int64) error {
-	if h.node.kind != Regular {
+	switch {
+	case h.node.kind != Regular:
 		return ErrIsDirectory
+	case size < 0:
+		return ErrInvalid
+	case size > MaxLimit:
+		return ErrTooLarge
 	}
 	if h.follow(); h.node.database != nil && size == 0 {
 		if err := h.fs.truncateDatabase(h.node.database.file); err != nil {
 			return err
 		}
 	}
-	if err := h.change(); err != nil {
+	if err := h.change(size); err != nil {
 		return err
 	}
-	if h.node.stored != 0 && size >= 0 && size <= MaxLimit {
+	if h.node.stored != 0 {
 		return h.resizeStored(size)
 	}
 	return h.fs.resize(h.node, size)
 }
 
-// change prepares a change of a regular file's content.
-func (h *File) change() error {
+// change prepares a change of a regular file's content, which keeps at most its first bytes.
+func (h *File) change(keeps int64) error {
 	h.follow()
 	f, n := h.fs, h.node
 	if err := f.mayChange(n.parent, n); err != nil {
 		return err
 	}
-	if !n.changed {
+	if f.isShipped(n) {
+		if err := f.copyUpFile(n, min(keeps, n.data.size)); err != nil {
+			return err
+		}
+	}
+	if !n.changed && n.links > 0 {
 		f.noteLoss(n.parent, n.name)
 	}
 	if err := f.change(n); err != nil {
@@ -266,6 +276,12 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 	}
 	err = h.fs.measure(at.node)
 	return at.node.info(), err
+}
+
+// IsStored reports whether the file at a path is in the volume, unlike a shipped one.
+func (h *File) IsStored(path string) bool {
+	at, err := h.fs.existing(h.node, path, true)
+	return err == nil && at.node.stored != 0
 }
 
 // SetTimesAt is like SetTimes for the file at a path.
@@ -405,6 +421,9 @@ func (h *File) Link(path string, to *File, as string) error {
 	if err := h.fs.mayMove(from, at); err != nil {
 		return err
 	}
+	if err := h.fs.copyUp(from.node); err != nil {
+		return err
+	}
 	if err := h.fs.change(from.node); err != nil {
 		return err
 	}
@@ -443,14 +462,6 @@ func (h *File) Rename(path string, to *File, as string) error {
 	if err := h.fs.mayMove(from, at); err != nil {
 		return err
 	}
-	return h.fs.rename(from, at, func() error { return h.move(from, at) })
-}
-
-func (h *File) move(from, at location) error {
-	isDirectory := from.node.kind == Directory
-	if (from.node.stored == 0 || at.dir.stored == 0) && h.fs.used+renameCost > h.fs.limit { // it must not fail halfway
-		return ErrNoSpace
-	}
 	if at.node != nil {
 		switch replacesDirectory := at.node.kind == Directory; {
 		case replacesDirectory && !isDirectory:
@@ -460,6 +471,19 @@ func (h *File) move(from, at location) error {
 		case replacesDirectory && !h.fs.isEmpty(at.node):
 			return ErrNotEmpty
 		}
+	}
+	if err := h.fs.copyUp(from.node); err != nil {
+		return err
+	}
+	return h.fs.rename(from, at, func() error { return h.move(from, at) })
+}
+
+func (h *File) move(from, at location) error {
+	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
+	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && h.fs.used+renameCost > h.fs.limit {
+		return ErrNoSpace // it must not fail halfway
+	}
+	if at.node != nil {
 		if err := h.fs.remove(at.dir, at.name, at.node); err != nil {
 			return err
 		}

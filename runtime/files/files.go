@@ -67,6 +67,9 @@ type FS struct {
 
 	loses, losesDatabase func(name string)
 
+	caches  []*node           // see caches.go
+	records map[string]record // see writable.go
+
 	databases map[*node]bool
 	vacated   []string // paths that have lost their database
 }

@@ -85,7 +85,8 @@ func (f *FS) readSQLite(at location) (*pageReader, error) {
 	case err != nil:
 		return nil, err
 	case len(at.node.packed) > 0:
-		return nil, fmt.Errorf("%w: it comes from --files; let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
+		return nil, fmt.Errorf("%w: it comes from --files or the project; in a volume, set `writable-files: true`; "+
+			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
 	case !bytes.HasPrefix(head, []byte(sqliteMagic)), r.pageSize < smallestPage, r.pageSize > largestPage:
 		return nil, ErrNotDatabase
 	case at.node.links > 1:

@@ -46,6 +46,7 @@ type directory struct {
 	last    uint64          // number of the last addition
 	dropped int             // additions that were removed again
 	removed map[string]struct{}
+	hidden  map[string]*node // files of the volume that a newer build covers
 }
 
 type name struct {
@@ -220,27 +221,29 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 		return err
 	}
 	d := &dir.dir
-	if known := d.names[as]; known.addition > 0 {
+	known := d.names[as]
+	if known.addition == 0 && entryCost > f.limit-f.used { // hiding a packed file takes memory
+		return ErrNoSpace
+	}
+	if err := f.retire(dir, as, n); err != nil {
+		return err
+	}
+	if n.stored != 0 {
+		f.disk.Volume.Unlink(dir.stored, as)
+	}
+	if known.addition > 0 {
 		at, _ := slices.BinarySearchFunc(d.added, known.addition, addition.compare)
 		d.added[at].node, d.added[at].name = nil, ""
 		if d.dropped++; d.dropped > 16 && d.dropped > len(d.added)/2 {
 			d.added = slices.DeleteFunc(d.added, func(a addition) bool { return a.node == nil })
 			d.dropped = 0
 		}
-		if n.stored != 0 {
-			f.disk.Volume.Unlink(dir.stored, as)
-		} else {
+		if n.stored == 0 {
 			f.refund(entryCost)
 		}
 	} else {
-		if err := f.charge(entryCost); err != nil { // hiding a packed file takes memory
-			return err
-		}
-		if d.removed == nil {
-			d.removed = map[string]struct{}{}
-		}
-		d.removed[as] = struct{}{}
-		n.name = ""
+		dir.hide(as)
+		n.name, f.used = "", f.used+entryCost
 	}
 	delete(d.names, as)
 	n.links--

@@ -10,6 +10,8 @@ type Disk struct {
 	// Volume is mounted at Path. It may be nil.
 	Volume Volume
 	Path   string
+	// Writable lets the guest change the shipped files that lie in the volume: see writable.go.
+	Writable bool
 	// Databases may be nil.
 	Databases Databases
 	// Explain is told why an operation has failed, if its error code doesn't say that.
@@ -67,49 +69,22 @@ type Stored struct {
 	Created        int64
 }
 
-// mount adds the files of the volume. Packed directories are merged with its own, and packed files
-// cover its own, as mounts do in Docker.
+// mount adds the files of the volume. Packed directories are merged with its own. Packed files
+// cover its own, as mounts do in Docker, unless they are writable.
 func (f *FS) mount() {
-	top, caches := f.root, f.addCaches()
-	if f.disk.Path != "/" {
-		empty := Image{root: &entry{kind: Directory}}
-		top.packed = append([]*entry{empty.at(f.disk.Path)}, top.packed...)
-		for name := range strings.SplitSeq(f.disk.Path[1:], "/") {
-			top = top.child(name)
-		}
-	}
-	top.stored, top.changed = VolumeRoot, true
-	top.attach()
-	top.pin(1)
-	for _, dir := range caches {
-		f.keepOutOfVolume(dir)
-	}
+	defer f.waiting()()
+	top := f.prepareMounts()
 	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
+	f.records = map[string]record{}
+	for _, s := range names[RecordsDirectory] {
+		f.records[s.Name] = record{s.File, s.Target}
+	}
 	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
 		for _, s := range names[dir.stored] {
-			n, known := dir.child(s.Name), nodes[s.File]
-			switch {
-			case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
-				f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
+			n := f.mountName(dir, s, nodes[s.File])
+			if n == nil {
 				continue
-			case n != nil && n.cache:
-				name, _ := f.pathOf(dir, s.Name) // the path of a cache is short
-				f.disk.Explain("%q of the volume has the cache of an earlier build, and is hidden; `wasmatrix volume rm -r` removes it", name)
-				continue
-			case n != nil && (n.kind != Directory || s.Kind != Directory || f.isTmp(n)):
-				f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
-				continue
-			case n != nil:
-				n.changed = true
-				n.attach()
-			case known != nil:
-				n = known
-				dir.adopt(s.Name, n)
-			default:
-				n = f.create(s.Kind)
-				n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
-				dir.adopt(s.Name, n)
 			}
 			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified, s.Created}, n
 			if n.mode = s.Mode; n.kind == Directory {
@@ -117,6 +92,61 @@ func (f *FS) mount() {
 			}
 		}
 	}
+	if f.disk.Writable {
+		f.hideDeleted(top)
+	}
+}
+
+// prepareMounts adds the directories of the caches and of the volume, and returns the latter.
+func (f *FS) prepareMounts() *node {
+	caches := f.addCaches()
+	if f.disk.Path != "/" {
+		empty := Image{root: &entry{kind: Directory}}
+		f.root.packed = append([]*entry{empty.at(f.disk.Path)}, f.root.packed...)
+	}
+	top := f.root.below(f.disk.Path)
+	top.stored, top.changed = VolumeRoot, true
+	top.attach()
+	top.pin(1)
+	for _, dir := range caches {
+		f.keepOutOfVolume(dir)
+	}
+	return top
+}
+
+// mountName returns the node for a name of the volume, or nil if the name is left out. known is
+// the node of a file that has another name already.
+func (f *FS) mountName(dir *node, s Stored, known *node) *node {
+	enter := dir.adopt
+	switch packed := dir.child(s.Name); {
+	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
+		f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
+		return nil
+	case packed == nil:
+	case packed.cache:
+		name, _ := f.pathOf(dir, s.Name) // the path of a cache is short
+		f.disk.Explain("%q of the volume has the cache of an earlier build, and is hidden; `wasmatrix volume rm -r` removes it", name)
+		return nil
+	case packed.kind == Directory && s.Kind == Directory && !f.isTmp(packed):
+		packed.changed = true
+		packed.attach()
+		return packed
+	case !f.disk.Writable || f.isTmp(packed):
+		f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
+		return nil
+	case f.givesWay(packed):
+		dir.hide(s.Name)
+	default:
+		f.disk.Explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
+		enter = dir.keepHidden
+	}
+	n := known
+	if n == nil {
+		n = f.create(s.Kind)
+		n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
+	}
+	enter(s.Name, n)
+	return n
 }
 
 // pin keeps a directory and those above it from being renamed or removed, or ends that.
@@ -152,18 +182,28 @@ func (f *FS) together() (end func()) {
 
 // store gives a file a name in the volume. A packed directory enters the volume with its first one.
 func (f *FS) store(dir *node, as string, n *node) {
+	f.storeDirectory(dir)
+	if n.stored == 0 {
+		n.stored = f.disk.Volume.Create(n.kind, n.target)
+		f.storeAttributes(n)
+	}
+	f.discardHidden(dir, as)
+	f.disk.Volume.Link(dir.stored, as, n.stored)
+}
+
+func (f *FS) storeDirectory(dir *node) {
 	if dir.stored == 0 {
 		dir.changed = true
 		dir.attach()
 		f.store(dir.parent, dir.name, dir)
 	}
-	if n.stored == 0 {
-		if n.stored = f.disk.Volume.Create(n.kind, n.target); n.mode != 0 {
-			f.disk.Volume.SetMode(n.stored, n.mode)
-		}
-		f.storeTime(n)
+}
+
+func (f *FS) storeAttributes(n *node) {
+	if n.mode != 0 {
+		f.disk.Volume.SetMode(n.stored, n.mode)
 	}
-	f.disk.Volume.Link(dir.stored, as, n.stored)
+	f.storeTime(n)
 }
 
 // storeTime gives the volume the time that the guest sees. By the volume's own reading of the
@@ -183,8 +223,7 @@ func (f *FS) mayChange(dir, n *node) error {
 	case n.pins > 0:
 		return f.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.lasts(dir):
-		return f.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
-			"leave it out (in a project, with .wasmatrixignore), and copy it there with `wasmatrix volume put`", n.name)
+		return f.mayChangeShipped(n)
 	}
 	return nil
 }

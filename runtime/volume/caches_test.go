@@ -2,6 +2,7 @@ package volume
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"testing"
 	"testing/fstest"
@@ -11,7 +12,14 @@ import (
 
 // Next.js served the pages of the last release, which it had cached in the volume.
 func TestPagesOfABuildEndWithItsProcess(t *testing.T) {
-	r := newRig(t)
+	for _, writable := range []bool{false, true} {
+		t.Run(fmt.Sprint("writable=", writable), func(t *testing.T) { pagesEndWithTheirProcess(newRig(t), writable) })
+	}
+}
+
+func pagesEndWithTheirProcess(r *rig, writable bool) {
+	r.writable = writable
+	t := r.T
 	const app = "data/.next/standalone/"
 	earlier := r.start()
 	r.must(earlier.MkdirAll(app+".next/cache"), write(earlier.File, app+".next/cache/old", 0, []byte("old")))
@@ -27,12 +35,16 @@ func TestPagesOfABuildEndWithItsProcess(t *testing.T) {
 	}
 	first := r.start()
 	r.must(first.RemoveDirectory("data/.next/cache"), first.MkdirAll("data/.next/cache"))
+	r.refuses(first.Rename("data/.next", first.File, "data/old"), files.ErrReadOnly)
 	for name := range lasts {
 		r.must(write(first.File, name, 0, []byte("new")))
 	}
 	r.must(write(first.File, app+".next/server/page", 0, []byte("revalidated")), first.volume.Sync(t.Context()))
 
 	second := r.start()
+	if page, _ := second.Lookup(app+".next/server/page", false); page.Size > 0 {
+		t.Error("a revalidated page has survived a restart")
+	}
 	lasts[app+".next/cache/old"] = false
 	for name, want := range lasts {
 		if _, err := second.Lookup(name, false); (err == nil) != want {
@@ -43,10 +55,15 @@ func TestPagesOfABuildEndWithItsProcess(t *testing.T) {
 
 // pack returns an image with empty files.
 func (r *rig) pack(names ...string) *files.Image {
-	tree, dir := fstest.MapFS{}, r.TempDir()
+	tree := fstest.MapFS{}
 	for _, name := range names {
 		tree[name] = &fstest.MapFile{}
 	}
+	return r.packTree(tree)
+}
+
+func (r *rig) packTree(tree fstest.MapFS) *files.Image {
+	dir := r.TempDir()
 	r.must(os.CopyFS(dir, tree))
 	var packed bytes.Buffer
 	_, err := files.Packing{}.Pack(&packed, dir, 1<<20)

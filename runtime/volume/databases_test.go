@@ -89,7 +89,10 @@ func (r *rig) run(app string) *program {
 	r.must(err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = v.Run(ctx) }) // syncs return its error
-	p.fs = files.New(files.Config{Limit: 1 << 30, Disk: files.Disk{Volume: v, Path: "/data", Databases: catalog, Explain: r.Logf}})
+	p.fs = files.New(files.Config{
+		Mounts: r.mounts, Limit: 1 << 30,
+		Disk: files.Disk{Volume: v, Path: "/data", Writable: r.writable, Databases: catalog, Explain: r.Logf},
+	})
 	p.File, p.catalog, p.kill = p.fs.Root(), catalog, sync.OnceFunc(func() {
 		cancel()
 		running.Wait()

@@ -28,6 +28,8 @@ type rig struct {
 	blobs  memory.Blobs
 	memory *ram.Budget // may be nil
 	mounts []files.Mount
+	// writable is the setting writable-files.
+	writable bool
 }
 
 func newRig(t *testing.T) *rig {
@@ -80,7 +82,8 @@ func (r *rig) mount() mounted {
 	catalog, unread := OpenCatalog(r.Context(), CatalogConfig{App: "shop", Connect: r.connect, Explain: r.Logf})
 	r.must(err, unread)
 	fs := files.New(files.Config{
-		Mounts: r.mounts, Limit: 1 << 30, Disk: files.Disk{Volume: v, Path: "/data", Databases: catalog, Explain: r.Logf},
+		Mounts: r.mounts, Limit: 1 << 30,
+		Disk: files.Disk{Volume: v, Path: "/data", Writable: r.writable, Databases: catalog, Explain: r.Logf},
 	})
 	r.Cleanup(func() { r.must(fs.Close()) })
 	return mounted{r, fs.Root(), v, fs}

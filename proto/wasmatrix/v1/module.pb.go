@@ -392,6 +392,186 @@ func (x *FetchModuleResponse) GetCompressed() bool {
 	return false
 }
 
+type DescribeFilesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in the spec of an instance.
+	Files []*FileMount `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	// The path of its volume.
+	Volume string `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Absolute paths in the guest. Symbolic links aren't followed.
+	Paths         []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeFilesRequest) Reset() {
+	*x = DescribeFilesRequest{}
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeFilesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeFilesRequest) ProtoMessage() {}
+
+func (x *DescribeFilesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeFilesRequest.ProtoReflect.Descriptor instead.
+func (*DescribeFilesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DescribeFilesRequest) GetFiles() []*FileMount {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *DescribeFilesRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *DescribeFilesRequest) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+type DescribeFilesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By path. Paths without a file are left out.
+	Files         map[string]*ShippedFile `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeFilesResponse) Reset() {
+	*x = DescribeFilesResponse{}
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeFilesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeFilesResponse) ProtoMessage() {}
+
+func (x *DescribeFilesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeFilesResponse.ProtoReflect.Descriptor instead.
+func (*DescribeFilesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DescribeFilesResponse) GetFiles() map[string]*ShippedFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// ShippedFile is a file, a directory or a symbolic link that a guest gets from its mounts.
+type ShippedFile struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Directory bool                   `protobuf:"varint,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	// Changes with the content of a file, the target of a link, or the names in a directory.
+	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// It belongs to a build, so a change of it applies only while the digest stays the same.
+	InBuild bool `protobuf:"varint,3,opt,name=in_build,json=inBuild,proto3" json:"in_build,omitempty"`
+	// It is a directory that never enters a volume, such as the cache of a build.
+	Temporary     bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShippedFile) Reset() {
+	*x = ShippedFile{}
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShippedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShippedFile) ProtoMessage() {}
+
+func (x *ShippedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShippedFile.ProtoReflect.Descriptor instead.
+func (*ShippedFile) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ShippedFile) GetDirectory() bool {
+	if x != nil {
+		return x.Directory
+	}
+	return false
+}
+
+func (x *ShippedFile) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ShippedFile) GetInBuild() bool {
+	if x != nil {
+		return x.InBuild
+	}
+	return false
+}
+
+func (x *ShippedFile) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
+}
+
 type ListModulesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -400,7 +580,7 @@ type ListModulesRequest struct {
 
 func (x *ListModulesRequest) Reset() {
 	*x = ListModulesRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +592,7 @@ func (x *ListModulesRequest) String() string {
 func (*ListModulesRequest) ProtoMessage() {}
 
 func (x *ListModulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +605,7 @@ func (x *ListModulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModulesRequest.ProtoReflect.Descriptor instead.
 func (*ListModulesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{9}
 }
 
 type ListModulesResponse struct {
@@ -437,7 +617,7 @@ type ListModulesResponse struct {
 
 func (x *ListModulesResponse) Reset() {
 	*x = ListModulesResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +629,7 @@ func (x *ListModulesResponse) String() string {
 func (*ListModulesResponse) ProtoMessage() {}
 
 func (x *ListModulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +642,7 @@ func (x *ListModulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModulesResponse.ProtoReflect.Descriptor instead.
 func (*ListModulesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListModulesResponse) GetModules() []*Module {
@@ -489,7 +669,7 @@ type Module struct {
 
 func (x *Module) Reset() {
 	*x = Module{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +681,7 @@ func (x *Module) String() string {
 func (*Module) ProtoMessage() {}
 
 func (x *Module) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +694,7 @@ func (x *Module) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Module.ProtoReflect.Descriptor instead.
 func (*Module) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Module) GetModuleHash() string {
@@ -576,7 +756,7 @@ type KeepModulesRequest struct {
 
 func (x *KeepModulesRequest) Reset() {
 	*x = KeepModulesRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +768,7 @@ func (x *KeepModulesRequest) String() string {
 func (*KeepModulesRequest) ProtoMessage() {}
 
 func (x *KeepModulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +781,7 @@ func (x *KeepModulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepModulesRequest.ProtoReflect.Descriptor instead.
 func (*KeepModulesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeepModulesRequest) GetFence() *Fence {
@@ -644,7 +824,7 @@ type KeepModulesResponse struct {
 
 func (x *KeepModulesResponse) Reset() {
 	*x = KeepModulesResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -656,7 +836,7 @@ func (x *KeepModulesResponse) String() string {
 func (*KeepModulesResponse) ProtoMessage() {}
 
 func (x *KeepModulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -669,7 +849,7 @@ func (x *KeepModulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepModulesResponse.ProtoReflect.Descriptor instead.
 func (*KeepModulesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeepModulesResponse) GetModules() []*Module {
@@ -703,7 +883,7 @@ type EnsureModuleRequest struct {
 
 func (x *EnsureModuleRequest) Reset() {
 	*x = EnsureModuleRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +895,7 @@ func (x *EnsureModuleRequest) String() string {
 func (*EnsureModuleRequest) ProtoMessage() {}
 
 func (x *EnsureModuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +908,7 @@ func (x *EnsureModuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureModuleRequest.ProtoReflect.Descriptor instead.
 func (*EnsureModuleRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EnsureModuleRequest) GetFence() *Fence {
@@ -774,7 +954,7 @@ type EnsureModuleResponse struct {
 
 func (x *EnsureModuleResponse) Reset() {
 	*x = EnsureModuleResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +966,7 @@ func (x *EnsureModuleResponse) String() string {
 func (*EnsureModuleResponse) ProtoMessage() {}
 
 func (x *EnsureModuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +979,7 @@ func (x *EnsureModuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureModuleResponse.ProtoReflect.Descriptor instead.
 func (*EnsureModuleResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{15}
 }
 
 type DropModuleRequest struct {
@@ -812,7 +992,7 @@ type DropModuleRequest struct {
 
 func (x *DropModuleRequest) Reset() {
 	*x = DropModuleRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +1004,7 @@ func (x *DropModuleRequest) String() string {
 func (*DropModuleRequest) ProtoMessage() {}
 
 func (x *DropModuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +1017,7 @@ func (x *DropModuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropModuleRequest.ProtoReflect.Descriptor instead.
 func (*DropModuleRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DropModuleRequest) GetFence() *Fence {
@@ -864,7 +1044,7 @@ type DropModuleResponse struct {
 
 func (x *DropModuleResponse) Reset() {
 	*x = DropModuleResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1056,7 @@ func (x *DropModuleResponse) String() string {
 func (*DropModuleResponse) ProtoMessage() {}
 
 func (x *DropModuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +1069,7 @@ func (x *DropModuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropModuleResponse.ProtoReflect.Descriptor instead.
 func (*DropModuleResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DropModuleResponse) GetDropped() bool {
@@ -907,7 +1087,7 @@ type ListCatalogRequest struct {
 
 func (x *ListCatalogRequest) Reset() {
 	*x = ListCatalogRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1099,7 @@ func (x *ListCatalogRequest) String() string {
 func (*ListCatalogRequest) ProtoMessage() {}
 
 func (x *ListCatalogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1112,7 @@ func (x *ListCatalogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCatalogRequest.ProtoReflect.Descriptor instead.
 func (*ListCatalogRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{18}
 }
 
 type ListCatalogResponse struct {
@@ -947,7 +1127,7 @@ type ListCatalogResponse struct {
 
 func (x *ListCatalogResponse) Reset() {
 	*x = ListCatalogResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1139,7 @@ func (x *ListCatalogResponse) String() string {
 func (*ListCatalogResponse) ProtoMessage() {}
 
 func (x *ListCatalogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1152,7 @@ func (x *ListCatalogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCatalogResponse.ProtoReflect.Descriptor instead.
 func (*ListCatalogResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListCatalogResponse) GetModules() []*CatalogModule {
@@ -1005,7 +1185,7 @@ type CatalogModule struct {
 
 func (x *CatalogModule) Reset() {
 	*x = CatalogModule{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1197,7 @@ func (x *CatalogModule) String() string {
 func (*CatalogModule) ProtoMessage() {}
 
 func (x *CatalogModule) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1210,7 @@ func (x *CatalogModule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogModule.ProtoReflect.Descriptor instead.
 func (*CatalogModule) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogModule) GetModule() *Module {
@@ -1071,7 +1251,7 @@ type RemoveModuleRequest struct {
 
 func (x *RemoveModuleRequest) Reset() {
 	*x = RemoveModuleRequest{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1263,7 @@ func (x *RemoveModuleRequest) String() string {
 func (*RemoveModuleRequest) ProtoMessage() {}
 
 func (x *RemoveModuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1276,7 @@ func (x *RemoveModuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveModuleRequest.ProtoReflect.Descriptor instead.
 func (*RemoveModuleRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveModuleRequest) GetRef() string {
@@ -1118,7 +1298,7 @@ type RemoveModuleResponse struct {
 
 func (x *RemoveModuleResponse) Reset() {
 	*x = RemoveModuleResponse{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1310,7 @@ func (x *RemoveModuleResponse) String() string {
 func (*RemoveModuleResponse) ProtoMessage() {}
 
 func (x *RemoveModuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1323,7 @@ func (x *RemoveModuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveModuleResponse.ProtoReflect.Descriptor instead.
 func (*RemoveModuleResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveModuleResponse) GetModuleHash() string {
@@ -1180,7 +1360,7 @@ type RemoveFailure struct {
 
 func (x *RemoveFailure) Reset() {
 	*x = RemoveFailure{}
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1372,7 @@ func (x *RemoveFailure) String() string {
 func (*RemoveFailure) ProtoMessage() {}
 
 func (x *RemoveFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_module_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_module_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1385,7 @@ func (x *RemoveFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFailure.ProtoReflect.Descriptor instead.
 func (*RemoveFailure) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_module_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveFailure) GetNodeName() string {
@@ -1268,7 +1448,22 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x1e\n" +
 	"\n" +
 	"compressed\x18\x03 \x01(\bR\n" +
-	"compressed\"\x14\n" +
+	"compressed\"s\n" +
+	"\x14DescribeFilesRequest\x12-\n" +
+	"\x05files\x18\x01 \x03(\v2\x17.wasmatrix.v1.FileMountR\x05files\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x14\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\"\xb2\x01\n" +
+	"\x15DescribeFilesResponse\x12D\n" +
+	"\x05files\x18\x01 \x03(\v2..wasmatrix.v1.DescribeFilesResponse.FilesEntryR\x05files\x1aS\n" +
+	"\n" +
+	"FilesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.wasmatrix.v1.ShippedFileR\x05value:\x028\x01\"|\n" +
+	"\vShippedFile\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\bR\tdirectory\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x19\n" +
+	"\bin_build\x18\x03 \x01(\bR\ainBuild\x12\x1c\n" +
+	"\ttemporary\x18\x04 \x01(\bR\ttemporary\"\x14\n" +
 	"\x12ListModulesRequest\"E\n" +
 	"\x13ListModulesResponse\x12.\n" +
 	"\amodules\x18\x01 \x03(\v2\x14.wasmatrix.v1.ModuleR\amodules\"\xc9\x01\n" +
@@ -1325,14 +1520,15 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x02 \x01(\tR\terrorCode\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2\x95\x05\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2\xfa\x05\n" +
 	"\rModuleService\x12W\n" +
 	"\n" +
 	"StatModule\x12\x1f.wasmatrix.v1.StatModuleRequest\x1a .wasmatrix.v1.StatModuleResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12]\n" +
 	"\n" +
 	"PushModule\x12\x1f.wasmatrix.v1.PushModuleRequest\x1a .wasmatrix.v1.PushModuleResponse\"\n" +
 	"\xa2\xbb\x18\x02\x03\x05\xb8\xbb\x18\x02(\x01\x12_\n" +
-	"\vFetchModule\x12 .wasmatrix.v1.FetchModuleRequest\x1a!.wasmatrix.v1.FetchModuleResponse\"\t\xa2\xbb\x18\x01\x05\xb8\xbb\x18\x020\x01\x12Z\n" +
+	"\vFetchModule\x12 .wasmatrix.v1.FetchModuleRequest\x1a!.wasmatrix.v1.FetchModuleResponse\"\t\xa2\xbb\x18\x01\x05\xb8\xbb\x18\x020\x01\x12c\n" +
+	"\rDescribeFiles\x12\".wasmatrix.v1.DescribeFilesRequest\x1a#.wasmatrix.v1.DescribeFilesResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x02\x12Z\n" +
 	"\vListModules\x12 .wasmatrix.v1.ListModulesRequest\x1a!.wasmatrix.v1.ListModulesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12Y\n" +
 	"\vKeepModules\x12 .wasmatrix.v1.KeepModulesRequest\x1a!.wasmatrix.v1.KeepModulesResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
 	"\fEnsureModule\x12!.wasmatrix.v1.EnsureModuleRequest\x1a\".wasmatrix.v1.EnsureModuleResponse\"\x05\xa2\xbb\x18\x01\x06\x12V\n" +
@@ -1356,7 +1552,7 @@ func file_wasmatrix_v1_module_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_module_proto_rawDescData
 }
 
-var file_wasmatrix_v1_module_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wasmatrix_v1_module_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_wasmatrix_v1_module_proto_goTypes = []any{
 	(*StatModuleRequest)(nil),     // 0: wasmatrix.v1.StatModuleRequest
 	(*StatModuleResponse)(nil),    // 1: wasmatrix.v1.StatModuleResponse
@@ -1364,59 +1560,69 @@ var file_wasmatrix_v1_module_proto_goTypes = []any{
 	(*PushModuleResponse)(nil),    // 3: wasmatrix.v1.PushModuleResponse
 	(*FetchModuleRequest)(nil),    // 4: wasmatrix.v1.FetchModuleRequest
 	(*FetchModuleResponse)(nil),   // 5: wasmatrix.v1.FetchModuleResponse
-	(*ListModulesRequest)(nil),    // 6: wasmatrix.v1.ListModulesRequest
-	(*ListModulesResponse)(nil),   // 7: wasmatrix.v1.ListModulesResponse
-	(*Module)(nil),                // 8: wasmatrix.v1.Module
-	(*KeepModulesRequest)(nil),    // 9: wasmatrix.v1.KeepModulesRequest
-	(*KeepModulesResponse)(nil),   // 10: wasmatrix.v1.KeepModulesResponse
-	(*EnsureModuleRequest)(nil),   // 11: wasmatrix.v1.EnsureModuleRequest
-	(*EnsureModuleResponse)(nil),  // 12: wasmatrix.v1.EnsureModuleResponse
-	(*DropModuleRequest)(nil),     // 13: wasmatrix.v1.DropModuleRequest
-	(*DropModuleResponse)(nil),    // 14: wasmatrix.v1.DropModuleResponse
-	(*ListCatalogRequest)(nil),    // 15: wasmatrix.v1.ListCatalogRequest
-	(*ListCatalogResponse)(nil),   // 16: wasmatrix.v1.ListCatalogResponse
-	(*CatalogModule)(nil),         // 17: wasmatrix.v1.CatalogModule
-	(*RemoveModuleRequest)(nil),   // 18: wasmatrix.v1.RemoveModuleRequest
-	(*RemoveModuleResponse)(nil),  // 19: wasmatrix.v1.RemoveModuleResponse
-	(*RemoveFailure)(nil),         // 20: wasmatrix.v1.RemoveFailure
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(*Fence)(nil),                 // 22: wasmatrix.v1.Fence
-	(*ModuleSource)(nil),          // 23: wasmatrix.v1.ModuleSource
+	(*DescribeFilesRequest)(nil),  // 6: wasmatrix.v1.DescribeFilesRequest
+	(*DescribeFilesResponse)(nil), // 7: wasmatrix.v1.DescribeFilesResponse
+	(*ShippedFile)(nil),           // 8: wasmatrix.v1.ShippedFile
+	(*ListModulesRequest)(nil),    // 9: wasmatrix.v1.ListModulesRequest
+	(*ListModulesResponse)(nil),   // 10: wasmatrix.v1.ListModulesResponse
+	(*Module)(nil),                // 11: wasmatrix.v1.Module
+	(*KeepModulesRequest)(nil),    // 12: wasmatrix.v1.KeepModulesRequest
+	(*KeepModulesResponse)(nil),   // 13: wasmatrix.v1.KeepModulesResponse
+	(*EnsureModuleRequest)(nil),   // 14: wasmatrix.v1.EnsureModuleRequest
+	(*EnsureModuleResponse)(nil),  // 15: wasmatrix.v1.EnsureModuleResponse
+	(*DropModuleRequest)(nil),     // 16: wasmatrix.v1.DropModuleRequest
+	(*DropModuleResponse)(nil),    // 17: wasmatrix.v1.DropModuleResponse
+	(*ListCatalogRequest)(nil),    // 18: wasmatrix.v1.ListCatalogRequest
+	(*ListCatalogResponse)(nil),   // 19: wasmatrix.v1.ListCatalogResponse
+	(*CatalogModule)(nil),         // 20: wasmatrix.v1.CatalogModule
+	(*RemoveModuleRequest)(nil),   // 21: wasmatrix.v1.RemoveModuleRequest
+	(*RemoveModuleResponse)(nil),  // 22: wasmatrix.v1.RemoveModuleResponse
+	(*RemoveFailure)(nil),         // 23: wasmatrix.v1.RemoveFailure
+	nil,                           // 24: wasmatrix.v1.DescribeFilesResponse.FilesEntry
+	(*FileMount)(nil),             // 25: wasmatrix.v1.FileMount
+	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
+	(*Fence)(nil),                 // 27: wasmatrix.v1.Fence
+	(*ModuleSource)(nil),          // 28: wasmatrix.v1.ModuleSource
 }
 var file_wasmatrix_v1_module_proto_depIdxs = []int32{
-	8,  // 0: wasmatrix.v1.ListModulesResponse.modules:type_name -> wasmatrix.v1.Module
-	21, // 1: wasmatrix.v1.Module.stored_at:type_name -> google.protobuf.Timestamp
-	22, // 2: wasmatrix.v1.KeepModulesRequest.fence:type_name -> wasmatrix.v1.Fence
-	8,  // 3: wasmatrix.v1.KeepModulesResponse.modules:type_name -> wasmatrix.v1.Module
-	22, // 4: wasmatrix.v1.EnsureModuleRequest.fence:type_name -> wasmatrix.v1.Fence
-	23, // 5: wasmatrix.v1.EnsureModuleRequest.sources:type_name -> wasmatrix.v1.ModuleSource
-	22, // 6: wasmatrix.v1.DropModuleRequest.fence:type_name -> wasmatrix.v1.Fence
-	17, // 7: wasmatrix.v1.ListCatalogResponse.modules:type_name -> wasmatrix.v1.CatalogModule
-	8,  // 8: wasmatrix.v1.CatalogModule.module:type_name -> wasmatrix.v1.Module
-	20, // 9: wasmatrix.v1.RemoveModuleResponse.failures:type_name -> wasmatrix.v1.RemoveFailure
-	0,  // 10: wasmatrix.v1.ModuleService.StatModule:input_type -> wasmatrix.v1.StatModuleRequest
-	2,  // 11: wasmatrix.v1.ModuleService.PushModule:input_type -> wasmatrix.v1.PushModuleRequest
-	4,  // 12: wasmatrix.v1.ModuleService.FetchModule:input_type -> wasmatrix.v1.FetchModuleRequest
-	6,  // 13: wasmatrix.v1.ModuleService.ListModules:input_type -> wasmatrix.v1.ListModulesRequest
-	9,  // 14: wasmatrix.v1.ModuleService.KeepModules:input_type -> wasmatrix.v1.KeepModulesRequest
-	11, // 15: wasmatrix.v1.ModuleService.EnsureModule:input_type -> wasmatrix.v1.EnsureModuleRequest
-	13, // 16: wasmatrix.v1.ModuleService.DropModule:input_type -> wasmatrix.v1.DropModuleRequest
-	15, // 17: wasmatrix.v1.CatalogService.ListCatalog:input_type -> wasmatrix.v1.ListCatalogRequest
-	18, // 18: wasmatrix.v1.CatalogService.RemoveModule:input_type -> wasmatrix.v1.RemoveModuleRequest
-	1,  // 19: wasmatrix.v1.ModuleService.StatModule:output_type -> wasmatrix.v1.StatModuleResponse
-	3,  // 20: wasmatrix.v1.ModuleService.PushModule:output_type -> wasmatrix.v1.PushModuleResponse
-	5,  // 21: wasmatrix.v1.ModuleService.FetchModule:output_type -> wasmatrix.v1.FetchModuleResponse
-	7,  // 22: wasmatrix.v1.ModuleService.ListModules:output_type -> wasmatrix.v1.ListModulesResponse
-	10, // 23: wasmatrix.v1.ModuleService.KeepModules:output_type -> wasmatrix.v1.KeepModulesResponse
-	12, // 24: wasmatrix.v1.ModuleService.EnsureModule:output_type -> wasmatrix.v1.EnsureModuleResponse
-	14, // 25: wasmatrix.v1.ModuleService.DropModule:output_type -> wasmatrix.v1.DropModuleResponse
-	16, // 26: wasmatrix.v1.CatalogService.ListCatalog:output_type -> wasmatrix.v1.ListCatalogResponse
-	19, // 27: wasmatrix.v1.CatalogService.RemoveModule:output_type -> wasmatrix.v1.RemoveModuleResponse
-	19, // [19:28] is the sub-list for method output_type
-	10, // [10:19] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	25, // 0: wasmatrix.v1.DescribeFilesRequest.files:type_name -> wasmatrix.v1.FileMount
+	24, // 1: wasmatrix.v1.DescribeFilesResponse.files:type_name -> wasmatrix.v1.DescribeFilesResponse.FilesEntry
+	11, // 2: wasmatrix.v1.ListModulesResponse.modules:type_name -> wasmatrix.v1.Module
+	26, // 3: wasmatrix.v1.Module.stored_at:type_name -> google.protobuf.Timestamp
+	27, // 4: wasmatrix.v1.KeepModulesRequest.fence:type_name -> wasmatrix.v1.Fence
+	11, // 5: wasmatrix.v1.KeepModulesResponse.modules:type_name -> wasmatrix.v1.Module
+	27, // 6: wasmatrix.v1.EnsureModuleRequest.fence:type_name -> wasmatrix.v1.Fence
+	28, // 7: wasmatrix.v1.EnsureModuleRequest.sources:type_name -> wasmatrix.v1.ModuleSource
+	27, // 8: wasmatrix.v1.DropModuleRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 9: wasmatrix.v1.ListCatalogResponse.modules:type_name -> wasmatrix.v1.CatalogModule
+	11, // 10: wasmatrix.v1.CatalogModule.module:type_name -> wasmatrix.v1.Module
+	23, // 11: wasmatrix.v1.RemoveModuleResponse.failures:type_name -> wasmatrix.v1.RemoveFailure
+	8,  // 12: wasmatrix.v1.DescribeFilesResponse.FilesEntry.value:type_name -> wasmatrix.v1.ShippedFile
+	0,  // 13: wasmatrix.v1.ModuleService.StatModule:input_type -> wasmatrix.v1.StatModuleRequest
+	2,  // 14: wasmatrix.v1.ModuleService.PushModule:input_type -> wasmatrix.v1.PushModuleRequest
+	4,  // 15: wasmatrix.v1.ModuleService.FetchModule:input_type -> wasmatrix.v1.FetchModuleRequest
+	6,  // 16: wasmatrix.v1.ModuleService.DescribeFiles:input_type -> wasmatrix.v1.DescribeFilesRequest
+	9,  // 17: wasmatrix.v1.ModuleService.ListModules:input_type -> wasmatrix.v1.ListModulesRequest
+	12, // 18: wasmatrix.v1.ModuleService.KeepModules:input_type -> wasmatrix.v1.KeepModulesRequest
+	14, // 19: wasmatrix.v1.ModuleService.EnsureModule:input_type -> wasmatrix.v1.EnsureModuleRequest
+	16, // 20: wasmatrix.v1.ModuleService.DropModule:input_type -> wasmatrix.v1.DropModuleRequest
+	18, // 21: wasmatrix.v1.CatalogService.ListCatalog:input_type -> wasmatrix.v1.ListCatalogRequest
+	21, // 22: wasmatrix.v1.CatalogService.RemoveModule:input_type -> wasmatrix.v1.RemoveModuleRequest
+	1,  // 23: wasmatrix.v1.ModuleService.StatModule:output_type -> wasmatrix.v1.StatModuleResponse
+	3,  // 24: wasmatrix.v1.ModuleService.PushModule:output_type -> wasmatrix.v1.PushModuleResponse
+	5,  // 25: wasmatrix.v1.ModuleService.FetchModule:output_type -> wasmatrix.v1.FetchModuleResponse
+	7,  // 26: wasmatrix.v1.ModuleService.DescribeFiles:output_type -> wasmatrix.v1.DescribeFilesResponse
+	10, // 27: wasmatrix.v1.ModuleService.ListModules:output_type -> wasmatrix.v1.ListModulesResponse
+	13, // 28: wasmatrix.v1.ModuleService.KeepModules:output_type -> wasmatrix.v1.KeepModulesResponse
+	15, // 29: wasmatrix.v1.ModuleService.EnsureModule:output_type -> wasmatrix.v1.EnsureModuleResponse
+	17, // 30: wasmatrix.v1.ModuleService.DropModule:output_type -> wasmatrix.v1.DropModuleResponse
+	19, // 31: wasmatrix.v1.CatalogService.ListCatalog:output_type -> wasmatrix.v1.ListCatalogResponse
+	22, // 32: wasmatrix.v1.CatalogService.RemoveModule:output_type -> wasmatrix.v1.RemoveModuleResponse
+	23, // [23:33] is the sub-list for method output_type
+	13, // [13:23] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_module_proto_init() }
@@ -1433,7 +1639,7 @@ func file_wasmatrix_v1_module_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_module_proto_rawDesc), len(file_wasmatrix_v1_module_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -19,13 +19,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ModuleService_StatModule_FullMethodName   = "/wasmatrix.v1.ModuleService/StatModule"
-	ModuleService_PushModule_FullMethodName   = "/wasmatrix.v1.ModuleService/PushModule"
-	ModuleService_FetchModule_FullMethodName  = "/wasmatrix.v1.ModuleService/FetchModule"
-	ModuleService_ListModules_FullMethodName  = "/wasmatrix.v1.ModuleService/ListModules"
-	ModuleService_KeepModules_FullMethodName  = "/wasmatrix.v1.ModuleService/KeepModules"
-	ModuleService_EnsureModule_FullMethodName = "/wasmatrix.v1.ModuleService/EnsureModule"
-	ModuleService_DropModule_FullMethodName   = "/wasmatrix.v1.ModuleService/DropModule"
+	ModuleService_StatModule_FullMethodName    = "/wasmatrix.v1.ModuleService/StatModule"
+	ModuleService_PushModule_FullMethodName    = "/wasmatrix.v1.ModuleService/PushModule"
+	ModuleService_FetchModule_FullMethodName   = "/wasmatrix.v1.ModuleService/FetchModule"
+	ModuleService_DescribeFiles_FullMethodName = "/wasmatrix.v1.ModuleService/DescribeFiles"
+	ModuleService_ListModules_FullMethodName   = "/wasmatrix.v1.ModuleService/ListModules"
+	ModuleService_KeepModules_FullMethodName   = "/wasmatrix.v1.ModuleService/KeepModules"
+	ModuleService_EnsureModule_FullMethodName  = "/wasmatrix.v1.ModuleService/EnsureModule"
+	ModuleService_DropModule_FullMethodName    = "/wasmatrix.v1.ModuleService/DropModule"
 )
 
 // ModuleServiceClient is the client API for ModuleService service.
@@ -40,6 +41,9 @@ type ModuleServiceClient interface {
 	PushModule(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PushModuleRequest, PushModuleResponse], error)
 	// FetchModule streams a module from an offset, so that an interrupted transfer can be resumed.
 	FetchModule(ctx context.Context, in *FetchModuleRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FetchModuleResponse], error)
+	// DescribeFiles says what packed directories have at some paths. The node fetches those that it
+	// lacks from the voters.
+	DescribeFiles(ctx context.Context, in *DescribeFilesRequest, opts ...grpc.CallOption) (*DescribeFilesResponse, error)
 	// ListModules returns the modules that this node has.
 	ListModules(ctx context.Context, in *ListModulesRequest, opts ...grpc.CallOption) (*ListModulesResponse, error)
 	// KeepModules tells a node which modules are referenced in the cluster. The leader calls it every
@@ -104,6 +108,16 @@ func (c *moduleServiceClient) FetchModule(ctx context.Context, in *FetchModuleRe
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ModuleService_FetchModuleClient = grpc.ServerStreamingClient[FetchModuleResponse]
 
+func (c *moduleServiceClient) DescribeFiles(ctx context.Context, in *DescribeFilesRequest, opts ...grpc.CallOption) (*DescribeFilesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeFilesResponse)
+	err := c.cc.Invoke(ctx, ModuleService_DescribeFiles_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *moduleServiceClient) ListModules(ctx context.Context, in *ListModulesRequest, opts ...grpc.CallOption) (*ListModulesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListModulesResponse)
@@ -156,6 +170,9 @@ type ModuleServiceServer interface {
 	PushModule(grpc.ClientStreamingServer[PushModuleRequest, PushModuleResponse]) error
 	// FetchModule streams a module from an offset, so that an interrupted transfer can be resumed.
 	FetchModule(*FetchModuleRequest, grpc.ServerStreamingServer[FetchModuleResponse]) error
+	// DescribeFiles says what packed directories have at some paths. The node fetches those that it
+	// lacks from the voters.
+	DescribeFiles(context.Context, *DescribeFilesRequest) (*DescribeFilesResponse, error)
 	// ListModules returns the modules that this node has.
 	ListModules(context.Context, *ListModulesRequest) (*ListModulesResponse, error)
 	// KeepModules tells a node which modules are referenced in the cluster. The leader calls it every
@@ -186,6 +203,9 @@ func (UnimplementedModuleServiceServer) PushModule(grpc.ClientStreamingServer[Pu
 }
 func (UnimplementedModuleServiceServer) FetchModule(*FetchModuleRequest, grpc.ServerStreamingServer[FetchModuleResponse]) error {
 	return status.Error(codes.Unimplemented, "method FetchModule not implemented")
+}
+func (UnimplementedModuleServiceServer) DescribeFiles(context.Context, *DescribeFilesRequest) (*DescribeFilesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeFiles not implemented")
 }
 func (UnimplementedModuleServiceServer) ListModules(context.Context, *ListModulesRequest) (*ListModulesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListModules not implemented")
@@ -255,6 +275,24 @@ func _ModuleService_FetchModule_Handler(srv interface{}, stream grpc.ServerStrea
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ModuleService_FetchModuleServer = grpc.ServerStreamingServer[FetchModuleResponse]
+
+func _ModuleService_DescribeFiles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeFilesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ModuleServiceServer).DescribeFiles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ModuleService_DescribeFiles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ModuleServiceServer).DescribeFiles(ctx, req.(*DescribeFilesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _ModuleService_ListModules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListModulesRequest)
@@ -338,6 +376,10 @@ var ModuleService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "StatModule",
 			Handler:    _ModuleService_StatModule_Handler,
+		},
+		{
+			MethodName: "DescribeFiles",
+			Handler:    _ModuleService_DescribeFiles_Handler,
 		},
 		{
 			MethodName: "ListModules",

@@ -671,8 +671,10 @@ type InstanceSpec struct {
 	StartTimeout *durationpb.Duration `protobuf:"bytes,62,opt,name=start_timeout,json=startTimeout,proto3" json:"start_timeout,omitempty"`
 	// The size of the largest body of a request; 0 for 128 MiB.
 	HttpMaxBodyBytes uint64 `protobuf:"varint,63,opt,name=http_max_body_bytes,json=httpMaxBodyBytes,proto3" json:"http_max_body_bytes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The process can change the mounted files that lie in its volume, and the volume keeps the changes.
+	WritableFiles bool `protobuf:"varint,64,opt,name=writable_files,json=writableFiles,proto3" json:"writable_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -1081,6 +1083,13 @@ func (x *InstanceSpec) GetHttpMaxBodyBytes() uint64 {
 		return x.HttpMaxBodyBytes
 	}
 	return 0
+}
+
+func (x *InstanceSpec) GetWritableFiles() bool {
+	if x != nil {
+		return x.WritableFiles
+	}
+	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3643,7 +3652,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xe2\x12\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x89\x13\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3707,7 +3716,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\rdatabase_file\x18< \x01(\tR\fdatabaseFile\x12#\n" +
 	"\rearly_commits\x18= \x01(\bR\fearlyCommits\x12>\n" +
 	"\rstart_timeout\x18> \x01(\v2\x19.google.protobuf.DurationR\fstartTimeout\x12-\n" +
-	"\x13http_max_body_bytes\x18? \x01(\x04R\x10httpMaxBodyBytes\x1a6\n" +
+	"\x13http_max_body_bytes\x18? \x01(\x04R\x10httpMaxBodyBytes\x12%\n" +
+	"\x0ewritable_files\x18@ \x01(\bR\rwritableFiles\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -40,7 +40,7 @@ class Module {
   static _extensions: Record<string, (module: Module, file: string) => void> = {
     '.js'(module, file) {
       const translation = fileAt(project.translations + file);
-      if (translation) run(module, file, readText(translation));
+      if (translation && !host.projectIsStored(file)) run(module, file, readText(translation));
       else module._compile(readText(file), file);
     },
     '.json'(module, file) {

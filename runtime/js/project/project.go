@@ -10,7 +10,13 @@ import (
 )
 
 // Functions are those that resolve.ts declares.
-var Functions = native.Functions{"projectFind": find}
+var Functions = native.Functions{"projectFind": find, "projectIsStored": isStored}
+
+func isStored(c *native.Call) (any, error) {
+	root := c.Files().Root()
+	defer root.Close()
+	return root.IsStored(strings.TrimPrefix(c.Text(0), "/")), nil
+}
 
 // find tries a path with several endings, and returns the real path of the first regular file. Most
 // tries fail, and an error for each would be slow.

@@ -8,6 +8,8 @@ declare module '../core/host' {
   interface Host {
     /** Returns the real path of the first regular file that has a path with one of the endings. */
     projectFind(path: string, endings: string[]): string | undefined;
+    /** Reports whether a file is in the volume. If it replaces a shipped one, that file's translation is outdated. */
+    projectIsStored(path: string): boolean;
   }
 }
 

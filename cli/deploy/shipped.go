@@ -1,0 +1,94 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/volumes"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// mostConflicts is how many files of one volume get a note of their own.
+const mostConflicts = 20
+
+// hiddenShippedFiles names the shipped files whose content the volumes of some components hide. The
+// cluster must have those files.
+func hiddenShippedFiles(ctx context.Context, c *client.Client, app string, components []*pb.Component) (all []caution) {
+	for _, spec := range fact.SpecsOf(components) {
+		if !spec.GetWritableFiles() || fact.OwnVolume(spec) == "" || len(spec.GetFiles()) == 0 {
+			continue
+		}
+		conflicts, err := conflictsOf(ctx, c, app, spec)
+		if err != nil { // a deploy must work while the databases don't
+			text := fmt.Sprintf("can't check whether the volume of %s hides shipped files: %s", spec.GetName(), err)
+			all = append(all, caution{text: text})
+		}
+		for _, text := range conflictNotes(spec.GetName(), conflicts) {
+			all = append(all, caution{text: text})
+		}
+	}
+	return all
+}
+
+func conflictsOf(ctx context.Context, c *client.Client, app string, spec *pb.InstanceSpec) ([]volumes.Conflict, error) {
+	conn, err := c.Conn()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return volumes.Conflicts(ctx, volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: func(string, ...any) {}}, app, spec)
+}
+
+func conflictNotes(process string, conflicts []volumes.Conflict) (notes []string) {
+	var outdated, more []string
+	for _, one := range conflicts {
+		switch {
+		case one.Outdated:
+			outdated = append(outdated, one.Path)
+		case len(notes) == mostConflicts:
+			more = append(more, one.Path)
+		default:
+			notes = append(notes, conflictNote(process, one))
+		}
+	}
+	if len(more) > 0 {
+		notes = append(notes, fmt.Sprintf("the same goes for %s: %.1000s",
+			output.Count(len(more), "more file"), strings.Join(more, ", ")))
+	}
+	if len(outdated) > 0 {
+		notes = append(notes, fmt.Sprintf("the build replaces %s that %s has changed, and the volume keeps the old content "+
+			"until the process changes that path again: %.300s",
+			output.Count(len(outdated), "file"), process, strings.Join(outdated, ", ")))
+	}
+	return notes
+}
+
+func conflictNote(process string, one volumes.Conflict) string {
+	what, first, flags := "keeps its own "+one.Type, "", ""
+	switch one.Type {
+	case "":
+		what = "has deleted"
+	case "directory":
+		flags = "-r "
+	case "database":
+		first = fmt.Sprintf("`wasmatrix sql --delete %s`, and then ", one.Database)
+	}
+	return fmt.Sprintf("%s %s %s, so it doesn't see what this release ships there; to return to the shipped version, "+
+		"run %s`wasmatrix volume rm %s%[1]s %[6]s`", process, what, one.Path, first, flags, shellWord(one.Path))
+}
+
+var plainWord = regexp.MustCompile(`^[\w./@+-]+$`)
+
+// shellWord quotes a path that a guest may have chosen, for a command that the user pastes.
+func shellWord(path string) string {
+	if plainWord.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}

@@ -1,0 +1,290 @@
+package files
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// With [Disk.Writable], a guest can change the shipped files that lie in its volume.
+//
+// The first change copies a shipped file into the volume, whose files then cover shipped ones. The
+// volume also gets a record of the path, with the digest of the shipped content. A record without
+// a file means that the guest has deleted the shipped one. Directories are merged, and a deleted
+// one returns if a later release puts a new file into it.
+//
+// In a build, a record applies only while its digest matches. After that, the shipped file shows,
+// and the volume's copy stays hidden until the guest changes that path again.
+
+// RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
+// a symbolic link there: its name is the path in the volume, and its target is the digest. Earlier
+// versions ignore these links, and preserve them.
+const RecordsDirectory = 1 << 62
+
+// noDigest is in the record of a shipped file that the guest has never seen, because the volume
+// had that path first.
+const noDigest = "-"
+
+type record struct {
+	file   uint64
+	digest string
+}
+
+// Replaced returns the digests of the shipped files that were changed or deleted, by their
+// absolute paths.
+func (f *FS) Replaced() map[string]string {
+	all := map[string]string{}
+	for key, r := range f.records {
+		all[path.Join(f.disk.Path, key)] = r.digest
+	}
+	return all
+}
+
+// SetReplaced records which shipped content the volume's file at an absolute path replaces.
+func (f *FS) SetReplaced(name, digest string) error {
+	if err := f.disk.Volume.Room(); err != nil {
+		return err
+	}
+	defer f.together()()
+	f.setRecord(f.keyOf(name), digest)
+	return nil
+}
+
+// ForgetReplaced deletes the record of an absolute path, if there is one.
+func (f *FS) ForgetReplaced(name string) { f.dropRecord(f.keyOf(name)) }
+
+// keyOf returns the name of the record for an absolute path in the volume.
+func (f *FS) keyOf(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, f.disk.Path), "/")
+}
+
+func (f *FS) setRecord(key, digest string) {
+	if f.records[key].digest == digest {
+		return
+	}
+	f.dropRecord(key)
+	r := record{f.disk.Volume.Create(Link, digest), digest}
+	f.disk.Volume.Link(RecordsDirectory, key, r.file)
+	f.records[key] = r
+}
+
+func (f *FS) dropRecord(key string) {
+	if r, ok := f.records[key]; ok {
+		f.disk.Volume.Unlink(RecordsDirectory, key)
+		f.disk.Volume.Release(r.file)
+		delete(f.records, key)
+	}
+}
+
+// givesWay reports whether the volume's file or record at the path of a shipped node applies.
+func (f *FS) givesWay(n *node) bool {
+	name, err := f.pathOf(n.parent, n.name)
+	if err != nil || !n.inBuild() {
+		return err == nil
+	}
+	r, ok := f.records[f.keyOf(name)]
+	if !ok {
+		return false
+	}
+	digest, err := f.digest(n)
+	return err == nil && digest == r.digest
+}
+
+// hideDeleted hides the shipped files that have a record, but no file in the volume.
+func (f *FS) hideDeleted(top *node) {
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(f.records))) { // files before their directory
+		n := top.below(key)
+		if n != nil && f.isShipped(n) && n.stored == 0 && !f.isTmp(n) && f.isEmpty(n) && f.givesWay(n) {
+			n.parent.hide(n.name)
+		}
+	}
+}
+
+// hide removes a packed name from a directory, for this run only.
+func (n *node) hide(name string) {
+	if n.dir.removed == nil {
+		n.dir.removed = map[string]struct{}{}
+	}
+	n.dir.removed[name], n.changed = struct{}{}, true
+	delete(n.dir.names, name)
+	n.attach()
+}
+
+// isShipped reports whether a node is a shipped file that must enter the volume before it changes.
+func (f *FS) isShipped(n *node) bool {
+	return f.disk.Writable && len(n.packed) > 0 && n.name != "" && f.lasts(n.parent)
+}
+
+// mayChangeShipped is the part of mayChange for a packed file in the volume.
+func (f *FS) mayChangeShipped(n *node) error {
+	switch {
+	case f.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.contains(n, cache) }):
+		return f.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
+	case !f.disk.Writable:
+		return f.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
+			"set `writable-files: true` to let the process change it", n.name)
+	}
+	return f.disk.Volume.Room()
+}
+
+// copyUp puts a shipped file or directory into the volume, at the same path. Other nodes stay as
+// they are. The guest sees no difference, so a crash or a failure may end it after any file.
+func (f *FS) copyUp(n *node) error {
+	switch {
+	case !f.isShipped(n):
+		return nil
+	case n.kind == Directory:
+		return f.copyUpDirectory(n)
+	}
+	return f.copyUpFile(n, n.data.size)
+}
+
+// copyUpFile copies a link, or the first bytes of a file. The copy gets its name and its record at
+// once, when it is complete. The next writer deletes a copy that has no name.
+func (f *FS) copyUpFile(n *node, size int64) error {
+	volume := f.disk.Volume
+	key, digest, err := f.recordFor(n.parent, n.name, n)
+	if err == nil {
+		err = volume.Room()
+	}
+	if err == nil {
+		err = f.charge(targetCost * int64(len(n.target)))
+	}
+	if err != nil {
+		return err
+	}
+	copied := &node{stored: volume.Create(n.kind, n.target)}
+	if err := f.copyPacked(storedAppender{&File{fs: f, node: copied}}, n.packed[0], size); err != nil {
+		volume.Release(copied.stored)
+		return err
+	}
+	if n.changed {
+		f.refund(entryCost)
+	}
+	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
+	n.attach()
+	f.storeAttributes(n)
+	defer f.together()()
+	f.store(n.parent, n.name, n)
+	f.setRecord(key, digest)
+	return nil
+}
+
+type storedAppender struct{ to *File }
+
+func (a storedAppender) Write(b []byte) (int, error) { return a.to.writeStored(b, a.to.node.data.size) }
+
+// copyUpDirectory copies all that a directory contains, and separates it from the images.
+func (f *FS) copyUpDirectory(dir *node) error {
+	if err := f.disk.Volume.Room(); err != nil {
+		return err
+	}
+	f.storeDirectory(dir)
+	var added []addition
+	f.list(dir, 0, func(e Entry) bool {
+		added = append(added, addition{number: e.Next, name: e.Name}) // a listing in progress keeps its position
+		return true
+	})
+	for i, a := range added {
+		f.yield()
+		n := dir.child(a.name)
+		if err := f.copyUp(n); err != nil {
+			return err
+		}
+		if err := f.retire(dir, a.name, n); err != nil {
+			return err
+		}
+		added[i].node = n
+	}
+	if err := f.retire(dir.parent, dir.name, dir); err != nil {
+		return err
+	}
+	was := dir.dir.names
+	dir.packed, dir.dir = nil, directory{added: added}
+	for _, a := range added {
+		if was[a.name].addition == 0 {
+			a.node.name = ""
+		}
+		dir.dir.set(a.name, name{node: a.node, addition: a.number})
+		dir.dir.last = a.number
+	}
+	return nil
+}
+
+// copyUpDatabase copies a shipped SQLite file and its log, so that it can become a database.
+func (f *FS) copyUpDatabase(at location) error {
+	if n := at.node; n == nil || !f.isShipped(n) || n.data.size > 0 && !f.isSQLite(n) {
+		return nil
+	}
+	for _, ending := range []string{walEnding, shmEnding} {
+		if side := at.dir.child(at.name + ending); side != nil && side.kind == Regular {
+			if err := f.copyUp(side); err != nil {
+				return err
+			}
+		}
+	}
+	return f.copyUp(at.node)
+}
+
+// retire keeps a shipped file from returning at a name that the node n is about to leave.
+func (f *FS) retire(dir *node, name string, n *node) error {
+	if !f.disk.Writable || dir.packedEntry(name) == nil || !f.lasts(dir) {
+		return nil
+	}
+	key, digest, err := f.recordFor(dir, name, n)
+	if err != nil {
+		return err
+	}
+	f.storeDirectory(dir) // so that a sync of the directory waits for the record
+	f.discardHidden(dir, name)
+	f.setRecord(key, digest)
+	return nil
+}
+
+// recordFor returns the record for a name that has the node n. A file that covers a shipped one
+// keeps the digest of its first change, because the guest has seen no later content.
+func (f *FS) recordFor(dir *node, name string, n *node) (key, digest string, err error) {
+	name, err = f.pathOf(dir, name)
+	if err != nil {
+		return "", "", err
+	}
+	key = f.keyOf(name)
+	if len(n.packed) > 0 {
+		digest, err = f.digest(n)
+		return key, digest, err
+	}
+	if r, ok := f.records[key]; ok {
+		return key, r.digest, nil
+	}
+	return key, noDigest, nil
+}
+
+// keepHidden holds a file of the volume that a newer build covers.
+func (n *node) keepHidden(name string, file *node) {
+	if n.dir.hidden == nil {
+		n.dir.hidden = map[string]*node{}
+	}
+	n.dir.hidden[name] = file
+	file.links++
+	if file.kind == Directory {
+		file.parent = n
+	}
+}
+
+// discardHidden deletes the file that keepHidden holds for a name, if there is one.
+func (f *FS) discardHidden(dir *node, name string) {
+	if n := dir.dir.hidden[name]; n != nil {
+		delete(dir.dir.hidden, name)
+		f.discard(dir, name, n)
+	}
+}
+
+func (f *FS) discard(dir *node, name string, n *node) {
+	for _, a := range n.dir.added {
+		f.discard(n, a.name, a.node)
+	}
+	f.disk.Volume.Unlink(dir.stored, name)
+	n.links--
+	f.release(n)
+}
