@@ -21,7 +21,7 @@ import (
 // the prefix wasi: our Open can call wasiOpen.
 var asOnLinux = map[string]string{
 	"runtime": "runtime", "syscall": "syscall", "internal/syscall/unix": "at", unixPath: "unix",
-	"os": "os", "os/exec": "exec", "os/user": "user", "mime": "mime",
+	"os": "os", "os/exec": "exec", "os/user": "user", "mime": "mime", "net": "net",
 	"github.com/shirou/gopsutil/disk": "disk", "github.com/shirou/gopsutil/v3/disk": "disk",
 	"github.com/shirou/gopsutil/v4/disk": "disk",
 }

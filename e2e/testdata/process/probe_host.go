@@ -3,12 +3,15 @@ package main
 import (
 	"io"
 	"mime"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
 	"os/user"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -45,6 +48,40 @@ func init() {
 	})
 	same("host-etc", func() string { // the machine may lack these entries in /etc
 		return say(runtime.GOOS == "linux" || errOf(user.Current()) == nil && mime.TypeByExtension(".woff2") == "font/woff2")
+	})
+	same("host-users", func() string {
+		own, root := must(user.Current()), must(user.Lookup("root"))
+		return say(must(user.LookupId(own.Uid)).Username == own.Username, must(user.LookupGroupId(own.Gid)).Gid == own.Gid,
+			len(must(own.GroupIds())) > 0, root.Uid, must(user.LookupGroup("root")).Gid,
+			errOf(user.Lookup("no-such-user")), errOf(user.LookupGroupId("54321")))
+	})
+	same("host-uname", func() string {
+		var u unix.Utsname
+		return say(unix.Uname(&u), unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Nodename[:]) == must(os.Hostname()))
+	})
+	same("host-loopback", func() string {
+		lo := must(net.InterfaceByName("lo"))
+		return say(lo.Flags, must(lo.Addrs())[0], must(net.InterfaceByIndex(lo.Index)).Name, errOf(net.InterfaceByIndex(9999)))
+	})
+	own := probe{Why: "the address exists only in the process", Here: "eth0 true 6 true <nil> 200 200"}
+	differs("host-address", own, func() string {
+		if runtime.GOOS == "linux" { // the machine may have only loopback
+			return "that of the machine"
+		}
+		eth, host := must(net.Interfaces())[1], must(os.Hostname())
+		ip := must(net.InterfaceAddrs())[1].(*net.IPNet).IP
+		l := must(net.Listen("tcp", ":0"))
+		defer l.Close()
+		go http.Serve(l, nil)
+		port := ":" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+		defer must(net.Dial("tcp", host+port)).Close()
+		status := func(host string) int {
+			response := must(http.Get("http://" + host + port + "/probes"))
+			defer response.Body.Close()
+			return response.StatusCode
+		}
+		return say(eth.Name, ip.IsPrivate(), len(eth.HardwareAddr), must(net.LookupIP(host))[0].Equal(ip),
+			must(net.Dial("tcp", ip.String()+port)).Close(), status(ip.String()), status(host))
 	})
 	same("host-open-files", func() string {
 		var limit syscall.Rlimit

@@ -5,6 +5,7 @@ import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { loadModule } from '../core/modules';
 import { CloseEvent, MessageEvent } from '../events';
+import { ownAddress } from '../net/ports';
 import { Buffer, wrap } from '../node/buffer';
 import { decode, encode } from '../node/encodings';
 import { checkInteger, invalidValue } from '../node/errors';
@@ -27,7 +28,12 @@ const moreConstants = (module: Exports, more: Exports): Exports => ({
 function dns(): Exports {
   const codes = `ADDRGETNETWORKPARAMS BADFAMILY BADFLAGS BADHINTS BADNAME BADQUERY BADRESP BADSTR CANCELLED DESTRUCTION FILE
     FORMERR LOADIPHLPAPI NOMEM NONAME NOTINITIALIZED`.match(/\S+/g)!;
-  return { ...Object.fromEntries(codes.map((code) => [code, `E${code}`])), EOF: 'EOF', getDefaultResultOrder: () => 'verbatim' };
+  return {
+    ...Object.fromEntries(codes.map((code) => [code, `E${code}`])),
+    EOF: 'EOF',
+    getDefaultResultOrder: () => 'verbatim',
+    getServers: () => ['127.0.0.11'], // as in a container, where this address stands for the host's servers
+  };
 }
 
 function transcode(source: Uint8Array, from: string, to: string): Buffer {
@@ -47,6 +53,17 @@ function unescapeBuffer(text: string, decodeSpaces = false): Buffer {
 function fileURLToPathBuffer(given: unknown): Buffer {
   // Escaped twice, the bytes that aren't UTF-8 survive. An escaped slash stays an error.
   return unescapeBuffer(url.fileURLToPath(new url.URL(`${given}`).href.replace(/%(?!2f)/gi, '%25')));
+}
+
+/** Describes the interfaces of a container. eth0 has no subnet, because programs may trust the clients in their own. */
+function networkInterfaces(): object {
+  const address = ownAddress();
+  const mac = [2, 0x42, ...address.split('.').map(Number)].map((byte) => byte.toString(16).padStart(2, '0')).join(':');
+  const loopback = { address: '127.0.0.1', netmask: '255.0.0.0', family: 'IPv4', mac: '00:00:00:00:00:00' };
+  return {
+    lo: [{ ...loopback, internal: true, cidr: '127.0.0.1/8' }],
+    eth0: [{ address, netmask: '255.255.255.255', family: 'IPv4', mac, internal: false, cidr: `${address}/32` }],
+  };
 }
 
 function ofModule(): Exports {
@@ -119,7 +136,7 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
   http2: () => symbols('sensitiveHeaders'),
   inspector: () => ({ close: nothing }),
   module: ofModule,
-  os: () => ({ constants: numbers().os, getPriority: () => 0 }),
+  os: () => ({ constants: numbers().os, getPriority: () => 0, networkInterfaces, release: () => '6.1.0', version: () => '#1' }),
   perf_hooks: () => require('./performance').default,
   process: () => require('./process').default,
   punycode: () => ({ version: '2.1.0' }),

@@ -3,7 +3,7 @@
 type Names = Record<string, string | undefined>;
 
 const assert = 'Assert CallTracker partialDeepStrictEqual';
-const dns = 'getServers lookupService resolveAny resolveCaa resolveNaptr resolvePtr resolveSoa resolveTlsa';
+const dns = 'lookupService resolveAny resolveCaa resolveNaptr resolvePtr resolveSoa resolveTlsa';
 
 /** These functions throw an error with their name. */
 export const throwing: Names = {

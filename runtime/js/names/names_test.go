@@ -70,6 +70,21 @@ func TestOtherProgramsAreMissing(t *testing.T) {
 	}
 }
 
+// Node.js 22 passes these checks, too.
+func TestPackagesFindWhatTheyLookAtWhileLoading(t *testing.T) {
+	t.Parallel()
+	if output := run(t, "import './testdata/loading.js'"); output != "piped\ndone\n" {
+		t.Error(output)
+	}
+}
+
+func TestBindingsThatDoNotWorkSayTheirName(t *testing.T) {
+	t.Parallel()
+	run(t, `import { throws } from 'node:assert';
+		throws(() => process.binding('spawn_sync'), /lacks process.binding\('spawn_sync'\)/);
+		throws(() => process.binding('fs').open(), /lacks open of .*binding fs/)`)
+}
+
 func TestZstandardWorksWithinItsLimits(t *testing.T) {
 	t.Parallel()
 	run(t, "import './testdata/zstd.js'")

@@ -13,6 +13,8 @@ declare module '../core/host' {
   }
 }
 
+declare function require(path: string): Functions;
+
 type Usage = { user: number; system: number };
 type Functions = Record<string | symbol, Callback>;
 
@@ -43,6 +45,7 @@ function loadEnvFile(path: unknown = '.env'): void {
 if (!('mainModule' in process)) Object.assign(process, { mainModule: Reflect.get(globalThis, 'require').main });
 
 export default {
+  binding: (name: string) => require('./binding').default(name),
   cpuUsage,
   threadCpuUsage: cpuUsage,
   resourceUsage,

@@ -17,9 +17,18 @@ export function freePort(): number {
   return servers.has(port) ? freePort() : port;
 }
 
+let address: string | undefined;
+
+/** Returns the address of a process's eth0. See wasmatrixAddress in cli/gobuild/guest/_linux/net. */
+export function ownAddress(): string {
+  address ??= `172.29.${Math.floor(Math.random() * 256)}.${1 + Math.floor(Math.random() * 254)}`;
+  return address;
+}
+
 /** Returns the server that a connection reaches, if it stays within the script. */
 export function ownServer(name: string, port: number | string): Server | undefined {
-  return /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) ? servers.get(port) : undefined;
+  const isOwn = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) || (address && name === address);
+  return isOwn ? servers.get(port) : undefined;
 }
 
 /** Returns the server that gets the requests of a process: the one on $PORT, or else the first. */

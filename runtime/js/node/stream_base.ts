@@ -75,7 +75,7 @@ export class Stream extends EventEmitter {
       listenFirst(this, 'error', failed(this)),
       listenFirst(target, 'error', failed(target)),
     ];
-    if (options?.end !== false) {
+    if (options?.end !== false && !isOutput(target)) {
       let ended = false; // end may emit close at once
       const onlyFirst = (method: 'end' | 'destroy') => () => {
         if (ended) return;
@@ -254,3 +254,6 @@ export function discard(stream: Stream & Partial<Record<'destroy' | 'close', Cal
       stream.emit('close');
     });
 }
+
+/** Reports whether a stream is stdout or stderr of a process, which no pipe ends. */
+export const isOutput = (stream: object): boolean => '_isStdio' in stream;

@@ -5,7 +5,7 @@ import { nextTick } from '../core/ticks';
 import { Buffer } from './buffer';
 import { abortError, invalidReturn, invalidType, type NodeError, nodeError } from './errors';
 import { listen } from './events';
-import { Closable, type Done, discard, type Sink } from './stream_base';
+import { Closable, type Done, discard, isOutput, type Sink } from './stream_base';
 import { PassThrough } from './stream_duplex';
 import { finished, prematureClose } from './stream_finished';
 import { chunksOf, type Readable } from './stream_readable';
@@ -231,8 +231,8 @@ export function connect(given: unknown[], options: PipelineOptions, done: Callba
     } else {
       if (!isStream(stage)) throw invalidType(`streams[${n}]`, 'a stream or a function', stage);
       const target = stage as Target;
-      // The output of the process is no Stream, and has no end.
-      const end = next !== undefined || (options.end !== false && ('end' in target || 'pipe' in target));
+      // The output of a handler is no Stream, and has no end.
+      const end = next !== undefined || (options.end !== false && !isOutput(target) && ('end' in target || 'pipe' in target));
       if (end) pipeline.watch(target, feedsStream, true, next);
       else pipeline.borrow(target);
       if (isStream(previous)) pipeline.pipe(previous as Readable, target, end);

@@ -15,6 +15,7 @@ import {
   type Options,
   type Sink,
   State,
+  isOutput,
 } from './stream_base';
 import { finished } from './stream_finished';
 import { StringDecoder } from './string_decoder';
@@ -186,7 +187,7 @@ export class Readable extends Closable {
       }
     };
     const unpipe = (): void => void this.unpipe(target);
-    const finish = (): void => void (options?.end === false ? unpipe() : target.end?.());
+    const finish = (): void => void (options?.end === false || isOutput(target) ? unpipe() : target.end?.());
     const failed = (error: unknown): void => {
       unpipe();
       if (target.listenerCount('error') > 0) return;

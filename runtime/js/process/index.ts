@@ -14,7 +14,7 @@ import { lacks } from '../node/lacking';
 import { createRequire } from '../node/module';
 import { resolve, workingDirectory } from '../node/path';
 import base from '../node/process';
-import { Readable } from '../node/stream';
+import { Readable, Writable } from '../node/stream';
 import { memoryUsage, signals } from '../node/system';
 import { type Project, start, usualDirectoryOf } from '../project';
 import { holders, weakOperations } from './alive';
@@ -60,7 +60,16 @@ function signal(name: string): void {
   if (!process.emit(name, name, signals[name])) host.processExit(128 + signals[name]);
 }
 
+/** Makes a real stream of an output, as loggers expect. Its own write needs no buffer, and works after an end. */
+function streamOf<Output extends typeof base.stdout>(output: Output): Output {
+  const { fd, isTTY, write } = output as unknown as { fd: number; isTTY: boolean; write: Callback };
+  const stream = new Writable({ write: (chunk: unknown, _: unknown, done: Callback) => stream.write(chunk, done) });
+  return Object.assign(stream, { fd, isTTY, write, _isStdio: true }) as unknown as Output;
+}
+
 const process = Object.assign(base, {
+  stdout: streamOf(base.stdout),
+  stderr: streamOf(base.stderr),
   argv: ['node', '', ...host.processArguments().slice(1)],
   execPath: '/usr/bin/node',
   exitCode: undefined as number | string | undefined,
@@ -77,7 +86,7 @@ const process = Object.assign(base, {
   exit,
   abort: (): never => host.processExit(128 + signals.SIGABRT),
   memoryUsage,
-  ...lacks('process', 'binding dlopen'),
+  ...lacks('process', 'dlopen'),
   getuid: (): number => 0,
   getgid: (): number => 0,
   umask: (): number => 0o22,
@@ -97,6 +106,7 @@ const process = Object.assign(base, {
 });
 
 process.env.PORT ??= `${usualPort}`;
+process.env.PATH ??= '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** Changes to the directory of the variable PWD, and reports whether that has worked. */
 function followPWD(): boolean {

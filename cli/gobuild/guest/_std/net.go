@@ -62,7 +62,7 @@ func wasmatrixSocket(
 			return nil, err
 		}
 	}
-	if at.isWildcard() || at.IP.IsLoopback() {
+	if at.isWildcard() || at.IP.IsLoopback() || at.IP.Equal(wasmatrixAddress) {
 		own := &TCPAddr{IP: IPv4(127, 0, 0, 1), Port: at.Port}
 		inner := context.WithValue(ctx, wasmatrixOwn{}, true)
 		if fd, err := socket(inner, "tcp", syscall.AF_INET, syscall.SOCK_STREAM, 0, false, nil, own, nil); err == nil {

@@ -16,6 +16,9 @@ const (
 	loopback = "127.0.0.1"
 )
 
+// HostName is what os.Hostname returns in a guest.
+const HostName = "wasip1"
+
 // inMemory marks the context of a connection that package net makes itself.
 type inMemory struct{}
 
@@ -90,11 +93,28 @@ func OnlyOwn(ctx context.Context) bool { return ctx.Value(inMemory{}) != nil }
 // DialOwn returns a connection if the program itself listens at an address, and else nil.
 func DialOwn(ctx context.Context, address string) net.Conn {
 	host, port, err := net.SplitHostPort(address)
-	if ip := net.ParseIP(host); err != nil || host != "" && host != "localhost" && !ip.IsLoopback() && !ip.IsUnspecified() {
+	if err != nil || !isOwn(host) {
 		return nil
 	}
 	conn, _ := new(net.Dialer).DialContext(context.WithValue(ctx, inMemory{}, true), "tcp", net.JoinHostPort(loopback, port))
 	return conn
+}
+
+func isOwn(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "" || host == "localhost" || host == HostName || ip.IsLoopback() || ip.IsUnspecified() ||
+		ip != nil && ip.Equal(OwnIP())
+}
+
+// OwnIP returns the address of a process that isn't on loopback. It returns nil for other guests.
+func OwnIP() net.IP {
+	all, _ := net.InterfaceAddrs() // a guest gets no error
+	for _, one := range all {
+		if own, ok := one.(*net.IPNet); ok && !own.IP.IsLoopback() {
+			return own.IP
+		}
+	}
+	return nil
 }
 
 // Listen returns the address that [net.ListenConfig.Listen] uses in place of the given one. Go

@@ -49,7 +49,9 @@ func find(fits func(lookup) bool) lookup {
 // Lookup returns the addresses of a host, for a network such as tcp or ip4.
 func Lookup(ctx context.Context, family, host string) ([]net.IPAddr, error) {
 	l := find(func(l lookup) bool { return l.host == host })
-	if time.Since(l.at) > keptFor {
+	if host == network.HostName {
+		l.addrs = []net.IPAddr{{IP: network.OwnIP()}}
+	} else if time.Since(l.at) > keptFor {
 		addrs, err := wasmprocess.LookupIP(ctx, host)
 		if err != nil {
 			return nil, lookupError(ctx, host, err)

@@ -49,6 +49,27 @@ func Mmap(fd int, offset int64, length, prot, flags int) ([]byte, error) {
 	return syscall.Mmap(fd, offset, length, prot, flags)
 }
 
+// Uname describes no real host. The release is the one that a Node.js process gets.
+func Uname(u *Utsname) error {
+	host, err := syscall.Sysctl("kern.hostname")
+	*u = Utsname{}
+	copy(u.Sysname[:], "Linux")
+	copy(u.Nodename[:], host)
+	copy(u.Release[:], "6.1.0")
+	copy(u.Version[:], "#1")
+	copy(u.Machine[:], "wasm32")
+	return err
+}
+
+func ByteSliceToString(b []byte) string {
+	for n, c := range b {
+		if c == 0 {
+			return string(b[:n])
+		}
+	}
+	return string(b)
+}
+
 // Open translates the flags to which WASI gives other values.
 func Open(path string, flags int, mode uint32) (int, error) {
 	const same = O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_DSYNC
