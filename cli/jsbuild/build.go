@@ -104,6 +104,8 @@ type bundler struct {
 	Options
 
 	entry string // absolute and without links, like Dir
+	// first sets up a plugin that comes before all others. It may be nil.
+	first func(api.PluginBuild)
 	wasm  wasmFiles
 	builtIns
 	program
@@ -205,6 +207,9 @@ func (b *bundler) esbuildOptions() api.BuildOptions {
 		Plugins: []api.Plugin{
 			{Name: "packages", Setup: b.setUpPackages}, {Name: "files", Setup: b.setUpFiles}, {Name: "built-ins", Setup: b.setUpBuiltIns},
 		},
+	}
+	if b.first != nil {
+		o.Plugins = slices.Insert(o.Plugins, 0, api.Plugin{Name: "first", Setup: b.first})
 	}
 	if b.Settings.Process {
 		b.asProcess(&o, mode)

@@ -59,8 +59,7 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: "file"}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		b.Reads(args.Path)
 		b.readsSettings(args.Path)
-		path, _ := filepath.Rel(b.Dir, args.Path) // both are absolute
-		path = filepath.ToSlash(path)
+		path := b.relative(args.Path)
 		if b.Settings.Project && isAbove(path) { // the process won't have this file
 			return api.OnLoadResult{Contents: new("module.exports = {}")}, nil
 		}
@@ -70,7 +69,10 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 		}
 		// wrangler matches the text of the import, so */docs/* includes the project's own docs.
 		n := slices.IndexFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(path) || p.MatchString("./"+path) })
+		_, isSource := loaders[extensionOf(path)]
 		switch {
+		case n < 0 && !isSource && b.Settings.Project && isInPackage("/"+path): // a computed require matches all files
+			return api.OnLoadResult{Contents: new("module.exports = {}")}, nil
 		case n < 0 && len(args.With) == 0 && b.Settings.Process:
 			return b.loadPlaced(args.Path)
 		case args.With["type"] == "json" || n < 0 && len(args.With) == 0:

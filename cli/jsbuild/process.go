@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -143,7 +142,4 @@ func (b *bundler) loadPlaced(file string) (api.OnLoadResult, error) {
 var prologue = regexp.MustCompile(`^(#!.*\n)?((\s|//.*\n|/\*([^*]|\*+[^*/])*\*+/)*["']use strict["'])?`)
 
 // inGuest returns the path that a process sees for a file.
-func (b *bundler) inGuest(file string) string {
-	relative, _ := filepath.Rel(b.Dir, file) // both are absolute
-	return path.Join("/", filepath.ToSlash(relative))
-}
+func (b *bundler) inGuest(file string) string { return path.Join("/", b.relative(file)) }

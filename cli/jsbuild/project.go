@@ -2,7 +2,6 @@ package jsbuild
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,6 +45,10 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	}
 	b.Settings.Node, b.named = true, []string{}
 	built := b.buildProcess(ctx)
+	imports, err := b.ownImports(ctx, built)
+	if err != nil {
+		return nil, err
+	}
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("bundle %s: %w", b.Entry, context.Cause(ctx))
 	}
@@ -60,10 +63,6 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	start.Signatures = signatures
 	if start.Mode = "production"; b.Development {
 		start.Mode = "development"
-	}
-	imports, err := b.ownImports(built)
-	if err != nil {
-		return nil, err
 	}
 	start.Links, result.Notes = linksOf(imports), append(result.Notes, importsFromAbove(imports)...)
 	code, err := new(Translator).Translate(b.entry)
@@ -113,13 +112,16 @@ func (b *bundler) lacksDependency(m api.Message) bool {
 type fileImport struct{ importer, name, file string }
 
 // ownImports returns the files that the project's own files import.
-func (b *bundler) ownImports(built api.BuildResult) (imports []fileImport, _ error) {
+func (b *bundler) ownImports(ctx context.Context, built api.BuildResult) (imports []fileImport, _ error) {
+	if len(built.Errors) > 0 {
+		return b.traceImports(ctx), nil
+	}
 	var meta struct {
 		Inputs map[string]struct {
 			Imports []struct{ Path, Original string }
 		}
 	}
-	if err := json.Unmarshal([]byte(cmp.Or(built.Metafile, "{}")), &meta); err != nil {
+	if err := json.Unmarshal([]byte(built.Metafile), &meta); err != nil {
 		return nil, fmt.Errorf("bundle %s: read esbuild's report: %w", b.Entry, err)
 	}
 	for _, file := range slices.Sorted(maps.Keys(meta.Inputs)) {

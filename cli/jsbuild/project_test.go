@@ -2,6 +2,7 @@ package jsbuild_test
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -184,6 +185,32 @@ func TestLinkedPackageHasItsRealPath(t *testing.T) {
 	}
 	if got := runProject(t, o, all); got != "/app/p" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestPathsOfTypeScriptWorkBesideWhatCannotBeBundled(t *testing.T) {
+	t.Parallel()
+	const computes = "exports.open = (name) => require('./kinds/' + name)"
+	for name, c := range map[string]struct {
+		files files
+		notes int
+	}{
+		"script in a package":  {files{"node_modules/p/index.js": computes, "node_modules/p/kinds/a.sh": "true"}, 0},
+		"mistake in a package": {files{"node_modules/p/index.js": computes, "node_modules/p/kinds/a.js": "<%= a %>"}, 1},
+		"own script":           {files{"node_modules/p/index.js": "", "src/d.js": computes, "src/kinds/a.sh": "true"}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := files{
+				"tsconfig.json": `{"compilerOptions": {"paths": {"@/*": ["./src/*"]}}}`,
+				"a.ts":          "import 'p'; import 'node:fs'; import { c } from './src/b'; console.log(c)",
+				"src/b.ts":      "import './d.js'; export { c } from '@/c'", "src/c.ts": "export const c: string = 'c'", "src/d.js": "",
+			}
+			maps.Copy(all, c.files)
+			o := asProject(t, "a.ts", all)
+			if got, notes := runProject(t, o, all), build(t, o).Notes; got != "c" || len(notes) != c.notes {
+				t.Errorf("got %q, and the notes %q", got, notes)
+			}
+		})
 	}
 }
 
