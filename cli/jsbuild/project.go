@@ -56,6 +56,9 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	if err == nil {
 		err = b.addEmbedded(result.Script)
 	}
+	if err == nil {
+		result.Notes, err = b.notesWithoutNext(ctx, built, result.Notes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -96,9 +99,12 @@ func (b *bundler) checked(built api.BuildResult) (*Result, error) {
 	if len(certain) > 0 {
 		return nil, b.failure(certain)
 	}
-	first := built.Errors[0]
-	note := "the project can't be checked for what nodes lack: " + b.place(first.Location) + b.explain(first)
-	return &Result{Script: &script.Script{Settings: b.Settings}, Notes: []string{note}}, nil
+	return &Result{Script: &script.Script{Settings: b.Settings}, Notes: []string{b.unchecked(built.Errors[0])}}, nil
+}
+
+// unchecked returns the note for an error that has ended the check.
+func (b *bundler) unchecked(m api.Message) string {
+	return "the project can't be checked for what nodes lack: " + b.place(m.Location) + b.explain(m)
 }
 
 // lacksDependency reports whether an error is about a package that npm should have installed.
