@@ -71,6 +71,7 @@ type Request struct {
 	Private     []string         // files and directories that must not be served, if Static contains them
 	Timeless    bool             // directories are packed without the times of their files
 	Updated     *pb.InstanceSpec // decides how a program is built for an update; else nil
+	Owner       *pb.InstanceSpec // has the settings of the process whose volume a release step uses; else nil
 	Asked       bool             // the cluster was asked to start the instances
 }
 

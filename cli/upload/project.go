@@ -39,6 +39,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the project: %w", err)
 	}
+	shipped, left := p.shipDatabases(req)
 	own, replaced := split(p.own), p.replacedEnvFiles(req.Spec)
 	parts := slices.Concat(own, split(p.packages))
 	isEntry := func(f projectFile) bool { return f.name == p.entry }
@@ -53,8 +54,12 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if len(p.notInImage) > 0 {
 		fmt.Fprintf(c.IO.Err, ".dockerignore leaves out these directories: %s\n", output.Clean(strings.Join(p.notInImage, ", ")))
 	}
-	if len(p.databases) > 0 {
-		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process", someOf(p.databases))
+	if len(shipped) > 0 {
+		fmt.Fprintf(c.IO.Err, "it has these SQLite files, because Git tracks them: %s\n", output.Clean(someOf(shipped)))
+	}
+	if len(left) > 0 {
+		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process. "+
+			"If one is a part of the program, list it in `files`", someOf(left))
 	}
 	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !hasVariables(name) }); len(names) > 0 {
 		fmt.Fprintf(c.IO.Err, "it has no content of these env files: %s\n", output.Clean(strings.Join(names, ", ")))
@@ -87,6 +92,28 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 		req.Spec.Files = append(req.Spec.Files, &pb.FileMount{Path: jsbuild.ProjectPath, FilesHash: file.Hash})
 	}
 	return packed, nil
+}
+
+// shipDatabases adds the SQLite files that Git tracks to the project's own files, and returns their
+// names and those of the others. Without writable-files, a process couldn't open a shipped file.
+// The file of the setting database stays out, because it would replace the migrated tables.
+func (p *project) shipDatabases(req *spec.Request) (shipped, left []string) {
+	for _, f := range p.databases {
+		if !covers(req.Directories, f.name) {
+			left = append(left, f.name)
+		}
+	}
+	if process := cmp.Or(req.Owner, req.Spec); process.GetWritableFiles() {
+		shipped = slices.DeleteFunc(Tracked(p.dir, left), func(name string) bool {
+			return databaseOf(path.Join(jsbuild.ProjectPath, name)) == path.Clean(process.GetDatabaseFile())
+		})
+	}
+	for _, f := range p.databases {
+		if slices.Contains(shipped, f.name) {
+			p.own = append(p.own, f)
+		}
+	}
+	return shipped, slices.DeleteFunc(left, func(name string) bool { return slices.Contains(shipped, name) })
 }
 
 // covers reports whether a mount replaces a file of the project. Such a file must have no

@@ -30,7 +30,7 @@ type project struct {
 	private            []fs.FileInfo
 
 	own, packages []projectFile // outside and inside of node_modules
-	databases     []string      // they are left out
+	databases     []projectFile // they are left out
 	notInImage    []string      // the directories at the top that .dockerignore leaves out
 	withheld      []string      // own files and links that never travel
 }
@@ -73,6 +73,7 @@ func readProject(dir, module, workdir string, private []string) (_ *project, err
 			target = p.relative(target)
 			isTarget := func(f projectFile) bool { return isWithin(f.name, target) }
 			p.own, p.packages = slices.DeleteFunc(p.own, isTarget), slices.DeleteFunc(p.packages, isTarget)
+			p.databases = slices.DeleteFunc(p.databases, isTarget)
 		}
 	}
 	p.notInImage = slices.DeleteFunc(p.notInImage, func(dir string) bool {
@@ -166,7 +167,7 @@ func (p *project) add(dir string, info fs.FileInfo, inDocker, inPackages bool) e
 	case isPackage:
 		p.packages = append(p.packages, file)
 	case info.Mode().IsRegular() && isDatabase(p.local(name)):
-		p.databases = append(p.databases, name)
+		p.databases = append(p.databases, file)
 	default:
 		p.own = append(p.own, file)
 	}
@@ -220,11 +221,17 @@ func (p *project) hasExceptions() bool {
 	return slices.ContainsFunc(p.rules, keeps) || slices.ContainsFunc(p.dockerRules, keeps)
 }
 
-// isDatabase reports whether a file belongs to SQLite. It would hide the process's own database.
-func isDatabase(name string) bool {
+// databaseOf returns the database to which a file such as its write-ahead log would belong.
+func databaseOf(name string) string {
 	for _, suffix := range []string{"-wal", "-shm", "-journal"} {
 		name = strings.TrimSuffix(name, suffix)
 	}
+	return name
+}
+
+// isDatabase reports whether a file belongs to SQLite. It would hide the process's own database.
+func isDatabase(name string) bool {
+	name = databaseOf(name)
 	f, err := os.Open(name)
 	if err != nil {
 		return false // packing reports that

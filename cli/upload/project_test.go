@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -197,4 +198,24 @@ func TestOnlyAnotherWorkingDirectoryNeedsANewNode(t *testing.T) {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
 	}
+}
+
+func TestSQLiteFilesThatGitTracksTravelIfTheProcessCanOpenThem(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, "seed/empty.db own.db ignored.db local.db", "SQLite format 3\x00")
+	writeTo(t, req, "seed/empty.db-wal", "")
+	writeTo(t, req, projectIgnoreFile, "ignored.db\n"+projectIgnoreFile)
+	writable := &pb.InstanceSpec{WritableFiles: true, DatabaseFile: "/app/own.db"}
+	req.Spec = writable
+	wantPacked(t, req, "dist/main.js") // there is no repository
+	for _, args := range [][]string{{"init"}, {"add", "seed/empty.db", "own.db", "ignored.db"}} {
+		if out, err := exec.Command("git", append([]string{"-C", req.Project}, args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	wantPacked(t, req, "dist/main.js seed/empty.db")
+	req.Spec = &pb.InstanceSpec{} // an app file of version 0.6
+	wantPacked(t, req, "dist/main.js")
+	req.Spec, req.Owner = &pb.InstanceSpec{}, writable
+	wantPacked(t, req, "dist/main.js seed/empty.db")
 }
