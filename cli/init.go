@@ -33,11 +33,10 @@ func initCommand() *cli.Command {
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
 			"In an existing Go project or Node.js server project, init writes an app file\n" +
-			"that runs the program as a process. For Go, it finds the server program, and\n" +
-			"takes its arguments, variables, files and volume from the Dockerfile. For\n" +
-			"Node.js, it follows the build and start scripts of package.json, and lists the\n" +
-			"variables in .env as secrets. Other projects get a template only with\n" +
-			"--template.",
+			"that runs the program as a process. It takes the build, arguments, variables,\n" +
+			"files and volume from the Dockerfile and the Compose file. A Makefile and the\n" +
+			"scripts of package.json fill in what is missing, and the variables in .env\n" +
+			"become secrets. Other projects get a template only with --template.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
@@ -49,7 +48,7 @@ func initCommand() *cli.Command {
 			},
 			&cli.StringFlag{
 				Name: "dockerfile", EnvVars: flags.Env("dockerfile"),
-				Usage: "in a Go project, read this `FILE` as the Dockerfile, relative to the project; " +
+				Usage: "in an existing project, read this `FILE` as the Dockerfile, relative to the project; " +
 					"the word none ignores all Dockerfiles",
 			},
 		},
@@ -66,8 +65,11 @@ func initApp(c *cli.Context) error {
 		return err
 	}
 	dir := filepath.Clean(c.Args().First())
-	if c.String("program")+c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir)) {
-		return usage.Errorf(c, "--program and --dockerfile need a directory with a go.mod, and no --template")
+	if c.String("program") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir)) {
+		return usage.Errorf(c, "--program needs a directory with a go.mod, and no --template")
+	}
+	if c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsProject(dir)) {
+		return usage.Errorf(c, "--dockerfile needs a directory with a go.mod or a package.json, and no --template")
 	}
 	if !c.IsSet("template") {
 		if scaffold.IsProject(dir) {

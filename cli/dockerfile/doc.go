@@ -1,10 +1,12 @@
-// Package dockerfile finds out how a project's Dockerfile would start its program: with which
-// command, variables, files and volumes.
+// Package dockerfile works out the image that a project's Dockerfile describes: its files and where
+// each comes from, the steps that build them, and its command, variables and working directory. A
+// Compose file adds what `docker compose up` would add.
 //
-// It traces the files of the last stage back to the project, through COPY and through the commands
-// cp, mv, rm and mkdir. It follows an entrypoint script whose last command always runs. What it
-// can't follow is in [Image.Notes]. [Command.Commands] reads other shell scripts in the same way.
+// Shell scripts run in an interpreter that has no real programs and no real files. Its files are
+// the image's list, which commands such as cp and mkdir change. Other programs are recorded, and
+// are assumed to succeed with an [Unknown] output. That applies to RUN, to the recipes of make, to
+// entrypoints and to health checks. What the package can't follow is in [Image.Notes].
 //
-// The package runs nothing, pulls no base image, and leaves compilers to its callers. Docker's own
-// parser is part of BuildKit, whose dependencies are too many for this job.
+// The package pulls no base image, and leaves compilers to its callers. Docker's own parser is part
+// of BuildKit, whose dependencies are too many for this job.
 package dockerfile

@@ -1,11 +1,13 @@
 package dockerfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,73 +15,106 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
-// Image describes the last stage of a Dockerfile, with the defaults of its arguments.
+// maxSteps limits the commands of a stage.
+const maxSteps = 1024
+
+// Image describes the stage of a Dockerfile that is for production, with the defaults of its
+// arguments and the settings of a Compose file.
 type Image struct {
-	// Program is what the container runs in the end, after wrappers and scripts. It is "" if there is
-	// no command, or a script can't be followed. Args are then the script's arguments.
-	Program string
-	Args    []string
-	Env     map[string]string
-	Workdir string
-	Files   []File
+	tree
+
+	// Name is the path of the Dockerfile.
+	Name string
+	// Server is what the container runs in the end, after wrappers and scripts. It has no Args if
+	// there is no command, or a script can't be followed. Given are then the script's arguments.
+	Server Command
+	Given  []string
+	// Before are the other programs that the container starts.
+	Before  []Command
 	Volumes []string
 	Ports   []int // for TCP
+	// CheckPort and CheckPath describe the request of the health check, if there is one.
+	CheckPort, CheckPath string
 	// Steps are the commands that build it, also those of the stages that it copies from.
 	Steps []Step
+	// Service is empty without a Compose file.
+	Service Service
 	// Notes say what the other fields lack.
 	Notes []string
 }
-
-// Step is a command of a RUN instruction. Its words may not be [Known].
-type Step struct {
-	Args []string
-	Env  map[string]string
-
-	dir  string
-	tree *tree
-}
-
-// Source returns the path in the project for a path in the step's arguments, or "".
-func (s Step) Source(name string) string { return s.tree.source(absolute(s.dir, name)) }
 
 // stage holds the state of a build from one FROM to the next.
 type stage struct {
 	tree
 
-	args, env       variables
-	workdir         string
-	entrypoint, cmd []string
-	ownCmd          bool // cmd isn't inherited
-	volumes         []string
-	ports           []int
-	steps           []Step
-	needs           []*stage
-	notes           []string
+	name                   string
+	base                   *stage // nil if it extends an image
+	args, env              variables
+	workdir                string
+	entrypoint, cmd, check []string
+	ownCmd                 bool // cmd isn't inherited
+	unprivileged           bool
+	volumes                []string
+	ports                  []int
+	steps                  []Step
+	needs                  []*stage
+	notes                  []string
 }
 
 type reader struct {
 	*stage // the current one
 
 	context *tree
-	global  *stage            // has the arguments before the first FROM
-	stages  map[string]*stage // by name and by number
-	count   int
+	service Service
+	global  *stage // has the arguments before the first FROM
+	stages  []*stage
 }
 
-// Read reads the Dockerfile with a name in a project. It looks for the sources of COPY in the
-// project's top directory, and then beside the Dockerfile.
-func Read(project fs.FS, name string) (*Image, error) {
+var (
+	// NotForProduction matches the names of files and stages for other purposes.
+	NotForProduction = regexp.MustCompile(
+		`(?i)(^|[/._-])(dev|development|devcontainer|debug|tests?|e2e|integration|examples?|docs?)\d*($|[/._-])`)
+	forProduction = regexp.MustCompile(`^(prod|production|release|runner|runtime|final)$`)
+)
+
+// Read reads the Dockerfile with a name in a project. The project's own names tell its service
+// from others in a Compose file.
+func Read(project fs.FS, name string, ownNames ...string) (*Image, error) {
 	text, err := readText(project, name)
 	if err != nil {
 		return nil, err
 	}
+	service, notes := findService(project, name, ownNames)
+	image, err := read(project, name, text, service)
+	if err != nil {
+		return nil, err
+	}
+	image.Notes = append(image.Notes, notes...)
+	return image, nil
+}
+
+// Assume returns the image for a project without a Dockerfile. It has the whole project in a
+// directory, in which a command has run.
+func Assume(project fs.FS, dir string, build ...string) *Image {
+	s := &stage{workdir: dir, env: variables{}}
+	s.tree = tree{project: project, Files: []File{{Path: dir, Source: ".", IsDir: true}}, built: true}
+	if len(build) > 0 {
+		_ = s.run(build, nil) // the steps so far are all that we can learn
+	}
+	return &Image{tree: s.tree, Server: Command{Dir: dir, Env: s.env}, Steps: s.steps}
+}
+
+func read(project fs.FS, name, text string, service Service) (*Image, error) {
 	instructions, err := parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	global := &stage{args: variables{"TARGETPLATFORM": "linux/amd64", "TARGETOS": "linux", "TARGETARCH": "amd64"}}
-	r := &reader{stage: global, global: global, stages: map[string]*stage{}}
-	r.context = &tree{project, []File{{Path: "/", Source: ".", IsDir: true}}}
+	global := &stage{args: variables{
+		"TARGETPLATFORM": "linux/amd64", "BUILDPLATFORM": "linux/amd64", "TARGETOS": "linux", "TARGETARCH": "amd64",
+	}}
+	r := &reader{stage: global, global: global, service: service}
+	context := cmp.Or(service.context, contextOf(project, path.Dir(name), instructions))
+	r.context = &tree{project: project, Files: []File{{Path: "/", Source: context, IsDir: true}}}
 	for _, i := range instructions {
 		if err := r.follow(i, path.Dir(name)); err != nil {
 			return nil, fmt.Errorf("%s: line %d: %w", name, i.line, err)
@@ -88,7 +123,29 @@ func Read(project fs.FS, name string) (*Image, error) {
 	if r.stage == global {
 		return nil, fmt.Errorf("%s has no FROM", name)
 	}
-	return r.image(), nil
+	return r.image(name), nil
+}
+
+// contextOf returns the directory for the sources of COPY. It is the Dockerfile's own if that has a
+// package or a module, and nothing is copied that only the top of the project has.
+func contextOf(project fs.FS, home string, instructions []instruction) string {
+	has := func(dir, pattern string) bool {
+		names, _ := fs.Glob(project, path.Join(dir, pattern)) // an invalid pattern matches nothing
+		return len(names) > 0
+	}
+	for _, i := range instructions {
+		words, _ := i.list()
+		if i.keyword != "COPY" && i.keyword != "ADD" || i.flags["from"] != "" || len(words) == 0 {
+			continue
+		}
+		if slices.ContainsFunc(words[:len(words)-1], func(source string) bool { return has(".", source) && !has(home, source) }) {
+			return "."
+		}
+	}
+	if has(home, "package.json") || has(home, "go.mod") {
+		return home
+	}
+	return "."
 }
 
 func readText(project fs.FS, name string) (string, error) {
@@ -128,7 +185,10 @@ func (r *reader) follow(i instruction, home string) error {
 		r.begin(words)
 	case "ARG":
 		for _, w := range words {
-			if name, value, ok := strings.Cut(w, "="); ok {
+			name, value, ok := strings.Cut(w, "=")
+			if given, isGiven := r.service.args[name]; isGiven && Known(given) {
+				r.args[name] = given
+			} else if ok {
 				r.args[name] = value
 			} else if value, ok := r.global.args[name]; ok {
 				r.args[name] = value
@@ -149,9 +209,9 @@ func (r *reader) follow(i instruction, home string) error {
 		r.workdir = absolute(r.workdir, vars.substitute(i.text))
 		r.mkdir(r.workdir)
 	case "COPY", "ADD":
-		r.copyFiles(i, words, home)
+		r.copyFiles(i.keyword, i.flags, words, home)
 	case "RUN":
-		r.run(i, vars)
+		r.runInstruction(i, vars, home)
 	case "VOLUME":
 		for _, w := range words {
 			r.volumes = append(r.volumes, absolute("/", w))
@@ -168,92 +228,169 @@ func (r *reader) follow(i instruction, home string) error {
 		if r.entrypoint = i.command(); !r.ownCmd {
 			r.cmd = nil
 		}
-	case "LABEL", "MAINTAINER", "USER", "SHELL", "STOPSIGNAL", "HEALTHCHECK":
+	case "HEALTHCHECK":
+		if _, i.text = cutWord(i.text); i.text != "" {
+			r.check = i.command()
+		} else {
+			r.check = nil
+		}
+	case "USER":
+		user, _, _ := strings.Cut(words[0], ":")
+		r.unprivileged = user != "root" && user != "0"
+	case "LABEL", "MAINTAINER", "SHELL", "STOPSIGNAL":
 	default:
 		r.notef("line %d: %.40q is ignored", i.line, i.keyword)
 	}
-	if len(r.files) > maxFiles {
-		return errors.New("too many files are copied one by one")
+	if len(r.Files) > maxFiles || len(r.steps) > maxSteps {
+		return errors.New("the stage has too many files or commands")
 	}
 	return nil
 }
 
 func (r *reader) begin(words []string) {
 	s := &stage{tree: tree{project: r.context.project}, args: variables{}, env: variables{}, workdir: "/"}
-	if base := r.stages[strings.ToLower(words[0])]; base != nil {
-		s.files, s.volumes, s.ports = slices.Clone(base.files), slices.Clone(base.volumes), slices.Clone(base.ports)
-		s.args, s.env, s.needs = maps.Clone(base.args), maps.Clone(base.env), []*stage{base}
-		s.workdir, s.entrypoint, s.cmd = base.workdir, base.entrypoint, base.cmd
+	if base := r.find(words[0]); base != nil {
+		*s = *base
+		s.tree, s.volumes, s.ports = base.clone(), slices.Clone(base.volumes), slices.Clone(base.ports)
+		s.args, s.env, s.base, s.needs = maps.Clone(base.args), maps.Clone(base.env), base, []*stage{base}
+		s.name, s.ownCmd, s.steps, s.notes = "", false, nil, nil
 	} else if name, _, _ := strings.Cut(path.Base(words[0]), ":"); name == "golang" {
 		s.workdir, s.args["GOPATH"] = "/go", "/go"
 	}
 	if len(words) == 3 {
-		r.stages[strings.ToLower(words[2])] = s
+		s.name = strings.ToLower(words[2])
 	}
-	r.stage, r.stages[strconv.Itoa(r.count)] = s, s
-	r.count++
+	r.stage, r.stages = s, append(r.stages, s)
 }
 
-func (r *reader) copyFiles(i instruction, words []string, home string) {
+// find returns the stage with a name or a number, or nil.
+func (r *reader) find(name string) *stage {
+	for n, s := range slices.Backward(r.stages) {
+		if name != "" && strings.EqualFold(s.name, name) || name == strconv.Itoa(n) {
+			return s
+		}
+	}
+	return nil
+}
+
+func (r *reader) copyFiles(keyword string, flags map[string]string, words []string, home string) {
 	from := r.context
-	if name, ok := i.flags["from"]; ok {
+	if name, ok := flags["from"]; ok {
 		from = &tree{}
-		if s := r.stages[strings.ToLower(r.global.args.substitute(name))]; s != nil {
+		if s := r.find(r.global.args.substitute(name)); s != nil {
 			from, r.needs = &s.tree, append(r.needs, s)
 		}
 	}
 	last := words[len(words)-1]
 	for _, source := range words[:len(words)-1] {
+		isRemote := strings.Contains(source, "://") || strings.HasPrefix(source, "<<")
 		beside := path.Join("/", home, source)
-		if from == r.context && from.at(absolute("/", source)) == nil && from.at(beside) != nil {
+		if from == r.context && from.at(absolute("/", source)) == nil && from.at(from.glob(beside)[0]) != nil {
 			source = beside
 		}
+		source, isContent := strings.CutSuffix(source, "/*")
 		for _, name := range from.glob(absolute("/", source)) {
 			target := absolute(r.workdir, last)
-			if _, parents := i.flags["parents"]; parents {
+			info, exists := from.info(name)
+			isDir := isContent || info.IsDir() || !exists && !strings.Contains(path.Base(name)[1:], ".") &&
+				(from.built || strings.HasSuffix(source, "/") || BuildOutput.MatchString(name))
+			if _, parents := flags["parents"]; parents {
 				target = path.Join(target, name)
-			} else if !from.isDir(name) && (strings.HasSuffix(last, "/") || r.isDir(target)) {
+			} else if !isDir && (strings.HasSuffix(last, "/") || r.isDir(target)) {
 				target = path.Join(target, path.Base(name))
 			}
-			if i.keyword == "ADD" && (strings.Contains(path.Base(name), ".tar") || path.Ext(name) == ".tgz") {
-				r.notef("line %d: %s isn't unpacked", i.line, source)
-			} else {
+			switch {
+			case keyword == "ADD" && (strings.Contains(path.Base(name), ".tar") || path.Ext(name) == ".tgz"):
+				r.notef("%s isn't unpacked", source)
+			case !exists && strings.ContainsAny(name, "*?["): // an optional file
+			case from == r.context && !exists && !isRemote && Known(name): // the image expects an earlier build
+				r.add(File{Path: target, Source: from.Locate(name), Made: name})
+			default:
 				r.place(from, name, target)
 			}
 		}
 	}
 }
 
-func (s *stage) run(i instruction, vars variables) {
-	calls := []call{{args: i.command(), dir: s.workdir, env: vars}}
-	if script, params, ok := inlineScript(calls[0].args); ok {
-		var err error
-		if calls, err = callsOf(script, calls[0], params); err != nil {
-			s.notef("line %d: RUN is ignored: %s", i.line, err)
+func (r *reader) runInstruction(i instruction, vars variables, home string) {
+	before := slices.Clone(r.Files)
+	for _, mount := range i.mounts {
+		options := map[string]string{"type": "bind"}
+		for option := range strings.SplitSeq(vars.substitute(mount), ",") {
+			name, value, _ := strings.Cut(option, "=")
+			options[name] = value
+		}
+		if options["type"] == "bind" {
+			source, target := cmp.Or(options["source"], options["src"], "."), cmp.Or(options["target"], options["dst"])
+			r.copyFiles("COPY", options, []string{source, target}, home)
 		}
 	}
-	for _, c := range calls {
-		c = unwrap(c)
-		s.apply(c)
-		s.steps = append(s.steps, Step{Args: c.args, Env: c.env, dir: c.dir, tree: &s.tree})
+	mounted := slices.DeleteFunc(slices.Clone(r.Files), func(f File) bool { return slices.Contains(before, f) })
+	if err := r.run(i.command(), vars); err != nil {
+		r.notef("line %d: can't follow RUN to its end, because %s", i.line, err)
 	}
+	r.Files = slices.DeleteFunc(r.Files, func(f File) bool { return slices.Contains(mounted, f) })
+}
+
+func (s *stage) run(args []string, vars variables) error {
+	if len(args) == 0 {
+		return nil
+	}
+	sh := &shell{tree: &s.tree, step: s.addStep}
+	return sh.evaluate(Command{Args: args, Dir: s.workdir, Env: vars, unprivileged: s.unprivileged})
 }
 
 func (s *stage) notef(format string, args ...any) {
 	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 }
 
-func (s *stage) image() *Image {
-	image := &Image{Volumes: slices.Compact(slices.Sorted(slices.Values(s.volumes))), Ports: s.ports}
-	s.start(image)
-	image.Files = s.files
-	for all, n := []*stage{s}, 0; n < len(all); n++ {
-		image.Steps, image.Notes = slices.Concat(all[n].steps, image.Steps), slices.Concat(all[n].notes, image.Notes)
-		for _, other := range all[n].needs {
-			if !slices.Contains(all, other) {
-				all = append(all, other)
-			}
+func (i *Image) notef(format string, args ...any) {
+	i.Notes = append(i.Notes, fmt.Sprintf(format, args...))
+}
+
+// target returns the last stage, unless that one starts no server for production and another does.
+func (r *reader) target() *stage {
+	if s := r.find(r.service.target); s != nil {
+		return s
+	}
+	serving := slices.DeleteFunc(slices.Clone(r.stages), func(s *stage) bool {
+		return len(s.entrypoint)+len(s.cmd) == 0 || NotForProduction.MatchString(s.name)
+	})
+	if len(serving) == 0 || slices.Contains(serving, r.stage) || r.name == "" {
+		return r.stage
+	}
+	if at := slices.IndexFunc(serving, func(s *stage) bool { return forProduction.MatchString(s.name) }); at >= 0 {
+		return serving[at]
+	}
+	return serving[len(serving)-1]
+}
+
+func (r *reader) image(name string) *Image {
+	s := r.target()
+	image := &Image{tree: s.tree, Name: name, Volumes: slices.Compact(slices.Sorted(slices.Values(s.volumes))), Service: r.service}
+	needed, final := map[*stage]bool{s: true}, map[*stage]bool{s: true}
+	for _, one := range slices.Backward(r.stages) {
+		if !needed[one] {
+			continue
 		}
+		final[one.base] = final[one.base] || final[one]
+		for n := range one.steps {
+			one.steps[n].Final = final[one]
+		}
+		image.Steps, image.Notes = slices.Concat(one.steps, image.Steps), slices.Concat(one.notes, image.Notes)
+		for _, other := range one.needs {
+			needed[other] = true
+		}
+	}
+	r.service.apply(s, image)
+	image.Ports = s.ports
+	for _, dir := range image.Volumes {
+		image.mkdir(dir)
+	}
+	c := Command{Args: slices.Concat(s.entrypoint, s.cmd), Dir: s.workdir, Env: s.env, unprivileged: s.unprivileged}
+	image.start(c, s.cmd)
+	if c.Args = s.check; len(c.Args) > 0 {
+		image.check(c)
 	}
 	return image
 }

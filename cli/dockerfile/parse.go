@@ -14,6 +14,7 @@ type instruction struct {
 	line    int
 	keyword string            // in upper case
 	flags   map[string]string // without their dashes
+	mounts  []string          // the values of --mount
 	text    string            // what follows the flags
 	// documents has the lines of its here-documents, with their delimiters.
 	documents []string
@@ -68,6 +69,9 @@ func (i *instruction) split(line string) {
 		first, rest = cutWord(rest)
 		name, value, _ := strings.Cut(first[2:], "=")
 		i.flags[name] = value
+		if name == "mount" {
+			i.mounts = append(i.mounts, value)
+		}
 	}
 	i.text = rest
 }

@@ -1,209 +1,325 @@
 package dockerfile
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"maps"
+	"os"
 	"path"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"mvdan.cc/sh/v3/expand"
+	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
 )
 
-const (
-	// Unknown stands for text that only a real run would tell, such as the output of a command.
-	Unknown = "\ufffd"
-	// maxValue is the length in bytes above which a value is unknown.
-	maxValue = 64 << 10
-)
+// Unknown stands for text that only a real run would tell, such as the output of a command.
+const Unknown = "\ufffd"
 
 // Known reports whether no word depends on what only a real build or run would tell.
 func Known(words ...string) bool { return !strings.Contains(strings.Join(words, ""), Unknown) }
 
-type variables map[string]string
+// Command is a program that a script starts.
+type Command struct {
+	Args []string
+	Dir  string
+	Env  map[string]string
+	// Beside says that it runs in the background, reads a pipe, or computes a value.
+	Beside bool
+	// Conditional says that it runs because a file is missing, as on the first start.
+	Conditional bool
 
-// valueOf returns the value of an expression such as ${NAME:-DEFAULT}.
-func (v variables) valueOf(expression string) string {
-	w, err := syntax.NewParser().Document(strings.NewReader(expression))
-	if err != nil {
-		return Unknown
-	}
-	return (&shell{vars: v}).literal(w)
+	background   bool
+	unprivileged bool
 }
 
-// call is a simple command.
-type call struct {
-	args []string
-	dir  string
-	env  variables
-	// conditional says that it may not run, or runs beside other commands.
-	conditional bool
+// String returns the command for a note.
+func (c Command) String() string {
+	line := strings.ReplaceAll(strings.Join(c.Args, " "), Unknown, "…")
+	return fmt.Sprintf("`%.100s`", strings.Join(strings.Fields(line), " "))
 }
 
-// shell lists the commands of a script without running them. It decides no condition: what a branch
-// or a loop changes becomes unknown.
+// shell evaluates scripts against the files of a stage.
 type shell struct {
-	vars     variables
-	exported map[string]bool
-	params   []string // from $1 on
-	dir      string
-	calls    []call
+	*tree
+	budget
+
+	// step gets the commands of a build, while the tree is as they see it. It is nil at run time.
+	step     func(Command)
+	commands []Command
+	scopes   []*scope
+	output   lastLine
 }
 
-// callsOf returns the commands of a script that a call starts with some parameters.
-func callsOf(script string, from call, params []string) ([]call, error) {
-	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
+var (
+	// pureBuiltins change only the interpreter's state. The others would look at the real host.
+	pureBuiltins = strings.Fields(
+		": [ break continue echo exec exit false getopts popd printf read return set shift test true unset")
+	// privateFile matches the files whose variables must not get into an app file.
+	privateFile = regexp.MustCompile(`(?i)(^|\.)env(rc)?($|[._-])|secret|credential|\.local`)
+	wideFormat  = regexp.MustCompile(`%\D?\d{3}`)
+)
+
+// evaluate runs a command, and returns an error if it fails or exceeds the limits.
+func (s *shell) evaluate(c Command) (err error) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	defer func() { // the interpreter panics if a script asks who owns a file
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the interpreter failed: %v", cause)
+		}
+	}()
+	s.budget = budget{stop: cancel}
+	err = s.start(ctx, c, &s.output)
+	if _, exits := errors.AsType[interp.ExitStatus](err); exits && s.output != "" {
+		err = fmt.Errorf("it fails with %.120q", s.output)
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// interpret runs a script with a name and its parameters, as the child of a command.
+func (s *shell) interpret(ctx context.Context, from Command, script string, args []string, out io.Writer) error {
+	file, err := s.parse(script)
+	if err != nil {
+		return err
+	}
+	file.Name = args[0]
+	// The interpreter creates real pipes in TMPDIR, which it reads once. No directory has this name.
+	env := &environment{vars: variables{"TMPDIR": "/\x00"}, unprivileged: from.unprivileged}
+	runner, err := interp.New(
+		interp.Env(env), interp.StdIO(nil, out, &s.output), interp.Params(append([]string{"--"}, args[1:]...)...),
+		func(r *interp.Runner) error { r.Dir = from.Dir; return nil },
+		interp.CallHandler(s.call), interp.OpenHandler(s.open), interp.StatHandler(s.stat), interp.ReadDirHandler2(s.readDir),
+		interp.AccessHandler(func(ctx context.Context, name string, _ interp.AccessMode) error {
+			_, err := s.stat(ctx, name, true)
+			return err
+		}),
+		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+			return func(ctx context.Context, args []string) error {
+				h, c := interp.HandlerCtx(ctx), from
+				c.Args, c.Dir, c.Env = args, h.Dir, exported(h.Env)
+				return s.start(ctx, c, h.Stdout)
+			}
+		}))
+	if err != nil {
+		return err
+	}
+	runner.Reset()
+	env.vars = from.Env
+	return runner.Run(ctx, file)
+}
+
+// call replaces the builtins that would reach the host, or run code without our limits.
+func (s *shell) call(ctx context.Context, args []string) ([]string, error) {
+	h := interp.HandlerCtx(ctx)
+	if err := s.spend(h.Env, args...); err != nil {
+		return nil, err
+	}
+	for len(args) > 1 && (args[0] == "command" || args[0] == "builtin") && !strings.HasPrefix(args[1], "-") {
+		args = args[1:]
+	}
+	switch name, last := args[0], args[len(args)-1]; {
+	case name == "eval":
+		return s.evalOf(strings.Join(args[1:], " "))
+	case (name == "." || name == "source") && len(args) > 1:
+		script, err := s.read(absolute(h.Dir, args[1]))
+		if err == nil && !privateFile.MatchString(path.Base(args[1])) {
+			return s.evalOf("sourced() {\n:\n" + script + "\n}\nsourced \"$@\"")
+		}
+		s.record(Command{Args: args, Dir: h.Dir, Beside: true})
+	case name == "cd", name == "pushd":
+		s.entered = absolute(h.Dir, last)
+		return slices.Compact([]string{name, last}), nil
+	case name == "pwd":
+		return []string{"echo", h.Dir}, nil
+	case name == "command", name == "type":
+		return []string{"echo", last}, nil
+	case name == "printf" && slices.ContainsFunc(args, wideFormat.MatchString):
+		return []string{"echo", Unknown}, nil
+	case name == "wait":
+		s.wait()
+	case !interp.IsBuiltin(name), slices.Contains(pureBuiltins, name):
+		return args, nil
+	}
+	return []string{":"}, nil
+}
+
+func (s *shell) evalOf(script string) ([]string, error) {
+	file, err := s.parse(script)
 	if err != nil {
 		return nil, err
 	}
-	s := &shell{vars: maps.Clone(from.env), exported: map[string]bool{}, params: params, dir: from.dir}
-	for name := range from.env {
-		s.exported[name] = true
-	}
-	s.run(file.Stmts, false)
-	return s.calls, nil
+	var text strings.Builder
+	err = syntax.NewPrinter().Print(&text, file)
+	return []string{"eval", text.String()}, err
 }
 
-func (s *shell) run(statements []*syntax.Stmt, inBranch bool) {
-	for _, statement := range statements {
-		conditional := inBranch || statement.Background
-		switch c := statement.Cmd.(type) {
-		case nil, *syntax.FuncDecl:
-		case *syntax.CallExpr:
-			s.call(c, conditional)
-		case *syntax.DeclClause:
-			s.assign(c.Args, c.Variant.Value == "export", conditional)
-		case *syntax.Block:
-			s.run(c.Stmts, conditional)
-		case *syntax.Subshell:
-			dir, vars := s.dir, maps.Clone(s.vars)
-			s.run(c.Stmts, conditional)
-			s.dir, s.vars = dir, vars
-		case *syntax.BinaryCmd:
-			s.run([]*syntax.Stmt{c.X}, conditional)
-			s.run([]*syntax.Stmt{c.Y}, conditional || c.Op != syntax.AndStmt || isTest(c.X))
-		default:
-			syntax.Walk(c, func(n syntax.Node) bool {
-				inner, ok := n.(*syntax.Stmt)
-				if ok {
-					s.run([]*syntax.Stmt{inner}, true)
-				}
-				return !ok
-			})
+// wait makes the only command in the background the last one, as in `server & wait`.
+func (s *shell) wait() {
+	inBackground := func(c Command) bool { return c.background }
+	if at := slices.IndexFunc(s.commands, inBackground); at >= 0 && !slices.ContainsFunc(s.commands[at+1:], inBackground) {
+		c := s.commands[at]
+		c.Beside, c.background = false, false
+		s.commands = append(slices.Delete(s.commands, at, at+1), c)
+	}
+}
+
+func (s *shell) record(c Command) {
+	for _, open := range s.scopes {
+		c.background = c.background || open.kind == inBackground
+		c.Beside = c.Beside || open.kind != inBranch
+		c.Conditional = c.Conditional || open.missesFile
+	}
+	if s.step != nil {
+		s.step(c)
+	} else {
+		s.commands = append(s.commands, c)
+	}
+}
+
+// open gives a script no content of any file, because that may be secret.
+func (s *shell) open(ctx context.Context, name string, flag int, _ os.FileMode) (io.ReadWriteCloser, error) {
+	h := interp.HandlerCtx(ctx)
+	if kind, ok := strings.CutPrefix(name, statementDevice); ok {
+		return s.enter(kind), s.spend(h.Env)
+	}
+	file := &device{Reader: strings.NewReader(Unknown), Writer: io.Discard}
+	if name == "" || strings.HasPrefix(name, "/dev/") || strings.HasPrefix(name, "/proc/") {
+		file.Reader = strings.NewReader("")
+	} else if flag != os.O_RDONLY {
+		s.write(absolute(h.Dir, name))
+	}
+	return file, nil
+}
+
+func (s *shell) stat(_ context.Context, name string, _ bool) (fs.FileInfo, error) {
+	if info, ok := s.info(name); ok && name != "" {
+		return info, nil
+	}
+	if len(s.scopes) > 0 {
+		s.scopes[len(s.scopes)-1].missesFile = true
+	}
+	return nil, fs.ErrNotExist
+}
+
+// readDir finds nothing during a build, so dist/* doesn't stand for the files of an earlier one.
+func (s *shell) readDir(_ context.Context, dir string) (entries []fs.DirEntry, _ error) {
+	if s.step != nil {
+		return nil, nil
+	}
+	names := s.glob(path.Join(dir, "*"))
+	for _, name := range names {
+		if info, ok := s.info(name); ok {
+			entries = append(entries, fs.FileInfoToDirEntry(info))
+		}
+	}
+	return entries, s.spend(variables{}, names...)
+}
+
+// device is an open file of a script.
+type device struct {
+	io.Reader
+	io.Writer
+
+	closed func()
+}
+
+func (d *device) Close() error {
+	if d.closed != nil {
+		d.closed()
+	}
+	return nil
+}
+
+// lastLine keeps the last message of a script, which usually says why it fails.
+type lastLine string
+
+func (l *lastLine) Write(text []byte) (int, error) {
+	if line := strings.TrimSpace(string(text)); line != "" {
+		if strings.HasSuffix(string(*l), " ") {
+			line = string(*l) + line
+		}
+		*l = lastLine(line[:min(len(line), 200)])
+	} else if string(text) == " " { // echo writes word by word
+		*l += " "
+	}
+	return len(text), nil
+}
+
+// variables are exported variables. They implement [expand.Environ].
+type variables map[string]string
+
+func (v variables) Get(name string) expand.Variable {
+	value, ok := v[name]
+	if !ok && strings.HasPrefix(name, "HOME ") { // ~user
+		return expand.Variable{Set: true, Kind: expand.String, Str: Unknown}
+	} else if !ok {
+		return expand.Variable{}
+	}
+	return expand.Variable{Set: true, Exported: true, Kind: expand.String, Str: value}
+}
+
+func (v variables) Each(yield func(string, expand.Variable) bool) {
+	for name := range v {
+		if !yield(name, v.Get(name)) {
+			return
 		}
 	}
 }
 
-func isTest(statement *syntax.Stmt) bool {
-	switch c := statement.Cmd.(type) {
-	case *syntax.TestClause:
-		return true
-	case *syntax.BinaryCmd:
-		return isTest(c.X) || isTest(c.Y)
-	case *syntax.CallExpr:
-		return len(c.Args) > 0 && (c.Args[0].Lit() == "[" || c.Args[0].Lit() == "test")
+// valueOf returns the value of an expression such as ${NAME:-DEFAULT} in an instruction.
+func (v variables) valueOf(expression string) string {
+	w, err := syntax.NewParser().Document(strings.NewReader(expression))
+	if err != nil || len(expression) > 256 {
+		return Unknown
 	}
-	return false
-}
-
-func (s *shell) call(c *syntax.CallExpr, conditional bool) {
-	args, err := expand.Fields(s.config(), c.Args...)
+	confine(w)
+	value, err := expand.Literal(&expand.Config{Env: v}, w)
 	if err != nil {
-		args = []string{Unknown}
-	}
-	switch {
-	case len(args) == 0:
-		s.assign(c.Assigns, false, conditional)
-	case args[0] == "cd" && (conditional || len(args) != 2):
-		s.dir = "/" + Unknown
-	case args[0] == "cd":
-		s.dir = absolute(s.dir, args[1])
-	case args[0] == "shift", args[0] == "set" && slices.Contains(args, "--") && conditional:
-		s.params = []string{Unknown}
-	case args[0] == "set" && slices.Contains(args, "--"):
-		s.params = args[slices.Index(args, "--")+1:]
-	case args[0] == "unset" && !conditional:
-		maps.DeleteFunc(s.vars, func(name, _ string) bool { return slices.Contains(args, name) })
-	default:
-		env := maps.Clone(s.vars)
-		maps.DeleteFunc(env, func(name, _ string) bool { return !s.exported[name] })
-		for _, a := range c.Assigns {
-			env[a.Name.Value] = s.literal(a.Value)
-		}
-		s.calls = append(s.calls, call{args: args, dir: s.dir, env: env, conditional: conditional})
-	}
-}
-
-func (s *shell) assign(all []*syntax.Assign, export, conditional bool) {
-	for _, a := range all {
-		if a.Name == nil { // an option
-			continue
-		}
-		name := a.Name.Value
-		s.exported[name] = s.exported[name] || export
-		switch {
-		case a.Naked:
-		case conditional || a.Append || a.Array != nil || a.Index != nil:
-			s.vars[name] = Unknown
-		default:
-			s.vars[name] = s.literal(a.Value)
-		}
-	}
-}
-
-func (s *shell) literal(w *syntax.Word) string {
-	value, err := expand.Literal(s.config(), w)
-	if err != nil || len(value) > maxValue {
 		return Unknown
 	}
 	return value
 }
 
-func (s *shell) config() *expand.Config {
-	return &expand.Config{
-		Env: s,
-		CmdSubst: func(w io.Writer, _ *syntax.CmdSubst) error {
-			_, err := io.WriteString(w, Unknown)
-			return err
-		},
-		ProcSubst: func(*syntax.ProcSubst) (string, error) { return Unknown, nil },
-	}
+// environment adds the variables that the interpreter would otherwise take from the host.
+type environment struct {
+	vars         variables
+	unprivileged bool
 }
 
-// Get implements [expand.Environ].
-func (s *shell) Get(name string) expand.Variable {
-	value, ok := s.vars[name]
-	switch n, _ := strconv.Atoi(name); { // 0 for other names
-	case ok:
-	case name == "@" || name == "*":
-		return expand.Variable{Set: true, Kind: expand.Indexed, List: append([]string{}, s.params...)}
-	case n > 0 && n <= len(s.params):
-		value = s.params[n-1]
-	case name == "PWD":
-		value = s.dir
-	case name == "0" || name == "HOME" || name == "HOSTNAME" || strings.HasPrefix(name, "HOME "), n > 0 && !Known(s.params...):
-		value = Unknown
-	default:
-		return expand.Variable{}
+func (e *environment) Get(name string) expand.Variable {
+	id := userID(e.unprivileged)
+	value, ok := variables{"HOME": "/root", "UID": id, "EUID": id, "GID": id, "HOSTNAME": Unknown, unknownVariable: Unknown}[name]
+	if own := e.vars.Get(name); own.IsSet() || !ok {
+		return own
 	}
 	return expand.Variable{Set: true, Kind: expand.String, Str: value}
 }
 
-// Set implements [expand.WriteEnviron], for ${NAME:=DEFAULT}.
-func (s *shell) Set(name string, v expand.Variable) error {
-	s.vars[name] = v.String()
-	return nil
+func (e *environment) Each(yield func(string, expand.Variable) bool) { e.vars.Each(yield) }
+
+func userID(unprivileged bool) string {
+	if unprivileged {
+		return "1000"
+	}
+	return "0"
 }
 
-// Each implements [expand.Environ].
-func (s *shell) Each(yield func(string, expand.Variable) bool) {
-	for name := range s.vars {
-		if !yield(name, s.Get(name)) {
-			return
+func exported(env expand.Environ) map[string]string {
+	all := maps.Collect(env.Each) // later entries win
+	values := map[string]string{}
+	for name, v := range all {
+		if v.Exported && v.IsSet() && name != "PWD" {
+			values[name] = v.String()
 		}
 	}
+	return values
 }
 
 func absolute(dir, name string) string {

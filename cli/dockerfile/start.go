@@ -1,6 +1,8 @@
 package dockerfile
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"path"
 	"regexp"
@@ -8,140 +10,99 @@ import (
 	"strings"
 )
 
-// maxScripts is how many scripts may start each other.
-const maxScripts = 8
-
 var (
-	// wrappers start the rest of their arguments, after options and this number of operands.
-	wrappers = map[string]int{
-		"exec": 0, "env": 0, "tini": 0, "tini-static": 0, "dumb-init": 0, "catatonit": 0, "gosu": 1, "su-exec": 1,
-	}
-	shells = strings.Fields("sh bash ash dash")
 	// supervisors have arguments of their own, and start programs in ways that we don't follow.
-	supervisors = append(
-		strings.Fields("init s6-svscan supervisord runsvdir litestream litefs su runuser setpriv chroot eval make"),
-		shells...)
-	// harmless commands leave nothing behind that the program lacks without them.
-	harmless = strings.Fields("[ : chmod chown echo exit mkdir printf set test true umask")
-
-	shebang    = regexp.MustCompile(`^#!.*\b(ba|a|da)?sh\b`)
-	scriptName = regexp.MustCompile(`\.sh$|entrypoint[^/.]*$`)
-	inlineFlag = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
+	supervisors = append(strings.Fields("init s6-svscan supervisord runsvdir litestream litefs su make"), shells...)
+	scriptName  = regexp.MustCompile(`\.sh$|entrypoint[^/.]*$`)
+	localURL    = regexp.MustCompile(`(?:^|[\s'"]|http://)(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(?::(\d+))?(/[\w./?=&%~-]*)?`)
 )
 
-// start sets the command of an image, with its variables and its directory.
-func (s *stage) start(image *Image) {
-	c := call{args: slices.Concat(s.entrypoint, s.cmd), dir: s.workdir, env: s.env}
-	for depth := 0; len(c.args) > 0; depth++ {
-		c = unwrap(c)
-		name, script, params := s.scriptOf(c)
-		if name == "" {
-			image.Program, image.Args = c.args[0], c.args[1:]
-			if strings.Contains(image.Program, "/") {
-				image.Program = absolute(c.dir, image.Program)
-			}
-			break
-		}
-		last, ok := s.lastCall(name, script, c, params)
-		if !ok || depth == maxScripts {
-			s.notef("can't follow %s: read what it does, and check the arguments and variables", name)
-			image.Args = params
-			break
-		}
-		c = last
-	}
-	image.Env, image.Workdir = maps.Clone(c.env), c.dir
-	for _, name := range slices.Sorted(maps.Keys(c.env)) {
-		if Known(c.env[name]) {
-			continue
-		}
-		s.notef("the variable %s gets its value when the container starts: check it", name)
-		if image.Env[name] = s.env[name]; s.env[name] == "" || !Known(s.env[name]) {
-			delete(image.Env, name)
-		}
-	}
+// Run returns the programs that a command starts in a container of the image. Files that its
+// scripts create become part of the image.
+func (i *Image) Run(c Command) ([]Command, error) {
+	s := &shell{tree: &i.tree}
+	err := s.evaluate(c)
+	return s.commands, err
 }
 
-// unwrap returns the command that wrappers such as tini start.
-func unwrap(c call) call {
-	operands, ok := wrappers[path.Base(c.args[0])]
-	if !ok {
-		return c
-	}
-	env := maps.Clone(c.env)
-	for n, arg := range c.args[1:] {
-		switch name, value, assigns := strings.Cut(arg, "="); {
-		case strings.HasPrefix(arg, "-"):
-		case assigns:
-			env[name] = value
-		case operands > 0:
-			operands--
-		default:
-			c.args, c.env = c.args[n+1:], env
-			return unwrap(c)
-		}
-	}
+// Script returns a command that runs a shell script as a child of c.
+func (c Command) Script(text string) Command {
+	c.Args = []string{"sh", "-c", text}
 	return c
 }
 
-// inlineScript splits a command such as sh -c SCRIPT NAME PARAMS.
-func inlineScript(args []string) (script string, params []string, ok bool) {
-	if len(args) < 3 || !slices.Contains(shells, path.Base(args[0])) || !inlineFlag.MatchString(args[1]) {
-		return "", nil, false
-	}
-	return args[2], args[min(4, len(args)):], true
-}
-
-// scriptOf returns the script that a command runs. The name is "" for a program, and the script is
-// "" if the project lacks it.
-func (s *stage) scriptOf(c call) (name, script string, params []string) {
-	if script, params, ok := inlineScript(c.args); ok {
-		return "the command `" + strings.Join(strings.Fields(script), " ") + "`", script, params
-	}
-	args := c.args
-	byShell := len(args) > 1 && slices.Contains(shells, path.Base(args[0])) && !strings.HasPrefix(args[1], "-")
-	if byShell {
-		args = args[1:]
-	}
-	for _, dir := range slices.Concat([]string{c.dir}, strings.Split(c.env["PATH"], ":"), programDirectories) {
-		source := s.source(absolute(dir, args[0]))
-		if text, err := readText(s.project, source); err == nil && (byShell || shebang.MatchString(text)) {
-			return source, text, args[1:]
+// CutServer returns the last command that isn't beside others, and the remaining commands.
+func CutServer(all []Command) (server Command, others []Command, ok bool) {
+	for at, c := range slices.Backward(all) {
+		if !c.Beside {
+			c.Conditional = false
+			return c, slices.Delete(slices.Clone(all), at, at+1), true
 		}
 	}
+	return Command{}, all, false
+}
+
+// start evaluates the command of a container.
+func (i *Image) start(c Command, cmd []string) {
+	i.Server = Command{Dir: c.Dir, Env: maps.Clone(c.Env)}
+	if len(c.Args) == 0 {
+		return
+	}
+	all, err := i.Run(c)
+	server, others, ok := CutServer(all)
 	switch {
-	case byShell, scriptName.MatchString(args[0]):
-		return args[0], "", args[1:]
-	case slices.Contains(supervisors, path.Base(args[0])):
-		return "the command `" + strings.Join(args, " ") + "`", "", nil
+	case err != nil:
+	case !ok:
+		err = errors.New("it ends in no single program")
+	case !Known(append([]string{server.Dir}, server.Args...)...):
+		err = errors.New("other programs compute its command " + server.String())
+	case scriptName.MatchString(server.Args[0]):
+		cmd, err = server.Args[1:], errors.New("the project lacks "+server.Args[0])
+	case slices.Contains(supervisors, path.Base(server.Args[0])):
+		cmd, err = nil, errors.New(path.Base(server.Args[0])+" starts the server")
 	}
-	return "", "", nil
-}
-
-// lastCall returns the command with which a script ends, and reports whether that is certain.
-func (s *stage) lastCall(name, script string, from call, params []string) (call, bool) {
-	calls, err := callsOf(script, from, params)
-	if err != nil || len(calls) == 0 {
-		return call{}, false
+	if err != nil {
+		if c = unwrap(c); len(cmd) < len(c.Args) {
+			i.Given = cmd
+		}
+		line := strings.TrimPrefix(strings.Trim(c.String(), "`"), "/bin/sh -c ")
+		i.notef("can't follow %s, because %s: check the arguments and variables", line, err)
+		return
 	}
-	last := unwrap(calls[len(calls)-1])
-	_, wraps := wrappers[last.args[0]]
-	isFunction := strings.Contains(script, last.args[0]+"()") || strings.Contains(script, last.args[0]+" ()")
-	waits := slices.Contains([]string{"wait", "sleep", "tail"}, last.args[0])
-	if last.conditional || !Known(last.args...) || !Known(last.dir) || wraps || isFunction || waits ||
-		slices.Contains(harmless, last.args[0]) {
-		return call{}, false
-	}
-	var others []string
-	for _, c := range calls[:len(calls)-1] {
-		if c = unwrap(c); c.args[0] == "mkdir" {
-			s.apply(c)
-		} else if !slices.Contains(harmless, c.args[0]) {
-			others = append(others, "`"+strings.ReplaceAll(strings.Join(c.args, " "), Unknown, "…")+"`")
+	for _, name := range slices.Sorted(maps.Keys(server.Env)) {
+		value, inherited := c.Env[name]
+		if !Known(server.Env[name]) {
+			i.notef("the variable %s gets its value when the container starts: check it", name)
+			server.Env[name] = value
+		}
+		if !Known(server.Env[name]) || server.Env[name] == "" && !inherited {
+			delete(server.Env, name)
 		}
 	}
-	if others != nil {
-		s.notef("%s has further commands, which are left out: %.200s", name, strings.Join(others, ", "))
+	for _, other := range others {
+		maps.DeleteFunc(other.Env, func(name, value string) bool { return !Known(value) || value == "" && !server.has(name) })
 	}
-	return last, true
+	i.Server, i.Before = server, others
+}
+
+func (c Command) has(variable string) bool {
+	_, ok := c.Env[variable]
+	return ok
+}
+
+// check finds the request of a health check.
+func (i *Image) check(c Command) {
+	probe := Image{tree: i.clone()}
+	all, _ := probe.Run(c) // a script may fail on the unknown answer
+	for _, one := range all {
+		for _, arg := range one.Args {
+			if m := localURL.FindStringSubmatch(arg); m != nil && (m[2] != "" || strings.HasSuffix(arg, m[0])) {
+				i.CheckPort, i.CheckPath = cmp.Or(m[1], "80"), cmp.Or(m[2], "/")
+				return
+			}
+		}
+	}
+	if len(all) > 0 {
+		i.notef("the health check %s is left out; if the app has a path for that, add `http-check`", all[0])
+	}
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // maxFiles limits the entries of a tree. Each copy of a directory can double them.
@@ -15,20 +17,44 @@ const maxFiles = 4096
 type File struct {
 	// Path is absolute.
 	Path string
-	// Source is its path in the project, if it comes from there.
+	// Source is its path in the project, if it comes from there or a build can create it there.
 	Source string
 	// Made is the first path of a file that the project lacks, such as the output of a compiler.
 	// Without Source and Made, the file is a new directory.
 	Made  string
 	IsDir bool
+	// Built says that steps which can be repeated ran before it was copied, and may have created it.
+	Built bool
 	// Edited says that a command changes its content.
 	Edited bool
 }
 
-// tree describes the files of a stage. Later entries cover earlier ones.
+// mayBeDir reports whether a build has yet to create the file, and its name suggests a directory.
+func (f File) mayBeDir() bool {
+	return f.Made != "" && f.Source != "" && f.Built && !strings.Contains(path.Base(f.Source)[1:], ".")
+}
+
+// tree describes the files of a stage.
 type tree struct {
+	// Files are in the order of their creation. Later entries cover earlier ones.
+	Files []File
+
 	project fs.FS
-	files   []File
+	built   bool   // a step has run that can be repeated in the project
+	entered string // the last target of cd, which exists if the build works
+}
+
+// BuildOutput matches the paths in which builds usually put their results.
+var BuildOutput = regexp.MustCompile(`(^|/)(dist|build|out|\.output|\.next)(/|$)`)
+
+var (
+	programDirectories = strings.Fields("/usr/local/sbin /usr/local/bin /usr/sbin /usr/bin /sbin /bin")
+	baseDirectories    = append(strings.Fields("/ /etc /home /opt /root /srv /tmp /usr/share /var/lib"), programDirectories...)
+	systemPath         = regexp.MustCompile(`^/(s?bin|etc|go|home|lib|lib64|opt|root|run|tmp|usr|var)(/|$)`)
+)
+
+func (t *tree) clone() tree {
+	return tree{Files: slices.Clone(t.Files), project: t.project, built: t.built}
 }
 
 // Below returns the path of name in dir, and reports whether name is dir or is in it. Both are
@@ -40,12 +66,12 @@ func Below(dir, name string) (string, bool) {
 
 // at returns the entries for a path and for what was put below it.
 func (t *tree) at(name string) (found []File) {
-	for _, f := range t.files {
+	for _, f := range t.Files {
 		if _, ok := Below(name, f.Path); ok {
 			found = append(found, f)
 		} else if rest, ok := Below(f.Path, name); ok && f.Source != "" {
 			if info, err := fs.Stat(t.project, path.Join(f.Source, rest)); err == nil {
-				found = append(found, File{Path: name, Source: path.Join(f.Source, rest), IsDir: info.IsDir()})
+				found = append(found, File{Path: name, Source: path.Join(f.Source, rest), IsDir: info.IsDir(), Built: f.Built})
 			}
 		}
 	}
@@ -53,8 +79,13 @@ func (t *tree) at(name string) (found []File) {
 }
 
 // source returns the path in the project for a path in the tree, or "". A directory that was
-// copied in parts counts, if these have kept their names.
+// copied in parts counts, if these have kept their names. Its package.json decides among them.
 func (t *tree) source(name string) (source string) {
+	if path.Base(name) != "package.json" {
+		if manifest := t.source(path.Join(name, "package.json")); path.Base(manifest) == "package.json" {
+			return path.Dir(manifest)
+		}
+	}
 	for _, f := range t.at(name) {
 		if rest, _ := Below(name, f.Path); rest == "." && f.Source != "" {
 			source = f.Source
@@ -65,23 +96,99 @@ func (t *tree) source(name string) (source string) {
 	return source
 }
 
-var (
-	programDirectories = strings.Fields("/usr/local/sbin /usr/local/bin /usr/sbin /usr/bin /sbin /bin")
-	baseDirectories    = append(strings.Fields("/ /etc /home /opt /root /srv /tmp /usr/share /var/lib"), programDirectories...)
-)
+// home returns the path that a file would have in the project if a step created it, or "".
+func (t *tree) home(name string) string {
+	for dir := name; dir != "/" || !systemPath.MatchString(name); dir = path.Dir(dir) {
+		if source := t.source(dir); source != "" {
+			rest, _ := Below(dir, name)
+			return path.Join(source, rest)
+		} else if dir == "/" {
+			break
+		}
+	}
+	return ""
+}
+
+// Locate returns the path that a file has in the project after the build, or "".
+func (t *tree) Locate(name string) string {
+	if source := t.source(name); source != "" {
+		return source
+	}
+	var nearest File
+	for _, f := range t.Files {
+		if _, ok := Below(f.Path, name); ok && f.Source != "" && (f.Built || f.Made != "") && len(f.Path) >= len(nearest.Path) {
+			nearest = f
+		}
+	}
+	if rest, _ := Below(nearest.Path, name); nearest.Source != "" {
+		return path.Join(nearest.Source, rest)
+	}
+	return t.home(name)
+}
+
+// read returns the content of a file that comes from the project. A file of a build that is still
+// missing may be a copy of the one beside the build.
+func (t *tree) read(name string) (string, error) {
+	source := t.source(name)
+	if source == "" && path.Ext(name) == ".sh" {
+		if built := t.Locate(name); BuildOutput.MatchString(built) {
+			source = path.Clean(BuildOutput.ReplaceAllString("./"+built, "/"))
+		}
+	}
+	if source == "" {
+		return "", fs.ErrNotExist
+	}
+	return readText(t.project, source)
+}
+
+// info describes a file for a script, and reports whether it exists.
+func (t *tree) info(name string) (fs.FileInfo, bool) {
+	if name == t.entered || t.isDir(name) {
+		return fileInfo{path.Base(name), true}, true
+	}
+	isBuilt := BuildOutput.MatchString(name) && (t.built || slices.ContainsFunc(t.Files, func(f File) bool {
+		_, ok := Below(f.Path, name)
+		return ok && f.Built
+	}))
+	if isBuilt || path.Base(name) == "node_modules" && t.built {
+		return fileInfo{path.Base(name), path.Ext(name[1:]) == "" || path.Base(name)[0] == '.'}, true
+	}
+	return fileInfo{name: path.Base(name)}, t.at(name) != nil
+}
+
+type fileInfo struct {
+	name  string
+	isDir bool
+}
+
+func (f fileInfo) Name() string     { return f.name }
+func (f fileInfo) IsDir() bool      { return f.isDir }
+func (fileInfo) Size() int64        { return 1 }
+func (fileInfo) ModTime() time.Time { return time.Time{} }
+func (fileInfo) Sys() any           { return nil }
+
+func (f fileInfo) Mode() fs.FileMode {
+	if f.isDir {
+		return fs.ModeDir | fs.ModePerm
+	}
+	return fs.ModePerm
+}
 
 func (t *tree) isDir(name string) bool {
 	return slices.Contains(baseDirectories, name) ||
-		slices.ContainsFunc(t.at(name), func(f File) bool { return f.IsDir || f.Path != name })
+		slices.ContainsFunc(t.at(name), func(f File) bool { return f.IsDir || f.Path != name || f.mayBeDir() })
 }
 
 // glob returns the paths that match a pattern, or else the pattern.
 func (t *tree) glob(pattern string) (names []string) {
-	for _, f := range t.files {
+	for _, f := range t.Files {
+		depth, parts := strings.Count(strings.TrimSuffix(f.Path, "/"), "/")+1, strings.Split(pattern, "/")
 		if ok, _ := path.Match(pattern, f.Path); ok { // an invalid pattern matches nothing
 			names = append(names, f.Path)
-		} else if rest, ok := Below(f.Path, pattern); ok && f.Source != "" {
-			matches, _ := fs.Glob(t.project, path.Join(f.Source, rest))
+		} else if depth >= len(parts) || f.Source == "" {
+			continue
+		} else if ok, _ := path.Match(strings.Join(parts[:depth], "/")+"/", strings.TrimSuffix(f.Path, "/")+"/"); ok {
+			matches, _ := fs.Glob(t.project, path.Join(f.Source, path.Join(parts[depth:]...)))
 			for _, match := range matches {
 				names = append(names, path.Join(f.Path, strings.TrimPrefix(match, f.Source+"/")))
 			}
@@ -96,19 +203,34 @@ func (t *tree) glob(pattern string) (names []string) {
 // place adds a file or a directory of a tree under another path.
 func (t *tree) place(from *tree, name, target string) {
 	found := from.at(name)
-	if found == nil {
-		found = []File{{Path: name, Made: name}}
+	isOwn := func(f File) bool { return f.Path == name && f.Source+f.Made != "" }
+	if found == nil || from.built && BuildOutput.MatchString(path.Base(name)) && !slices.ContainsFunc(found, isOwn) {
+		made := File{Path: name, Made: name}
+		if from.built || slices.ContainsFunc(from.Files, func(f File) bool { return f.Built }) {
+			made.Source, made.Built = cmp.Or(from.Locate(name), from.home(name)), true
+		}
+		found = slices.Insert(found, 0, made)
 	}
 	for _, f := range found {
 		rest, _ := Below(name, f.Path)
-		f.Path = path.Join(target, rest)
+		f.Path, f.Built = path.Join(target, rest), f.Built || from.built && f.Source != "" && f.Made == ""
 		t.add(f)
 	}
 }
 
+// write notes that a command writes a file.
+func (t *tree) write(name string) {
+	if source := t.source(name); source != "" {
+		t.add(File{Path: name, Source: source, Edited: true})
+	} else {
+		t.add(File{Path: name, Made: name})
+	}
+}
+
 func (t *tree) add(f File) {
-	if len(t.files) <= maxFiles {
-		t.files = append(slices.DeleteFunc(t.files, func(old File) bool { return old == f || old.Path == f.Path && !old.IsDir }), f)
+	if len(t.Files) <= maxFiles {
+		isReplaced := func(old File) bool { return old == f || old.Path == f.Path && !old.IsDir && !old.mayBeDir() }
+		t.Files = append(slices.DeleteFunc(t.Files, isReplaced), f)
 	}
 }
 
@@ -120,41 +242,9 @@ func (t *tree) mkdir(name string) {
 
 func (t *tree) remove(pattern string) {
 	for _, name := range t.glob(pattern) {
-		t.files = slices.DeleteFunc(t.files, func(f File) bool {
+		t.Files = slices.DeleteFunc(t.Files, func(f File) bool {
 			_, ok := Below(name, f.Path)
 			return ok
 		})
-	}
-}
-
-// apply makes the changes of a command, if it is one of the usual commands for files.
-func (t *tree) apply(c call) {
-	var operands []string
-	for n, arg := range c.args[1:] {
-		if !strings.HasPrefix(arg, "-") && c.args[n] != "-m" {
-			operands = append(operands, arg)
-		}
-	}
-	inPlace := slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasPrefix(arg, "-i") })
-	for n, operand := range operands {
-		switch name, command := absolute(c.dir, operand), path.Base(c.args[0]); {
-		case command == "mkdir":
-			t.mkdir(name)
-		case command == "sed" && inPlace && t.source(name) != "" && !t.isDir(name):
-			t.add(File{Path: name, Source: t.source(name), Edited: true})
-		case c.conditional:
-		case command == "rm":
-			t.remove(name)
-		case (command == "cp" || command == "mv") && n < len(operands)-1:
-			for _, match := range t.glob(name) {
-				target := absolute(c.dir, operands[len(operands)-1])
-				if t.isDir(target) && path.Base(operand) != "." {
-					target = path.Join(target, path.Base(match))
-				}
-				if t.place(t, match, target); command == "mv" {
-					t.remove(match)
-				}
-			}
-		}
 	}
 }

@@ -55,7 +55,13 @@ func (p *project) takeDotEnv() error {
 			continue
 		}
 		p.secrets = append(p.secrets, name)
-		if p.env[name] == "" && (localHost.MatchString(all[name]) || name == "NODE_ENV" && all[name] != "production") {
+		if p.yields(name) {
+			value := p.server.env[name]
+			for _, one := range p.programs() {
+				maps.DeleteFunc(one.env, func(other, own string) bool { return other == name && own == value })
+			}
+		}
+		if p.server.env[name] == "" && (localHost.MatchString(all[name]) || name == "NODE_ENV" && all[name] != "production") {
 			p.notef("the value of %s seems to be for development: check it before the deploy", name)
 		}
 	}
@@ -120,10 +126,10 @@ func (p *project) ignore(rule string) {
 	}
 }
 
-// findData lists what the app has written so far. Such files belong in the volume: as a part of the
-// deploy, the app could neither change nor delete them. It returns the names that may be data or
-// source. Containers have their data in the mounted directories.
-func (p *project) findData(mounted []string) (unsure []string, _ error) {
+// findData lists what the app has written so far. Such files belong in the volume, and not in
+// each deploy. It returns the names that may be data or
+// source.
+func (p *project) findData() (unsure []string, _ error) {
 	text, err := textfile.Read(p.local(".gitignore"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -132,12 +138,12 @@ func (p *project) findData(mounted []string) (unsure []string, _ error) {
 	for line := range strings.Lines(string(text)) {
 		untracked[strings.Trim(line, "/* \r\n")] = true
 	}
-	for _, name := range mounted {
-		untracked[name], p.mkdir = true, append(p.mkdir, p.guestDir+"/"+name)
+	for _, name := range p.mounted {
+		untracked[name], p.mkdir = true, append(p.mkdir, p.guestPath(name))
 	}
 	err = fs.WalkDir(os.DirFS(p.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		base := path.Base(name)
-		switch uploads := uploadsName.MatchString(base) || slices.Contains(mounted, name) && !logName.MatchString(base); {
+		switch uploads := uploadsName.MatchString(base) || slices.Contains(p.mounted, name) && !logName.MatchString(base); {
 		case err != nil:
 			p.notef("can't look for data: %s", err)
 		case entry.IsDir() && withoutData.MatchString(base):
@@ -163,7 +169,6 @@ func (p *project) findData(mounted []string) (unsure []string, _ error) {
 	for line := range strings.Lines(string(text)) {
 		p.ignoreFutureData(strings.TrimSpace(line))
 	}
-	p.mkdir = slices.Compact(slices.Sorted(slices.Values(p.mkdir)))
 	return unsure, err
 }
 
@@ -215,7 +220,7 @@ func (p *project) keepDirectories(dir string) {
 		case len(p.mkdir) >= most:
 			p.notef("`mkdir` lists only some of the data directories: add any others that the app expects")
 		default:
-			p.mkdir = append(p.mkdir, p.guestDir+"/"+name)
+			p.mkdir = append(p.mkdir, p.guestPath(name))
 			p.keepDirectories(name)
 		}
 	}
@@ -232,6 +237,54 @@ func (p *project) holds(top string, matches func(name string) bool) (found bool)
 	return found
 }
 
+// privatePaths returns the env files and the data, which `files` must not contain.
+func (p *project) privatePaths() []string {
+	private := slices.Concat(upload.EnvFiles(p.dir), p.EnvFiles, p.Data)
+	for _, rule := range p.ignored {
+		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
+	}
+	return private
+}
+
+// mountsWithout returns entries of `files` that leave out some paths. A directory that contains
+// such a path is replaced with its other entries.
+func (p *project) mountsWithout(mounts, private []string) (kept []string) {
+	for _, mount := range mounts {
+		source, target, _ := strings.Cut(mount, ":")
+		switch {
+		case slices.Contains(private, source):
+		case slices.ContainsFunc(private, func(name string) bool { return isBelow(source, name) }):
+			entries, _ := fs.ReadDir(os.DirFS(p.dir), source) // findData has named what can't be read
+			var inner []string
+			for _, entry := range entries {
+				if name := path.Join(source, entry.Name()); !hasOnlyGo(os.DirFS(p.dir), name) {
+					inner = append(inner, name+":"+path.Join(target, entry.Name()))
+				}
+			}
+			kept = append(kept, p.mountsWithout(inner, private)...)
+		default:
+			kept = append(kept, mount)
+		}
+	}
+	return kept
+}
+
+// isUntracked reports whether a .gitignore of the project lists a path, or its content.
+func (p *project) isUntracked(name string) bool {
+	for dir := name; ; dir = path.Dir(dir) {
+		text, _ := os.ReadFile(p.local(path.Join(dir, ".gitignore"))) // a directory needs none
+		for rule := range strings.FieldsSeq(string(text)) {
+			rule = strings.TrimPrefix(strings.TrimRight(rule, "/*"), "**/")
+			if rule == path.Base(name) || path.Join(dir, rule) == name && !strings.Contains(rule, "..") {
+				return true
+			}
+		}
+		if dir == "." {
+			return false
+		}
+	}
+}
+
 func literalPattern(name string) string { return wildcard.ReplaceAllString(path.Clean(name), `\$0`) }
 
 func isSQLite(name string) bool {
@@ -244,6 +297,16 @@ func isSQLite(name string) bool {
 	return err == nil && string(magic) == database.SQLiteMagic
 }
 
+// guestPath returns where the guest expects some data of the project.
+func (a *Adopted) guestPath(name string) string {
+	for dir := name; dir != "."; dir = path.Dir(dir) {
+		if target, ok := a.dataTargets[dir]; ok {
+			return target + strings.TrimPrefix(name, dir)
+		}
+	}
+	return a.guestDir + "/" + name
+}
+
 // Commands returns what the user types in the project to deploy it, and to copy its data in.
 func (a *Adopted) Commands() (deploy string, copyData []string) {
 	args := []string{"wasmatrix", "deploy"}
@@ -254,7 +317,7 @@ func (a *Adopted) Commands() (deploy string, copyData []string) {
 		args = append(args, "--env-file", name)
 	}
 	for _, name := range a.Data {
-		copyData = append(copyData, "wasmatrix volume put "+shellLine([]string{a.App + ".web", "./" + name, a.guestDir + "/" + name}))
+		copyData = append(copyData, "wasmatrix volume put "+shellLine([]string{a.App + ".web", "./" + name, a.guestPath(name)}))
 	}
 	return shellLine(args), append(copyData, a.afterCopy...)
 }

@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"path"
@@ -11,50 +12,108 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 )
 
-// goImage is a Dockerfile of a Go project.
+// goImage is an image of a Go project, with the programs that it compiles.
 type goImage struct {
 	*dockerfile.Image
-	goSteps
 
-	name      string
-	preferred bool   // the user has named it, or `docker build` reads it by default
-	program   string // the directory of the program that it starts, or "" if that is unknown
+	builds  []goBuild
+	program string // the directory of the program that it starts, or "" if that is unknown
+}
+
+// goBuild is a command that compiles a program of the project.
+type goBuild struct {
+	program, output string // its directory, and the last name of the binary
+	flags, env      map[string]string
 }
 
 var (
-	// compilerVariable matches the variables that only the go command reads.
-	compilerVariable = regexp.MustCompile(
-		`^(CGO_.*|GO(PATH|ROOT|BIN|OS|ARCH|FLAGS|PROXY|PRIVATE|SUMDB|(MOD)?CACHE|TOOLCHAIN|111MODULE))$`)
 	goFile = regexp.MustCompile(`\.go$|(^|/)go\.(mod|sum|work)$`)
+	// valueFlags are the flags of `go build` that take the next word as their value.
+	valueFlags = strings.Fields(`C o p asmflags buildmode compiler covermode coverpkg gccgoflags gcflags installsuffix ldflags mod
+		modfile overlay pgo pkgdir tags toolexec`)
+	// linkingTags only keep the C library out of a native binary.
+	linkingTags = strings.Fields("netgo osusergo sqlite_omit_load_extension")
 )
 
-func readGoImage(s *goSource, name string) (*goImage, error) {
-	image, err := dockerfile.Read(s.root, name)
-	if err != nil {
-		return nil, err
-	}
-	i := &goImage{Image: image, name: name}
+func newGoImage(s *goSource, image *dockerfile.Image) *goImage {
+	i := &goImage{Image: image}
 	for _, step := range image.Steps {
-		i.add(s, step.Args, step.Env, step.Source)
+		if isGoCommand(step.Args) && (step.Args[1] == "build" || step.Args[1] == "install") {
+			flags, packages := goFlags(slices.Concat(strings.Fields(step.Env["GOFLAGS"]), step.Args[2:]))
+			for _, pkg := range packages {
+				i.addBuild(s, pkg, goBuild{flags: flags, env: step.Env}, step.Source)
+			}
+		}
 	}
-	switch command := path.Base(i.Program); {
-	case command == "go" && len(i.Args) > 1 && i.Args[0] == "run":
-		flags, rest := goFlags(i.Args[1:])
-		i.addBuild(s, rest[0], goBuild{flags: flags, output: command}, path.Clean)
-		i.Args = slices.DeleteFunc(rest[1:], goFile.MatchString)
-	case slices.Contains([]string{"go", "air", "dlv", "reflex", "CompileDaemon"}, command):
-		i.Notes = append(i.Notes, "can't tell which program "+command+" starts, so its arguments are left out")
-		i.Program, i.Args = "", nil
+	switch args := i.Server.Args; {
+	case isGoCommand(args) && args[1] == "run":
+		flags, rest := goFlags(args[2:])
+		i.addBuild(s, rest[0], goBuild{flags: flags, output: "go"}, path.Clean)
+		i.Server.Args = append([]string{"go"}, slices.DeleteFunc(rest[1:], goFile.MatchString)...)
+	case slices.Contains([]string{"go", "air", "dlv", "reflex", "CompileDaemon"}, i.binary()):
+		i.Notes = append(i.Notes, "can't tell which program "+i.binary()+" starts, so its arguments are left out")
+		i.Server.Args = nil
 	}
 	i.program = i.started(s)
-	return i, nil
+	return i
+}
+
+func isGoCommand(args []string) bool {
+	return len(args) > 1 && (path.Base(args[0]) == "go" || args[0] == "xx-go")
+}
+
+// goFlags splits the arguments of a go command into flags, and at least one further word.
+func goFlags(args []string) (flags map[string]string, rest []string) {
+	flags = map[string]string{}
+	for ; len(args) > 0 && (strings.HasPrefix(args[0], "-") || len(args) > 1 && !dockerfile.Known(args[0])); args = args[1:] {
+		name, value, joined := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
+		if !joined && slices.Contains(valueFlags, name) && len(args) > 1 {
+			value, args = args[1], args[1:]
+		}
+		flags[name] = value
+	}
+	if len(args) == 0 {
+		args = []string{"."}
+	}
+	return flags, args
+}
+
+// addBuild adds the programs that an argument of the go command names. source returns the path in
+// the project for a path in the container.
+func (i *goImage) addBuild(s *goSource, pkg string, b goBuild, source func(string) string) {
+	pkg, many := strings.CutSuffix(pkg, "/...")
+	if path.Ext(pkg) == ".go" {
+		pkg = path.Dir(pkg)
+	}
+	local := path.Join(b.flags["C"], pkg)
+	dir := cmp.Or(s.directoryOf(pkg), source(local), local)
+	programs := only([]string{dir}, s.mayBeProgram)
+	if many {
+		programs = only(s.mains(), func(program string) bool { return dir == "." || strings.HasPrefix(program+"/", dir+"/") })
+	}
+	for _, program := range programs {
+		_, named := path.Split(b.flags["o"])
+		if many {
+			named = ""
+		}
+		output := cmp.Or(b.output, named, path.Base(path.Join(s.modules["."], program)))
+		i.builds = append(i.builds, goBuild{program: program, output: output, flags: b.flags, env: b.env})
+	}
+}
+
+// binary returns the last name of the program that the image starts, or "".
+func (i *goImage) binary() string {
+	if len(i.Server.Args) == 0 {
+		return ""
+	}
+	return path.Base(i.Server.Args[0])
 }
 
 // started returns the directory of the program that the image starts, or "".
 func (i *goImage) started(s *goSource) string {
-	binary := path.Base(i.Program)
+	binary := i.binary()
 	for _, f := range i.Files {
-		if path.Base(f.Path) == path.Base(i.Program) && f.Made != "" {
+		if path.Base(f.Path) == i.binary() && f.Made != "" {
 			binary = path.Base(f.Made)
 		}
 	}
@@ -62,8 +121,8 @@ func (i *goImage) started(s *goSource) string {
 	for _, b := range prefer(i.builds, func(b goBuild) bool { return b.output == binary }) {
 		programs = append(programs, b.program)
 	}
-	if programs == nil && i.Program != "" { // make or an earlier step builds it
-		programs = only(s.programs(), func(dir string) bool { return path.Base(dir) == binary })
+	if programs == nil && binary != "" { // an earlier step builds it
+		programs = only(s.mains(), func(dir string) bool { return path.Base(dir) == binary })
 	}
 	if programs = slices.Compact(programs); len(programs) != 1 {
 		return ""
@@ -71,27 +130,58 @@ func (i *goImage) started(s *goSource) string {
 	return programs[0]
 }
 
-// describe gives a project the settings of the image.
-func (i *goImage) describe(p *project, g *goProject, program string) {
-	binaries := slices.Concat(g.names, []string{path.Base(i.Program)})
+// takePrograms gives the project the image's server and steps, and takes the code of Go out of the
+// image's files.
+func (i *goImage) takePrograms(g *goProject) {
+	binaries := append(slices.Clone(g.names), i.binary())
 	for _, b := range i.builds {
 		binaries = append(binaries, b.output)
 	}
-	if i.Program == "" { // a script's arguments may begin with the program, or have it after --
-		i.Args = i.Args[slices.Index(i.Args, "--")+1:]
-		if len(i.Args) > 0 && (strings.Contains(i.Args[0], "/") && i.Args[0][0] != '-' || slices.Contains(binaries, i.Args[0])) {
-			i.Args = i.Args[1:]
-		}
+	args := i.Given[slices.Index(i.Given, "--")+1:] // a script's arguments may begin with the program, or have it after --
+	if len(args) > 0 && (strings.Contains(args[0], "/") && args[0][0] != '-' || slices.Contains(binaries, args[0])) {
+		args = args[1:]
 	}
-	maps.DeleteFunc(i.Env, func(name, _ string) bool { return compilerVariable.MatchString(name) })
+	if i.binary() != "" {
+		args = i.Server.Args[1:]
+	}
+	g.server.args, g.server.dir = args, i.Server.Dir
+	maps.Copy(g.server.env, i.Server.Env)
+	for _, c := range i.Before {
+		if path.Base(c.Args[0]) != i.binary() || c.Beside || !dockerfile.Known(c.Args...) {
+			g.imageNotef("%s is left out of the start, because a guest runs only the server's own program", c)
+			continue
+		}
+		g.addStep(program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c)
+	}
 	i.Files = slices.DeleteFunc(i.Files, func(f dockerfile.File) bool {
 		isBinary := slices.Contains(binaries, path.Base(f.Path)) || f.Made != "" && slices.Contains(binaries, path.Base(f.Made))
-		return isBinary && !f.IsDir || f.Source != "" && hasOnlyGo(g.root, f.Source)
+		return isBinary && !f.IsDir && !dockerfile.BuildOutput.MatchString(path.Base(f.Made)) ||
+			f.Source != "" && hasOnlyGo(g.root, f.Source)
 	})
-	p.takeImage(g.root, i.name, i.Image)
-	if !i.goSteps.describe(p, program, i.name) {
-		p.imageNotef("it doesn't run `go build` itself; if the program needs build tags, add `build-tags`")
+}
+
+// takeFlags gives a project the tags of a program. It reports whether a step compiles that program.
+// Notes name the file with the steps.
+func (i *goImage) takeFlags(p *project, program, file string) bool {
+	builds := only(i.builds, func(b goBuild) bool { return b.program == program })
+	if len(builds) == 0 {
+		return false
 	}
+	b := builds[len(builds)-1]
+	for tag := range strings.FieldsSeq(strings.ReplaceAll(b.flags["tags"], ",", " ")) {
+		if !dockerfile.Known(tag) {
+			p.notef("%s: a command computes build tags; add them to `build-tags`", file)
+		} else if !slices.Contains(linkingTags, tag) {
+			p.tags = append(p.tags, tag)
+		}
+	}
+	if experiment := b.env["GOEXPERIMENT"]; experiment != "" {
+		p.notef("%s: it builds with GOEXPERIMENT=%s; set that variable when you deploy", file, experiment)
+	}
+	if strings.Contains(b.flags["ldflags"], "-X") {
+		p.notef("%s: it sets variables with -ldflags -X; if the program needs them, set GOFLAGS when you deploy", file)
+	}
+	return true
 }
 
 // hasOnlyGo reports whether a file or a directory is source code and nothing else.

@@ -6,13 +6,13 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/mod/modfile"
 
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
-	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // emptyEnvFile is what a program gets in place of .env. godotenv fails without that file.
@@ -20,76 +20,125 @@ const emptyEnvFile = "wasmatrix.env.example"
 
 var (
 	// builtPages matches the usual results of a front end's build.
-	builtPages = regexp.MustCompile(`/(dist|build|out|\.output)(/|$)`)
+	builtPages = regexp.MustCompile(`^.*/(dist|build|out|\.output)\b`)
 	readsEnv   = regexp.MustCompile(`godotenv|gotenv|cleanenv|spf13/viper`)
 )
 
-// followMakefile takes the tags and generators of `make build`.
-func (g *goProject) followMakefile(program string) {
-	var steps goSteps
-	steps.addMake(g.goSource, ".", []string{"build"}, nil)
-	steps.describe(&g.result, program, "Makefile")
-}
-
-// complete adds what a program needs besides its code: builds, variables and data.
-func (g *goProject) complete(program string) error {
-	p, imports := &g.result, map[string]bool{}
-	var embeds []string
+// complete adds what a program needs besides its code: builds, files, variables and data. The image
+// may be nil.
+func (g *goProject) complete(program string, image *goImage) error {
+	imports := map[string]bool{}
 	for _, pkg := range g.partsOf(program) {
 		maps.Copy(imports, pkg.imports)
-		embeds = append(embeds, pkg.embeds...)
+		g.embeds = append(g.embeds, pkg.embeds...)
+	}
+	if image != nil {
+		g.followImage(program, image)
+	} else {
+		g.followMakefile(program)
+		g.addFrontEnds(g.embeds)
+		g.takeUsualFiles(".", "/")
+		if len(g.files) > 0 {
+			g.notef("check that `files` has all that the program reads, and no keys that must stay on this machine")
+		}
 	}
 	names := slices.Sorted(maps.Keys(imports))
 	for _, name := range names {
+		g.imports += strconv.Quote(name)
 		if advice, mayWork := gobuild.Alternative(name); !mayWork {
-			p.notef("%s can't work: %s", name, advice)
+			g.notef("%s can't work: %s", name, advice)
 		}
 	}
-	p.Builds = slices.Concat(g.frontEnds(embeds), p.Builds, g.missingTemplates())
-	p.guestDir = strings.TrimSuffix(p.env["PWD"], "/")
+	for _, line := range g.missingTemplates() {
+		g.addBuild(".", line)
+	}
+	g.guestDir = strings.TrimSuffix(g.server.dir, "/")
 	if err := g.takeVariables(only(names, readsEnv.MatchString)); err != nil {
 		return err
 	}
-	return g.takeData(embeds)
+	return g.takeData()
 }
 
-// frontEnds returns the builds of the packages whose results the program embeds.
-func (g *goProject) frontEnds(embeds []string) (lines []string) {
+// followImage takes the settings of an image. If that only copies a finished binary, as with
+// GoReleaser, the build comes from another Dockerfile or from the Makefile.
+func (g *goProject) followImage(program string, image *goImage) {
+	g.Dockerfile = image.Name
+	image.takePrograms(g)
+	g.takeSteps(image.Image)
+	compiles := func(i *goImage) bool { return i.program == program && len(i.builds) > 0 }
+	switch at := slices.IndexFunc(g.images, compiles); {
+	case image.takeFlags(&g.project, program, image.Name):
+	case at >= 0:
+		g.takeSteps(g.images[at].Image)
+		g.images[at].takeFlags(&g.project, program, g.images[at].Name)
+	case !g.followMakefile(program):
+		g.imageNotef("it doesn't run `go build` itself; if the program needs build tags, add `build-tags`")
+	}
+	read := slices.Clone(g.embeds)
+	for _, f := range image.Files {
+		if dockerfile.BuildOutput.MatchString(f.Source) {
+			read = append(read, f.Source)
+		}
+	}
+	g.addFrontEnds(read)
+	g.takeImage(image.Image, layout{})
+}
+
+// followMakefile takes the steps and tags of `make build`, and reports whether that compiles the
+// program.
+func (g *goProject) followMakefile(program string) bool {
+	image := newGoImage(g.goSource, dockerfile.Assume(g.root, "/src", "make", "build"))
+	g.takeSteps(image.Image)
+	return image.takeFlags(&g.project, program, "Makefile")
+}
+
+// addFrontEnds builds the packages whose results the program reads, unless the steps build one.
+func (g *goProject) addFrontEnds(read []string) {
+	if g.buildsWithNode() {
+		return
+	}
 	isMissing := func(pattern string) bool {
 		dir, _, _ := strings.Cut(pattern, "*")
-		return !g.result.holds(path.Clean(dir), func(name string) bool { return path.Base(name)[0] != '.' })
+		return !g.holds(path.Clean(dir), func(name string) bool { return path.Base(name)[0] != '.' })
 	}
+	var lines []buildLine
 	for _, dir := range g.manifests {
-		n, err := openNodeProject(g.result.local(dir))
-		if err != nil || n.manifest.Scripts["build"] == "" || auxiliary.MatchString(dir) {
+		n, err := openNodeProject(project{dir: g.local(dir)})
+		if err != nil || auxiliary.MatchString(dir) {
 			continue
 		}
-		if slices.ContainsFunc(embeds, func(pattern string) bool { // a build may write elsewhere
-			return isBelow("/"+dir, "/"+pattern) && g.isUntrackedBuild(pattern, dir) || isMissing(pattern)
+		script := n.scriptWriting(dir, read)
+		if script == "" && n.manifest.Scripts["build"] != "" && slices.ContainsFunc(read, func(pattern string) bool {
+			build := builtPages.FindString("/" + pattern) // one that is checked in needs no tools for JavaScript
+			return isBelow("/"+dir, "/"+pattern) && build != "" && g.isUntracked(build[1:]) || isMissing(pattern)
 		}) {
-			lines = append(lines, within(dir, n.packageManager()+" install && "+n.packageManager()+" run build"))
+			script = "build"
+		}
+		if script != "" {
+			lines = append(lines, buildLine{dir, n.packageManager() + " install", true},
+				buildLine{dir: dir, text: n.packageManager() + " run " + shellLine([]string{script})})
 		}
 	}
-	return lines
+	g.builds = append(lines, g.builds...)
 }
 
-// isUntrackedBuild reports whether a path has the name of a build that Git ignores. A build that is
-// checked in needs no tools for JavaScript.
-func (g *goProject) isUntrackedBuild(name, frontEnd string) bool {
-	build := builtPages.FindStringSubmatch("/" + name)
-	return build != nil && slices.ContainsFunc([]string{".", frontEnd}, func(dir string) bool {
-		text, _ := fs.ReadFile(g.root, path.Join(dir, ".gitignore")) // a project needs none
-		return slices.ContainsFunc(strings.Fields(string(text)), func(rule string) bool {
-			rule = strings.TrimPrefix(strings.TrimRight(rule, "/*"), "**/")
-			return rule == build[1] || path.Base(rule) == build[1] && isBelow(path.Join(dir, rule), name)
-		})
-	})
+// scriptWriting returns the script of the package in dir that writes one of some paths outside of
+// that package, or "".
+func (n *nodeProject) scriptWriting(dir string, paths []string) string {
+	for _, name := range slices.Sorted(maps.Keys(n.manifest.Scripts)) {
+		for _, m := range outputOption.FindAllStringSubmatch(n.manifest.Scripts[name], -1) {
+			if strings.HasPrefix(m[1], "../") && overlaps(paths, path.Join(dir, m[1])) && !developmentScript.MatchString(name) {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // missingTemplates returns the command that generates the code of templ, if Git doesn't have it.
 func (g *goProject) missingTemplates() []string {
 	const templ = "github.com/a-h/templ"
-	isGenerated := func(name string) bool { return g.result.has(strings.TrimSuffix(name, ".templ") + "_templ.go") }
+	isGenerated := func(name string) bool { return g.has(strings.TrimSuffix(name, ".templ") + "_templ.go") }
 	text, _ := fs.ReadFile(g.root, "go.mod") // the build reports mistakes
 	mod, err := modfile.ParseLax("go.mod", text, nil)
 	if err != nil || len(only(g.templates, isGenerated)) == len(g.templates) {
@@ -106,8 +155,8 @@ func (g *goProject) missingTemplates() []string {
 // takeVariables makes secrets of .env. If the program has packages that read that file, it gets one
 // without values.
 func (g *goProject) takeVariables(readers []string) error {
-	p := &g.result
-	p.EnvFiles = only([]string{".env"}, p.has)
+	p := &g.project
+	p.EnvFiles = only(appendNew([]string{".env"}, p.service.EnvFiles...), p.has)
 	if err := p.takeDotEnv(); err != nil || len(readers) == 0 || len(p.secrets) == 0 {
 		return err
 	}
@@ -121,35 +170,23 @@ func (g *goProject) takeVariables(readers []string) error {
 
 // takeData finds the uploads and databases. A Go program gets only the listed files, so nothing
 // needs to be ignored.
-func (g *goProject) takeData(embeds []string) error {
-	p := &g.result
-	unsure, err := p.findData(nil)
-	isEmbedded := func(name string) bool {
-		return slices.ContainsFunc(embeds, func(pattern string) bool {
-			return isBelow("/"+pattern, "/"+name) || isBelow("/"+name, "/"+pattern)
-		})
-	}
+func (g *goProject) takeData() error {
+	p := &g.project
+	unsure, err := p.findData()
+	isEmbedded := func(name string) bool { return overlaps(g.embeds, name) }
 	for _, rule := range p.ignored {
 		if dir, ok := strings.CutSuffix(rule, "/*"); ok && p.has(dir) {
-			p.mkdir = append(p.mkdir, p.guestDir+"/"+dir)
+			p.mkdir = append(p.mkdir, p.guestPath(dir))
 		}
 	}
-	private := slices.Concat(upload.EnvFiles(p.dir), p.Data)
-	for _, rule := range p.ignored {
-		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
-	}
+	p.files = p.mountsWithout(p.files, p.privatePaths())
 	p.ignored, p.Data = nil, slices.DeleteFunc(p.Data, isEmbedded)
-	p.files = g.mountsWithout(p.files, private)
-	if len(p.files) >= fact.MaxMounts {
-		p.notef("`files` can have at most %d entries: move uploads and env files out of the listed directories", fact.MaxMounts-1)
-	}
 	for _, name := range p.Data {
 		p.HasDatabases = p.HasDatabases || p.holds(name, func(file string) bool { return isSQLite(p.local(file)) })
 		if isSQLite(p.local(name)) && path.Dir(name) != "." {
-			p.mkdir = append(p.mkdir, p.guestDir+"/"+path.Dir(name))
+			p.mkdir = append(p.mkdir, p.guestPath(path.Dir(name)))
 		}
 	}
-	p.mkdir = slices.Compact(slices.Sorted(slices.Values(p.mkdir)))
 	for _, name := range unsure {
 		isMounted := slices.ContainsFunc(p.files, func(mount string) bool { return strings.HasPrefix(mount, name+":") })
 		if !isMounted && !isEmbedded(name) && g.packages[name] == nil {
@@ -157,27 +194,4 @@ func (g *goProject) takeData(embeds []string) error {
 		}
 	}
 	return err
-}
-
-// mountsWithout returns entries of `files` that leave out some paths. A directory that contains
-// such a path is replaced with its other entries.
-func (g *goProject) mountsWithout(mounts, private []string) (kept []string) {
-	for _, mount := range mounts {
-		source, target, _ := strings.Cut(mount, ":")
-		switch {
-		case slices.Contains(private, source):
-		case slices.ContainsFunc(private, func(name string) bool { return isBelow(source, name) }):
-			entries, _ := fs.ReadDir(g.root, source) // findData has named what can't be read
-			var inner []string
-			for _, entry := range entries {
-				if name := path.Join(source, entry.Name()); !hasOnlyGo(g.root, name) {
-					inner = append(inner, name+":"+path.Join(target, entry.Name()))
-				}
-			}
-			kept = append(kept, g.mountsWithout(inner, private)...)
-		default:
-			kept = append(kept, mount)
-		}
-	}
-	return kept
 }

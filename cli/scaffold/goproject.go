@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/mod/module"
@@ -15,120 +14,75 @@ import (
 
 // goProject chooses the program of a Go project, and its Dockerfile.
 type goProject struct {
+	project
 	*goSource
 
 	names  []string   // what the project is called
 	images []*goImage // the most likely one first
-	result project
 }
 
 var (
 	// auxiliary matches the paths of programs that are not the product.
 	auxiliary = regexp.MustCompile(`(^|/)(tools?|scripts?|hack|examples?|demos?|docs?|tests?|testing|e2e|integration|mocks?|` +
 		`bench(marks?)?|contrib|plugins?|dev|gen(erate|erator)?)($|[/_-])`)
-	// notForProduction matches the paths of Dockerfiles for other purposes.
-	notForProduction = regexp.MustCompile(`(?i)(^|[/._-])(dev|development|debug|tests?|e2e|integration|examples?|docs?)($|[/._-])`)
 )
 
-func readGoProject(dir string, choices Choices) (*project, error) {
-	source, err := readGoSource(os.DirFS(dir))
+func readGoProject(base project, choices Choices) (*project, error) {
+	source, err := readGoSource(os.DirFS(base.dir))
 	if err != nil {
 		return nil, err
 	}
 	unversioned, _, _ := module.SplitPathVersion(source.modules["."])
-	g := &goProject{goSource: source, names: []string{filepath.Base(dir), path.Base(unversioned)}, result: project{dir: dir}}
-	if err := g.readImages(choices.Dockerfile); err != nil {
-		return nil, err
-	}
-	program, err := g.chooseProgram(choices)
+	g := &goProject{project: base, goSource: source, names: []string{filepath.Base(base.dir), path.Base(unversioned)}}
+	images, err := g.readImages(choices.Dockerfile, g.names)
 	if err != nil {
 		return nil, err
 	}
-	p := &g.result
-	p.Module = asModule(program)
-	if image := g.chooseImage(program, choices.Dockerfile != ""); image != nil {
-		image.describe(p, g, program)
-	} else {
-		g.followMakefile(program)
-		p.takeUsualFiles(g.root, "/")
-		if len(p.files) > 0 {
-			p.notef("check that `files` has all that the program reads, and no keys that must stay on this machine")
-		}
+	for _, image := range images {
+		g.images = append(g.images, newGoImage(source, image))
 	}
-	if err := g.complete(program); err != nil {
+	main, err := g.chooseProgram(choices)
+	if err != nil {
+		return nil, err
+	}
+	g.server = program{module: asModule(main), dir: "/", env: map[string]string{}}
+	if err := g.complete(main, g.chooseImage(main, choices.Dockerfile != "")); err != nil {
 		return nil, invalid("%s", err)
 	}
+	g.guessSubcommand(main)
+	return &g.project, nil
+}
+
+// guessSubcommand starts a program without arguments with its subcommand for a server.
+func (g *goProject) guessSubcommand(program string) {
 	var commands []string
 	for _, pkg := range g.partsOf(program) {
 		commands = append(commands, pkg.commands...)
-		for name := range pkg.imports {
-			p.imports.WriteString(strconv.Quote(name))
-		}
 	}
 	commands = slices.DeleteFunc(commands, func(name string) bool { // the top command has the program's name
 		return name == path.Base(program) || name == "server" && slices.Contains(g.names, name)
 	})
-	if len(p.args) == 0 && len(commands) > 0 {
-		p.args = []string{slices.Min(commands)}
+	if len(g.server.args) == 0 && len(commands) > 0 {
+		g.server.args = []string{slices.Min(commands)}
 	}
-	return p, nil
-}
-
-// readImages reads the Dockerfile that the user has given, or else all that may be for production.
-func (g *goProject) readImages(given string) error {
-	if given == "none" {
-		return nil
-	}
-	if given != "" {
-		if !filepath.IsLocal(g.relative(given)) {
-			return invalid("--dockerfile %s: must be a file in %s", given, g.result.dir)
-		}
-		image, err := readGoImage(g.goSource, g.relative(given))
-		if err != nil {
-			return invalid("--dockerfile: %w", err)
-		}
-		image.preferred, g.images = true, []*goImage{image}
-		return nil
-	}
-	names := slices.DeleteFunc(g.dockerfiles, notForProduction.MatchString)
-	slices.SortStableFunc(names, func(a, b string) int {
-		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), len(path.Base(a))-len(path.Base(b)))
-	})
-	for _, name := range names {
-		image, err := readGoImage(g.goSource, name)
-		if err != nil {
-			g.result.notef("%s; this file is ignored", err)
-			continue
-		}
-		image.preferred = !strings.ContainsAny(name, "/._-")
-		g.images = append(g.images, image)
-	}
-	return nil
-}
-
-func (g *goProject) relative(name string) string {
-	if below, err := filepath.Rel(g.result.dir, name); err == nil {
-		name = below
-	}
-	return filepath.ToSlash(filepath.Clean(name))
 }
 
 func (g *goProject) chooseProgram(choices Choices) (string, error) {
 	if given := g.relative(choices.Module); choices.Module != "" {
 		if !g.mayBeProgram(given) {
 			return "", invalid("--program %s: no package main is in this directory; the project has %s", choices.Module,
-				cmp.Or(strings.Join(asModules(g.programs()), ", "), "none"))
+				cmp.Or(strings.Join(asModules(g.mains()), ", "), "none"))
 		}
 		return given, nil
 	}
-	likely := g.likelyPrograms()
+	likely := g.likelyPrograms(choices.Dockerfile != "")
 	switch len(likely) {
 	case 0:
-		return "", invalid("%s has a go.mod, but no package main; for a new app, give a new directory", g.result.dir)
+		return "", invalid("%s has a go.mod, but no package main; for a new app, give a new directory", g.dir)
 	case 1:
-		others := slices.DeleteFunc(g.programs(), func(dir string) bool { return dir == likely[0] || auxiliary.MatchString(dir) })
+		others := slices.DeleteFunc(g.mains(), func(dir string) bool { return dir == likely[0] || auxiliary.MatchString(dir) })
 		if others = only(others, g.serves); len(others) > 0 {
-			g.result.notef("these programs may be servers, too: %.200s; choose one with --program", strings.Join(asModules(others), ", "))
+			g.notef("these programs may be servers, too: %.200s; choose one with --program", strings.Join(asModules(others), ", "))
 		}
 		return likely[0], nil
 	}
@@ -142,11 +96,11 @@ func (g *goProject) chooseProgram(choices Choices) (string, error) {
 }
 
 // likelyPrograms returns the programs that the project gives equal reasons to run.
-func (g *goProject) likelyPrograms() []string {
-	all := g.programs()
+func (g *goProject) likelyPrograms(imageIsGiven bool) []string {
+	all := g.mains()
 	products := only(all, func(dir string) bool { return !auxiliary.MatchString(dir) || g.hasName(dir) })
 	servers := only(products, g.serves)
-	if len(g.images) > 0 && g.images[0].preferred {
+	if len(g.images) > 0 && (imageIsGiven || isDefault(g.images[0].Image)) {
 		if i := g.images[0]; i.program != "" && (len(servers) == 0 || len(i.Ports) > 0 || g.serves(i.program)) {
 			return []string{i.program}
 		}
@@ -182,18 +136,19 @@ func (g *goProject) chooseImage(program string, given bool) *goImage {
 		if given || i.program != "" {
 			return given || i.program == program
 		}
-		return i.preferred || slices.ContainsFunc(append(slices.Clone(g.names), path.Base(program)), func(name string) bool {
-			return name != "." && strings.HasPrefix(path.Base(i.Program), name)
+		return isDefault(i.Image) || slices.ContainsFunc(append(slices.Clone(g.names), path.Base(program)), func(name string) bool {
+			return name != "." && strings.HasPrefix(i.binary(), name)
 		})
 	})
 	if len(fitting) == 0 {
 		if len(g.images) > 0 {
-			g.result.notef("no Dockerfile seems to start %s, so none was used; choose one with --dockerfile", asModule(program))
+			g.notef("no Dockerfile seems to start %s, so none was used; choose one with --dockerfile", asModule(program))
 		}
 		return nil
 	}
-	if len(fitting) > 1 && !fitting[0].preferred {
-		g.result.notef("%s starts the program, too; choose a Dockerfile with --dockerfile", fitting[1].name)
+	fitting = prefer(fitting, func(i *goImage) bool { return i.binary() != "" || isDefault(i.Image) })
+	if len(fitting) > 1 && !isDefault(fitting[0].Image) {
+		g.notef("%s starts the program, too; choose a Dockerfile with --dockerfile", fitting[1].Name)
 	}
 	return fitting[0]
 }

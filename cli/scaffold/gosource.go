@@ -19,12 +19,11 @@ import (
 // goSource describes the files of a Go project. Reading them needs neither Go nor the project's
 // dependencies.
 type goSource struct {
-	root        fs.FS
-	packages    map[string]*goPackage // by directory
-	modules     map[string]string     // their paths, by directory
-	dockerfiles []string
-	manifests   []string // the directories with a package.json
-	templates   []string // the files of templ
+	root      fs.FS
+	packages  map[string]*goPackage // by directory
+	modules   map[string]string     // their paths, by directory
+	manifests []string              // the directories with a package.json
+	templates []string              // the files of templ
 }
 
 type goPackage struct {
@@ -40,7 +39,6 @@ type goPackage struct {
 
 var (
 	skipped      = regexp.MustCompile(`^([._].+|vendor|testdata|node_modules)$`)
-	isDockerfile = regexp.MustCompile(`(?i)^(docker|container)file([._-].*)?$|\.dockerfile$`)
 	serveCommand = regexp.MustCompile(`(?:Use|Name): +"(serve)[" ]|Use: +"(server)[" ]|case "(serve)"`)
 	listenCall   = regexp.MustCompile(`\.(ListenAndServe|Serve(TLS)?\(|Listen\(|StartServer\(|(Run|Start)\((":|.*(?i:addr|port)))`)
 	// serverCalls start a server for HTTP, or create the router of a framework that does.
@@ -65,8 +63,6 @@ func readGoSource(root fs.FS) (*goSource, error) {
 			s.manifests = append(s.manifests, path.Dir(name))
 		case path.Ext(name) == ".templ":
 			s.templates = append(s.templates, name)
-		case isDockerfile.MatchString(entry.Name()) && path.Ext(name) != ".dockerignore":
-			s.dockerfiles = append(s.dockerfiles, name)
 		}
 		return nil
 	})
@@ -128,8 +124,8 @@ func isBuilt(name string, source []byte) bool {
 	})
 }
 
-// programs returns the directories of package main.
-func (s *goSource) programs() []string {
+// mains returns the directories of package main.
+func (s *goSource) mains() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.packages)), func(dir string) bool { return !s.packages[dir].isMain })
 }
 

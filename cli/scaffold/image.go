@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,14 +18,21 @@ import (
 )
 
 var (
-	// hostVariables name files of the base image. A guest gets root certificates and time zones
-	// without them.
-	hostVariables = strings.Fields("PATH DEBIAN_FRONTEND SSL_CERT_FILE SSL_CERT_DIR ZONEINFO")
+	isDockerfile = regexp.MustCompile(`(?i)^(docker|container)file([._-].*)?$|\.dockerfile$`)
+	// hostVariable matches the variables of the base image, of Docker, of compilers and of package
+	// managers. A guest gets root certificates and time zones without them.
+	hostVariable = regexp.MustCompile(`^(PATH|DEBIAN_FRONTEND|SSL_CERT_(FILE|DIR)|ZONEINFO|LD_\w+|P?[UG]ID|` +
+		`(TARGET|BUILD)(PLATFORM|OS|ARCH|VARIANT)|PNPM_HOME|COREPACK_\w+|(?i:npm_config_\w+)|` +
+		`CGO_.*|GO(PATH|ROOT|BIN|OS|ARCH|FLAGS|PROXY|PRIVATE|SUMDB|(MOD)?CACHE|TOOLCHAIN|111MODULE))$`)
 	// hostPath matches what images copy from a distribution of Linux.
-	hostPath = regexp.MustCompile(`^/(tmp$|(usr/(local/)?)?(s?bin|lib(64)?)(/|$)|etc/(ssl|passwd|group|mime|nsswitch))|` +
-		`ca-certificates|zoneinfo`)
-	// unreadFile matches the files that are for people, git or a shell.
-	unreadFile   = regexp.MustCompile(`(^|/)(\.git|LICENSE[^/]*|[^/]*\.sh|[^/.]*entrypoint)$`)
+	hostPath = regexp.MustCompile(`^/(tmp$|(usr/(local/)?)?(s?bin|lib(64)?)(/|$)|` +
+		`etc/(ssl|passwd|group|shadow|mime|nsswitch|localtime|timezone|apt|apk))|ca-certificates|zoneinfo`)
+	programPath = regexp.MustCompile(`^/(usr/(local/)?)?s?bin/[^/]+$`)
+	// mountPoint matches a path in a directory where users of an image usually mount a volume.
+	mountPoint = regexp.MustCompile(`(?:^|[=:]|://)(/(?:data|config|db|storage|uploads))(?:/|$)`)
+	// unreadFile matches the files that are for people, git, a shell or a package manager.
+	unreadFile = regexp.MustCompile(`(^|/)(\.git|LICENSE[^/]*|[^/]*\.sh|[^/.]*entrypoint|\.npmrc|\.yarn[^/]*|` +
+		`package-lock\.json|yarn\.lock|pnpm-[a-z]+\.yaml)$`)
 	settingsFile = regexp.MustCompile(`^[\w./-]+\.(ya?ml|toml|json|ini|conf|cfg)$`)
 	// readDirectories are the usual names for pages, templates and migrations.
 	readDirectories = strings.Fields("public static assets views templates locales migrations drizzle")
@@ -35,50 +44,171 @@ var (
 	usualPorts = []int{8080, 80, 3000, 8000}
 )
 
-// takeImage gives a project the settings of a Dockerfile. The caller has removed the program's code
-// from its files.
-func (p *project) takeImage(root fs.FS, name string, image *dockerfile.Image) {
-	p.Dockerfile, p.args, p.env = name, image.Args, image.Env
+// layout says where a guest has the files of an image. The zero value keeps all paths, as for Go.
+type layout struct {
+	// home is the directory of the image that has the server, and guestHome its path in the guest.
+	home, guestHome string
+	// shipped is the directory of the project that the server gets as a whole, in projectDir.
+	shipped string
+}
+
+// move replaces the home directory in a path, an argument or a variable.
+func (l layout) move(value string) string {
+	if l.home == "" || l.home == "/" {
+		return value
+	}
+	inHome := regexp.MustCompile(`(^|[:=, ]|://)` + regexp.QuoteMeta(strings.ToValidUTF8(l.home, "?")) + `(/|$)`)
+	return inHome.ReplaceAllString(value, "${1}"+strings.ReplaceAll(l.guestHome, "$", "$$")+"${2}")
+}
+
+// place returns the guest's path for a file of the image that comes from the project.
+func (l layout) place(name string) string {
+	if l.home == "/" {
+		return path.Join(l.guestHome, name)
+	}
+	return l.move(name)
+}
+
+// apply moves the paths of a program.
+func (l layout) apply(p *program) {
+	p.args, p.dir = slices.Clone(p.args), l.place(p.dir)
+	for n, arg := range p.args {
+		p.args[n] = l.move(arg)
+	}
+	for name, value := range p.env {
+		p.env[name] = l.move(value)
+	}
+}
+
+// readImages reads the Dockerfile that the user has given, or else all that may be for production,
+// the most likely one first.
+func (p *project) readImages(given string, ownNames []string) (images []*dockerfile.Image, _ error) {
+	if given == "none" {
+		return nil, nil
+	}
+	if given != "" {
+		if !filepath.IsLocal(p.relative(given)) {
+			return nil, invalid("--dockerfile %s: must be a file in %s", given, p.dir)
+		}
+		image, err := dockerfile.Read(os.DirFS(p.dir), p.relative(given), ownNames...)
+		if err != nil {
+			return nil, invalid("--dockerfile: %w", err)
+		}
+		return []*dockerfile.Image{image}, nil
+	}
+	for _, name := range findDockerfiles(p.dir) {
+		image, err := dockerfile.Read(os.DirFS(p.dir), name, ownNames...)
+		if err != nil {
+			p.notef("%s; this file is ignored", err)
+			continue
+		}
+		images = append(images, image)
+	}
+	return images, nil
+}
+
+func findDockerfiles(dir string) (names []string) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error { // it returns no error
+		if err != nil || entry.IsDir() && skipped.MatchString(entry.Name()) && name != ".docker" {
+			return fs.SkipDir
+		}
+		if !entry.IsDir() && isDockerfile.MatchString(entry.Name()) && path.Ext(name) != ".dockerignore" {
+			names = append(names, name)
+		}
+		return nil
+	})
+	names = slices.DeleteFunc(names, dockerfile.NotForProduction.MatchString)
+	slices.SortStableFunc(names, func(a, b string) int {
+		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), len(path.Base(a))-len(path.Base(b)))
+	})
+	return names
+}
+
+// isDefault reports whether `docker build` reads an image's Dockerfile without an option.
+func isDefault(image *dockerfile.Image) bool { return !strings.ContainsAny(image.Name, "/._-") }
+
+func (p *project) relative(name string) string {
+	if below, err := filepath.Rel(p.dir, name); err == nil {
+		name = below
+	}
+	return filepath.ToSlash(filepath.Clean(name))
+}
+
+// takeImage translates an image into the settings of the project. The caller has set the server and
+// the steps, with the image's paths, and has removed compiled programs from the image's files.
+func (p *project) takeImage(image *dockerfile.Image, l layout) {
 	for _, note := range image.Notes {
 		p.imageNotef("%s", note)
 	}
-	maps.DeleteFunc(p.env, func(name, _ string) bool { return slices.Contains(hostVariables, name) })
-	if image.Workdir != "/" {
-		p.env["PWD"] = image.Workdir
+	for _, one := range p.programs() {
+		maps.DeleteFunc(one.env, func(name, _ string) bool { return hostVariable.MatchString(name) })
+		l.apply(one)
 	}
-	p.takePort(image.Ports)
-	p.takeVolume(image)
-	p.takeFiles(root, image)
-	p.noteMissingSettings(root, image.Workdir)
+	p.takePort(image)
+	p.takeVolume(image, l)
+	p.takeFiles(image, l)
+	p.takeService(image.Service, l)
+	p.takeDirectories(l)
+	if l.shipped == "" {
+		p.noteMissingSettings()
+	}
 }
 
 func (p *project) imageNotef(format string, args ...any) {
-	p.notef("%s: %s", p.Dockerfile, fmt.Sprintf(format, args...))
+	p.notef("%s: %s", cmp.Or(p.Dockerfile, "the project's scripts"), fmt.Sprintf(format, args...))
 }
 
-// takePort sets PORT, which chooses among the servers of a program.
-func (p *project) takePort(ports []int) {
-	if len(ports) == 0 {
-		return
+// addStep adds a program that the container starts before its server.
+func (p *project) addStep(step program, c dockerfile.Command) {
+	step.onRequest = c.Conditional
+	if step.onRequest {
+		p.notef("%s runs only if a file is missing; if the app needs it, run `%s` once", c, p.execLine(len(p.steps), step))
+	} else {
+		p.notef("%s runs once for each release, and not at each start", c)
+	}
+	p.steps = append(p.steps, step)
+}
+
+// takePort sets PORT, which chooses among the servers of a program, and the health check.
+func (p *project) takePort(image *dockerfile.Image) {
+	port := portOf(image)
+	if port != "" {
+		p.server.env["PORT"] = cmp.Or(p.server.env["PORT"], port)
+	}
+	if len(image.Ports) > 1 {
+		p.imageNotef("it exposes the ports %v; only the server on PORT, %s, gets requests", image.Ports, p.server.env["PORT"])
+	}
+	if image.CheckPath != "/" && (port == "" || image.CheckPort == port) { // each deploy tries the route itself
+		p.check = image.CheckPath
+	}
+}
+
+// portOf returns the port on which an image most likely serves HTTP, or "".
+func portOf(image *dockerfile.Image) string {
+	ports := image.Ports
+	if port := image.Server.Env["PORT"]; port != "" || len(ports) == 0 {
+		return port
 	}
 	usual := only(usualPorts, func(port int) bool { return slices.Contains(ports, port) })
 	unprivileged := prefer(ports, func(port int) bool { return port > 1023 })
 	likely := prefer(unprivileged, func(port int) bool { return port/1000 == 8 }) // by custom
-	p.env["PORT"] = cmp.Or(p.env["PORT"], strconv.Itoa(slices.Concat(usual, likely)[0]))
-	if len(ports) > 1 {
-		p.imageNotef("it exposes the ports %v; only the server on PORT, %s, gets requests", ports, p.env["PORT"])
-	}
+	return strconv.Itoa(slices.Concat(usual, likely)[0])
 }
 
 // takeVolume keeps the volume / unless the program surely writes to the image's only one. A guest's
 // home directory and executable have other paths than in the container.
-func (p *project) takeVolume(image *dockerfile.Image) {
+func (p *project) takeVolume(image *dockerfile.Image, l layout) {
 	volumes := only(image.Volumes, func(dir string) bool { return !isBelow("/tmp", dir) && dockerfile.Known(dir) })
-	if p.mkdir = volumes; len(volumes) != 1 || image.Program == "" {
+	if len(volumes) != 1 || len(image.Server.Args) == 0 || l.shipped != "" ||
+		slices.ContainsFunc(image.Service.Mounts, func(m dockerfile.Mount) bool { return !m.ReadOnly && m.Target != volumes[0] }) {
 		return
 	}
 	named := slices.ContainsFunc(p.values(), func(value string) bool { return strings.Contains(value, volumes[0]) })
-	moved := slices.ContainsFunc([]string{"/root", "/home", path.Dir(image.Program)}, func(dir string) bool {
+	binary := path.Dir(image.Server.Args[0])
+	if strings.HasPrefix(image.Server.Args[0], ".") {
+		binary = path.Join(image.Server.Dir, binary)
+	}
+	moved := slices.ContainsFunc([]string{"/root", "/home", binary}, func(dir string) bool {
 		return dir != "/" && isBelow(dir, volumes[0])
 	})
 	if named || !moved {
@@ -86,76 +216,134 @@ func (p *project) takeVolume(image *dockerfile.Image) {
 	}
 }
 
-func (p *project) takeFiles(root fs.FS, image *dockerfile.Image) {
-	var made []string
+func (p *project) takeFiles(image *dockerfile.Image, l layout) {
+	var mounts, missing, edited []string
 	for _, f := range image.Files {
-		switch {
-		case unreadFile.MatchString(f.Path), f.Source == "" && hostPath.MatchString(f.Path):
-		case f.Made != "", !dockerfile.Known(f.Path):
-			made = append(made, f.Path)
+		target := l.place(f.Path)
+		below, isShipped := dockerfile.Below(path.Join("/", l.shipped), "/"+f.Source)
+		if f.Edited && !unreadFile.MatchString(f.Path) && f.Source != "" {
+			edited = appendNew(edited, f.Source)
+		}
+		switch isBuilt := f.Built || p.buildsWithNode() && dockerfile.BuildOutput.MatchString(f.Source); {
+		case unreadFile.MatchString(f.Path), (f.Source == "" || f.Made != "") && hostPath.MatchString(f.Path),
+			f.Source != "" && (programPath.MatchString(f.Path) || p.hasOnlyUnread(f.Source)),
+			l.shipped != "" && strings.Contains(f.Path+"/", "/node_modules/"), f.Source == "" && isBelow("/tmp", f.Path):
+		case f.Made != "" && (f.Source == "" || !isBuilt), !dockerfile.Known(f.Path):
+			missing = appendNew(missing, strings.ReplaceAll(f.Path, dockerfile.Unknown, "…"))
 		case f.Source == "":
-			p.mkdir = append(p.mkdir, f.Path)
-		case f.Source == ".":
-			p.takeUsualFiles(root, f.Path)
-			p.imageNotef("it copies the whole project to %s; check that `files` has all that the program reads", f.Path)
-		default:
-			if p.files = append(p.files, f.Source+":"+f.Path); f.Edited {
-				p.imageNotef("it edits its copy of %s, but the program gets the unedited file", f.Source)
+			p.mkdir = append(p.mkdir, l.move(f.Path))
+			if l.home == "/" || slices.Contains(image.Volumes, f.Path) { // the code may have either path
+				p.mkdir = append(p.mkdir, f.Path, target)
 			}
+		case l.shipped != "" && (isShipped && target == path.Join(projectDir, below) || isBelow("/"+f.Source, "/"+l.shipped)):
+		case l.shipped == "" && (f.Source == "." || p.has(f.Source+"/go.mod")):
+			p.takeUsualFiles(f.Source, f.Path)
+			p.imageNotef("it copies the whole project to %s; check that `files` has all that the program reads", f.Path)
+		case target == "/":
+			entries, _ := os.ReadDir(p.local(f.Source)) // a build may have yet to create it
+			for _, entry := range entries {
+				if name := path.Join(f.Source, entry.Name()); !p.hasOnlyUnread(name) {
+					mounts = appendNew(mounts, name+":/"+entry.Name())
+				}
+			}
+		default:
+			mounts = appendNew(mounts, f.Source+":"+target)
 		}
 	}
-	if made != nil {
-		p.imageNotef("the project lacks %.200s; if the program reads these paths, build them, and add them to `files`",
-			strings.Join(made, ", "))
+	if p.serverDir != "" { // the steps get the whole project
+		p.serverFiles = appendNew(p.serverFiles, mounts...)
+	} else {
+		p.files = appendNew(p.files, mounts...)
 	}
-	p.mkdir = append(p.mkdir, image.Workdir)
-	slices.Sort(p.mkdir)
-	p.mkdir = slices.DeleteFunc(slices.Compact(p.mkdir), func(dir string) bool {
-		return isBelow(dir, cmp.Or(p.volume, "/")) ||
-			slices.ContainsFunc(p.files, func(mount string) bool { return strings.Contains(mount+"/", ":"+dir+"/") })
-	})
-	if most := fact.MaxMounts - min(1, len(p.mkdir)); len(p.files) > most {
-		p.imageNotef("`files` can have at most %d entries; put some of the files into one directory", most)
+	if edited != nil {
+		p.imageNotef("it edits its copy of %s, but the program gets the unedited file", someOf(edited))
+	}
+	if missing != nil {
+		p.imageNotef("the project lacks %s; if the program reads these paths, create them, and add them to `files`", someOf(missing))
 	}
 }
 
-// takeUsualFiles stands in for a copy of the whole project, which may have secrets and local data.
-func (p *project) takeUsualFiles(root fs.FS, target string) {
+// takeDirectories adds the directories that the server expects to those of the image, and removes
+// those that exist anyway.
+func (p *project) takeDirectories(l layout) {
+	for _, value := range p.values() {
+		if m := mountPoint.FindStringSubmatch(value); m != nil && p.Dockerfile != "" {
+			p.mkdir = append(p.mkdir, m[1])
+		}
+	}
+	p.mkdir = slices.DeleteFunc(append(p.mkdir, p.server.dir), func(dir string) bool {
+		source, isShipped := dockerfile.Below(projectDir, dir)
+		return isBelow(dir, cmp.Or(p.volume, "/")) || l.shipped != "" && isShipped && p.ships(path.Join(l.shipped, source)) ||
+			slices.ContainsFunc(slices.Concat(p.files, p.serverFiles), func(mount string) bool {
+				return strings.Contains(mount+"/", ":"+dir+"/")
+			})
+	})
+}
+
+// hasOnlyUnread reports whether a path is or has files, but none that a program would read.
+func (p *project) hasOnlyUnread(name string) bool {
+	return !p.holds(name, func(file string) bool { return !unreadFile.MatchString(file) }) && p.holds(name, unreadFile.MatchString)
+}
+
+// takeUsualFiles stands in for a copy of a whole directory, which may have secrets and local data.
+func (p *project) takeUsualFiles(dir, target string) {
+	root := os.DirFS(p.local(dir))
 	for _, pattern := range slices.Concat(usualSettings, readDirectories, nestedDirectories) {
 		names, _ := fs.Glob(root, pattern) // the patterns are valid
 		for _, name := range names {
 			if !hasOnlyGo(root, name) {
-				p.files = append(p.files, name+":"+path.Join(target, name))
+				p.files = append(p.files, path.Join(dir, name)+":"+path.Join(target, name))
 			}
+		}
+	}
+	for _, b := range only(p.builds, func(b buildLine) bool { return b.installs && isBelow("/"+dir, "/"+b.dir) }) {
+		outputs := only(p.outputsOf(b.dir), func(name string) bool { return filepath.IsLocal(name) && isBelow("/"+dir, "/"+name) })
+		if at := slices.IndexFunc(outputs, dockerfile.BuildOutput.MatchString); at >= 0 && !overlaps(p.embeds, outputs[at]) {
+			below, _ := dockerfile.Below(path.Join("/", dir), "/"+outputs[at])
+			p.files = appendNew(p.files, outputs[at]+":"+path.Join(target, below))
 		}
 	}
 }
 
 // noteMissingSettings names the configuration files that users of the image mount themselves.
-func (p *project) noteMissingSettings(root fs.FS, workdir string) {
+func (p *project) noteMissingSettings() {
 	for _, value := range p.values() {
 		name := value[strings.LastIndex(value, "=")+1:]
 		if !settingsFile.MatchString(name) {
 			continue
 		}
 		if !path.IsAbs(name) {
-			name = path.Join(workdir, name)
+			name = path.Join(p.server.dir, name)
 		}
 		if !slices.ContainsFunc(p.files, func(mount string) bool {
 			source, target, _ := strings.Cut(mount, ":")
 			rest, ok := dockerfile.Below(target, name)
-			_, err := fs.Stat(root, path.Join(source, rest))
-			return ok && err == nil
+			return ok && p.has(path.Join(source, rest))
 		}) {
 			p.imageNotef("it names %s; unless the program creates that file, add \"FILE:%[1]s\" to `files`", name)
 		}
 	}
 }
 
-// values returns the arguments, and the values of the variables.
-func (p *project) values() []string { return slices.Concat(p.args, slices.Sorted(maps.Values(p.env))) }
+// values returns the server's directory, its arguments, and the values of its variables.
+func (p *project) values() []string {
+	return slices.Concat([]string{p.server.dir}, p.server.args, slices.Sorted(maps.Values(p.server.env)))
+}
+
+// checkMounts removes repeated directories, and names the limit if the guest has too many mounts.
+func (p *project) checkMounts() {
+	p.mkdir = slices.Compact(slices.Sorted(slices.Values(p.mkdir)))
+	most := fact.MaxMounts - min(1, len(p.mkdir))
+	if p.deployed != "" {
+		most -= 4 // the project and its packages, each with translations
+	}
+	if len(p.files)+len(p.serverFiles) > most {
+		p.notef("`files` can have at most %d entries: put some of the files into one directory, "+
+			"and move uploads and env files out of the listed directories", most)
+	}
+}
 
 func isBelow(dir, name string) bool {
-	_, ok := dockerfile.Below(dir, name)
+	_, ok := dockerfile.Below(path.Clean(dir), path.Clean(name))
 	return ok
 }

@@ -51,7 +51,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"node build":                          `module: "build/index.js"`,
 		"node dist/main":                      `module: "dist/main.js"`,
 		"nest start":                          `module: "dist/main.js"`,
-		"node web --dir=./bin":                "if the app changes a file in bin",
+		"node web --dir=./bin":                `args: [--dir=./bin] … writable-files: true`,
 		"node .":                              `module: "web.js"`,
 		"nodemon -w src web":                  `module: "web.js"`,
 		"fastify start -p $PORT web.js":       `module: "node_modules/fastify-cli/cli.js" … args: [start, -p, "8080", web.js]`,
@@ -70,7 +70,8 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"node bin/www & node web":             "`node bin/www` of the script start is left out",
 		"sequelize db:migrate && node web":    "install the project's packages first",
 		"next start":                          "docs/frameworks.md … Nothing was created",
-		"cd api && npm start":                 "run init there",
+		"cd bin && node www":                  `module: "bin/www" … PWD: "/app/bin"`,
+		"node web | pino-pretty":              "`pino-pretty` of the script start is left out … web.js",
 		"npm start":                           "in an endless loop",
 		"node 'web":                           "read the script",
 		"":                                    "found no server",
@@ -95,7 +96,8 @@ func TestSvelteKitNeedsNoStartScript(t *testing.T) {
 }
 
 func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
-	const next = `module: ".next/standalone/server.js" build: "NEXT_PRIVATE_STANDALONE=true npm run build" … ` +
+	const next = `module: ".next/standalone/server.js" build: "export NEXT_PRIVATE_STANDALONE=true ` +
+		`NEXT_PRIVATE_OUTPUT_TRACE_ROOT=\"$(pwd -P)\" && npm run build" … ` +
 		`project: .next/standalone … ".next/static:/app/.next/static" - "public:/app/public" process`
 	for _, c := range []struct{ uses, start, config, want string }{
 		{"next", "next start -p 4000", "// output: 'export'", next},
@@ -103,8 +105,8 @@ func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
 		{"next", "node web && next start", "", next + ` … module: "web.js" project: . # the process sees these files in /app process`},
 		{"next", "node web", "", `module: "web.js" build: "npm run build" project: . `},
 		{"next", "next start", "export default { output: 'export' }", "docs/sites.md"},
-		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: node_modules .nuxt`},
-		{"@astrojs/node", "astro dev", "", `module: "dist/server/entry.mjs"`},
+		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: !build node_modules .nuxt`},
+		{"@astrojs/node", "astro dev", "", `allowedDomains … passthroughImageService … module: "dist/server/entry.mjs"`},
 		{"astro", "astro dev", "", "docs/sites.md"},
 		{"@react-router/serve", "node web ./build/server/index.js", "", "ignored: !build"},
 	} {
@@ -128,7 +130,7 @@ func TestSecretsAndDataStayOutOfTheDeploy(t *testing.T) {
 		".gitignore": "/storage/\ndb.json", "storage/a.js": "", "db.json": "", "data/countries.csv": "", "public/uploads/a.png": "",
 		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": database.SQLiteMagic, "test/a.db": database.SQLiteMagic,
 	})
-	wantInOrder(t, got, `unset: NONE … changes data, … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env `+
+	wantInOrder(t, got, `unset: NONE … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env `+
 		`ignored: db.json public/uploads/* storage/* uploads/* … data: [db/main db.json public/uploads storage]`)
 	if strings.Contains(got, "sesame") {
 		t.Errorf("a value is in %s", got)
@@ -195,7 +197,8 @@ func TestMemberOfAWorkspaceIsDeployedWithIt(t *testing.T) {
 			`deployed, also ../infra; … ` +
 			`DB: "/app/shop/a.db" PWD: "/app/shop" project: .. … mkdir: [/app/shop/up] … module: "../node_modules/knex/cli.js" … ` +
 			`PWD: "/app/shop" project: .. … ignored: ../front !../lib/mail/dist data:`,
-		`"start": "next start", "build": "next build"`: `module: ".next/standalone/shop/server.js" build: … pnpm run build … ` +
+		`"start": "next start", "build": "next build"`: `module: ".next/standalone/shop/server.js" ` +
+			`build: … $(cd .. && pwd -P) … pnpm run build … ` +
 			`project: .next/standalone … ".next/static:/app/shop/.next/static"`,
 	} {
 		wantInOrder(t, adoptFiles(t, map[string]string{

@@ -6,9 +6,9 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
 
@@ -17,23 +17,51 @@ var envFileByMode = regexp.MustCompile("['\"`/]\\.env(\\.production['\"`]|\\.?\\
 
 // takeVariablesAndData finds the files that must not be deployed with the project.
 func (n *nodeProject) takeVariablesAndData() error {
-	if len(n.EnvFiles) == 0 {
+	if n.EnvFiles = n.server.envFiles; len(n.EnvFiles) == 0 {
 		n.EnvFiles = n.usualEnvFiles()
+	}
+	for _, name := range only(n.service.EnvFiles, n.has) {
+		n.EnvFiles = appendNew(n.EnvFiles, name)
+		n.ignoreEnvFile(name)
 	}
 	if err := n.takeDotEnv(); err != nil {
 		return err
 	}
-	unsure, err := n.findData(n.mountPoints())
-	for _, name := range unsure {
-		n.noteReadOnly(name)
+	n.addMountPoints()
+	_, err := n.findData() // what may be data or source is deployed, and the app can change it
+	n.files, n.serverFiles = n.mountsWithout(n.files, n.privatePaths()), n.mountsWithout(n.serverFiles, n.privatePaths())
+	return err
+}
+
+// noteFixedPaths names code that expects the project at its path in the image.
+func (n *nodeProject) noteFixedPaths() {
+	l := n.server.layout
+	if l.home == l.guestHome || l.home == "/" || n.Dockerfile == "" {
+		return
 	}
-	for _, arg := range n.args { // such as the directory of a wiki
-		name := path.Clean(arg[strings.LastIndex(arg, "=")+1:])
-		if name != "." && !slices.Contains(n.Data, name) && n.holds(name, func(file string) bool { return file != name }) {
-			n.noteReadOnly("a file in " + name)
+	if n.codeMatches(regexp.MustCompile("['\"`]" + regexp.QuoteMeta(strings.ToValidUTF8(l.home, "?")) + "/")) {
+		n.imageNotef("the code names paths in %s, but a guest has those files in %s", l.home, l.guestHome)
+	}
+}
+
+// addMountPoints finds the project's directories that the image creates empty, or declares as
+// volumes, and whose content .dockerignore leaves out. Users of the image mount their data there.
+func (n *nodeProject) addMountPoints() {
+	for _, dir := range n.mkdir {
+		name, ok := dockerfile.Below(projectDir, dir)
+		top, _, _ := strings.Cut(name, "/")
+		if ok && n.Dockerfile != "" && top != "." && !withoutData.MatchString(top) && !isBelow(name, n.server.module) &&
+			!dockerfile.BuildOutput.MatchString(name) && upload.DockerEmpties(n.dir, name) &&
+			!n.holds(name, scriptName.MatchString) {
+			n.mounted = appendNew(n.mounted, name)
 		}
 	}
-	return err
+}
+
+// ships reports whether a directory of the project is deployed with some content.
+func (p *project) ships(dir string) bool {
+	isContent := func(name string) bool { return path.Base(name)[0] != '.' }
+	return dir == "." || p.holds(dir, isContent) && !upload.DockerEmpties(p.dir, dir)
 }
 
 // usualEnvFiles returns the files that the server loads if no command names any. Later ones win.
@@ -71,9 +99,4 @@ func (n *nodeProject) ignoreEnvFile(name string) {
 	if filepath.IsLocal(name) && !upload.IsEnvFile(name) {
 		n.ignore(literalPattern(name))
 	}
-}
-
-func (n *nodeProject) noteReadOnly(what string) {
-	n.notef("deployed files are read-only: if the app changes %s, list it in %s, and copy it with `wasmatrix volume put`",
-		what, ignoreFile)
 }

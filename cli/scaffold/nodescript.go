@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
-	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 const (
@@ -29,7 +28,6 @@ const (
 )
 
 var (
-	packageManagers = strings.Fields("npm pnpm yarn bun")
 	// runners start a file, as node does.
 	runners = strings.Fields("node nodejs nodemon node-dev tsx ts-node ts-node-esm ts-node-dev")
 	// frontEnds have servers that need compilers or child processes.
@@ -38,44 +36,31 @@ var (
 	spawners = strings.Fields("concurrently run-p npm-run-all pm2 pm2-runtime forever turbo nx lerna prisma electron")
 
 	buildScript = regexp.MustCompile(`^(build|compile)\b|:build$`)
-	buildTool   = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|sass|postcss|tailwindcss|` +
-		`(nest|vite|next|nuxt|astro|ng|parcel) build|prisma generate)( |$)`)
 	// builtInHook matches the modules for --require whose job the deploy does.
 	builtInHook   = regexp.MustCompile(`^(dotenv|ts-node|tsx|tsconfig-paths|source-map-support|esbuild-register|@swc-node)(/|$)`)
 	shellVariable = regexp.MustCompile(`\$\{?([A-Za-z_]\w*)`)
 	plainWord     = regexp.MustCompile(`^[\w./:=@,+-]+$`)
 )
 
-// program is a command as a guest runs it.
-type program struct {
-	module string
-	args   []string
-	env    map[string]string
-
-	envFiles   []string // later ones win
-	ownSecrets []string // the variables of a step whose values the server must not get
-	migrates   bool     // it applies pending migrations, and does nothing else
-	onRequest  bool     // releases skip this step
-}
-
 // expandScript returns the commands of a script of the package, after those of its pre script.
 func (n *nodeProject) expandScript(from dockerfile.Command, name string, args []string) ([]dockerfile.Command, error) {
-	before, err := n.expandText(from, n.manifest.Scripts["pre"+name], nil)
+	scripts := n.manifestOf(n.packageAt(from.Dir)).Scripts
+	before, err := n.expandText(from, scripts["pre"+name])
 	if err != nil {
 		return nil, err
 	}
-	if n.manifest.Scripts["post"+name] != "" {
+	if scripts["post"+name] != "" {
 		n.notef("the script post%s is left out", name)
 	}
-	own, err := n.expandText(from, n.manifest.Scripts[name]+" "+shellLine(args), nil)
+	own, err := n.expandText(from, scripts[name]+" "+shellLine(args))
 	return append(before, own...), err
 }
 
-func (n *nodeProject) expandText(from dockerfile.Command, text string, params []string) (all []dockerfile.Command, _ error) {
+func (n *nodeProject) expandText(from dockerfile.Command, text string) (all []dockerfile.Command, _ error) {
 	if n.followed++; n.followed > maxFollowed {
 		return nil, errors.New("the scripts start each other in an endless loop")
 	}
-	commands, err := from.Commands(text, params)
+	commands, err := n.image.Run(from.Script(text))
 	if err != nil {
 		return nil, fmt.Errorf("read the script `%.80s`: %w", text, err)
 	}
@@ -96,23 +81,37 @@ func (n *nodeProject) expandText(from dockerfile.Command, text string, params []
 
 // expand replaces a command that only starts others with those commands.
 func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error) {
-	if strings.Contains(c.Args[0], "node_modules/.bin/") {
-		c.Args[0] = path.Base(c.Args[0])
+	c.Args = slices.Clone(c.Args)
+	if len(c.Args) > 1 && c.Args[0] == "node" && strings.Contains(c.Args[1], "node_modules/prisma/") {
+		c.Args = append([]string{"prisma"}, c.Args[2:]...)
+	}
+	if base := path.Base(c.Args[0]); strings.Contains(c.Args[0], "bin/") && (base == "node" ||
+		slices.Contains(dockerfile.PackageManagers, base) || strings.Contains(c.Args[0], "node_modules/.bin/")) {
+		c.Args[0] = base
+	}
+	isManager := slices.Contains(dockerfile.PackageManagers, c.Args[0])
+	if isManager {
+		c = n.image.Member(c)
 	}
 	name, args := c.Args[0], c.Args[1:]
-	options, rest := cutOptions(args, "")
+	_, rest := cutOptions(args, "")
 	switch script, params := n.scriptOf(c); {
-	case c.Dir != projectDir || buildScript.MatchString(script):
+	case buildScript.MatchString(script):
 	case script != "":
 		return n.expandScript(c, script, params)
-	case name == "cross-env", name == "npx":
-		return n.expandText(c, "env "+shellLine(args), nil)
-	case slices.Contains(packageManagers, name) && len(rest) > 1 && rest[0] == "exec":
-		return n.expandText(c, "env "+shellLine(rest[1:]), nil)
-	case (name == "yarn" || name == "pnpm") && len(args) > 0 && n.has("node_modules/.bin/"+args[0]):
-		return n.expandText(c, shellLine(args), nil)
+	case name == "npx":
+		return n.expandText(c, "env "+shellLine(args))
+	case isManager && len(rest) > 1 && rest[0] == "exec":
+		return n.expandText(c, "env "+shellLine(rest[1:]))
+	case (name == "yarn" || name == "pnpm") && len(args) > 0 &&
+		(args[0] == "node" || n.uses(args[0]) || n.has("node_modules/.bin/"+args[0])):
+		return n.expandText(c, shellLine(args))
+	case name == "pm2-runtime" && len(rest) > 0:
+		if rest = without("start", rest); len(rest) > 0 && scriptName.MatchString(rest[0]) && !strings.Contains(rest[0], ".config.") {
+			c.Args = []string{"node", rest[0]}
+		}
 	case name == "dotenv", name == "env-cmd", name == "dotenvx":
-		options, rest = cutOptions(without("run", args), "-e -f --file --env-file -v")
+		options, rest := cutOptions(without("run", args), "-e -f --file --env-file -v")
 		if !slices.ContainsFunc(options, func(o option) bool { return o.name != "-v" }) && n.has(".env") {
 			options = append(options, option{"-f", ".env"})
 		}
@@ -126,38 +125,23 @@ func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error)
 				c.Env, env[envFilesVariable] = env, o.value+"\n"+env[envFilesVariable] // their first file wins
 			}
 		}
-		return n.expandText(c, "env "+shellLine(rest), nil)
+		return n.expandText(c, "env "+shellLine(rest))
 	case (name == "run-s" || name == "npm-run-all") && !strings.Contains(" "+shellLine(args), " -"):
-		return n.expandText(c, "npm run "+strings.Join(args, " && npm run "), nil)
-	case (name == "sh" || name == "bash") && len(rest) > 0:
-		if slices.Contains(options, option{name: "-c"}) {
-			return n.expandText(c, rest[0], rest[min(2, len(rest)):])
-		}
-		return n.expandFile(c, rest)
-	case strings.HasSuffix(name, ".sh"):
-		return n.expandFile(c, c.Args)
+		return n.expandText(c, "npm run "+strings.Join(args, " && npm run "))
 	}
 	return []dockerfile.Command{c}, nil
 }
 
-func (n *nodeProject) expandFile(from dockerfile.Command, args []string) ([]dockerfile.Command, error) {
-	text, err := textfile.Read(n.local(args[0]))
-	if err != nil {
-		return nil, err
-	}
-	return n.expandText(from, string(text), args[1:])
-}
-
 // scriptOf returns the script of the package that a command runs, or "".
 func (n *nodeProject) scriptOf(c dockerfile.Command) (name string, args []string) {
-	if !slices.Contains(packageManagers, c.Args[0]) && !strings.HasPrefix(shellLine(c.Args), "node --run ") {
+	if !slices.Contains(dockerfile.PackageManagers, c.Args[0]) && !strings.HasPrefix(shellLine(c.Args), "node --run ") {
 		return "", nil
 	}
 	args = c.Args[1:]
 	for len(args) > 0 && slices.Contains([]string{"run", "run-script", "--run", "-s", "--silent"}, args[0]) {
 		args = args[1:]
 	}
-	if len(args) == 0 || n.manifest.Scripts[args[0]] == "" {
+	if len(args) == 0 || n.manifestOf(n.packageAt(c.Dir)).Scripts[args[0]] == "" {
 		return "", nil
 	}
 	name, args = args[0], without("--silent", without("-s", args[1:]))
@@ -169,50 +153,47 @@ func (n *nodeProject) scriptOf(c dockerfile.Command) (name string, args []string
 
 // takeBuild reports whether a command belongs on the user's machine, and adds it to the build.
 func (n *nodeProject) takeBuild(c dockerfile.Command) bool {
-	line := shellLine(c.Args)
+	line, pkg := shellLine(c.Args), n.packageAt(c.Dir)
 	switch script, _ := n.scriptOf(c); {
-	case c.Dir != projectDir || c.Conditional || !dockerfile.Known(line):
+	case pkg == "" || c.Beside || !dockerfile.Known(line):
 		return false
-	case script == "build", line == n.manifest.Scripts["build"]:
+	case script == "build", line == n.manifestOf(pkg).Scripts["build"]:
+		n.addBuild(pkg, n.packageManager()+" run build")
 		return true
-	case buildTool.MatchString(line):
-		line = "npx --no-install " + line
-	case script == "":
+	case script == "" && !dockerfile.BuildTool.MatchString(line):
 		return false
 	}
 	env := n.variablesOf(c)
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		line = name + "=" + shellLine([]string{env[name]}) + " " + line
-	}
-	n.Builds = append(n.Builds, line)
+	maps.DeleteFunc(env, func(name, value string) bool { return value == n.image.Server.Env[name] || path.IsAbs(value) })
+	n.addBuild(pkg, assignments(env)+toolLine(c.Args))
 	return true
 }
 
 // programOf returns how a guest runs a command, or an error that says why it can't.
 func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
 	name := c.Args[0]
-	p = program{args: c.Args[1:], env: n.variablesOf(c), migrates: migrationTool.MatchString(shellLine(c.Args))}
+	p = program{dir: c.Dir, args: c.Args[1:], env: n.variablesOf(c), migrates: migrationTool.MatchString(shellLine(c.Args))}
+	p.layout = layoutOf(c.Dir, n.pkg)
 	options, _ := cutOptions(strings.Fields(p.env["NODE_OPTIONS"]), nodeOptions)
 	switch {
-	case c.Conditional || !dockerfile.Known(c.Args...):
+	case c.Beside || !dockerfile.Known(c.Args...) || !dockerfile.Known(c.Dir):
 		err = errors.New("it depends on other commands, or runs beside them; start the server with a plain `node FILE`")
-	case c.Dir != projectDir:
-		err = errors.New("it runs in another directory; run init there")
 	case slices.Contains(frontEnds, name):
 		err = errors.New("this server doesn't run in a guest; docs/frameworks.md and docs/sites.md say how to deploy its build")
 	case slices.Contains(spawners, name):
 		err = errors.New("a guest can't start other programs; use `node FILE`, or run the command on your machine")
 	case name == "nest":
-		if len(n.Builds) == 0 {
-			n.Builds = []string{"npx --no-install nest build"}
+		if !n.buildsWithNode() {
+			n.addBuild(n.pkg, "npx --no-install nest build")
 		}
-		p.module, p.args = cmp.Or(n.sourceFile("dist/main"), n.sourceFile("dist/src/main"), "dist/main.js"), nil
+		dist := path.Join(n.pkg, "dist")
+		p.module, p.args = cmp.Or(n.sourceFile(dist+"/main"), n.sourceFile(dist+"/src/main"), dist+"/main.js"), nil
 	case slices.Contains(runners, name):
 		var more []option
 		more, err = n.takeFile(&p, name)
 		options = append(options, more...)
-	case strings.Contains(name, "/"):
-		p.module, err = n.entry(name)
+	case strings.Contains(name, "/"), scriptName.MatchString(name):
+		err = n.takeEntry(&p, name)
 	default:
 		p.module, err = n.binary(name)
 	}
@@ -241,7 +222,7 @@ func (n *nodeProject) takeFile(p *program, runner string) (options []option, err
 	if p.args = rest[1:]; strings.Contains(rest[0], "node_modules/.bin/") {
 		p.module, err = n.binary(path.Base(rest[0]))
 	} else {
-		p.module, err = n.entry(rest[0])
+		err = n.takeEntry(p, rest[0])
 	}
 	return options, err
 }
@@ -280,7 +261,7 @@ func (n *nodeProject) variablesOf(c dockerfile.Command) map[string]string {
 	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
 		if value := c.Env[name]; !dockerfile.Known(value) {
 			n.notef("a script computes the variable %s: add it to env or app-secrets", name)
-		} else if value != "" && name != envFilesVariable && (name != "PORT" || value != defaultPort) {
+		} else if value != "" && name != envFilesVariable && (name != "PORT" || value != cmp.Or(portOf(n.image), defaultPort)) {
 			env[name] = value
 		}
 	}

@@ -1,14 +1,12 @@
 package scaffold
 
 import (
-	"os"
-	"path"
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
 
 var (
@@ -23,10 +21,10 @@ var (
 // do more than apply pending migrations runs only on request.
 func (n *nodeProject) takeMigrations() {
 	scripts := only(migrationScripts, func(name string) bool { return n.manifest.Scripts[name] != "" })
-	if len(scripts) == 0 {
+	if len(scripts) == 0 || n.Dockerfile != "" && len(n.steps) > 0 { // the image prepares its database
 		return
 	}
-	all, err := n.expandScript(dockerfile.Command{Dir: projectDir}, scripts[0], nil)
+	all, err := n.expandScript(dockerfile.Command{Dir: cmp.Or(n.startDir, projectDir)}, scripts[0], nil)
 	var steps []program
 	for _, c := range all {
 		if n.replacesPrisma(c) {
@@ -49,7 +47,7 @@ func (n *nodeProject) takeMigrations() {
 		return
 	}
 	for i, step := range steps {
-		for name, value := range n.env { // such as the path of the database
+		for name, value := range n.server.env { // such as the path of the database
 			if step.env[name] == "" && name != "NODE_OPTIONS" {
 				step.env[name] = value
 			}
@@ -75,34 +73,6 @@ func (n *nodeProject) migrateCopies() {
 	}
 }
 
-func (n *nodeProject) execLine(index int, step program) string {
-	return strings.TrimSuffix("wasmatrix exec "+stepName(n.App, index)+" -- "+shellLine(step.args), " -- ")
-}
-
-// mountPoints returns the project's directories that its Dockerfile creates empty, or declares as
-// volumes, and whose content .dockerignore leaves out. Users of the image mount their data there.
-func (n *nodeProject) mountPoints() (dirs []string) {
-	if !n.has("Dockerfile") || !n.has(".dockerignore") {
-		return nil
-	}
-	image, err := dockerfile.Read(os.DirFS(n.dir), "Dockerfile")
-	if err != nil {
-		n.notef("can't look for directories of data in the Dockerfile: %s", err)
-		return nil
-	}
-	created := image.Volumes
-	for _, f := range image.Files {
-		if f.Source == "" && f.Made == "" {
-			created = append(created, f.Path)
-		}
-	}
-	for _, dir := range created {
-		name, ok := dockerfile.Below(image.Workdir, dir)
-		top, _, _ := strings.Cut(path.Clean(name), "/")
-		if ok && dockerfile.Known(name) && top != "." && !withoutData.MatchString(top) && !strings.HasPrefix(n.Module, name+"/") &&
-			upload.DockerEmpties(n.dir, name) && !n.holds(name, scriptName.MatchString) && !slices.Contains(dirs, name) {
-			dirs = append(dirs, name)
-		}
-	}
-	return dirs
+func (p *project) execLine(index int, step program) string {
+	return strings.TrimSuffix("wasmatrix exec "+stepName(p.App, index)+" -- "+shellLine(step.args), " -- ")
 }

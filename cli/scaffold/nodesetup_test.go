@@ -36,5 +36,5 @@ func TestMountPointsOfTheImageAreData(t *testing.T) {
 		"package.json": `{"scripts": {"start": "node web"}}`, "web.js": "", ".dockerignore": "*\n!web.js\n!config",
 		"Dockerfile":         "FROM node\nWORKDIR /srv\nRUN mkdir -p /srv/content config out\nCOPY . .\nVOLUME /srv/state",
 		"content/pages/a.md": "", "config/a.json": "", "out/a.js": "", "docs/a.md": "",
-	}), "mkdir: [/app/content, /app/content/pages, /app/state] … ignored: content/* data: [content]")
+	}), "mkdir: [/app/content, /app/content/pages, /app/out, /app/state, /srv/state] … ignored: content/* data: [content]")
 }

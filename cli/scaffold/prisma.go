@@ -21,23 +21,27 @@ var (
 )
 
 func (n *nodeProject) prismaHas(setting *regexp.Regexp) bool {
-	schema, _ := os.ReadFile(n.local(prismaSchema)) // a project needs none
+	schema, _ := os.ReadFile(n.local(path.Join(n.pkg, prismaSchema))) // a project needs none
 	return n.uses("@prisma/client") && setting.Match(schema)
 }
 
 // replacesPrisma reports whether the deploy does the job of a command.
 func (n *nodeProject) replacesPrisma(c dockerfile.Command) bool {
-	return strings.HasPrefix(shellLine(c.Args), "prisma migrate ") && n.prismaHas(prismaOnSQLite) && n.has(prismaMigrations)
+	return strings.HasPrefix(shellLine(c.Args), "prisma migrate ") && n.prismaHas(prismaOnSQLite) &&
+		n.has(path.Join(n.pkg, prismaMigrations))
 }
 
 // followPrisma adds the generator and the migrations.
 func (n *nodeProject) followPrisma() {
-	if !n.uses("@prisma/client") || !n.has(prismaSchema) {
+	if !n.uses("@prisma/client") || !n.has(path.Join(n.pkg, prismaSchema)) {
 		return
 	}
 	const generate = "prisma generate"
-	if n.uses("prisma") && !strings.Contains(strings.Join(n.Builds, "")+n.manifest.Scripts["build"], generate) {
-		n.Builds = slices.Insert(n.Builds, 0, "npx --no-install "+generate)
+	isRecipe := slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool { return s.Kind == dockerfile.Builds })
+	commands := strings.Join(n.buildLines(), "") + n.manifest.Scripts["build"]
+	if n.uses("prisma") && !isRecipe && !strings.Contains(commands, generate) {
+		at := slices.IndexFunc(n.builds, func(b buildLine) bool { return b.installs && (b.dir == n.pkg || b.dir == ".") })
+		n.builds = slices.Insert(n.builds, at+1, buildLine{dir: n.pkg, text: "npx --no-install " + generate})
 	}
 	major, err := strconv.Atoi(majorVersion.FindString(n.manifest.Dependencies["@prisma/client"]))
 	if err == nil && major < 7 && !n.prismaHas(prismaInScript) {
@@ -48,20 +52,20 @@ func (n *nodeProject) followPrisma() {
 		n.notef("Prisma's commands don't run in a guest: run `prisma migrate deploy` on your machine before each deploy")
 		return
 	}
-	if !n.has(prismaMigrations) {
+	if !n.has(path.Join(n.pkg, prismaMigrations)) {
 		n.notef("the database gets its tables from %s: create them with `prisma migrate dev`, and add `migrations: %[1]s`",
 			prismaMigrations)
 		return
 	}
-	n.migrations = prismaMigrations
+	n.migrations = path.Join(n.pkg, prismaMigrations)
 	variables, _ := n.readEnvFiles(n.EnvFiles) // takeDotEnv has read them
-	url := n.env["DATABASE_URL"]
+	url := n.server.env["DATABASE_URL"]
 	if url == "" {
 		url = variables["DATABASE_URL"]
 	}
 	if file, ok := strings.CutPrefix(url, "file:"); ok {
 		if n.database, _, _ = strings.Cut(file, "?"); !path.IsAbs(file) {
-			n.database = path.Join(projectDir, n.database)
+			n.database = path.Join(n.server.dir, n.database)
 		}
 	}
 }

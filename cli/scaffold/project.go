@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,11 +14,16 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// IsProject reports whether a directory has a module of Go, or a package for Node.js.
-func IsProject(dir string) bool { return IsGoProject(dir) || isNodeProject(dir) }
+// IsProject reports whether a directory has a module of Go, or a package for Node.js. A Dockerfile
+// may build the package of a subdirectory.
+func IsProject(dir string) bool {
+	packages, _ := fs.Glob(os.DirFS(dir), "[^.]*/package.json") // the pattern is valid
+	return IsGoProject(dir) || isNodeProject(dir) || len(packages) > 0 && CheckUnused(dir) != nil && len(findDockerfiles(dir)) > 0
+}
 
 // IsGoProject reports whether a directory has a module of Go, at its top or beside a front end.
 func IsGoProject(dir string) bool {
@@ -32,13 +38,17 @@ func IsGoProject(dir string) bool {
 type project struct {
 	Adopted
 
-	dir        string // on this machine
-	tags, args []string
-	env        map[string]string
-	files      []string // as in the app file
-	mkdir      []string
-	volume     string // "" stands for /
-	imports    strings.Builder
+	dir     string // on this machine
+	server  program
+	steps   []program // they run before the server
+	builds  []buildLine
+	tags    []string
+	files   []string // as in the app file
+	mkdir   []string
+	volume  string   // "" stands for /
+	check   string   // the path of http-check
+	embeds  []string // the patterns of go:embed
+	imports string   // the quoted names of what the server imports
 
 	deployed    string   // the directory that all components get, or ""
 	serverDir   string   // replaces it for the server
@@ -46,10 +56,24 @@ type project struct {
 
 	migrations, database string // as in the app file
 
-	steps   []program         // they run before the server
+	service dockerfile.Service
+	mounted []string          // the directories in which a container has its data
 	secrets []string          // names of variables
 	ignored []string          // the lines of .wasmatrixignore
 	created map[string]string // further files, by name
+}
+
+// program is a command as a guest runs it.
+type program struct {
+	module, dir string
+	args        []string
+	env         map[string]string
+	layout      layout // the one in which a module of JavaScript is in its place
+
+	envFiles   []string // later ones win
+	ownSecrets []string // the variables of a step whose values the server must not get
+	migrates   bool     // it applies pending migrations, and does nothing else
+	onRequest  bool     // releases skip this step
 }
 
 // servers has the usual ports for the imports of some clients.
@@ -83,8 +107,9 @@ type Adopted struct {
 	Builds, EnvFiles, Data []string
 	HasDatabases           bool // among the Data
 
-	guestDir  string   // the working directory of the process; "" stands for /
-	afterCopy []string // commands
+	guestDir    string            // where the guest expects the project's data; "" stands for /
+	dataTargets map[string]string // the guest's paths for directories of data that are elsewhere
+	afterCopy   []string          // commands
 }
 
 // Adopt writes the app file for such a project.
@@ -97,16 +122,18 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 			return nil, invalid("%s already has %s; for a new app, give a new directory", dir, name)
 		}
 	}
-	var p *project
-	if isNodeProject(dir) && !IsGoProject(dir) {
-		p, err = readNodeProject(dir)
+	p := &project{dir: dir, Adopted: Adopted{App: appName(filepath.Base(dir))}}
+	if !IsGoProject(dir) && IsProject(dir) {
+		p, err = readNodeProject(*p, choices)
 	} else {
-		p, err = readGoProject(dir, choices)
+		p, err = readGoProject(*p, choices)
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.App = appName(filepath.Base(dir))
+	p.Module, p.Builds = p.server.module, p.buildLines()
+	p.checkMounts()
+	p.noteExamples()
 	var made creation
 	if len(p.ignored) > 0 {
 		switch err := made.write(filepath.Join(dir, ignoreFile), []byte(strings.Join(p.ignored, "\n")+"\n")); {
@@ -115,7 +142,7 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 		case err != nil:
 			return nil, errors.Join(err, made.undo())
 		default:
-			p.notef("%s keeps these files out of deploys: %s", ignoreFile, strings.Join(p.ignored, " "))
+			p.notef("%s keeps these files out of deploys, except those with !: %s", ignoreFile, strings.Join(p.ignored, " "))
 		}
 	}
 	for name, text := range p.created {
@@ -134,6 +161,20 @@ func (p *project) local(name string) string { return filepath.Join(p.dir, name) 
 func (p *project) has(name string) bool {
 	_, err := os.Stat(p.local(name))
 	return err == nil
+}
+
+func (p *project) isDir(name string) bool {
+	info, err := os.Stat(p.local(name))
+	return err == nil && info.IsDir()
+}
+
+// programs returns the server and the steps.
+func (p *project) programs() []*program {
+	all := []*program{&p.server}
+	for n := range p.steps {
+		all = append(all, &p.steps[n])
+	}
+	return all
 }
 
 func (p *project) notef(format string, args ...any) {
@@ -158,7 +199,11 @@ func (p *project) appFile() (text string) {
 	if len(p.Builds) > 0 {
 		text += fmt.Sprintf("    build: %q\n", strings.Join(p.Builds, " && "))
 	}
-	text += list("build-tags", p.tags) + p.settings(program{args: p.args, env: p.env}, "http: /")
+	role := "http: /"
+	if p.check != "" {
+		role += "\n    http-check: " + scalar(p.check)
+	}
+	text += p.settings(p.server, role)
 	for n, step := range p.steps {
 		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
 		text += p.settings(step, "release-step: true")
@@ -183,7 +228,11 @@ func stepSecret(app string, index int, variable string) string {
 
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
 func (p *project) settings(of program, role string) string {
-	text, env := list("args", of.args), of.env
+	text, env := list("build-tags", p.tags)+list("args", of.args), map[string]string{}
+	maps.Copy(env, of.env)
+	if of.dir != "/" && p.deployed == "" || of.dir != projectDir && p.deployed != "" {
+		env["PWD"] = of.dir
+	}
 	if len(env) > 0 {
 		text += "    env:\n"
 	}
@@ -198,7 +247,7 @@ func (p *project) settings(of program, role string) string {
 		dir, mounts = cmp.Or(p.serverDir, dir), slices.Concat(mounts, p.serverFiles)
 	}
 	if dir != "" {
-		text += "    project: " + dir + " # the process sees these files in " + projectDir + "\n"
+		text += "    project: " + plainPath(dir) + " # the process sees these files in " + projectDir + "\n"
 	}
 	if len(mounts) > 0 {
 		text += "    files: # the files that the program reads; the module contains only code\n"
@@ -217,6 +266,9 @@ func (p *project) settings(of program, role string) string {
 	} else {
 		text += "    volume: " + scalar(p.volume) + " # only the files in this directory are persistent\n"
 	}
+	if isServer {
+		text += "    writable-files: true # the program can change its deployed files, and the volume keeps the changes\n"
+	}
 	if isServer && p.database != "" {
 		text += "    database: " + scalar(p.database) + " # the file that gets the migrations\n"
 	}
@@ -227,7 +279,7 @@ func (p *project) settings(of program, role string) string {
 `
 	var connections []string
 	for _, s := range servers {
-		if s.imports.MatchString(p.imports.String()) {
+		if s.imports.MatchString(p.imports) {
 			connections = append(connections, fmt.Sprintf(`"tcp:connect:HOST:%d"`, s.port))
 		}
 	}
@@ -256,6 +308,13 @@ func scalar(value string) string {
 		return value
 	}
 	return quoted(value)
+}
+
+func plainPath(name string) string {
+	if plainWord.MatchString(name) && name[0] == '.' && !strings.Contains(name, ":") {
+		return name
+	}
+	return scalar(name)
 }
 
 // quoted returns a string of YAML in which the app file's parser finds no variables.

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -40,6 +39,11 @@ func (n *nodeProject) findWorkspace() string {
 	if n.outsidePackage() == "" {
 		return ""
 	}
+	return n.enclosingWorkspace()
+}
+
+// enclosingWorkspace returns the path to the top of the workspace that lists the project, or "".
+func (n *nodeProject) enclosingWorkspace() string {
 	for top := ".."; n.local(top) != n.local(path.Join(top, "..")); top += "/.." {
 		member := n.memberOf(top)[1:]
 		if slices.ContainsFunc(n.patternsOf(top), func(pattern string) bool {
@@ -71,7 +75,7 @@ func (n *nodeProject) patternsOf(top string) []string {
 
 // installed returns the directory of a package. Workspaces have most of them at their top.
 func (n *nodeProject) installed(name string) string {
-	own, shared := path.Join("node_modules", name), path.Join(n.workspace, "node_modules", name)
+	own, shared := path.Join(n.pkg, "node_modules", name), path.Join(n.workspace, "node_modules", name)
 	if !n.has(own) && n.has(shared) {
 		return shared
 	}
@@ -83,18 +87,18 @@ func (n *nodeProject) joinWorkspace() {
 	member := n.memberOf(n.workspace)
 	n.deployed, n.guestDir = n.workspace, projectDir+member
 	if n.serverDir != "" { // such a build repeats the layout of the workspace
-		n.Module = n.serverDir + member + strings.TrimPrefix(n.Module, n.serverDir)
+		n.server.module = n.serverDir + member + strings.TrimPrefix(n.server.module, n.serverDir)
 	}
-	n.env = n.moved(&program{args: n.args, env: n.env}).env
-	for i := range n.steps {
-		n.moved(&n.steps[i])
+	l := layout{home: projectDir, guestHome: n.guestDir}
+	for _, one := range n.programs() {
+		l.apply(one)
 	}
-	for _, paths := range [][]string{n.mkdir, n.serverFiles} {
+	for _, paths := range [][]string{n.mkdir, n.files, n.serverFiles} {
 		for i := range paths {
-			paths[i] = n.movedPath(paths[i])
+			paths[i] = l.move(paths[i])
 		}
 	}
-	n.database = n.movedPath(n.database)
+	n.database = l.move(n.database)
 	n.leaveOutOtherApps()
 	n.noteOtherDirectories()
 }
@@ -115,25 +119,6 @@ func (n *nodeProject) noteOtherDirectories() {
 		n.notef("the whole workspace is deployed, also %.200s; list in %s what the app doesn't need",
 			strings.Join(others, ", "), ignoreFile)
 	}
-}
-
-// moved changes a program for the project's place in the workspace, and returns it.
-func (n *nodeProject) moved(p *program) *program {
-	env := map[string]string{"PWD": n.guestDir}
-	for name, value := range p.env {
-		env[name] = n.movedPath(value)
-	}
-	for i := range p.args {
-		p.args[i] = n.movedPath(p.args[i])
-	}
-	p.env = env
-	return p
-}
-
-var inProject = regexp.MustCompile(`(^|[:=])` + projectDir + `(/|$)`)
-
-func (n *nodeProject) movedPath(value string) string {
-	return inProject.ReplaceAllString(value, "${1}"+strings.ReplaceAll(n.guestDir, "$", "$$")+"${2}")
 }
 
 // leaveOutOtherApps ignores the members that can be started and that no member depends on. It keeps
@@ -173,16 +158,19 @@ func (n *nodeProject) leaveOutOtherApps() {
 func (n *nodeProject) useBundle(outside string) {
 	n.notef("%s is installed outside of this directory, so the app is deployed as a bundle: "+
 		"list the files that the app reads in `files`", outside)
-	if n.env["NODE_OPTIONS"] != "" {
-		n.notef("a bundle ignores NODE_OPTIONS: import the modules that it preloads in %s", n.Module)
+	if n.server.env["NODE_OPTIONS"] != "" {
+		n.notef("a bundle ignores NODE_OPTIONS: import the modules that it preloads in %s", n.server.module)
 	}
 	n.guestDir, n.deployed, n.ignored = "", "", nil
+	for _, one := range n.programs() {
+		one.dir = "/"
+	}
 	for i, dir := range n.mkdir {
 		if below, ok := strings.CutPrefix(dir, projectDir+"/"); ok {
 			n.mkdir[i] = "/" + below
 		}
 	}
-	for _, parent := range slices.Compact([]string{".", path.Dir(n.Module)}) {
+	for _, parent := range slices.Compact([]string{".", path.Dir(n.server.module)}) {
 		for _, name := range readDirectories {
 			if info, err := os.Stat(n.local(path.Join(parent, name))); err == nil && info.IsDir() {
 				n.files = append(n.files, path.Join(parent, name)+":"+path.Join("/", parent, name))

@@ -1,16 +1,19 @@
-package scaffold
+package dockerfile
 
 import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
 	"regexp"
 	"strings"
-
-	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 )
 
 // makefile has the variables and rules of a Makefile. Reading it runs nothing, so the results of
 // functions and conditions are unknown.
 type makefile struct {
 	variables map[string]string
+	given     map[string]string // on the command line
 	rules     map[string]*makeRule
 	first     string // the default target
 }
@@ -27,8 +30,45 @@ var (
 // escapedDollar stands for $$ while variables are expanded.
 const escapedDollar = "\x00"
 
-func readMakefile(text string) *makefile {
-	m := &makefile{variables: map[string]string{"MAKE": "make", "CURDIR": "."}, rules: map[string]*makeRule{}}
+// make evaluates the recipes that a command of make runs, and reports whether it has found them.
+func (s *shell) make(ctx context.Context, c Command) bool {
+	dir, args := cutOption(c.Args[1:], "-C")
+	file, args := cutOption(args, "-f")
+	c.Dir = absolute(c.Dir, dir)
+	text, err := s.read(absolute(c.Dir, cmp.Or(file, "Makefile")))
+	if err != nil || s.spend(variables{}, text) != nil {
+		return false
+	}
+	m := &makefile{given: variables{}, rules: map[string]*makeRule{}}
+	m.variables = variables{"MAKE": "make", "CURDIR": c.Dir, "PWD": c.Dir}
+	var targets []string
+	for _, word := range operandsOf(args, "-j") {
+		if name, value, assigns := strings.Cut(word, "="); assigns {
+			m.given[name] = value
+		} else {
+			targets = append(targets, word)
+		}
+	}
+	maps.Copy(m.variables, c.Env)
+	maps.Copy(m.variables, m.given)
+	m.read(text)
+	if len(targets) == 0 {
+		targets = []string{m.first}
+	}
+	found := m.rules[targets[0]] != nil
+	for _, target := range targets {
+		for _, line := range m.lines(target) {
+			if s.interpret(ctx, c, line, []string{"sh"}, io.Discard) != nil { // the next lines may still tell something
+				failed := c
+				failed.Args = []string{"make", target}
+				s.record(failed)
+			}
+		}
+	}
+	return found
+}
+
+func (m *makefile) read(text string) {
 	var current []*makeRule
 	conditions := 0
 	for line := range strings.Lines(strings.NewReplacer("\\\r\n", " ", "\\\n", " ", "$$", escapedDollar).Replace(text)) {
@@ -50,13 +90,15 @@ func readMakefile(text string) *makefile {
 			current = m.addRules(targets[1], targets[2])
 		}
 	}
-	return m
 }
 
 func (m *makefile) assign(name, operator, value string, conditional bool) {
+	if _, ok := m.given[name]; ok {
+		return
+	}
 	value, _, _ = strings.Cut(value, " #")
 	if conditional || operator == "!=" {
-		value = dockerfile.Unknown
+		value = Unknown
 	}
 	switch before, isSet := m.variables[name]; {
 	case operator == "+=":
@@ -90,7 +132,7 @@ func (m *makefile) expand(text string) string {
 		expanded := makeVariable.ReplaceAllStringFunc(text, func(reference string) string {
 			name := reference[2 : len(reference)-1]
 			if size += len(m.variables[name]); size > longest || strings.ContainsAny(name, " :") {
-				return dockerfile.Unknown
+				return Unknown
 			}
 			return m.variables[name]
 		})
@@ -99,7 +141,7 @@ func (m *makefile) expand(text string) string {
 		}
 		text = expanded
 	}
-	return makeVariable.ReplaceAllString(text, dockerfile.Unknown)
+	return makeVariable.ReplaceAllString(text, Unknown)
 }
 
 // lines returns what make runs for a target, as scripts for a shell. It takes the target's rule, so

@@ -1,0 +1,253 @@
+package dockerfile
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Step is a program that a RUN instruction starts. Its words may not be [Known].
+type Step struct {
+	Command
+
+	Kind Kind
+	// Home is the directory of the project in which it runs, or "". The paths in the arguments and
+	// variables of a step of the kind [Builds] are relative to it.
+	Home string
+	// Final says that it runs in the image's own stage, or in one that this stage extends.
+	Final bool
+
+	tree tree // as the step sees it
+}
+
+// Kind says what a step does for the project.
+type Kind int
+
+const (
+	// Other steps can't be repeated in the project, or shouldn't be.
+	Other Kind = iota
+	// Installs is the kind of steps that install the packages of package.json.
+	Installs
+	// Prunes is the kind of steps that remove the packages for development.
+	Prunes
+	// Builds is the kind of steps that run the project's own tools to create files in the project.
+	Builds
+)
+
+// Copy describes a file that a step finds at another path than it has in the project.
+type Copy struct {
+	From, To string
+	Built    bool // as in a [File]
+}
+
+// PackageManagers are those of Node.js.
+var PackageManagers = strings.Fields("npm pnpm yarn bun")
+
+var (
+	// BuildTool matches the commands of well-known compilers and bundlers.
+	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
+		`(nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
+	buildName = regexp.MustCompile(`^(build|compile|bundle|generate)\b`)
+	// notABuild matches the names of checks, and of tasks that may change a server or the machine.
+	notABuild = regexp.MustCompile(`(?i)\b(tests?|e2e|(es)?lint|type-?check|check|audit|migrat\w*|seed|deploy|publish|push|upload|` +
+		`setup|telemetry|install|prune|start|serve|dev)\b`)
+	notForProject = regexp.MustCompile(`^(-g|--global|--location.*|-v|--version)$`)
+	// namesURL matches options and variables whose values begin with a slash, but are no files.
+	namesURL  = regexp.MustCompile(`(?i)(^|[^a-z])(base|url|uri|href|api|endpoint|route)|public.?path|(path|asset).?prefix`)
+	placeName = regexp.MustCompile(`(?i)dir|folder|file`)
+	fileURL   = regexp.MustCompile(`^(file|sqlite3?):/`)
+)
+
+const managerOptions = "--filter -F --workspace --network-timeout --network-concurrency --registry --cache --cache-folder " +
+	"--store-dir --loglevel --omit --include --only --mode --reporter --fetch-timeout --maxsockets"
+
+// Source returns the path in the project for a path in the step's arguments, or "".
+func (s Step) Source(name string) string { return s.tree.source(absolute(s.Dir, name)) }
+
+// Copies lists the files that the Dockerfile has moved within the project before this step.
+func (s Step) Copies() (all []Copy) {
+	moved := map[string]string{} // the project's paths for the directories of the copies
+	for _, f := range s.tree.Files {
+		parent := path.Dir(f.Path)
+		if f.Source == "" || parent == "/" || !Known(f.Path) || path.Base(f.Path) == "node_modules" {
+			continue
+		}
+		if home := s.tree.home(parent); home != "" && path.Join(home, path.Base(f.Path)) != f.Source {
+			moved[f.Path] = path.Join(cmp.Or(moved[parent], home), path.Base(f.Path))
+			all = append(all, Copy{f.Source, moved[f.Path], f.Built})
+		}
+	}
+	return all
+}
+
+// addStep records a command of a RUN instruction.
+func (s *stage) addStep(c Command) {
+	name := path.Base(c.Args[0])
+	if slices.Contains(PackageManagers, name) {
+		dir, rest := cutOption(c.Args[1:], "--prefix --cwd --dir -C")
+		c.Args, c.Dir = append([]string{name}, rest...), absolute(c.Dir, dir)
+	}
+	if s.copiesWorkspace(c) {
+		return
+	}
+	step := Step{Command: c, Home: s.source(c.Dir), tree: s.clone()}
+	if step.Home != "" && Known(c.Args...) && !c.Beside {
+		step.Kind = s.kindOf(c)
+	}
+	if step.Kind == Builds && !step.relocate() {
+		step.Kind = Other
+	}
+	if step.Kind != Other {
+		s.built = true
+	} else if output, _ := cutOption(c.Args[1:], "-o -O --output"); output != "" && !s.isDir(absolute(c.Dir, output)) {
+		s.add(File{Path: absolute(c.Dir, output), Made: absolute(c.Dir, output)})
+	}
+	if len(s.steps) <= maxSteps {
+		s.steps = append(s.steps, step)
+	}
+}
+
+func (s *stage) kindOf(c Command) Kind {
+	name, words := path.Base(c.Args[0]), operandsOf(c.Args[1:], managerOptions)
+	if name == "npm" {
+		words = operandsOf(c.Args[1:], managerOptions+" -w")
+	} else if name == "yarn" && len(words) > 2 && words[0] == "workspace" {
+		words = words[2:]
+	}
+	m, isPackage := s.manifest(c.Dir)
+	line := strings.Join(words, " ")
+	isManager := slices.Contains(PackageManagers, name)
+	switch verb, task, _ := strings.Cut(line, " "); {
+	case name == "go" && (verb == "generate" || (verb == "run" || verb == "tool") && !notABuild.MatchString(task)):
+		return Builds
+	case name == "node" && verb != "" && s.source(absolute(c.Dir, verb)) != "":
+		return kindOfTask(line)
+	case !isPackage, slices.ContainsFunc(c.Args, notForProject.MatchString):
+	case isManager && (slices.Contains([]string{"install", "i", "ci", "clean-install", "workspaces focus"}, line) ||
+		name == "yarn" && line == ""):
+		return Installs
+	case isManager && verb == "prune":
+		return Prunes
+	case isManager && (verb == "run" || verb == "run-script") && task != "":
+		return kindOfTask(task)
+	case isManager && verb == "exec":
+		return m.kindOfTool(task)
+	case name == "npx":
+		return m.kindOfTool(line)
+	case isManager && name != "npm" && (m.Scripts[verb] != "" && verb != "version" || buildName.MatchString(verb) ||
+		BuildTool.MatchString(line) || strings.HasPrefix(line, "workspaces foreach ")):
+		return kindOfTask(line)
+	case BuildTool.MatchString(name + " " + line):
+		return Builds
+	}
+	return Other
+}
+
+func kindOfTask(line string) Kind {
+	if notABuild.MatchString(line) && !buildName.MatchString(line) {
+		return Other
+	}
+	return Builds
+}
+
+// manifest is a package.json.
+type manifest struct {
+	Name                                   string
+	Scripts, Dependencies, DevDependencies map[string]string
+}
+
+func (t *tree) manifest(dir string) (m manifest, ok bool) {
+	text, err := t.read(path.Join(dir, "package.json"))
+	_ = json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &m) // the package manager reports mistakes
+	return m, err == nil
+}
+
+func (m manifest) kindOfTool(line string) Kind {
+	if tool, _, _ := strings.Cut(line, " "); BuildTool.MatchString(line) || m.Dependencies[tool]+m.DevDependencies[tool] != "" {
+		return kindOfTask(line)
+	}
+	return Other
+}
+
+// Member returns the directory of the package that a package manager's options select, such as
+// --filter api, and the command without them.
+func (t *tree) Member(c Command) Command {
+	wanted, args := cutOption(c.Args, "--filter -F --workspace -w --prefix --cwd --dir -C")
+	if len(args) > 3 && args[1] == "workspace" {
+		wanted, args = args[2], slices.Delete(args, 1, 3)
+	}
+	if wanted = strings.TrimSuffix(wanted, "..."); wanted == "" {
+		return c
+	}
+	dirs := []string{absolute(c.Dir, wanted)}
+	for _, name := range slices.Concat(t.glob(path.Join(c.Dir, "*/package.json")), t.glob(path.Join(c.Dir, "*/*/package.json"))) {
+		m, _ := t.manifest(path.Dir(name))
+		if !strings.Contains(name, "node_modules") && (m.Name == wanted || path.Base(m.Name) == wanted) {
+			dirs = append(dirs, path.Dir(name))
+		}
+	}
+	for _, dir := range dirs {
+		if _, ok := t.manifest(dir); ok {
+			c.Args, c.Dir = args, dir
+			break
+		}
+	}
+	return c
+}
+
+// copiesWorkspace follows the commands that copy a part of a workspace, and reports whether c is
+// one. The project has the whole workspace, so they need no repetition.
+func (s *stage) copiesWorkspace(c Command) bool {
+	words := operandsOf(c.Args, managerOptions)
+	switch at := slices.Index(words, "prune"); {
+	case at > 0 && strings.HasPrefix(words[at-1], "turbo"):
+		out, _ := cutOption(c.Args, "--out-dir")
+		whole := s.clone()
+		for _, part := range []string{"json", "full"} {
+			s.place(&whole, c.Dir, path.Join(absolute(c.Dir, cmp.Or(out, "out")), part))
+		}
+		return true
+	case len(words) == 3 && words[0] == "pnpm" && words[1] == "deploy":
+		s.place(&s.tree, s.Member(c).Dir, absolute(c.Dir, words[2]))
+		return true
+	}
+	return false
+}
+
+// relocate makes the paths of a step relative, and drops the variables that name other files. It
+// reports whether all arguments stay within the project.
+func (s *Step) relocate() bool {
+	relative := func(name, value string) (string, bool) {
+		if !path.IsAbs(value) {
+			return value, filepath.IsLocal(path.Join(s.Home, value)) && !fileURL.MatchString(value)
+		}
+		if namesURL.MatchString(name) && !placeName.MatchString(name) && !systemPath.MatchString(value) {
+			return value, true
+		}
+		home := s.tree.home(value)
+		below, err := filepath.Rel(s.Home, home)
+		return filepath.ToSlash(below), home != "" && err == nil && path.Dir(value) != "/"
+	}
+	args, env := slices.Clone(s.Args), maps.Clone(s.Env)
+	for n := 1; n < len(args); n++ {
+		at := strings.Index(args[n], "=") + 1
+		value, ok := relative(cmp.Or(args[n][:at], args[n-1]), args[n][at:])
+		if !ok {
+			return false
+		}
+		args[n] = args[n][:at] + value
+	}
+	for name, value := range env {
+		var ok bool
+		if env[name], ok = relative(name, value); !ok {
+			delete(env, name)
+		}
+	}
+	s.Args, s.Env = args, env
+	return true
+}

@@ -1,0 +1,263 @@
+package scaffold
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/cli/database"
+)
+
+// imageCase is a project, parts of what init writes for it, and what it must not write.
+type imageCase struct {
+	files     sources
+	want, not string
+}
+
+func checkImages(t *testing.T, common sources, cases map[string]imageCase) {
+	t.Helper()
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			files := maps.Clone(common)
+			maps.Copy(files, c.files)
+			got := adoptFiles(t, files)
+			if wantInOrder(t, got, c.want); c.not != "" && strings.Contains(got, c.not) {
+				t.Errorf("%s is in\n%s", c.not, got)
+			}
+		})
+	}
+}
+
+const (
+	nodeImage = "FROM node\nWORKDIR /srv/shop\nCOPY . .\n"
+	viteBuild = `{"scripts": {"build": "vite build"}}`
+	goStage   = "FROM golang AS go\nWORKDIR /s\nCOPY . .\n"
+	goServer  = "RUN go build -o /shop .\nFROM alpine\nCOPY --from=go /shop /shop\nCMD /shop\n"
+	uiStage   = "FROM node AS ui\nWORKDIR /ui\nCOPY ui .\nRUN npm ci && npm run build\n"
+)
+
+func TestNodeServerStartsAsInItsImage(t *testing.T) {
+	common := sources{
+		"package.json": `{"scripts": {"start": "node other", "dev": "nodemon web", "prod": "node web --prod"}}`,
+		"web.js":       "", "other.js": "",
+	}
+	checkImages(t, common, map[string]imageCase{
+		"settings": {
+			files: sources{"Dockerfile": nodeImage + "ENV DB=file:/srv/shop/db/a PATH=/x\nVOLUME /data\nEXPOSE 81\n" +
+				"HEALTHCHECK CMD curl -f http://localhost:81/up\nCMD node web -c /srv/shop/c"},
+			want: `module: "web.js" args: [-c, /app/c] env: DB: "file:/app/db/a" PORT: "81" project: . … mkdir: [/data] … ` +
+				"volume: / … http-check: /up",
+		},
+		"script of the package": {files: sources{"Dockerfile": nodeImage + "CMD yarn prod"}, want: `"web.js" args: [--prod]`},
+		"entrypoint": {
+			files: sources{
+				"Dockerfile": nodeImage + `ENTRYPOINT ["./run.sh"]` + "\nCMD node web", "defaults.json": "",
+				"run.sh": "[ -f /c/a.json ] || { cp defaults.json /c/a.json; node other seed; }\nnode other up\nnginx\nexec \"$@\"",
+			},
+			want: "run `wasmatrix exec shop.step-1 -- seed` once … `nginx` of Dockerfile's command is left out … " +
+				`module: "web.js" … "defaults.json:/c/a.json" … step-1: … count: 0 … step-2: module: "other.js" args: [up]`,
+		},
+		"server in a subdirectory": {
+			files: sources{
+				"Dockerfile": uiStage + "FROM node\nWORKDIR /app\nCOPY api .\nRUN npm ci --omit=dev\n" +
+					"COPY --from=ui /ui/dist public\nENV D=/app/d\nCMD npm start",
+				"api/package.json": `{"scripts": {"start": "node main"}, "dependencies": {"sharp": "1"}}`, "api/main.js": "",
+				"ui/package.json": viteBuild,
+			},
+			want: `sharp can't work … module: "api/main.js" build: "(cd ui && npm install --no-save && npm run build) && ` +
+				`(cd api && npm install --no-save --omit=dev)" env: D: "/app/api/d" PWD: "/app/api" … "ui/dist:/app/api/public" … ` +
+				"ignored: … ui/node_modules",
+		},
+		"build in place of the project": {
+			files: sources{
+				"Dockerfile": "FROM node AS b\nWORKDIR /b\nCOPY . .\nRUN npm ci && npx tsc && npm prune --omit=dev\n" +
+					"FROM node\nWORKDIR /app\nCOPY --from=b /b/dist .\nCOPY --from=b /b/node_modules node_modules\nCMD node main.js",
+				".dockerignore": "dist",
+			},
+			want: `module: "dist/main.js" build: "npm install --no-save && npx --no-install tsc && npm prune --omit=dev --no-save" ` +
+				`env: PWD: "/app/dist" … ignored: !dist`,
+		},
+		"member of a workspace": {
+			files: sources{
+				"Dockerfile": "FROM node AS b\nWORKDIR /b\nCOPY . .\nRUN pnpm i && pnpm -r build && pnpm deploy --filter api /out\n" +
+					"FROM node\nWORKDIR /app\nCOPY --from=b /out .\nCMD pnpm start",
+				"apps/api/package.json": `{"name": "@shop/api", "scripts": {"start": "node dist/a.js"}}`,
+			},
+			want: `module: "apps/api/dist/a.js" build: "pnpm install && pnpm -r build" env: PWD: "/app/apps/api"`,
+		},
+		"standalone build of Next.js": {
+			files: sources{
+				"package.json": `{"scripts": {"build": "next build"}, "dependencies": {"next": "16"}}`, "extra/a": "",
+				"Dockerfile": "FROM node AS b\nWORKDIR /b\nCOPY . .\nRUN npm run build\nFROM node\nWORKDIR /app\n" +
+					"COPY --from=b /b/.next/standalone ./\nCOPY --from=b /b/.next/static .next/static\nCOPY extra ./extra\nCMD node server.js",
+			},
+			want: `module: ".next/standalone/server.js" … project: .next/standalone … ` +
+				`code - ".next/static:/app/.next/static" - "extra:/app/extra" process`,
+			not: "PWD",
+		},
+		"packages that the build installs": {
+			files: sources{
+				"Dockerfile":        nodeImage + "RUN npm ci\nCMD npx knex migrate:latest && node web",
+				"package.json":      `{"dependencies": {"knex": "3"}}`,
+				"package-lock.json": `{"packages": {"node_modules/knex": {"bin": {"knex": "cli.js"}}}}`,
+			},
+			want: `step-1: module: "node_modules/knex/cli.js"`,
+		},
+		"packages of a developer": {
+			files: sources{"Dockerfile": nodeImage + "RUN npm ci --omit=dev && tsc\nCMD node web", "node_modules/a/a.js": ""},
+			want:  `build: "npx --no-install tsc"`,
+		},
+		"supervisor": {
+			files: sources{"Dockerfile": nodeImage + "ENV A=1\nCMD supervisord"},
+			want:  `the start script stands in … module: "other.js" env: A: "1"`,
+		},
+		"for development": {
+			files: sources{"Dockerfile": nodeImage + "ENV A=1\nCMD npm run dev"},
+			want:  `for development, so this file is ignored … module: "other.js" project`,
+		},
+		"of another server": {
+			files: sources{"Dockerfile": "FROM nginx\nENV A=1\nCMD nginx"},
+			want:  `so this file is ignored … module: "other.js" project`,
+		},
+	})
+}
+
+func TestDockerfileFindsAServerBelowTheTop(t *testing.T) {
+	checkImages(t, sources{"api/package.json": "{}", "api/web.js": ""}, map[string]imageCase{
+		"at the top":        {files: sources{"Dockerfile": "FROM node\nCOPY api /a\nCMD node /a/web"}, want: `"api/web.js"`},
+		"beside the server": {files: sources{"api/Dockerfile": nodeImage + "CMD node web"}, want: `"api/web.js"`},
+		"of Python":         {files: sources{"Dockerfile": nodeImage + "CMD python a.py", "a.py": ""}, want: "--template python"},
+	})
+}
+
+func TestBuiltFilesAreDeployedDespiteDockerignore(t *testing.T) {
+	common := sources{"web.js": "", "Dockerfile": nodeImage + "RUN npm run build\nCMD node web"}
+	checkImages(t, common, map[string]imageCase{
+		"usual name": {
+			files: sources{"package.json": `{"scripts": {"build": "x"}}`, ".dockerignore": "/dist/\nsecrets"},
+			want:  "ignored: !dist data:",
+		},
+		"named by a script": {
+			files: sources{
+				"package.json":  `{"scripts": {"build": "run-s build:*", "build:css": "css -o www/a.css", "pack": "x -o secrets"}}`,
+				".dockerignore": "www/*.css\nsecrets",
+			},
+			want: "ignored: !www/a.css data:",
+		},
+		"in another package": {
+			files: sources{"package.json": viteBuild, "ui/package.json": viteBuild, ".dockerignore": "**/dist"},
+			want:  "ignored: !dist !ui/dist data:",
+		},
+	})
+}
+
+func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
+	embedding := "package main\n//go:embed static"
+	checkImages(t, sources{"go.mod": "module shop", "m.go": aServer, "ui/package.json": viteBuild}, map[string]imageCase{
+		"mounted": {
+			files: sources{"Dockerfile": uiStage + goStage + goServer + "COPY --from=ui /ui/dist/ /www/"},
+			want:  `build: "(cd ui && npm install --no-save && npm run build)" … - "ui/dist:/www" process`,
+		},
+		"mounted after an earlier build": {
+			files: sources{"Dockerfile": uiStage + goStage + goServer + "COPY --from=ui /ui/dist/* /www/", "ui/dist/a1b2.js": ""},
+			want:  `code - "ui/dist:/www" process`,
+		},
+		"embedded": {
+			files: sources{"Dockerfile": uiStage + goStage + "COPY --from=ui /ui/dist static\n" + goServer, "e.go": embedding},
+			want:  `npm run build) && cp -R ./ui/dist/. ./static"`, not: " files: ",
+		},
+		"with the whole project": {
+			files: sources{"Dockerfile": goStage + "RUN cd ui && yarn && yarn build\nRUN go build\nCMD ./shop"},
+			want:  `build: "(cd ui && yarn install && yarn build)" … "ui/dist:/s/ui/dist"`,
+		},
+		"by make, for a finished binary": {
+			files: sources{
+				"Dockerfile": "FROM alpine\nCOPY shop /\nCMD /shop", "e.go": embedding,
+				"Makefile": "build:\n\tnpm --prefix ui run build\n\tmv ui/dist/a.htm ui/dist/b.htm\n\tmv ui/dist static\n\tgo build -tags ui",
+			},
+			want: `build: "(cd ui && npm run build) && cp -R ./ui/dist/. ./static && ` +
+				`… cp ./ui/dist/a.htm ./static/b.htm" build-tags: [ui]`,
+		},
+		"by the script that writes it": {
+			files: sources{
+				"ui/package.json": `{"scripts": {"build": "vite build", "release": "vite build --outDir=../static"}}`,
+				"e.go":            embedding, "static/index.html": "a placeholder",
+			},
+			want: "npm run release)",
+		},
+		"step": {
+			files: sources{"Dockerfile": goStage + goServer + "WORKDIR /d\nCMD /shop migrate && exec /shop web"},
+			want:  `args: [web] … step-1: module: "." args: [migrate] env: PWD: "/d" … release-step`,
+		},
+	})
+}
+
+func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
+	for run, want := range map[string]string{
+		"npm i -g pnpm":                     "leaves out `npm i -g pnpm`",
+		"npm config set a b":                "leaves out `npm config set a`",
+		"pnpm setup":                        "leaves out `pnpm setup`",
+		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
+		"npx stranger":                      "leaves out `npx stranger`",
+		"npm run db:migrate && npm test":    "leaves out `npm run db:migrate`, `npm test`",
+		"npx tsc --outDir /usr/lib/a":       "leaves out `npx tsc /usr/lib/a`",
+		"npx tsc --outDir=../a":             "leaves out `npx tsc`",
+		"npx tsc --baseDir /a":              "leaves out `npx tsc /a`",
+		"cd /opt && npm install":            "leaves out `npm install`",
+		"apk add curl ffmpeg":               "it installs ffmpeg;",
+		"rm -rf /etc/a old && cp web.js /a": `"web.js:/a"`,
+	} {
+		got := adoptFiles(t, sources{"package.json": "{}", "web.js": "", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web"})
+		if wantInOrder(t, got, want); strings.Contains(got, "build: ") {
+			t.Errorf("%s is repeated: %s", run, got)
+		}
+	}
+	wantInOrder(t, adoptFiles(t, sources{
+		"package.json": "{}", "web.js": "", "c.example.js": "", "d.js": "",
+		"Dockerfile": nodeImage + "ENV DATABASE_PATH=/data/a DB=file:/data/a BASE_URL=/a\n" +
+			"RUN cp c.example.js c.js && cp c.example.js d.js && npm ci --cache /x && tsc --outDir /srv/shop/lib\nCMD node web",
+	}), "`build` keeps your file … "+`build: "npm install --no-save && (test -e ./c.js || (cp ./c.example.js ./c.js)) && `+
+		`BASE_URL=/a npx --no-install tsc --outDir lib"`)
+}
+
+func TestComposeFileCompletesTheImage(t *testing.T) {
+	const service = "services:\n  db: {image: 'postgres:17'}\n  shop:\n    image: example/shop\n"
+	common := sources{"package.json": "{}", "web.js": "", "Dockerfile": nodeImage + "ENV A=0 TOKEN=example\nCMD node web"}
+	checkImages(t, common, map[string]imageCase{
+		"settings": {
+			files: sources{"c.yml": "", "compose.yaml": service + `    command: node web --title 'a b'
+    environment: {A: 1.10, B: "${B:-2}", C: "${C}", D: }
+    ports: ["80:3000"]
+    volumes: ["data:/data", "./c.yml:/etc/c.yml:ro", {type: volume, source: x, target: /srv/shop/up}]
+    healthcheck: {test: [CMD, wget, "http://127.0.0.1:3000/up"]}`},
+			want: `db (postgres:17) … knows the value of TOKEN … has no values for C, D … args: [--title, "a b"] ` +
+				`env: A: "1.10" B: "2" PORT: "3000" … "c.yml:/etc/c.yml" mkdir: [/app/up, /data] … http-check: /up`,
+		},
+		"variables for other services": {
+			files: sources{"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, KIND=postgres, B=1]"},
+			want:  `left out: DB_HOST, DB_USER, KIND, URL … env: A: "0" B: "1" TOKEN`,
+		},
+		"the user's values win over examples": {
+			files: sources{
+				"compose.yaml": service + "    environment: [B=1, 'C=${C}']", ".env": "A=sesame\nB=sesame\nC=sesame\nTOKEN=sesame",
+			},
+			want: `env: A: "0" app-secrets: [B, C, TOKEN]`, not: "sesame",
+		},
+		"existing data": {
+			files: sources{
+				"compose.yaml": service + "    volumes: ['./state:/var/lib/shop']", ".gitignore": "state/",
+				"state/a.db": database.SQLiteMagic,
+			},
+			want: "volume put shop.web ./state /var/lib/shop … ignored: state/*", not: " files: ",
+		},
+		"for development": {
+			files: sources{"compose.yaml": service + "    volumes: ['.:/srv/shop']\n    environment: [A=1]"},
+			want:  `its service shop is for development … A: "0"`,
+		},
+		"of another image": {
+			files: sources{"compose.yaml": "services: {shop: {build: {dockerfile: Other}, environment: [A=1]}}"},
+			want:  `compose.yaml is ignored … A: "0"`,
+		},
+		"invalid": {files: sources{"compose.yaml": "services: ["}, want: `compose.yaml is ignored … module: "web.js"`},
+	})
+}
