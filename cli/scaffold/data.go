@@ -169,6 +169,7 @@ func (p *project) findData() (unsure []string, _ error) {
 	for line := range strings.Lines(string(text)) {
 		p.ignoreFutureData(strings.TrimSpace(line))
 	}
+	p.shipTrackedDatabases()
 	return unsure, err
 }
 
