@@ -128,7 +128,7 @@ func (i *instance) mounts() []files.Mount {
 		deployed = rec.GetCreatedAt().AsTime().UnixNano()
 	}
 	for n, mount := range i.rec.Load().GetSpec().GetFiles() {
-		all = append(all, files.Mount{Path: mount.GetPath(), Image: i.images[n].Image, Deployed: deployed})
+		all = append(all, files.Mount{Path: mount.GetPath(), Image: i.images[n].Image, Deployed: deployed, Build: mount.GetBuild()})
 	}
 	return all
 }
@@ -151,7 +151,8 @@ func (s *moduleService) DescribeFiles(ctx context.Context, req *pb.DescribeFiles
 		if err != nil {
 			return nil, err
 		}
-		opened, mounts = append(opened, one), append(mounts, files.Mount{Path: mount.GetPath(), Image: one.Image})
+		opened = append(opened, one)
+		mounts = append(mounts, files.Mount{Path: mount.GetPath(), Image: one.Image, Build: mount.GetBuild()})
 	}
 	describe, all := files.Describe(mounts, req.GetVolume()), map[string]*pb.ShippedFile{}
 	for _, name := range req.GetPaths() {
@@ -164,6 +165,7 @@ func (s *moduleService) DescribeFiles(ctx context.Context, req *pb.DescribeFiles
 		default:
 			all[name] = &pb.ShippedFile{
 				Directory: file.Kind == files.Directory, Digest: file.Digest, InBuild: file.InBuild, Temporary: file.Temporary,
+				SizeBytes: uint64(file.Size),
 			}
 		}
 	}

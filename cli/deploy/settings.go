@@ -132,6 +132,7 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 	if err != nil {
 		return c, err
 	}
+	a.markBuilds(req)
 	if err := addForGuest(from, req); err != nil {
 		return c, err
 	}

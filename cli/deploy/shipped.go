@@ -3,46 +3,60 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
 // mostConflicts is how many files of one volume get a note of their own.
 const mostConflicts = 20
 
+// markBuilds marks the directories of `files` that come from a build, because the guest may have
+// them under another name. The directories above the app file don't count.
+func (a *Source) markBuilds(req *spec.Request) {
+	for n, d := range req.Directories {
+		given := strings.TrimPrefix(d.Dir, a.Local(""))
+		req.Directories[n].Build = req.Spec.GetWritableFiles() && d.Name == "" && !filepath.IsAbs(given) &&
+			slices.ContainsFunc(strings.Split(filepath.ToSlash(given), "/"), files.IsBuildName)
+	}
+}
+
 // hiddenShippedFiles names the shipped files whose content the volumes of some components hide. The
 // cluster must have those files.
 func hiddenShippedFiles(ctx context.Context, c *client.Client, app string, components []*pb.Component) (all []caution) {
-	for _, spec := range fact.SpecsOf(components) {
-		if !spec.GetWritableFiles() || fact.OwnVolume(spec) == "" || len(spec.GetFiles()) == 0 {
+	for _, s := range fact.SpecsOf(components) {
+		if !s.GetWritableFiles() || fact.OwnVolume(s) == "" || len(s.GetFiles()) == 0 {
 			continue
 		}
-		conflicts, err := conflictsOf(ctx, c, app, spec)
+		conflicts, err := conflictsOf(ctx, c, app, s)
 		if err != nil { // a deploy must work while the databases don't
-			text := fmt.Sprintf("can't check whether the volume of %s hides shipped files: %s", spec.GetName(), err)
+			text := fmt.Sprintf("can't check whether the volume of %s hides shipped files: %s", s.GetName(), err)
 			all = append(all, caution{text: text})
 		}
-		for _, text := range conflictNotes(spec.GetName(), conflicts) {
+		for _, text := range conflictNotes(s.GetName(), conflicts) {
 			all = append(all, caution{text: text})
 		}
 	}
 	return all
 }
 
-func conflictsOf(ctx context.Context, c *client.Client, app string, spec *pb.InstanceSpec) ([]volumes.Conflict, error) {
+func conflictsOf(ctx context.Context, c *client.Client, app string, s *pb.InstanceSpec) ([]volumes.Conflict, error) {
 	conn, err := c.Conn()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return volumes.Conflicts(ctx, volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: func(string, ...any) {}}, app, spec)
+	return volumes.Conflicts(ctx, volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: func(string, ...any) {}}, app, s)
 }
 
 func conflictNotes(process string, conflicts []volumes.Conflict) (notes []string) {

@@ -35,6 +35,8 @@ type Directory struct {
 	Name string
 	// Empty are the paths of empty directories, which the guest gets in place of Dir.
 	Empty []string
+	// Build says that Dir is the output of a build.
+	Build bool
 }
 
 // ParseDirectory splits a value of --files. It doesn't check that the directory exists.

@@ -46,7 +46,7 @@ func Pack(c *client.Client, req *spec.Request) (packed []*File, err error) {
 			return packed, err
 		}
 		packed = append(packed, file)
-		req.Spec.Files = append(req.Spec.Files, &pb.FileMount{Path: d.Path, FilesHash: file.Hash})
+		req.Spec.Files = append(req.Spec.Files, &pb.FileMount{Path: d.Path, FilesHash: file.Hash, Build: d.Build})
 	}
 	return packed, nil
 }

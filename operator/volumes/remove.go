@@ -88,7 +88,11 @@ func atOrBelow(file string, paths []string) []string {
 }
 
 func (d *disk) forgetReplaced(ctx context.Context, file string) error {
-	for some := range slices.Chunk(d.replacedAt(file), removalsAtOnce) {
+	all := d.replacedAt(file)
+	if len(all) > 0 && d.spec.GetWritableFiles() {
+		d.cluster.Remark("the process will see what its release ships at %s", path.Join("/", file))
+	}
+	for some := range slices.Chunk(all, removalsAtOnce) {
 		for _, at := range some {
 			d.fs.ForgetReplaced(at)
 		}

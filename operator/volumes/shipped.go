@@ -59,9 +59,13 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 		}
 	}
 	known, paths := shipped{}, slices.Sorted(maps.Keys(isDirectory))
-	if err := d.describe(ctx, known, paths); err != nil && d.spec.GetWritableFiles() {
+	switch err := d.describe(ctx, known, paths); {
+	case err == nil:
+	case d.spec.GetWritableFiles():
 		return err
-	} else if err != nil {
+	case rpc.UnknownMethod(err):
+		d.cluster.Remark("the node runs an earlier version, so only the app's log names the copies that shipped files hide")
+	default:
 		d.cluster.Remark("can't tell whether shipped files hide some of the copies from the app: %s", err)
 	}
 	d.replaces = map[string]string{}
@@ -153,6 +157,7 @@ func Conflicts(ctx context.Context, c Cluster, app string, spec *pb.InstanceSpec
 		digest, recorded := replaced[at]
 		switch {
 		case digest == file.GetDigest(), file.GetTemporary(), file.GetDirectory() && (!exists || kind == files.Directory):
+		case exists && d.hasContentOf(at, file):
 		case file.GetInBuild() && d.catalog.Name(at) == "":
 			if exists && recorded {
 				found[at] = Conflict{Path: at, Outdated: true}
@@ -190,6 +195,24 @@ func (d *disk) walkShipped(ctx context.Context, known shipped, paths []string) (
 		dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !known[dir].GetDirectory() })
 	}
 	return kinds, nil
+}
+
+// hasContentOf reports whether the volume's file at an absolute path equals a shipped one, as it
+// does after the user has copied a change into the project. A file that can't be read differs.
+func (d *disk) hasContentOf(at string, file *pb.ShippedFile) bool {
+	if d.catalog.Name(at) != "" {
+		return false
+	}
+	own, err := d.root.Open(at[1:], files.How{})
+	if err != nil {
+		return false
+	}
+	defer own.Close()
+	if uint64(own.Info().Size) != file.GetSizeBytes() {
+		return false
+	}
+	digest, err := files.Digest(&stream{file: own})
+	return err == nil && digest == file.GetDigest()
 }
 
 // coverOf returns the file or link of the volume that takes the place of a directory above a path,

@@ -3,6 +3,7 @@ package volumes
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ type release struct {
 
 	image    atomic.Pointer[files.Image]
 	writable bool
+	front    atomic.Pointer[files.Image] // a build on top of the image
 }
 
 func (r *release) ship(t *testing.T, contents map[string]string) {
@@ -48,7 +50,11 @@ func treeOf(contents map[string]string) fstest.MapFS {
 }
 
 func (r *release) mounts() []files.Mount {
-	return []files.Mount{{Path: "/data", Image: r.image.Load()}}
+	all := []files.Mount{{Path: "/data", Image: r.image.Load()}}
+	if front := r.front.Load(); front != nil {
+		all = append(all, files.Mount{Path: "/data", Image: front, Build: true})
+	}
+	return all
 }
 
 func (r *release) spec() *pb.InstanceSpec {
@@ -63,7 +69,10 @@ func (r *release) DescribeFiles(_ context.Context, req *pb.DescribeFilesRequest)
 	describe, all := files.Describe(r.mounts(), req.GetVolume()), map[string]*pb.ShippedFile{}
 	for _, name := range req.GetPaths() {
 		if f, err := describe(name); err == nil {
-			all[name] = &pb.ShippedFile{Directory: f.Kind == files.Directory, Digest: f.Digest, InBuild: f.InBuild, Temporary: f.Temporary}
+			all[name] = &pb.ShippedFile{
+				Directory: f.Kind == files.Directory, Digest: f.Digest, InBuild: f.InBuild, Temporary: f.Temporary,
+				SizeBytes: uint64(f.Size),
+			}
 		}
 	}
 	return &pb.DescribeFilesResponse{Files: all}, nil
@@ -197,6 +206,33 @@ func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
 	}
 }
 
+func TestMountedBuildWinsUnderAnyNameButNotForOtherMountsBesideIt(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"public/page": "1"})
+	s.front.Store(s.image.Load())
+	s.ship(t, map[string]string{"public/logo": "1"})
+	s.run(func(data *files.File) {
+		must(t, errors.Join(save(data, "public/page", "mine"), save(data, "public/logo", "mine")))
+	})
+	s.wantSeen("public/page=mine public/logo=mine")
+
+	s.ship(t, map[string]string{"public/page": "2"})
+	s.front.Store(s.image.Load())
+	s.ship(t, map[string]string{"public/logo": "2"})
+	s.wantSeen("public/page=2 public/logo=mine")
+	s.wantConflicts("[{/data/public/logo file  false} {/data/public/page   true}]")
+}
+
+// The digests are in users' volumes. Other ones would end their changes in builds.
+func TestDigestsStayTheSame(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"dir/a": "content", "dir/b": ""})
+	for name, content := range map[string]string{"/data/dir": "\x01a/b", "/data/dir/a": "\x00content"} {
+		got, err := files.Describe(s.mounts(), "/data")(name)
+		if want := fmt.Sprintf("%.16x", sha256.Sum256([]byte(content))); got.Digest != want {
+			t.Errorf("%s has the digest %s, want %s: %v", name, got.Digest, want, err)
+		}
+	}
+}
+
 func TestCopyReplacesShippedFilesAndRemembersTheirContent(t *testing.T) {
 	s := startWritableShop(t, map[string]string{"config": "1", "dist/page": "1", "themes/a": "1"})
 	one := filepath.Join(t.TempDir(), "b")
@@ -210,6 +246,11 @@ func TestCopyReplacesShippedFilesAndRemembersTheirContent(t *testing.T) {
 	s.wantConflicts("[{/data/config file  false}]")
 	must(t, s.put(t, ".", user{}, treeOf(map[string]string{"config": "merged"})))
 	s.wantConflicts("[]")
+
+	s.ship(t, map[string]string{"config": "merged"})
+	s.wantConflicts("[]")
+	s.ship(t, map[string]string{"config": "MERGED"})
+	s.wantConflicts("[{/data/config file  false}]")
 }
 
 func TestChangesOfShippedFilesWaitWhileTheSettingIsOff(t *testing.T) {

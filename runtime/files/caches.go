@@ -3,7 +3,6 @@ package files
 import (
 	"iter"
 	"path"
-	"slices"
 )
 
 // Next.js writes rendered pages into its build, and prefers them to those of a later build. So they
@@ -38,20 +37,6 @@ func (f *FS) keepOutOfVolume(dir string) {
 		at.node.attach()
 		f.caches = append(f.caches, at.node)
 	}
-}
-
-// buildNames are the names of the directories that compilers and package managers write.
-var buildNames = []string{"build", "dist", "node_modules", "out", ".next", ".nuxt", ".output", ".svelte-kit"}
-
-// inBuild reports whether a packed node is a build, or lies in one. Only directories inside of the
-// volume count, because a volume at /build/data is meant for data.
-func (n *node) inBuild() bool {
-	for ; n.stored != VolumeRoot && n.parent != n; n = n.parent {
-		if n.kind == Directory && (slices.Contains(buildNames, n.name) || slices.ContainsFunc(n.packed, (*entry).isBuild)) {
-			return true
-		}
-	}
-	return false
 }
 
 // isBuild reports whether a directory is a build of Next.js, which may have another name.

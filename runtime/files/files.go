@@ -47,6 +47,8 @@ type Mount struct {
 	Image *Image
 	// Deployed is when the instance got the image, in nanoseconds since 1970. It may be 0.
 	Deployed int64
+	// Build says that the image is the output of a build: see writable.go.
+	Build bool
 }
 
 // FS is the file system of one guest. Its methods and those of its files are not safe for
@@ -67,6 +69,7 @@ type FS struct {
 
 	loses, losesDatabase func(name string)
 
+	builds  []*entry          // the roots of the mounts that are builds
 	caches  []*node           // see caches.go
 	records map[string]record // see writable.go
 
@@ -88,6 +91,9 @@ func New(cfg Config) *FS {
 	for _, m := range cfg.Mounts {
 		f.deployed = max(f.deployed, m.Deployed)
 		f.root.packed = append([]*entry{m.Image.at(m.Path)}, f.root.packed...)
+		if m.Build {
+			f.builds = append(f.builds, f.root.packed[0])
+		}
 	}
 	if f.root.packedEntry("tmp") == nil {
 		f.root.packed = append(f.root.packed, &entry{kind: Directory, children: []*entry{{name: "tmp", kind: Directory}}})

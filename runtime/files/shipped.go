@@ -3,6 +3,7 @@ package files
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"hash"
 	"io"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 // Shipped describes a file, a directory or a symbolic link of a guest's mounts.
 type Shipped struct {
 	Kind Kind
+	Size int64 // of a regular file
 	// Digest changes with the content of a file, the target of a link, or the names in a directory.
 	// Volumes store it, so its computation must never change.
 	Digest string
@@ -31,8 +33,29 @@ func Describe(mounts []Mount, volume string) func(path string) (Shipped, error) 
 			return Shipped{}, ErrNotExist
 		}
 		digest, err := f.digest(n)
-		return Shipped{Kind: n.kind, Digest: digest, InBuild: n.inBuild(), Temporary: f.isTmp(n)}, err
+		return Shipped{Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.isTmp(n)}, err
 	}
+}
+
+// IsBuildName reports whether compilers or package managers write directories with this name.
+func IsBuildName(name string) bool {
+	return slices.Contains([]string{"build", "dist", "node_modules", "out", ".next", ".nuxt", ".output", ".svelte-kit"}, name)
+}
+
+// inBuild reports whether the packed node at an absolute path belongs to a build. Only the names of
+// directories inside of the volume count, because a volume at /build/data is meant for data.
+func (f *FS) inBuild(n *node, path string) bool {
+	for _, layer := range f.builds {
+		if own := (&node{packed: []*entry{layer}}).below(path); own != nil && own.packed[0] == n.packed[0] {
+			return true
+		}
+	}
+	for ; n.stored != VolumeRoot && n.parent != n; n = n.parent {
+		if n.kind == Directory && (IsBuildName(n.name) || slices.ContainsFunc(n.packed, (*entry).isBuild)) {
+			return true
+		}
+	}
+	return false
 }
 
 // below returns the node at a path below a directory, or nil. It follows no symbolic links.
@@ -45,10 +68,24 @@ func (n *node) below(path string) *node {
 	return n
 }
 
+// Digest returns the [Shipped.Digest] that a regular file with some content has.
+func Digest(content io.Reader) (string, error) {
+	sum := newDigest(Regular)
+	_, err := io.Copy(sum, content)
+	return textOf(sum), err
+}
+
+func newDigest(kind Kind) hash.Hash {
+	sum := sha256.New()
+	sum.Write([]byte{byte(kind)})
+	return sum
+}
+
+func textOf(digest hash.Hash) string { return hex.EncodeToString(digest.Sum(nil)[:16]) }
+
 // digest returns [Shipped.Digest] for a packed node, whatever the guest has done to it.
 func (f *FS) digest(n *node) (string, error) {
-	sum := sha256.New()
-	sum.Write([]byte{byte(n.kind)})
+	sum := newDigest(n.kind)
 	switch n.kind {
 	case Link:
 		sum.Write([]byte(n.target))
@@ -66,7 +103,7 @@ func (f *FS) digest(n *node) (string, error) {
 			return "", err
 		}
 	}
-	return hex.EncodeToString(sum.Sum(nil)[:16]), nil
+	return textOf(sum), nil
 }
 
 // copyPacked writes the first bytes of a packed file.

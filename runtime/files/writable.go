@@ -80,7 +80,7 @@ func (f *FS) dropRecord(key string) {
 // givesWay reports whether the volume's file or record at the path of a shipped node applies.
 func (f *FS) givesWay(n *node) bool {
 	name, err := f.pathOf(n.parent, n.name)
-	if err != nil || !n.inBuild() {
+	if err != nil || !f.inBuild(n, name) {
 		return err == nil
 	}
 	r, ok := f.records[f.keyOf(name)]

@@ -509,7 +509,9 @@ type ShippedFile struct {
 	// It belongs to a build, so a change of it applies only while the digest stays the same.
 	InBuild bool `protobuf:"varint,3,opt,name=in_build,json=inBuild,proto3" json:"in_build,omitempty"`
 	// It is a directory that never enters a volume, such as the cache of a build.
-	Temporary     bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	Temporary bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	// Of a regular file.
+	SizeBytes     uint64 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -570,6 +572,13 @@ func (x *ShippedFile) GetTemporary() bool {
 		return x.Temporary
 	}
 	return false
+}
+
+func (x *ShippedFile) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
 }
 
 type ListModulesRequest struct {
@@ -1458,12 +1467,14 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\n" +
 	"FilesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.wasmatrix.v1.ShippedFileR\x05value:\x028\x01\"|\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.wasmatrix.v1.ShippedFileR\x05value:\x028\x01\"\x9b\x01\n" +
 	"\vShippedFile\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\bR\tdirectory\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x19\n" +
 	"\bin_build\x18\x03 \x01(\bR\ainBuild\x12\x1c\n" +
-	"\ttemporary\x18\x04 \x01(\bR\ttemporary\"\x14\n" +
+	"\ttemporary\x18\x04 \x01(\bR\ttemporary\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x05 \x01(\x04R\tsizeBytes\"\x14\n" +
 	"\x12ListModulesRequest\"E\n" +
 	"\x13ListModulesResponse\x12.\n" +
 	"\amodules\x18\x01 \x03(\v2\x14.wasmatrix.v1.ModuleR\amodules\"\xc9\x01\n" +

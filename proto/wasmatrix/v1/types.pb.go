@@ -1154,7 +1154,10 @@ type FileMount struct {
 	// An absolute path.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// The packed directory in the module stores: "sha256:" and 64 lower-case hex digits.
-	FilesHash     string `protobuf:"bytes,2,opt,name=files_hash,json=filesHash,proto3" json:"files_hash,omitempty"`
+	FilesHash string `protobuf:"bytes,2,opt,name=files_hash,json=filesHash,proto3" json:"files_hash,omitempty"`
+	// The directory is the output of a build. With writable_files, a change of one of its files applies
+	// only until a release has other content there.
+	Build         bool `protobuf:"varint,3,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1201,6 +1204,13 @@ func (x *FileMount) GetFilesHash() string {
 		return x.FilesHash
 	}
 	return ""
+}
+
+func (x *FileMount) GetBuild() bool {
+	if x != nil {
+		return x.Build
+	}
+	return false
 }
 
 // HTTPRoute selects HTTP requests by their host and path.
@@ -3737,11 +3747,12 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x06Origin\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
-	"moduleHash\">\n" +
+	"moduleHash\"T\n" +
 	"\tFileMount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"files_hash\x18\x02 \x01(\tR\tfilesHash\"3\n" +
+	"files_hash\x18\x02 \x01(\tR\tfilesHash\x12\x14\n" +
+	"\x05build\x18\x03 \x01(\bR\x05build\"3\n" +
 	"\tHTTPRoute\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"s\n" +
