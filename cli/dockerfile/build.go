@@ -51,11 +51,11 @@ var PackageManagers = strings.Fields("npm pnpm yarn bun")
 var (
 	// BuildTool matches the commands of well-known compilers and bundlers.
 	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
-		`(nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
+		`(ncc|nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
 	buildName = regexp.MustCompile(`^(build|compile|bundle|generate)\b`)
 	// notABuild matches the names of checks, and of tasks that may change a server or the machine.
 	notABuild = regexp.MustCompile(`(?i)\b(tests?|e2e|(es)?lint|type-?check|check|audit|migrat\w*|seed|deploy|publish|push|upload|` +
-		`setup|telemetry|install|prune|start|serve|dev)\b`)
+		`setup|telemetry|prune|start|serve|dev)\b`)
 	notForProject = regexp.MustCompile(`^(-g|--global|--location.*|-v|--version)$`)
 	// namesURL matches options and variables whose values begin with a slash, but are no files.
 	namesURL  = regexp.MustCompile(`(?i)(^|[^a-z])(base|url|uri|href|api|endpoint|route)|public.?path|(path|asset).?prefix`)
@@ -95,16 +95,25 @@ func (s *stage) addStep(c Command) {
 	if s.copiesWorkspace(c) {
 		return
 	}
-	step := Step{Command: c, Home: s.source(c.Dir), tree: s.clone()}
+	step := Step{Command: c, Home: s.source(c.Dir)}
 	if step.Home != "" && Known(c.Args...) && !c.Beside {
 		step.Kind = s.kindOf(c)
 	}
-	if step.Kind == Builds && !step.relocate() {
+	step.tree = s.clone()
+	output, _ := cutOption(c.Args[1:], "-o -O --output --outDir --outdir --out-dir --output-path --dest")
+	var kept File // a build that leaves the project gets a directory of the same name in it
+	if step.Kind == Builds && path.IsAbs(output) && BuildOutput.MatchString(path.Base(output)) {
+		kept = File{Path: path.Clean(output), Source: path.Join(step.Home, path.Base(output)), Made: output, Built: true}
+	}
+	if step.Kind == Builds && !step.relocate(kept) {
 		step.Kind = Other
 	}
 	if step.Kind != Other {
 		s.built = true
-	} else if output, _ := cutOption(c.Args[1:], "-o -O --output"); output != "" && !s.isDir(absolute(c.Dir, output)) {
+		if kept.Path != "" && s.isOutside(kept.Path) {
+			s.add(kept)
+		}
+	} else if output != "" && !s.isDir(absolute(c.Dir, output)) {
 		s.add(File{Path: absolute(c.Dir, output), Made: absolute(c.Dir, output)})
 	}
 	if len(s.steps) <= maxSteps {
@@ -128,8 +137,8 @@ func (s *stage) kindOf(c Command) Kind {
 	case name == "node" && verb != "" && s.source(absolute(c.Dir, verb)) != "":
 		return kindOfTask(line)
 	case !isPackage, slices.ContainsFunc(c.Args, notForProject.MatchString):
-	case isManager && (slices.Contains([]string{"install", "i", "ci", "clean-install", "workspaces focus"}, line) ||
-		name == "yarn" && line == ""):
+	case isManager && (slices.Contains([]string{"install", "i", "ci", "clean-install"}, line) ||
+		name == "yarn" && (line == "" || strings.HasPrefix(line, "workspaces focus"))):
 		return Installs
 	case isManager && verb == "prune":
 		return Prunes
@@ -168,7 +177,9 @@ func (t *tree) manifest(dir string) (m manifest, ok bool) {
 }
 
 func (m manifest) kindOfTool(line string) Kind {
-	if tool, _, _ := strings.Cut(line, " "); BuildTool.MatchString(line) || m.Dependencies[tool]+m.DevDependencies[tool] != "" {
+	tool, task, _ := strings.Cut(line, " ")
+	isOwn := m.Dependencies[tool]+m.DevDependencies[tool] != ""
+	if BuildTool.MatchString(line) || isOwn && !strings.HasPrefix(task, "install") { // such as that of a browser
 		return kindOfTask(line)
 	}
 	return Other
@@ -219,9 +230,15 @@ func (s *stage) copiesWorkspace(c Command) bool {
 	return false
 }
 
+// isOutside reports whether a path is outside of the project's copy.
+// Those at the top always are.
+func (t *tree) isOutside(name string) bool {
+	return t.home(name) == "" || path.Dir(path.Clean(name)) == "/"
+}
+
 // relocate makes the paths of a step relative, and drops the variables that name other files. It
-// reports whether all arguments stay within the project.
-func (s *Step) relocate() bool {
+// reports whether all arguments stay within the project, in which the output has its last name.
+func (s *Step) relocate(output File) bool {
 	relative := func(name, value string) (string, bool) {
 		if !path.IsAbs(value) {
 			return value, filepath.IsLocal(path.Join(s.Home, value)) && !fileURL.MatchString(value)
@@ -229,9 +246,11 @@ func (s *Step) relocate() bool {
 		if namesURL.MatchString(name) && !placeName.MatchString(name) && !systemPath.MatchString(value) {
 			return value, true
 		}
-		home := s.tree.home(value)
-		below, err := filepath.Rel(s.Home, home)
-		return filepath.ToSlash(below), home != "" && err == nil && path.Dir(value) != "/"
+		if s.tree.isOutside(value) {
+			return path.Base(value), value == output.Made
+		}
+		below, err := filepath.Rel(s.Home, s.tree.home(value))
+		return filepath.ToSlash(below), err == nil
 	}
 	args, env := slices.Clone(s.Args), maps.Clone(s.Env)
 	for n := 1; n < len(args); n++ {

@@ -5,14 +5,16 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// The limits of one evaluation. They count work instead of time, so a busy machine gets the same
-// result.
+// The limits of one evaluation. They count work, so a busy machine gets the same result. maxTime
+// only ends statements that are slow because an image has very many files.
 const (
+	maxTime       = time.Minute
 	maxStatements = 5000
 	maxExpansions = 2000      // in the text of the scripts
 	maxValue      = 16 << 10  // bytes of a variable
@@ -98,6 +100,14 @@ func confine(script syntax.Node) (expansions int) {
 			if len(n.Stmts) > 0 && n.Stmts[0].Cmd != nil {
 				n.Stmts = []*syntax.Stmt{subshell(inValue, n.Stmts...)}
 			}
+		case *syntax.DeclClause: // export $(cat .env) would fail on the unknown names
+			n.Args = slices.DeleteFunc(n.Args, func(a *syntax.Assign) bool {
+				if a.Name != nil || a.Value == nil {
+					return false
+				}
+				_, isOutput := a.Value.Parts[0].(*syntax.CmdSubst)
+				return isOutput
+			})
 		case *syntax.ParamExp:
 			expansions++
 			confineParameter(n)

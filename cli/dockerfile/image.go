@@ -74,7 +74,9 @@ var (
 	// NotForProduction matches the names of files and stages for other purposes.
 	NotForProduction = regexp.MustCompile(
 		`(?i)(^|[/._-])(dev|development|devcontainer|debug|tests?|e2e|integration|examples?|docs?)\d*($|[/._-])`)
-	forProduction = regexp.MustCompile(`^(prod|production|release|runner|runtime|final)$`)
+	forProduction = regexp.MustCompile(`^(prod|production|release|runner|runtime|final|app|web|server)$`)
+	// ForTools matches those for other programs than the server.
+	ForTools = regexp.MustCompile(`(?i)(^|[/._-])(cli|workers?|mcp|cron|migrat\w+|tools?)($|[/._-])`)
 )
 
 // Read reads the Dockerfile with a name in a project. The project's own names tell its service
@@ -354,15 +356,23 @@ func (r *reader) target() *stage {
 		return s
 	}
 	serving := slices.DeleteFunc(slices.Clone(r.stages), func(s *stage) bool {
-		return len(s.entrypoint)+len(s.cmd) == 0 || NotForProduction.MatchString(s.name)
+		return len(s.entrypoint)+len(s.cmd) == 0 || NotForProduction.MatchString(s.name) || ForTools.MatchString(s.name)
 	})
-	if len(serving) == 0 || slices.Contains(serving, r.stage) || r.name == "" {
+	if len(serving) == 0 || r.name == "" {
 		return r.stage
 	}
-	if at := slices.IndexFunc(serving, func(s *stage) bool { return forProduction.MatchString(s.name) }); at >= 0 {
-		return serving[at]
+	chosen := serving[len(serving)-1]
+	at := slices.IndexFunc(serving, func(s *stage) bool { return forProduction.MatchString(s.name) })
+	if at >= 0 && chosen != r.stage {
+		chosen = serving[at]
 	}
-	return serving[len(serving)-1]
+	for _, s := range serving {
+		if s.name != "" && s.ownCmd && !slices.Equal(s.cmd, chosen.cmd) && !slices.Contains(chosen.needs, s) {
+			chosen.notef("init reads the stage %s; for another one, such as %s, set `target` in a Compose file", chosen.name, s.name)
+			break
+		}
+	}
+	return chosen
 }
 
 func (r *reader) image(name string) *Image {

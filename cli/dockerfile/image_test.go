@@ -59,6 +59,9 @@ var dockerfiles = map[string]string{
 
 	"FROM a\nARG A=1\nCOPY *.yml /\nRUN if [ $A = 1 ]; then rm a.yml; else rm b.yml; fi": "files b.yml:/b.yml;",
 
+	"FROM a AS web\nCMD x\nFROM a AS worker\nCMD y": `["x"]`,
+	"FROM a AS b\nCMD x\nFROM a AS c\nCMD y":        "reads the stage c; for another one, such as b,",
+
 	"":                  "has no FROM",
 	"\nENV A=1":         `line 2: "ENV" comes before FROM`,
 	"FROM a\nCOPY":      "has no arguments",
@@ -88,6 +91,8 @@ var scripts = map[string]string{
 	`case $1 in -*) ;; b*) shift;; esac; x "$@" z`:         `["x" "z"]`,
 	`[ -f /a ] && set -- -v; [ -e "$N" ] && exit; x "$@"`:  `["x" "b c"]`,
 	`main() { x; }; main`:                                  `["x"]`,
+	`x & tail -f /dev/null`:                                `["x"]`,
+	`y; x & nginx -g a`:                                    `["x"]`,
 	`x & wait`:                                             `["x"]`,
 	`x 2>&1 | tee log`:                                     `["x"]`,
 	`exec 3>&1; set -e; echo >&3; eval "exec x '$1'"; y`:   `["x" "b c"]`,
@@ -98,6 +103,8 @@ var scripts = map[string]string{
 	`until ready; do sleep 1; done; x`:                          "before `ready`;",
 	`if [ ! -f /db ]; then x init; fi; x up; x`:                 "before `x init`? `x up`;",
 	`mkdir -p /d/{a,b}; cp /usr/bin/lib /d/a; echo >/d/c; x`:    ":/d/a :/d/b lib:/d/a/lib /d/c:/d/c;",
+
+	`set -eEmo errtrace; export $(cat .env); set -a; A=1; x`: `["x"] in / env map[A:1]`,
 
 	`export A=$(date); x`:           "the variable A gets its value",
 	`export A=$RANDOM; x`:           "the variable A gets its value",

@@ -35,6 +35,9 @@ func (s *shell) make(ctx context.Context, c Command) bool {
 	dir, args := cutOption(c.Args[1:], "-C")
 	file, args := cutOption(args, "-f")
 	c.Dir = absolute(c.Dir, dir)
+	if file == "" && s.source(absolute(c.Dir, "makefile")) != "" {
+		file = "makefile"
+	}
 	text, err := s.read(absolute(c.Dir, cmp.Or(file, "Makefile")))
 	if err != nil || s.spend(variables{}, text) != nil {
 		return false

@@ -45,6 +45,9 @@ func (s *shell) start(ctx context.Context, c Command, out io.Writer) error {
 	if name == "make" && s.make(ctx, c) {
 		return nil
 	}
+	if name == "tail" && slices.Contains(c.Args, "-f") || name == "sleep" && slices.Contains(c.Args, "infinity") {
+		s.wait()
+	}
 	answer, ok := answerOf(c)
 	switch {
 	case ok && answer == "":

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/interp"
@@ -30,7 +31,7 @@ type Command struct {
 	Args []string
 	Dir  string
 	Env  map[string]string
-	// Beside says that it runs in the background, reads a pipe, or computes a value.
+	// Beside says that it runs in the background, reads a pipe, or prints a value or settings.
 	Beside bool
 	// Conditional says that it runs because a file is missing, as on the first start.
 	Conditional bool
@@ -60,16 +61,19 @@ type shell struct {
 var (
 	// pureBuiltins change only the interpreter's state. The others would look at the real host.
 	pureBuiltins = strings.Fields(
-		": [ break continue echo exec exit false getopts popd printf read return set shift test true unset")
+		": [ break continue echo exec exit false getopts popd printf read return shift test true unset")
 	// privateFile matches the files whose variables must not get into an app file.
-	privateFile = regexp.MustCompile(`(?i)(^|\.)env(rc)?($|[._-])|secret|credential|\.local`)
-	wideFormat  = regexp.MustCompile(`%\D?\d{3}`)
+	privateFile  = regexp.MustCompile(`(?i)(^|\.)env(rc)?($|[._-])|secret|credential|\.local`)
+	settingsName = regexp.MustCompile(`\.([cm]?js|json|ya?ml|toml|ini|conf|env)$`)
+	shellOptions = regexp.MustCompile(`^[-+][A-Za-z]+$`)
+	wideFormat   = regexp.MustCompile(`%\D?\d{3}`)
 )
 
 // evaluate runs a command, and returns an error if it fails or exceeds the limits.
 func (s *shell) evaluate(c Command) (err error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
+	defer time.AfterFunc(maxTime, func() { cancel(errTooLong) }).Stop()
 	defer func() { // the interpreter panics if a script asks who owns a file
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("the interpreter failed: %v", cause)
@@ -104,6 +108,9 @@ func (s *shell) interpret(ctx context.Context, from Command, script string, args
 			return func(ctx context.Context, args []string) error {
 				h, c := interp.HandlerCtx(ctx), from
 				c.Args, c.Dir, c.Env = args, h.Dir, exported(h.Env)
+				if file, ok := h.Stdout.(*device); ok && file.isSettings {
+					c.Beside = true
+				}
 				return s.start(ctx, c, h.Stdout)
 			}
 		}))
@@ -136,6 +143,8 @@ func (s *shell) call(ctx context.Context, args []string) ([]string, error) {
 	case name == "cd", name == "pushd":
 		s.entered = absolute(h.Dir, last)
 		return slices.Compact([]string{name, last}), nil
+	case name == "set":
+		return withKnownOptions(args), nil
 	case name == "pwd":
 		return []string{"echo", h.Dir}, nil
 	case name == "command", name == "type":
@@ -148,6 +157,24 @@ func (s *shell) call(ctx context.Context, args []string) ([]string, error) {
 		return args, nil
 	}
 	return []string{":"}, nil
+}
+
+// withKnownOptions drops the options of set that don't matter here. The interpreter refuses some.
+func withKnownOptions(args []string) []string {
+	known := []string{"set"}
+	for args = args[1:]; len(args) > 0 && shellOptions.MatchString(args[0]); args = args[1:] {
+		sign, letters := args[0][:1], args[0][1:]
+		if strings.HasSuffix(letters, "o") && len(args) > 1 {
+			args = args[1:]
+			letters += map[string]string{"allexport": "a", "errexit": "e", "nounset": "u"}[args[0]]
+		}
+		for _, letter := range letters {
+			if strings.ContainsRune("aefu", letter) {
+				known = append(known, sign+string(letter))
+			}
+		}
+	}
+	return append(known, args...)
 }
 
 func (s *shell) evalOf(script string) ([]string, error) {
@@ -194,6 +221,7 @@ func (s *shell) open(ctx context.Context, name string, flag int, _ os.FileMode) 
 		file.Reader = strings.NewReader("")
 	} else if flag != os.O_RDONLY {
 		s.write(absolute(h.Dir, name))
+		file.isSettings = s.step == nil && settingsName.MatchString(name)
 	}
 	return file, nil
 }
@@ -227,7 +255,8 @@ type device struct {
 	io.Reader
 	io.Writer
 
-	closed func()
+	isSettings bool
+	closed     func()
 }
 
 func (d *device) Close() error {

@@ -13,6 +13,7 @@ import (
 var (
 	// supervisors have arguments of their own, and start programs in ways that we don't follow.
 	supervisors = append(strings.Fields("init s6-svscan supervisord runsvdir litestream litefs su make"), shells...)
+	proxies     = strings.Fields("nginx caddy httpd haproxy")
 	scriptName  = regexp.MustCompile(`\.sh$|entrypoint[^/.]*$`)
 	localURL    = regexp.MustCompile(`(?:^|[\s'"]|http://)(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(?::(\d+))?(/[\w./?=&%~-]*)?`)
 )
@@ -31,11 +32,16 @@ func (c Command) Script(text string) Command {
 	return c
 }
 
-// CutServer returns the last command that isn't beside others, and the remaining commands.
+// CutServer returns the last command that isn't beside others, and the remaining commands. If that
+// is a proxy such as nginx, the server is the last other command in the background.
 func CutServer(all []Command) (server Command, others []Command, ok bool) {
+	behindProxy := false
 	for at, c := range slices.Backward(all) {
-		if !c.Beside {
-			c.Conditional = false
+		switch isProxy := slices.Contains(proxies, path.Base(c.Args[0])); {
+		case isProxy && !c.Beside && slices.ContainsFunc(all, func(other Command) bool { return other.background }):
+			behindProxy = true
+		case !behindProxy && !c.Beside, behindProxy && c.background && !isProxy:
+			c.Conditional, c.Beside = false, false
 			return c, slices.Delete(slices.Clone(all), at, at+1), true
 		}
 	}

@@ -148,7 +148,7 @@ func (i *goImage) takePrograms(g *goProject) {
 	maps.Copy(g.server.env, i.Server.Env)
 	for _, c := range i.Before {
 		if path.Base(c.Args[0]) != i.binary() || c.Beside || !dockerfile.Known(c.Args...) {
-			g.imageNotef("%s is left out of the start, because a guest runs only the server's own program", c)
+			g.imageNotef("%s is left out of the start; only the server's own program can run before it", c)
 			continue
 		}
 		g.addStep(program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c)

@@ -115,6 +115,7 @@ func (g *goProject) addFrontEnds(read []string) {
 			script = "build"
 		}
 		if script != "" {
+			g.builds = slices.DeleteFunc(g.builds, func(b buildLine) bool { return b.installs && b.dir == dir })
 			lines = append(lines, buildLine{dir, n.packageManager() + " install", true},
 				buildLine{dir: dir, text: n.packageManager() + " run " + shellLine([]string{script})})
 		}

@@ -95,6 +95,21 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 				`code - ".next/static:/app/.next/static" - "extra:/app/extra" process`,
 			not: "PWD",
 		},
+		"Next.js in a workspace": {
+			files: sources{
+				"apps/web/package.json": `{"scripts": {"build": "next build"}, "dependencies": {"next": "16"}}`,
+				"Dockerfile": "FROM node AS p\nWORKDIR /p\nCOPY . .\nRUN turbo prune web --docker\n" +
+					"FROM node AS b\nWORKDIR /b\nCOPY --from=p /p/out/json/ .\nRUN yarn workspaces focus web\n" +
+					"COPY --from=p /p/out/full/ .\nRUN yarn turbo run build\n" +
+					"FROM node\nWORKDIR /app\nCOPY --from=b /b/apps/web/.next/standalone ./\nCMD node apps/web/server.js",
+			},
+			want: `module: "apps/web/.next/standalone/apps/web/server.js" … $(pwd -P)\" && yarn install && yarn turbo run build" ` +
+				`project: apps/web/.next/standalone … "apps/web/.next/static:/app/apps/web/.next/static" process`,
+		},
+		"settings that a program prints": {
+			files: sources{"Dockerfile": nodeImage + "CMD node other >c.json && node web >log"},
+			want:  "`node other` of Dockerfile's command is left out … lacks /srv/shop/c.json", not: "step-1",
+		},
 		"packages that the build installs": {
 			files: sources{
 				"Dockerfile":        nodeImage + "RUN npm ci\nCMD npx knex migrate:latest && node web",
@@ -114,6 +129,13 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 		"for development": {
 			files: sources{"Dockerfile": nodeImage + "ENV A=1\nCMD npm run dev"},
 			want:  `for development, so this file is ignored … module: "other.js" project`,
+		},
+		"of other programs": {
+			files: sources{
+				"Dockerfile.worker": nodeImage + "CMD node web",
+				"bot/Dockerfile":    nodeImage + "CMD node a", "bot/package.json": "{}", "bot/a.js": "",
+			},
+			want: `module: "other.js" project`,
 		},
 		"of another server": {
 			files: sources{"Dockerfile": "FROM nginx\nENV A=1\nCMD nginx"},
@@ -162,6 +184,11 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 			files: sources{"Dockerfile": uiStage + goStage + goServer + "COPY --from=ui /ui/dist/* /www/", "ui/dist/a1b2.js": ""},
 			want:  `code - "ui/dist:/www" process`,
 		},
+		"built outside of the project": {
+			files: sources{"Dockerfile": strings.Replace(uiStage, "build", "build -- --outDir=/out", 1) + goStage + goServer +
+				"COPY --from=ui /out /www"},
+			want: `npm run build -- --outDir=out)" … "ui/out:/www"`,
+		},
 		"embedded": {
 			files: sources{"Dockerfile": uiStage + goStage + "COPY --from=ui /ui/dist static\n" + goServer, "e.go": embedding},
 			want:  `npm run build) && cp -R ./ui/dist/. ./static"`, not: " files: ",
@@ -198,6 +225,7 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"npm config set a b":                "leaves out `npm config set a`",
 		"pnpm setup":                        "leaves out `pnpm setup`",
 		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
+		"npx browser install":               "leaves out `npx browser install`",
 		"npx stranger":                      "leaves out `npx stranger`",
 		"npm run db:migrate && npm test":    "leaves out `npm run db:migrate`, `npm test`",
 		"npx tsc --outDir /usr/lib/a":       "leaves out `npx tsc /usr/lib/a`",
@@ -207,7 +235,9 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"apk add curl ffmpeg":               "it installs ffmpeg;",
 		"rm -rf /etc/a old && cp web.js /a": `"web.js:/a"`,
 	} {
-		got := adoptFiles(t, sources{"package.json": "{}", "web.js": "", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web"})
+		got := adoptFiles(t, sources{
+			"package.json": `{"dependencies": {"browser": "1"}}`, "web.js": "", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
+		})
 		if wantInOrder(t, got, want); strings.Contains(got, "build: ") {
 			t.Errorf("%s is repeated: %s", run, got)
 		}
@@ -257,6 +287,10 @@ func TestComposeFileCompletesTheImage(t *testing.T) {
 		"of another image": {
 			files: sources{"compose.yaml": "services: {shop: {build: {dockerfile: Other}, environment: [A=1]}}"},
 			want:  `compose.yaml is ignored … A: "0"`,
+		},
+		"anchors": {
+			files: sources{"compose.yaml": "x-a: &a {A: 1}\nx-b: &b {<<: *a, B: 2}\n" + service + "    environment: *b"},
+			want:  `env: A: "1" B: "2"`,
 		},
 		"invalid": {files: sources{"compose.yaml": "services: ["}, want: `compose.yaml is ignored … module: "web.js"`},
 	})

@@ -22,7 +22,7 @@ var (
 	// defaultOutputs are the directories in which some commands put their builds.
 	defaultOutputs = [][2]string{
 		{"vite build", "dist"}, {"vue-cli-service build", "dist"}, {"nest build", "dist"}, {"ng build", "dist"},
-		{"react-scripts build", "build"}, {"next build", ".next"},
+		{"react-scripts build", "build"}, {"next build", ".next"}, {"nuxt build", ".output"},
 	}
 )
 
@@ -65,6 +65,7 @@ func (n *nodeProject) likelyOutputs() (names []string) {
 		rule = strings.Trim(strings.TrimRight(rule, "/*"), "/")
 		switch base := path.Base(rule); {
 		case !dockerfile.BuildOutput.MatchString(base) && base != "generated", strings.HasPrefix(rule, "!"):
+		case wildcard.MatchString(rule) && base[0] == '.': // defaultOutputs knows who has it
 		case wildcard.MatchString(rule):
 			everywhere = append(everywhere, base)
 		default:
@@ -133,7 +134,7 @@ func (n *nodeProject) trimPackages() {
 		}
 	}
 	at := slices.IndexFunc(n.builds, func(b buildLine) bool { return b.installs && b.dir == n.pkg })
-	if at < 0 || n.serverDir != "" {
+	if at < 0 {
 		return
 	}
 	isBuilt := slices.ContainsFunc(n.builds, func(b buildLine) bool {
@@ -151,7 +152,7 @@ func (n *nodeProject) trimPackages() {
 	switch {
 	case isInstalled && (!isBuilt || !lacksTools): // a developer keeps the packages up to date, and needs all of them
 		n.builds = slices.Delete(n.builds, at, at+1)
-	case isInstalled, !prunes:
+	case isInstalled, !prunes, n.serverDir != "":
 	case isBuilt:
 		n.addBuild(n.pkg, strings.Replace(n.builds[at].text, "install", "prune --omit=dev", 1))
 	default:

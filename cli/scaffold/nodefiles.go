@@ -61,7 +61,7 @@ func (n *nodeProject) addMountPoints() {
 // ships reports whether a directory of the project is deployed with some content.
 func (p *project) ships(dir string) bool {
 	isContent := func(name string) bool { return path.Base(name)[0] != '.' }
-	return dir == "." || p.holds(dir, isContent) && !upload.DockerEmpties(p.dir, dir)
+	return isBelow("/"+dir, "/"+p.server.module) || p.holds(dir, isContent) && !upload.DockerEmpties(p.dir, dir)
 }
 
 // usualEnvFiles returns the files that the server loads if no command names any. Later ones win.

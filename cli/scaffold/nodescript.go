@@ -177,7 +177,7 @@ func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
 	options, _ := cutOptions(strings.Fields(p.env["NODE_OPTIONS"]), nodeOptions)
 	switch {
 	case c.Beside || !dockerfile.Known(c.Args...) || !dockerfile.Known(c.Dir):
-		err = errors.New("it depends on other commands, or runs beside them; start the server with a plain `node FILE`")
+		err = errors.New("it runs beside other commands, or depends on them, or they depend on its output")
 	case slices.Contains(frontEnds, name):
 		err = errors.New("this server doesn't run in a guest; docs/frameworks.md and docs/sites.md say how to deploy its build")
 	case slices.Contains(spawners, name):

@@ -37,10 +37,20 @@ func (n *nodeProject) findServer(given string) (*nodeProject, error) {
 			"workspace with --dockerfile", images[0].Name)
 		images = nil
 	}
+	plain := n.with(dockerfile.Assume(os.DirFS(n.dir), projectDir))
+	plainErr := plain.followScript(projectDir)
+	images = only(images, func(image *dockerfile.Image) bool { // those of other packages yield to the start script
+		dir := path.Dir(image.Name)
+		isOwn := dir == "." || plainErr != nil || !n.has(dir+"/package.json")
+		return given != "" || isOwn && !dockerfile.ForTools.MatchString(image.Name)
+	})
 	var first error
-	for _, image := range images {
+	for at, image := range images {
 		try := n.with(image)
 		if err = try.followImage(given != ""); err == nil || errors.Is(err, errNotInstalled) {
+			if at+1 < len(images) && !isDefault(image) && n.with(images[at+1]).followImage(false) == nil {
+				try.notef("%s starts a server, too; choose a Dockerfile with --dockerfile", images[at+1].Name)
+			}
 			return try, err
 		}
 		first = cmp.Or(first, fmt.Errorf("%s: %w", image.Name, err))
@@ -56,25 +66,30 @@ func (n *nodeProject) findServer(given string) (*nodeProject, error) {
 	if first != nil && given != "" {
 		return nil, fmt.Errorf("--dockerfile %w", first)
 	}
-	try := n.with(dockerfile.Assume(os.DirFS(n.dir), projectDir))
-	if first != nil {
-		try.notef("%s, so this file is ignored; choose one with --dockerfile", first)
+	return plain.orGuess(plainErr, first)
+}
+
+// orGuess looks for a server if the start script has failed with an error. It names the reason for
+// which a Dockerfile is of no use, if there is one.
+func (n *nodeProject) orGuess(err, unused error) (*nodeProject, error) {
+	if unused != nil {
+		n.notef("%s, so this file is ignored; choose one with --dockerfile", unused)
 	}
-	if err = try.followScript(projectDir); err == nil || errors.Is(err, errNotInstalled) {
-		return try, err
+	if err == nil || errors.Is(err, errNotInstalled) {
+		return n, err
 	}
-	try.server = program{module: try.guessServer(), dir: projectDir, env: map[string]string{}, envFiles: try.server.envFiles}
+	n.server = program{module: n.guessServer(), dir: projectDir, env: map[string]string{}, envFiles: n.server.envFiles}
 	switch members := strings.Join(n.patternsOf("."), ", "); {
-	case try.server.module != "":
+	case n.server.module != "":
 		if !errors.Is(err, errNoStart) {
-			try.notef("%s is a guess at the server's entry point: %s", try.server.module, err)
+			n.notef("%s is a guess at the server's entry point: %s", n.server.module, err)
 		}
-		return try, nil
+		return n, nil
 	case members != "":
 		err = fmt.Errorf("this is the top of a workspace: run init in the server's own directory, among %s", members)
 	}
-	if first != nil {
-		err = fmt.Errorf("%w. %w", err, first)
+	if unused != nil {
+		err = fmt.Errorf("%w. %w", err, unused)
 	}
 	return nil, err
 }
