@@ -10,8 +10,12 @@ type crowd struct {
 	arrived int // of those, how many wait after their start or a call
 }
 
-// join counts a guest in its crowd, as one that hasn't just arrived.
+// join counts a guest in its family, and in its crowd as one that hasn't just arrived.
 func (t *turn) join() {
+	if t.family != nil && !t.active {
+		t.active = true
+		*t.family++
+	}
 	switch s := t.turns; {
 	case t.arrived:
 		t.arrived = false
@@ -25,11 +29,18 @@ func (t *turn) join() {
 	}
 }
 
-// part takes a guest out of its crowd.
+// part takes a guest out of both.
 func (t *turn) part() {
-	if t.crowd == nil {
-		return
+	if t.crowd != nil {
+		t.leaveCrowd()
 	}
+	if t.active {
+		t.active = false
+		*t.family--
+	}
+}
+
+func (t *turn) leaveCrowd() {
 	t.join()
 	if t.crowd.guests--; t.crowd.guests == 0 {
 		delete(t.turns.crowds, t.owner)
@@ -47,12 +58,17 @@ func (t *turn) arrive() {
 	}
 }
 
-// crowded returns what some virtual time costs a guest in its crowd.
+// crowded returns what some virtual time costs a guest in its crowd. The guests of a [family]
+// divide one share.
 func (t *turn) crowded(d time.Duration) time.Duration {
-	if t.crowd == nil {
-		return d
+	cost := d
+	if t.active {
+		cost *= time.Duration(*t.family)
 	}
-	return max(d, d*time.Duration(t.crowd.guests)/time.Duration(t.turns.slots))
+	if t.crowd == nil {
+		return cost
+	}
+	return max(cost, d*time.Duration(t.crowd.guests)/time.Duration(t.turns.slots))
 }
 
 // leadOver returns how far a guest may be ahead of a waiting one, in virtual time.

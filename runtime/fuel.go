@@ -19,6 +19,7 @@ type fuel struct {
 	out      bool      // the budget is exhausted
 	sparing  bool      // see spare
 	used     atomic.Uint64
+	shared   *atomic.Int64 // what all guests of a [family] have used of the budget; may be nil
 }
 
 // counter is what a module may use until it calls the host.
@@ -83,10 +84,20 @@ func (f *fuel) note() {
 		return
 	}
 	used := f.sum()
-	if f.budget > 0 && used > f.budget {
-		f.out, used = true, f.budget
+	if most := f.most(); f.budget > 0 && used > most {
+		f.out, used = true, most
 	}
-	f.used.Store(uint64(used))
+	if before := f.used.Swap(uint64(used)); f.shared != nil {
+		f.shared.Add(used - int64(before))
+	}
+}
+
+// most returns the part of the budget that no other guest has used.
+func (f *fuel) most() int64 {
+	if f.shared == nil {
+		return f.budget
+	}
+	return int64(f.used.Load()) + max(f.budget-f.shared.Load(), 0)
 }
 
 func (f *fuel) sum() int64 {
@@ -101,7 +112,7 @@ func (f *fuel) sum() int64 {
 // is the old value, which is negative.
 func (f *fuel) give(to int, units, left int64) int64 {
 	if f.budget > 0 {
-		rest := f.budget - int64(f.used.Load())
+		rest := f.most() - int64(f.used.Load())
 		for i, c := range f.counters { // other modules may still use what they have
 			if i == to {
 				continue

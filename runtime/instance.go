@@ -122,6 +122,10 @@ type Spec struct {
 	padding int
 	// kept has the handles that a warm guest remembers. It may be nil.
 	kept *kept
+	// family is nil unless the guest is a process in JavaScript, or a child of one.
+	family *family
+	// child is nil unless it is such a child.
+	child *child
 }
 
 // Instance is a guest that is ready to run once.
@@ -135,7 +139,8 @@ type Instance struct {
 	work   *work
 	memory *allocator
 	tally  *tally
-	answer reply // nil for commands
+	answer reply   // nil for commands
+	family *family // nil unless the guest is the main process of one
 
 	pool    *Pool // takes the sandbox back; may be nil
 	atRest  bool  // the guest has ended by itself, so the sandbox can be restored
@@ -175,6 +180,7 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 		return nil, err
 	}
 	e.raiseProcessors()
+	s = joinFamily(m, s)
 	i, s := e.newInstance(ctx, m, s, &host{engine: e}, e.newWork(m, s))
 	i.sandbox = &sandbox{}
 	work, memory := i.work, i.memory
@@ -212,6 +218,9 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	}
 	guest = context.WithValue(guest, hostKey{}, i.host) // start sections may call imports
 	defer work.end()                                    // a long start section has taken a slot
+	if s.child != nil && work.begin(ctx) != nil {       // a process must not start children beyond its share
+		return nil, fmt.Errorf("instantiate: %w", ctx.Err())
+	}
 	guest = experimental.WithMemoryAllocator(guest, memory)
 	switch program := m.compiled.(type) {
 	case *scriptCode:
@@ -254,6 +263,9 @@ func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w 
 	i := &Instance{
 		name: s.Name, entry: m.entry, tally: e.tally, host: h, work: w,
 		memory: &allocator{limit: s.MemoryLimit, reached: s.OutOfMemory},
+	}
+	if s.family != nil {
+		s.family.admit(i, s.child)
 	}
 	if earlier := h.spec.Session; earlier != nil && s.Session != nil {
 		s.Session.Follow(earlier)

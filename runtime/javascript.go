@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 	"github.com/tetratelabs/wazero/api"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
-	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
@@ -135,11 +135,19 @@ func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code
 func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 	run := i.newScriptRun(ctx)
 	what, do := "handler", i.script.Handle
-	if p := i.host.spec.Process; p != nil {
-		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory, Attached: i.host.spec.Attached}
+	if s := &i.host.spec; s.Process != nil {
+		run.Process = &native.Process{
+			Guest: s.Process.Guest, Args: s.Args, Memory: s.Process.Memory, Attached: s.Attached,
+			Shared: &s.family.shared, Start: run.startChild,
+		}
 		what, do = "process", i.script.RunProcess
 		run.compiled = map[string]fromBytes{}
 		defer run.releaseCompiled()
+		defer run.awaitChildren()
+		if s.child != nil {
+			run.Process.Seat = s.child.seat
+			s.child.Prepare(&run.Run)
+		}
 	}
 	if run.Object != nil {
 		i.work.lingers = true
@@ -188,6 +196,9 @@ type scriptRun struct {
 
 	compiled map[string]fromBytes // by a process, under the hash of the bytes
 	attempts int
+
+	children sync.WaitGroup
+	hasFiles bool // see [sharedFiles]
 }
 
 // scriptStackMargin lets the largest of a script's call stacks reach the limit. Endless recursion
@@ -228,12 +239,8 @@ func (r *scriptRun) Retire(m api.Module)           { r.host.work.fuel.retire(m) 
 func (r *scriptRun) MemoryUsed() int               { return int(r.of.memory.now.Load()) }
 func (r *scriptRun) MemoryRefusals() int           { return r.of.memory.refusals }
 
-func (r *scriptRun) Files() *files.FS {
-	if r.Process != nil {
-		r.Process.Progress.Add(1)
-	}
-	return r.host.openFiles()
-}
+// MemoryOfOthers implements [native.Guest].
+func (r *scriptRun) MemoryOfOthers() int { return int(r.of.memory.portion.others()) }
 
 func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }
 

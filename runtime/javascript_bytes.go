@@ -39,7 +39,7 @@ func (r *scriptRun) Compile(name string, bytes []byte) (refusal string, err erro
 	if known, ok := r.compiled[name]; ok {
 		return known.refusal, nil
 	}
-	if r.attempts == mostCompiled {
+	if r.attempts == mostCompiled || !r.host.spec.family.mayCompile(name) {
 		return "", fmt.Errorf("the process has compiled %d modules of WebAssembly, which is the limit", mostCompiled)
 	}
 	size := (1 + loadedPerByte) * len(bytes)

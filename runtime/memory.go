@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dustin/go-humanize"
@@ -28,6 +29,7 @@ type allocator struct {
 	spaces    []*guard.Space // for the memories that are still to come, if they have guard pages
 	memories  []*memory
 	now, peak atomic.Uint64 // bytes of all memories
+	portion   portion
 }
 
 var _ experimental.MemoryAllocator = (*allocator)(nil)
@@ -130,7 +132,7 @@ func (m *memory) Reallocate(size uint64) []byte {
 		size = *m.exactly
 	}
 	total := m.owner.now.Load() - m.size + size
-	if size > uint64(len(m.reserved)) || total > m.owner.limit {
+	if size > uint64(len(m.reserved)) || total > m.owner.limit || !m.owner.portion.resize(total) {
 		if !m.grown { // it is the initial memory
 			m.owner.need = total
 		} else {
@@ -179,6 +181,50 @@ func (m *memory) Free() {
 	} else {
 		release(m.reserved)
 	}
-	m.owner.now.Add(-m.size)
+	m.owner.portion.resize(m.owner.now.Add(-m.size))
 	m.space, m.reserved, m.size, m.largest = nil, nil, 0, 0
+}
+
+// memoryPool is the one memory limit of a [family].
+type memoryPool struct {
+	limit uint64 // bytes
+
+	mu        sync.Mutex // guards the fields below; a leaf
+	now, peak uint64
+}
+
+func (p *memoryPool) read() (now, peak uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.now, p.peak
+}
+
+// portion is what one guest's memory or call stack has of a pool. Without a pool, any size fits.
+type portion struct {
+	of    *memoryPool
+	bytes uint64
+}
+
+// resize sets the size, and reports whether it fits. A smaller one always does.
+func (p *portion) resize(bytes uint64) bool {
+	if p.of == nil || bytes == p.bytes {
+		return true
+	}
+	p.of.mu.Lock()
+	defer p.of.mu.Unlock()
+	total := p.of.now - p.bytes + bytes
+	if total > p.of.limit {
+		return false
+	}
+	p.bytes, p.of.now, p.of.peak = bytes, total, max(total, p.of.peak)
+	return true
+}
+
+// others returns the sum of the pool's other portions.
+func (p *portion) others() uint64 {
+	if p.of == nil {
+		return 0
+	}
+	now, _ := p.of.read()
+	return now - p.bytes
 }

@@ -1,6 +1,9 @@
 package runtime
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 const (
 	// pauseFor is the minimum pause of a guest that has used up its share. It is too short to be
@@ -32,4 +35,21 @@ func (p *pace) pause(now, computed time.Duration) time.Duration {
 		return 0
 	}
 	return p.paid - now + pauseFor
+}
+
+// sharedPace is the one hard limit of a [family].
+type sharedPace struct {
+	origin time.Time
+
+	mu   sync.Mutex // guards pace; a leaf
+	pace pace
+}
+
+// pause is like [pace.pause] for one of the guests, whose own pace says what is counted already.
+func (p *sharedPace) pause(own *pace, computed time.Duration) time.Duration {
+	more := computed - own.counted
+	own.counted = computed
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pace.pause(time.Since(p.origin), p.pace.counted+more)
 }

@@ -17,6 +17,8 @@ func stackLimit(memory uint64) int { return int(min(max(memory, leastStack), mos
 // errStack has the text of wazero's error for a stack that exceeds wazero's own limit.
 var errStack = errors.New("wasm error: stack overflow")
 
+var errStackOfChild = errors.New("the memory limit has no room for the call stack of a child: raise --memory")
+
 // callStack is the call stack of a guest. Components have one for each of their functions that the
 // host calls, and the host has one for each of their unfinished asynchronous calls. wazero doubles
 // a stack when it is full, and never shrinks it.
@@ -24,6 +26,8 @@ type callStack struct {
 	most   int             // bytes
 	stacks []reflect.Value // wazero's slices
 	held   int             // bytes of the host's stacks
+	// portion has a pool only in a child, whose stack counts towards the memory limit of its family.
+	portion portion
 }
 
 // hold counts memory of the host's stacks. A negative number releases it.
@@ -65,7 +69,11 @@ func (s *callStack) size() int {
 
 // check ends the guest if its stacks are too large.
 func (s *callStack) check() {
-	if s.size() > s.most {
+	size := s.size()
+	if size > s.most {
 		panic(errStack)
+	}
+	if !s.portion.resize(uint64(size)) {
+		panic(errStackOfChild)
 	}
 }

@@ -34,7 +34,7 @@ func (t *tally) end(i *Instance) {
 	defer t.mu.Unlock()
 	if _, live := t.live[i]; live {
 		delete(t.live, i)
-		t.ended.add(i.Usage())
+		t.ended.add(i.ownUsage())
 	}
 }
 
@@ -50,7 +50,7 @@ func (e *Engine) Totals() Totals {
 	defer t.mu.Unlock()
 	sum := t.ended
 	for i := range t.live {
-		used := i.Usage()
+		used := i.ownUsage()
 		sum.add(used)
 		sum.Memory += used.Memory
 	}

@@ -94,6 +94,8 @@ type turn struct {
 	at      int           // the index in the queue; guarded by turns.mu
 	crowd   *crowd        // while it has a slot or waits for one; guarded by turns.mu
 	arrived bool          // it counts in crowd.arrived; guarded by turns.mu
+	family  *int          // counts the guests of its family that have a slot or wait; may be nil
+	active  bool          // it counts there; guarded by turns.mu
 	granted chan struct{} // receives a value when the guest gets a slot; nil until it first waits
 }
 

@@ -19,8 +19,16 @@ type Usage struct {
 	Memory, PeakMemory uint64
 }
 
-// Usage returns what the guest has used. It may be called at any time, also after the run.
+// Usage returns what the guest and its children have used. It may be called at any time, also after
+// the run.
 func (i *Instance) Usage() Usage {
+	if i.family != nil {
+		return i.family.usage()
+	}
+	return i.ownUsage()
+}
+
+func (i *Instance) ownUsage() Usage {
 	w := i.work
 	return Usage{CPU: w.turn.cpu.read(), Fuel: w.fuel.used.Load(), Memory: i.memory.now.Load(), PeakMemory: i.memory.peak.Load()}
 }

@@ -41,6 +41,9 @@ func (h *host) openFiles() *files.FS {
 		if h.spec.Process != nil {
 			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }
 		}
+		if h.spec.family != nil {
+			h.spec.family.shareFiles(&cfg)
+		}
 		h.files = files.New(cfg)
 	}
 	return h.files

@@ -36,6 +36,8 @@ type work struct {
 	gate  *capability.Gate // a process doesn't compute while it is closed; may be nil
 	live  *live.Guest      // nil unless the guest is a process
 
+	sharedPace *sharedPace // replaces pace in a family with a hard limit
+
 	spending spending
 	charges  charges
 	lingers  bool         // the guest has a WebSocket; thousands of such guests may wake at once
@@ -139,7 +141,7 @@ func (w *work) giveWay(ctx context.Context, computed time.Duration) error {
 		}
 		return w.turn.enter(ctx)
 	}
-	pause := w.pace.pause(w.turn.cpu.now(), computed)
+	pause := w.duePause(computed)
 	if pause == 0 {
 		return w.turn.pass(ctx)
 	}
@@ -152,6 +154,14 @@ func (w *work) giveWay(ctx context.Context, computed time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// duePause returns how long the guest must pause for its hard limit.
+func (w *work) duePause(computed time.Duration) time.Duration {
+	if w.sharedPace != nil {
+		return w.sharedPace.pause(&w.pace, computed)
+	}
+	return w.pace.pause(w.turn.cpu.now(), computed)
 }
 
 func (w *work) pause() {

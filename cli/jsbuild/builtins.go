@@ -248,5 +248,5 @@ func (b *bundler) substitutes(out bundle) (notes []string) {
 		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+
 			"; the app or a package loads that, and most of its functions throw")
 	}
-	return slices.Concat(notes, b.starters.notes(out), b.lacking.notes())
+	return slices.Concat(notes, b.starters.notes(out, &b.Settings), b.lacking.notes())
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 // starts has the modules with which a program runs code outside of its own thread.
@@ -30,15 +32,24 @@ func (s *starters) add(module, importer string) {
 	s.byModule[module] = append(s.byModule[module], ownerOf(importer))
 }
 
-// notes names the packages and files that import such a module, if the bundle still has it.
-func (s *starters) notes(out bundle) (notes []string) {
+// notes names the packages and files that import such a module, if the bundle still has it. A
+// project can start its own code, and its log names any other program that it wants.
+func (s *starters) notes(out bundle, settings *script.Settings) (notes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, module := range slices.Sorted(maps.Keys(s.byModule)) {
-		if _, ok := out.Inputs[standIn+":"+module]; ok {
-			owners := slices.Compact(slices.Sorted(slices.Values(s.byModule[module])))
-			notes = append(notes, "scripts can't start "+starts[module]+", but "+module+" is imported by "+
-				strings.Join(owners, ", ")+"; turn off the features that need it, because they throw")
+		if _, ok := out.Inputs[standIn+":"+module]; !ok {
+			continue
+		}
+		owners := slices.Compact(slices.Sorted(slices.Values(s.byModule[module])))
+		imported := ", but " + module + " is imported by " + strings.Join(owners, ", ")
+		switch {
+		case !settings.Process || module == "node:cluster":
+			notes = append(notes, "scripts can't start "+starts[module]+imported+
+				"; turn off the features that need it, because they throw")
+		case !settings.Project:
+			notes = append(notes, "a bundle can start only its own main file in "+starts[module]+imported+
+				"; if the app starts other files, deploy it with project")
 		}
 	}
 	return notes

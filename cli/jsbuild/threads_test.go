@@ -26,3 +26,24 @@ func TestProcessesImportAllNamesAndLearnWhoWantsThreads(t *testing.T) {
 		t.Errorf("got the notes %q", notes)
 	}
 }
+
+func TestProjectStartsFilesThatNothingImports(t *testing.T) {
+	t.Parallel()
+	all := files{
+		"package.json": `{"type": "module"}`,
+		"a.js": `import { fork } from 'node:child_process'; import { once } from 'node:events';
+			import { Worker } from 'node:worker_threads';
+			console.log((await once(fork(new URL('./jobs/child.js', import.meta.url)), 'message'))[0]);
+			console.log(...await once(new Worker('./jobs/worker.ts', { workerData: 21 }), 'message'))`,
+		"jobs/child.js": `import name from 'only-here'; process.send(await name + import.meta.main)`,
+		"jobs/worker.ts": `import { parentPort, workerData } from 'worker_threads';
+			import { twice } from '@/twice'; parentPort!.postMessage(twice(workerData))`,
+		"lib/twice.ts":                    "export const twice = (n: number) => 2 * n",
+		"tsconfig.json":                   `{"compilerOptions": {"paths": {"@/*": ["./lib/*"]}}}`,
+		"node_modules/only-here/index.js": "module.exports = 'main:'",
+	}
+	o := asProject(t, "a.js", all)
+	if got, notes := runProject(t, o, all), build(t, o).Notes; got != "main:true 42" || len(notes) > 0 {
+		t.Errorf("got %q and the notes %q", got, notes)
+	}
+}

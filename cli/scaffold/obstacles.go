@@ -25,7 +25,7 @@ var obstacles = []struct{ packages, advice string }{
 	{"pg-native", isNative + "use pg"},
 	{"puppeteer playwright", startsProgram + "connect to a browser on another server"},
 	{"fluent-ffmpeg ffmpeg-static node-pty simple-git execa gm", startsProgram + "run that program on another server"},
-	{"piscina workerpool tinypool bree", "it starts threads; call the functions directly, or use a queue (docs/queues.md)"},
+	{"piscina tinypool", "its threads share memory; use workerpool, or a Worker of node:worker_threads"},
 }
 
 // optionalAddOns only make other packages faster.

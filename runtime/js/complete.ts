@@ -5,10 +5,15 @@ export * from './extended';
 import './fs/watch';
 import './names';
 import './process/globals';
+import { self } from './child/host';
 import { loadModule } from './core/modules';
+
+declare function require(path: string): unknown;
 
 // The node calls these, like those of core/entry.ts.
 export { exitIfDone, startProcess, takeEvents } from './process';
 
 // Programs reach these without an import, so they are completed at once.
 for (const name of ['node:console', 'node:process', 'node:stream']) loadModule(name);
+
+if (self) require('./child/self');

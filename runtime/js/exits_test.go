@@ -22,11 +22,13 @@ var exits = map[string]string{
 	"it only ends something, or forgets": "netClose httpClose objectUncall messageUnsubscribe cacheDelete sqliteClose sqliteDrop",
 	"no process has it": `httpRespond httpBegin httpWrite httpPass httpEnd queueBatch queueVerdict linkHandOver websocket* storage*
 		accepted* objectSelf objectReply objectAbort objectStreams objectOutOfMemory objectAgain objectBlock`,
+	"it reaches only guests behind the same gate": `childSelf childStart childExit childAwait childRead
+		childWrite childClose childSignal childHandle childSignals childListen childHasPort childDial childAccept`,
 	"it sends nothing": `bindingGranted blobSign rateLimit cacheMatch messageReceive httpRequest httpHeaders httpConnection httpLeft
 		httpLength httpRead httpReadAll httpArrived httpPipe httpPrepare httpDataURL httpBoundary httpMultipart netConnect netRead
 		netFamily netReach netFirstWarning netReceive objectClasses objectNewID objectHasID objectOpen linkReceive processArguments
 		processEvents processListen processCPU processMemory processAttached processRead clientPeer clientRead fsRead fsLoad fsInfo
-		fsList fsLookup fsReadLink fsSpace sqliteNext`,
+		fsList fsLookup fsReadLink fsSpace sqliteNext projectIsStored`,
 	"it only computes": `mapStack settings dueTime schedule clock wakeAfter environment requestTicks finish projectFind htmlTokens
 		compression* encoding* url* crypto* node* intl* vm* wasm*`,
 }

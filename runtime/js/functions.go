@@ -2,6 +2,7 @@ package js
 
 import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/bindings"
+	"github.com/wasmatrix/wasmatrix/runtime/js/child"
 	"github.com/wasmatrix/wasmatrix/runtime/js/compression"
 	"github.com/wasmatrix/wasmatrix/runtime/js/crypto"
 	"github.com/wasmatrix/wasmatrix/runtime/js/encoding"
@@ -37,6 +38,7 @@ var parts = []native.Functions{
 	node.Functions,
 	intl.Functions,
 	process.Functions,
+	child.Functions,
 	project.Functions,
 	vm.Functions,
 	jsnet.Functions,

@@ -38,6 +38,8 @@ type Scheduler interface {
 	Renew()
 	// WithoutFuel does work for which the guest pays no fuel.
 	WithoutFuel(work func())
+	// ReleaseFiles follows each function of the host; see [native.Guest].Files.
+	ReleaseFiles()
 }
 
 // ScriptError is an error that a script has not caught.
@@ -140,6 +142,9 @@ func (g *Guest) run(r *native.Run, s Scheduler, do func(*loop) error) (err error
 	}()
 	g.engine.Begin(r.Ctx, l, r.MemoryLimit)
 	defer g.engine.End()
+	if r.Process != nil {
+		g.engine.MemoryOfOthers = r.MemoryOfOthers
+	}
 	if err = do(l); wasm.HasInstances(r) { // a snapshot, or the next run of a reused guest, needs their state
 		err = cmp.Or(err, l.tell("suspendInstances"))
 	}

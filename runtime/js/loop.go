@@ -313,6 +313,7 @@ func (l *loop) invoke(f native.Function, reader *quickjs.Reader, args []quickjs.
 		return nil, err
 	}
 	defer l.run.Yield() // fuel doesn't count the host's work, so the next refill may be far away
+	defer l.ReleaseFiles()
 	return c.Invoke(f)
 }
 

@@ -15,7 +15,8 @@ const window = 64 << 10
 type Conn struct {
 	Peer string // the address of the client
 
-	guest   *Guest
+	guest   *Guest // the main process
+	server  *Guest // has got it: the same, or a child
 	number  uint32
 	changed sync.Cond // wakes the node; its lock guards the fields below
 
@@ -110,7 +111,7 @@ func (c *Conn) closeLocked() {
 func (c *Conn) wakeLocked() {
 	if c.waits {
 		c.waits = false
-		c.guest.postLocked(Ready, c.number)
+		c.guest.postToLocked(c.server, Ready, c.number)
 	}
 }
 

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -21,7 +22,8 @@ const (
 	Finished
 	Message // one may have arrived for a subscription
 	Terminate
-	probe // shows whether the guest takes its events
+	probe   // shows whether the guest takes its events
+	Changed // only for scripts: a child has ended, or a pipe or a signal may be ready
 )
 
 // eventSize is the size of an event with its number.
@@ -44,6 +46,7 @@ type Guest struct {
 	created     time.Time
 	sleepsUntil atomic.Int64 // counts from created; 0 while the guest is awake, or has a call in progress
 
+	main      *Guest // nil unless it is a child
 	listening chan struct{}
 	listen    sync.Once
 
@@ -56,6 +59,11 @@ type Guest struct {
 	idle   []*client // the last one was used last
 	// awaited is the highest mark of the gate for which a response has begun to wait.
 	awaited uint64
+
+	// The lock of the main process guards these, and is taken before that of a child.
+	children []*Guest
+	offer    Offer
+	probed   *Guest // has got the last probe; may be nil
 }
 
 type event struct {
@@ -123,14 +131,24 @@ func (g *Guest) Waiting() int {
 	return len(g.events)
 }
 
-// Probe sends an event that asks nothing of the guest.
-func (g *Guest) Probe() { g.Post(probe, 0) }
+// Probe sends an event that asks nothing to the guest, or to its child if that gets the requests.
+func (g *Guest) Probe() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.probed = g.serverLocked()
+	g.postToLocked(g.probed, probe, 0)
+}
 
 // Responds reports whether the guest has taken the last probe.
 func (g *Guest) Responds() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.queued[event{Event: probe}]
+	probed := cmp.Or(g.probed, g)
+	if probed != g {
+		probed.mu.Lock()
+		defer probed.mu.Unlock()
+	}
+	return !probed.queued[event{Event: probe}]
 }
 
 // maxConns limits the connections that a guest has not closed.
@@ -146,17 +164,21 @@ func (g *Guest) dial(peer string) (*Conn, error) {
 	for taken := true; taken; taken = g.conns[g.last] != nil {
 		g.last = g.last%math.MaxInt32 + 1
 	}
-	c := &Conn{guest: g, number: g.last, Peer: peer, changed: sync.Cond{L: &g.mu}}
+	c := &Conn{guest: g, server: g.serverLocked(), number: g.last, Peer: peer, changed: sync.Cond{L: &g.mu}}
 	g.conns[c.number] = c
-	g.postLocked(Connected, c.number)
+	g.postToLocked(c.server, Connected, c.number)
 	return c, nil
 }
 
-// Conn returns the connection with a number, or nil if the guest has closed it.
+// Conn returns the connection with a number, or nil if the guest has closed it or never had it.
 func (g *Guest) Conn(number uint32) *Conn {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.conns[number]
+	main := g.Main()
+	main.mu.Lock()
+	defer main.mu.Unlock()
+	if c := main.conns[number]; c != nil && c.server == g {
+		return c
+	}
+	return nil
 }
 
 // Close notes that the guest has ended. Clients still get what it has written.

@@ -241,7 +241,7 @@ func (g *Guest) takeIdle(ip string) *client {
 		if c.ip != ip {
 			continue
 		}
-		if g.idle = slices.Delete(g.idle, n, n+1); !c.shut && len(c.out)+len(c.in) == 0 {
+		if g.idle = slices.Delete(g.idle, n, n+1); !c.shut && len(c.out)+len(c.in) == 0 && c.server == g.serverLocked() {
 			return c
 		}
 		c.closeLocked()

@@ -23,7 +23,7 @@ type Rest struct {
 	Owed int
 }
 
-// Rests reports whether the guest sleeps, and has no events to take.
+// Rests reports whether the guest and its children sleep, and have no events to take.
 func (g *Guest) Rests() (rest Rest, rests bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -32,6 +32,15 @@ func (g *Guest) Rests() (rest Rest, rests bool) {
 		return rest, false
 	}
 	rest.NextTimer = g.created.Add(time.Duration(until))
+	for _, child := range g.children {
+		own, sleeps := child.Rests()
+		if !sleeps {
+			return Rest{}, false
+		}
+		if own.NextTimer.Before(rest.NextTimer) {
+			rest.NextTimer = own.NextTimer
+		}
+	}
 	for _, c := range g.conns {
 		if c.awaited && len(c.out) == 0 && !c.closed && !c.shut {
 			rest.Owed++

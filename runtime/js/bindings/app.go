@@ -33,7 +33,21 @@ func messageRequest(c *native.Call) (any, error) {
 }
 
 // subscriptions has the session's ids, which begin anew in each run.
-type subscriptions struct{ native.Handles[uint32] }
+type subscriptions struct {
+	native.Handles[uint32]
+
+	ofChild *capability.Session // outlasts the run; nil unless that is the child of a process
+}
+
+// Close ends the subscriptions of a child.
+func (all *subscriptions) Close() {
+	if all.ofChild == nil {
+		return
+	}
+	for _, id := range all.All {
+		_ = all.ofChild.Unsubscribe(id) // later messages are dropped in any case
+	}
+}
 
 func messageSubscribe(c *native.Call) (any, error) {
 	subject, each := c.Text(0), c.Bool(1)
@@ -41,11 +55,17 @@ func messageSubscribe(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, err := blocking(c, func(ctx context.Context) (uint32, error) { return p.session.Subscribe(ctx, p.id, subject, each) })
-	if err != nil {
-		return nil, err
+	all := native.State[subscriptions](c.Run)
+	if c.Process != nil && c.Process.Seat > 0 {
+		all.ofChild = p.session
 	}
-	return native.State[subscriptions](c.Run).Add(id), nil
+	return blocking(c, func(ctx context.Context) (any, error) { // the run may end when it returns
+		id, err := p.session.Subscribe(ctx, p.id, subject, each)
+		if err != nil {
+			return nil, err
+		}
+		return all.Add(id), nil
+	})
 }
 
 func messageReceive(c *native.Call) (any, error) {

@@ -15,6 +15,18 @@ import (
 // The numbers of D1's connections. Those of node:sqlite are between them.
 const mainConnection, laneConnections = 1, 1 << 31
 
+// connectionOf returns the number for a lane. The children of a process share its session.
+func connectionOf(r *native.Run, lane int) uint32 {
+	const lanesOfSeat = 1 << 16
+	if r.Process != nil {
+		lane += r.Process.Seat * lanesOfSeat
+	}
+	if lane == 0 {
+		return mainConnection
+	}
+	return laneConnections + uint32(lane)
+}
+
 // d1Call is a call of D1.
 type d1Call struct {
 	provider
@@ -59,9 +71,9 @@ func (d *d1Call) do(ctx context.Context, lane int) (any, error) {
 	if d.run.Object != nil {
 		defer d.run.Object.LimitQuery().Stop()
 	}
-	conn, number := d.main, uint32(mainConnection)
+	conn, number := d.main, connectionOf(d.run, 0)
 	if d.onlyReads && lane > 0 {
-		conn, number = &d1Connection{}, laneConnections+uint32(lane)
+		conn, number = &d1Connection{}, connectionOf(d.run, lane)
 		defer conn.Close()
 	}
 	if d.err = cmp.Or(conn.open(ctx, d.provider, d.database, number), d.run.AwaitFiles(ctx)); d.err == nil {

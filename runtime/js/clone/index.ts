@@ -98,6 +98,11 @@ function copierOf(value: object): Copier<never> {
   return copyObject as unknown as Copier<never>;
 }
 
+/** Reports whether the copy of an object has only its properties. It throws for one that can't be cloned. */
+export function hasOnlyProperties(value: object): boolean {
+  return copierOf(value) === (copyObject as unknown);
+}
+
 /** The language's objects whose state can't be read. */
 const opaque = new Set<object>([
   ...[Promise, Symbol, WeakMap, WeakSet, WeakRef, FinalizationRegistry].map((type) => type.prototype),
@@ -122,7 +127,7 @@ function copyProperties<T extends object>(from: object, to: T, clone: Clone): T 
 type ViewClass = new (buffer: ArrayBufferLike, offset: number, length?: number) => ArrayBufferView;
 
 const typedArray: Uint8Array = Object.getPrototypeOf(Uint8Array.prototype);
-const viewClasses = new Map<unknown, ViewClass>([[undefined, DataView]]);
+export const viewClasses = new Map<unknown, ViewClass>([[undefined, DataView]]);
 for (const name of Object.getOwnPropertyNames(globalThis).filter((global) => /.Array$/.test(global))) {
   viewClasses.set(name, Reflect.get(globalThis, name));
 }

@@ -55,13 +55,17 @@ export class MessageEvent<T = unknown> extends Event {
 }
 
 /** One end of a channel. A transfer moves it to a new port, with its messages. */
-interface End {
+export interface End {
   port?: MessagePort;
   peer?: End;
   started?: boolean;
   /** The messages that wait for start. */
-  waiting: Event[];
+  waiting: MessageEvent[];
+  /** Takes its messages, if its port has moved to a worker or to a worker's parent. */
+  forward?: (message: unknown, transfer: object[]) => void;
 }
+
+export let endOf: (port: MessagePort) => End | undefined;
 
 export class MessagePort extends EventTarget {
   declare onmessage: EventHandler;
@@ -70,6 +74,7 @@ export class MessagePort extends EventTarget {
   #end: End | undefined;
 
   static {
+    endOf = (port) => port.#end;
     transferable(MessagePort, (port) => {
       const end = port.#end;
       if (!end) throw new DOMException("a MessagePort can't be transferred after it was closed or transferred", 'DataCloneError');
@@ -93,13 +98,14 @@ export class MessagePort extends EventTarget {
     );
     if (list.includes(this)) throw new DOMException("a MessagePort can't transfer itself", 'DataCloneError');
     const peer = this.#end?.peer;
+    if (peer?.forward) {
+      peer.forward(message, list);
+      return;
+    }
     const lost = peer?.port !== undefined && list.includes(peer.port);
     const { copy, transferred } = cloneWithTransfer(message, list);
     if (!peer || lost) return;
-    // The constructor would turn undefined into null.
-    const event = new MessageEvent('message', { data: copy, ports: transferred.filter(isPort) });
-    if (copy === undefined) Object.defineProperty(event, 'data', { value: undefined });
-    deliver(peer, event);
+    deliver(peer, messageEvent(copy, transferred.filter(isPort)));
   }
 
   start(): void {
@@ -134,15 +140,16 @@ function isPort(value: unknown): value is MessagePort {
   return value instanceof MessagePort;
 }
 
-function deliver(end: End, event: Event): void {
-  if (!end.started) {
-    end.waiting.push(event);
-    return;
-  }
-  startTimer(() => {
-    if (!end.started) end.waiting.push(event);
-    else if (end.port) fire(end.port, event);
-  }, 0);
+export function messageEvent(data: unknown, ports: MessagePort[]): MessageEvent {
+  const event = new MessageEvent('message', { data, ports });
+  // The constructor would turn undefined into null.
+  return data === undefined ? Object.defineProperty(event, 'data', { value: undefined }) : event;
+}
+
+export function deliver(end: End, event: MessageEvent): void {
+  if (end.forward) end.forward(event.data, [...event.ports]);
+  else if (!end.started) end.waiting.push(event);
+  else startTimer(() => (end.started ? end.port && fire(end.port, event) : deliver(end, event)), 0);
 }
 
 export class MessageChannel {

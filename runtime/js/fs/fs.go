@@ -46,16 +46,25 @@ type file struct {
 }
 
 // descriptors are the open files of a run.
-type descriptors struct{ native.Handles[*file] }
+type descriptors struct {
+	native.Handles[*file]
+
+	guest native.Guest // nil before the first one
+}
 
 // firstDescriptor leaves room for those of input and output.
 const firstDescriptor = 3
 
 // Close closes all files.
 func (all *descriptors) Close() {
-	for _, f := range all.All {
-		f.Abandon()
+	if len(all.All) == 0 {
+		return
 	}
+	all.guest.AbandonFiles(func() {
+		for _, f := range all.All {
+			f.Abandon()
+		}
+	})
 }
 
 var (
@@ -99,6 +108,7 @@ func relative(path string) string {
 func ofFile(f func(*native.Call, *file) (any, error)) native.Function {
 	return func(c *native.Call) (any, error) {
 		if found := native.State[descriptors](c.Run).All[c.Int(0)-firstDescriptor]; found != nil {
+			c.Files()
 			return coded(f(c, found))
 		}
 		return nil, errDescriptor
@@ -119,7 +129,9 @@ func open(c *native.Call, root *files.File, path string) (_ any, err error) {
 	case kind == files.Directory && f.has(writeOnly|readWrite):
 		err = files.ErrIsDirectory
 	default:
-		return firstDescriptor + native.State[descriptors](c.Run).Add(f), nil
+		all := native.State[descriptors](c.Run)
+		all.guest = c.Guest
+		return firstDescriptor + all.Add(f), nil
 	}
 	f.Close()
 	return nil, err

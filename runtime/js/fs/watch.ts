@@ -1,5 +1,5 @@
-// The functions of node:fs that watch files. Nothing but the process changes its files while it runs,
-// so the events come from its own calls of the host. Handlers don't load this file.
+// The functions of node:fs that watch files. The events come from the guest's own calls of the host, so
+// they miss the changes of its children and its parent. Handlers don't load this file.
 
 import { type Callback, carry } from '../core/context';
 import { report as reportUncaught } from '../core/errors';

@@ -29,7 +29,7 @@ export interface Hop {
 
 export type Reply<Content = Payload> = [status: number, text: string, list: string[], body: Content];
 
-/** nodehttp/own.ts and net/websocket.ts replace these. */
+/** child/relatives.ts and net/websocket.ts replace these. */
 export const fetching = {
   exchange: exchange as (hop: Hop) => Promise<Reply>,
   upgrade: (_url: string, _list: string[], _signal?: AbortSignal): Promise<Response> =>

@@ -81,17 +81,15 @@ function ofModule(): Exports {
 }
 
 function ofThreads(): Exports {
-  const [data, marked] = [new Map(), new WeakSet()];
+  const marked = new WeakSet();
   return {
-    SHARE_ENV: Symbol.for('nodejs.worker_threads.SHARE_ENV'),
     isInternalThread: false,
     resourceLimits: {},
     threadName: '',
-    getEnvironmentData: (key: unknown) => data.get(key),
-    setEnvironmentData: (key: unknown, value: unknown) => void (value === undefined ? data.delete(key) : data.set(key, value)),
     markAsUncloneable: nothing,
     markAsUntransferable: (value: object) => void (Object(value) === value && marked.add(value)),
     isMarkedAsUntransferable: (value: object) => marked.has(value),
+    ...require('../child/threads').default,
   };
 }
 
@@ -111,7 +109,7 @@ const symbols = (...names: string[]): Exports => Object.fromEntries(names.map((n
 export const additions: Record<string, ((module: Exports) => Exports) | undefined> = {
   async_hooks: () => ({ asyncWrapProviders: { NONE: 0 } }),
   buffer: () => ({ transcode }),
-  child_process: () => require('./child').default,
+  child_process: () => require('../child').default,
   cluster: () => ({ SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2, settings: {} }),
   console: () => ({ createTask: () => ({ run: (f: Callback) => f() }) }),
   crypto: (module) => ({ ...require('./ecdh').default, ...moreConstants(module, numbers().crypto) }),

@@ -37,7 +37,7 @@ export const throwing: Names = {
     setHeapSnapshotNearHeapLimit stopCoverage takeCoverage`,
   vm: 'measureMemory',
   wasi: 'WASI',
-  worker_threads: 'BroadcastChannel moveMessagePortToContext postMessageToThread receiveMessageOnPort',
+  worker_threads: 'BroadcastChannel moveMessagePortToContext postMessageToThread',
 };
 
 /**

@@ -8,14 +8,19 @@ const chargeStep = 64 << 10
 // negative. It waits while the node is short of memory. It returns a RangeError if that lasts, or
 // if the host would keep more than the guest's own limit.
 func (r *Run) Hold(bytes int) error {
-	if bytes > 0 && bytes > r.MemoryLimit-r.held {
+	if bytes > 0 && bytes > r.MemoryLimit-r.Held() {
 		return RangeError("the open streams and requests need more than %d MiB: close some, or raise --memory", r.MemoryLimit>>20)
 	}
 	return r.count(r.held+bytes, r.inCall)
 }
 
-// Held returns the sum of all calls of [Run.Hold].
-func (r *Run) Held() int { return r.held }
+// Held returns the sum of all calls of [Run.Hold]. That of a process includes its children.
+func (r *Run) Held() int {
+	if r.Process != nil {
+		return int(r.Process.Shared.Held.Load())
+	}
+	return r.held
+}
 
 // HoldInCall says that the current call needs at least so many bytes, until [Run.EndCall]. It waits
 // like [Run.Hold].
@@ -32,6 +37,9 @@ func (r *Run) count(held, inCall int) error {
 		if err := r.Reserve(more); err != nil {
 			return RangeError("%v", err)
 		}
+	}
+	if r.Process != nil && held != r.held {
+		r.Process.Shared.Held.Add(int64(held - r.held))
 	}
 	r.held, r.inCall = held, inCall
 	return nil

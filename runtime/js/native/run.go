@@ -79,6 +79,35 @@ type Process struct {
 	Attached bool
 	// Memory has its databases in memory, under the id [capability.MemoryProvider].
 	Memory *capability.Session
+
+	// Shared is the same for the main process and all its children.
+	Shared *Shared
+	// Seat is 0 for the main process. Children that run at the same time have different ones, from 1.
+	Seat int
+	// Start runs a child in another goroutine until it exits or ctx ends, which must derive from the
+	// run's. It returns an error if the process has too many children.
+	Start func(ctx context.Context, c Child) error
+}
+
+// MaxChildren is how many children a process can have at a time, including theirs.
+const MaxChildren = 16
+
+// Shared has the counters of a process with its children.
+type Shared struct {
+	// Held is how many bytes the host keeps for them; see [Run.Hold].
+	Held atomic.Int64
+	// Connections is the number of their last connection to a file of SQLite. They have one session.
+	Connections atomic.Uint32
+}
+
+// Child is another guest of a process's script.
+type Child struct {
+	Guest *live.Guest
+	// Prepare gets the child's run before it begins.
+	Prepare func(*Run)
+	// Ended is called once, after the child and its own children have released everything. failure
+	// says why it has no exit code.
+	Ended func(code int, failure error)
 }
 
 // Job is a job in a batch.
@@ -140,10 +169,16 @@ type Guest interface {
 	Reserve(bytes int) error
 	// MemoryUsed returns the size of the guest's memory in bytes.
 	MemoryUsed() int
+	// MemoryOfOthers returns how many bytes of the limit the other guests of a process have.
+	MemoryOfOthers() int
 	// MemoryRefusals returns how often the limit has kept that memory from growing.
 	MemoryRefusals() int
-	// Files returns the guest's file system.
+	// Files returns the guest's file system. A process shares it with its children, so a function
+	// must call Files before it uses an open file, and outside of Block. The others then wait for the
+	// files until the function has returned.
 	Files() *files.FS
+	// AbandonFiles runs a function that abandons the open files of a run that is over.
+	AbandonFiles(abandon func())
 	// AwaitFiles waits until the files that a process has closed are stored. A row or a job may name
 	// them. Any goroutine may call it.
 	AwaitFiles(ctx context.Context) error
@@ -275,4 +310,8 @@ func (r *Run) Close() {
 		}
 	}
 	r.states = nil
+	if r.Process != nil {
+		r.Process.Shared.Held.Add(int64(-r.held))
+		r.held = 0
+	}
 }

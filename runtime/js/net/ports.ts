@@ -1,7 +1,9 @@
-// The ports on which the script listens. They exist only within its guest.
+// The ports on which the script listens. They exist only within its guest, or its process.
 
-import { env } from '../core/run';
+import { host } from '../core/host';
+import { env, isProcess } from '../core/run';
 import type { Server } from './server';
+import type { Wire } from './wire';
 
 /** The servers by their port or path, in the order in which they began to listen. */
 export const servers = new Map<number | string, Server>();
@@ -9,29 +11,45 @@ export const servers = new Map<number | string, Server>();
 /** The variable PORT of a process, as for Go programs. */
 export const usualPort = 8080;
 
+/** A process sets these. All its guests have one address, and dial connects to a server of another one. */
+export const relatives: { pid: number; address?: string; dial?: (port: number | string) => Wire | undefined } = { pid: 1 };
+
+const isTaken = (port: number | string): boolean => servers.has(port) || (isProcess && host.childHasPort(`${port}`));
+const isOwnHost = (name: string): boolean =>
+  /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) || (relatives.address !== undefined && name === relatives.address);
+
 const [firstFree, freePorts] = [32768, 28000];
 let taken = 0;
 
 export function freePort(): number {
-  const port = firstFree + (taken++ % freePorts);
-  return servers.has(port) ? freePort() : port;
+  const port = firstFree + (((relatives.pid - 1) * 997 + taken++) % freePorts); // children choose at the same time
+  return isTaken(port) ? freePort() : port;
 }
-
-let address: string | undefined;
 
 /** Returns the address of a process's eth0. See wasmatrixAddress in cli/gobuild/guest/_linux/net. */
 export function ownAddress(): string {
-  address ??= `172.29.${Math.floor(Math.random() * 256)}.${1 + Math.floor(Math.random() * 254)}`;
-  return address;
+  relatives.address ??= `172.29.${Math.floor(Math.random() * 256)}.${1 + Math.floor(Math.random() * 254)}`;
+  return relatives.address;
 }
 
 /** Returns the server that a connection reaches, if it stays within the script. */
 export function ownServer(name: string, port: number | string): Server | undefined {
-  const isOwn = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) || (address && name === address);
-  return isOwn ? servers.get(port) : undefined;
+  return isOwnHost(name) ? servers.get(port) : undefined;
+}
+
+/** Reports whether a connection stays within the script, or reaches another guest of its process. */
+export function isOwnPort(name: string, port: number | string): boolean {
+  return isOwnHost(name) && isTaken(port);
+}
+
+const wantedPort = (): number => Number(env.PORT ?? usualPort);
+
+/** Tells the node which servers a guest of a process has, and reports whether it gets the requests. */
+export function offerServers(): boolean {
+  return host.processListen(servers.has(wantedPort()) ? 2 : Math.min(servers.size, 1));
 }
 
 /** Returns the server that gets the requests of a process: the one on $PORT, or else the first. */
 export function serverForClients(): Server | undefined {
-  return servers.get(Number(env.PORT ?? usualPort)) ?? servers.values().next().value;
+  return servers.get(wantedPort()) ?? servers.values().next().value;
 }

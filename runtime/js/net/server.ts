@@ -8,7 +8,7 @@ import { checkSignal, invalidType, nodeError } from '../node/errors';
 import { EventEmitter, initEmitter, listen } from '../node/events';
 import { hold } from '../process/alive';
 import { channels } from './channels';
-import { freePort, serverForClients, servers } from './ports';
+import { freePort, offerServers, serverForClients, servers } from './ports';
 import { portOf, Socket, type Target, targetOf } from './socket';
 import { joinAddress, splitAddress, systemError, type Wire } from './wire';
 
@@ -50,7 +50,7 @@ export class Server extends EventEmitter {
     const port = target.path || portOf(target.port ?? 0) || freePort();
     this[boundHost] = target.host === 'localhost' ? '127.0.0.1' : target.host || '::';
     if (listening) this.once('listening', listening);
-    if (servers.has(port)) {
+    if (servers.has(port) || (isProcess && !host.childListen(`${port}`, true))) {
       const error = systemError('EADDRINUSE', 'listen', `address already in use ${this[boundHost]}:${port}`);
       failToListen(this, Object.assign(error, { address: this[boundHost], port }));
       return this;
@@ -60,8 +60,7 @@ export class Server extends EventEmitter {
     hold(this, !this[weak]);
     if (target.signal?.aborted) nextTick(() => this.close());
     else if (target.signal) listen(target.signal, 'abort', () => this.close());
-    if (isProcess && serverForClients() === this) host.processListen();
-    else if (isProcess)
+    if (isProcess && !(offerServers() && serverForClients() === this))
       host.print(
         2,
         `only this process reaches port ${port}; to give it the requests of the routes, set the variable PORT=${port}`,
@@ -101,7 +100,10 @@ export class Server extends EventEmitter {
   close(closed?: Callback): this {
     const errors = this.listening ? [] : [nodeError(Error, 'ERR_SERVER_NOT_RUNNING', 'Server is not running.')];
     if (typeof closed === 'function') this.once('close', () => closed.apply(this, errors));
-    servers.delete(this[boundPort]!);
+    if (servers.delete(this[boundPort]!) && isProcess) {
+      host.childListen(`${this[boundPort]}`, false);
+      offerServers();
+    }
     this[boundPort] = undefined;
     hold(this, false);
     closeIfDrained(this);

@@ -15,7 +15,7 @@ import timers, { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
 import { channels } from './channels';
 import { ignores } from './grants';
-import { freePort, ownServer } from './ports';
+import { freePort, isOwnPort, ownServer, relatives } from './ports';
 import { type Chunk, Connection, callBack, joinAddress, Pipe, splitAddress, systemError, type Wire } from './wire';
 
 export interface Target extends Options {
@@ -107,7 +107,7 @@ export class Socket extends Duplex {
     if (connected) this.once('connect', connected);
     const name = target.host || 'localhost';
     [this._host, this.connecting] = [name, true];
-    const lacking = !ownServer(name, port) && lackingOption(target);
+    const lacking = !isOwnPort(name, port) && lackingOption(target);
     if (lacking)
       return this.destroy(
         nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', `wasmatrix lacks the option ${lacking} of sockets; remove it`),
@@ -148,6 +148,17 @@ export class Socket extends Duplex {
         startTimer(() => this._open(pipe, local, `127.0.0.1:${port}`), 0);
         server._accept(pipe.peer, local);
       }, 0);
+      return this;
+    }
+    if (isOwnPort(name, port)) {
+      const wire = relatives.dial!(port);
+      startTimer(
+        () =>
+          wire
+            ? this._open(wire, `127.0.0.1:${freePort()}`, `127.0.0.1:${port}`)
+            : failed('ECONNREFUSED', 'the server is closed or busy'),
+        0,
+      );
       return this;
     }
     if (typeof port === 'string') return failed('ENOENT', "scripts can't reach the host's Unix sockets; connect to a port");

@@ -4,7 +4,7 @@ import type { Callback } from '../core/context';
 import { host as node } from '../core/host';
 import { extraRoots, SecureContext, versionOption } from '../net/context';
 import { ignores, mayConnect } from '../net/grants';
-import { ownServer } from '../net/ports';
+import { isOwnPort } from '../net/ports';
 import { connect, lackingOption, type Socket } from '../net/socket';
 import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
 import { joinAddress } from '../net/wire';
@@ -135,7 +135,7 @@ function beginNext(agent: Agent, freed: string): void {
 /** Reports whether the node can't make a request. Apps use lookup to keep requests from some addresses. */
 function needsSocket(options: AgentOptions): boolean {
   const { host, port, path, switches, lookup } = options;
-  return Boolean(path || switches || lookup || lackingOption(options) || ownServer(host!, Number(port)));
+  return Boolean(path || switches || lookup || lackingOption(options) || isOwnPort(host!, Number(port)));
 }
 
 /** Returns the options that the node's shared connections can't follow. Those that are never ignored come first. */

@@ -1,7 +1,5 @@
 // node:http and node:https.
 
-import { isProcess } from '../core/run';
-import { fetching } from '../http/fetch';
 import { noServer } from '../net/tls';
 import { callable } from '../node/callable';
 import { Agent, initAgent, initSecureAgent, SecureAgent } from './agent';
@@ -9,12 +7,9 @@ import { ClientRequest as Request, optionsOf } from './client';
 import { validateHeaderName, validateHeaderValue } from './headers';
 import { IncomingMessage, initIncoming } from './incoming';
 import { initOutgoing, OutgoingMessage } from './outgoing';
-import { exchangeInProcess } from './own';
 import { maxHeaderSize } from './parser';
 import { initResponse, ServerResponse, statusTexts } from './response';
 import { initServer, Server } from './server';
-
-if (isProcess) fetching.exchange = exchangeInProcess;
 
 class ClientRequest extends Request {
   constructor(...args: unknown[]) {

@@ -15,3 +15,6 @@ export function weak<T>(operation: Promise<T>): Promise<T> {
   weakOperations++;
   return operation.finally(() => weakOperations--);
 }
+
+/** These report whether something that has no holder keeps the process alive, such as a listener. */
+export const reasons = new Set<() => boolean>();

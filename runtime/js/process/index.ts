@@ -1,5 +1,7 @@
 // The life of a process: its start, its events, errors that nothing catches, and its exit.
 
+import { self, worker } from '../child/host';
+import { changed } from '../child/relatives';
 import { type Callback, carry } from '../core/context';
 import { deferTicks, nextTick } from '../core/ticks';
 import { describe, listeners, report, summarize } from '../core/errors';
@@ -17,7 +19,7 @@ import base from '../node/process';
 import { Readable, Writable } from '../node/stream';
 import { memoryUsage, signals } from '../node/system';
 import { type Project, start, usualDirectoryOf } from '../project';
-import { holders, weakOperations } from './alive';
+import { holders, reasons, weakOperations } from './alive';
 import { connected, ready } from './clients';
 
 declare module '../core/host' {
@@ -25,7 +27,8 @@ declare module '../core/host' {
     processArguments(): string[];
     /** Fills a buffer with pairs of an event and its number, and returns their size. */
     processEvents(buffer: Uint8Array): number;
-    processListen(): void;
+    /** Takes a live.Offer, and reports whether this guest gets the requests of the process. */
+    processListen(offer: number): boolean;
     processAttached(): boolean;
     processWrite(fd: number, bytes: Uint8Array): void;
     /** Fills a buffer from standard input, and returns how many bytes it got. */
@@ -50,14 +53,27 @@ function exit(code?: number | string): never {
 }
 
 function crash(error: unknown): never {
+  if (worker.fail) {
+    worker.fail(error);
+    return exit(1);
+  }
   const text = describe(error);
   host.print(2, `Uncaught ${text}`);
-  if (text.includes('\n')) host.print(2, `the process has failed: ${summarize(text)}`); // a deploy shows the last line
+  if (text.includes('\n') && !self) host.print(2, `the process has failed: ${summarize(text)}`); // a deploy shows the last line
   return exit(1);
 }
 
+/** The parent of a child learns of the signal. The main process has only an exit code. */
+function endBy(signal: number): never {
+  if (self) {
+    host.childHandle(signal, false);
+    host.childSignal(self.pid, signal);
+  }
+  return host.processExit(128 + signal);
+}
+
 function signal(name: string): void {
-  if (!process.emit(name, name, signals[name])) host.processExit(128 + signals[name]);
+  if (!process.emit(name, name, signals[name])) endBy(signals[name]);
 }
 
 /** Makes a real stream of an output, as loggers expect. Its own write needs no buffer, and works after an end. */
@@ -84,7 +100,7 @@ const process = Object.assign(base, {
     { fd: 0 },
   ),
   exit,
-  abort: (): never => host.processExit(128 + signals.SIGABRT),
+  abort: (): never => endBy(signals.SIGABRT),
   memoryUsage,
   ...lacks('process', 'dlopen'),
   getuid: (): number => 0,
@@ -98,9 +114,14 @@ const process = Object.assign(base, {
   },
 
   kill(pid: number, which: string | number = 'SIGTERM'): true {
-    if (pid !== base.pid) throw nodeError(Error, 'ESRCH', 'kill ESRCH');
     const name = Object.keys(signals).find((each) => each === which || signals[each] === which);
-    if (name) startTimer(() => signal(name), 0);
+    if (pid === base.pid && !self) {
+      if (name) startTimer(() => signal(name), 0);
+      return true;
+    }
+    // The group of a child is the child with its own children, which end with it.
+    const exists = Number.isSafeInteger(pid) && host.childSignal(pid < -1 ? -pid : pid, name ? signals[name] : 0);
+    if (!exists) throw nodeError(Error, 'ESRCH', 'kill ESRCH');
     return true;
   },
 });
@@ -120,7 +141,7 @@ function followPWD(): boolean {
   }
 }
 
-const hasDirectory = followPWD();
+const hasDirectory = self !== undefined || followPWD();
 
 // A log has lines, but the user of `wasmatrix exec` gets the bytes as they are.
 if (host.processAttached()) {
@@ -128,7 +149,7 @@ if (host.processAttached()) {
     Object.assign(stream, {
       write(chunk: unknown, ...rest: unknown[]): boolean {
         const done = typeof rest.at(-1) === 'function' ? rest.pop() : undefined;
-        host.processWrite(n + 1, dataOf('chunk', chunk, rest[0]));
+        host.processWrite(n + 1, dataOf('data', chunk, rest[0]));
         if (done) nextTick(done as Callback);
         return true;
       },
@@ -178,7 +199,7 @@ export function startProcess(program: Callback | Promise<void> | Project, export
     nextTick(() => program.call(main.exports, require, main, main.exports));
   } else if ('entry' in program) {
     if (!hasDirectory) workingDirectory.path = usualDirectoryOf(program);
-    nextTick(() => awaitTopLevel(start(program)));
+    nextTick(() => awaitTopLevel(start(program, self?.start.program)));
   } else {
     deferTicks(); // Node.js evaluates a module in a microtask
     awaitTopLevel(program);
@@ -194,7 +215,12 @@ function awaitTopLevel(program?: Promise<unknown>): void {
 }
 
 /** What the process does, by the numbers of live.Event. */
-const reactions: Record<number, ((number: number) => void) | undefined> = { 1: connected, 2: ready, 5: () => signal('SIGTERM') };
+const reactions: Record<number, ((number: number) => void) | undefined> = {
+  1: connected,
+  2: ready,
+  5: () => signal('SIGTERM'),
+  7: () => changed(signal),
+};
 
 // Each event is a task of its own, as in Node.js.
 const event = new Uint32Array(2);
@@ -213,7 +239,7 @@ let warned = false;
 
 /** The node calls this after its tasks, with the number of operations that are in progress. */
 export function exitIfDone(operations: number): void {
-  if (holders.size > 0 || operations > weakOperations || hasTimers()) {
+  if (holders.size > 0 || operations > weakOperations || hasTimers() || [...reasons].some((holds) => holds())) {
     warned = false;
   } else if (!warned) {
     warned = true;

@@ -62,8 +62,8 @@ func writeOutput(c *native.Call) (any, error) {
 	return nil, err
 }
 
-// readInput returns how many bytes of standard input it has read. Only a process has any, and all
-// of it has arrived before the process starts.
+// readInput returns how many bytes of standard input it has read. Only a process has any. All of it
+// has arrived before the main process starts, and a child waits for it.
 func readInput(c *native.Call) (any, error) {
 	if c.Process == nil || c.Stdin == nil {
 		return 0, nil
@@ -75,9 +75,9 @@ func readInput(c *native.Call) (any, error) {
 	return n, err
 }
 
+// listen takes a [live.Offer], and reports whether the guest gets the requests.
 func listen(c *native.Call) (any, error) {
-	c.Process.Listen()
-	return nil, nil
+	return c.Process.Offer(min(max(live.Offer(c.Int(0)), live.NoServer), live.WantedPort)), nil
 }
 
 // buffer is shared by all connections, so that an idle one needs none.

@@ -63,3 +63,13 @@ func TestFetchReachesTheServerOfItsProcess(t *testing.T) {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }
+
+// process.stdout.write threw for a string in `wasmatrix exec`.
+func TestAttachedProcessWritesTextAsItIs(t *testing.T) {
+	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{
+		Source: `process.stdout.write('a'); process.stderr.write('62', 'hex')`, Spec: runtime.Spec{Attached: true},
+	})
+	if output != "ab" {
+		t.Errorf("got %q", output)
+	}
+}

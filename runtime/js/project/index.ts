@@ -27,6 +27,14 @@ export interface Project {
   signatures?: Signature[];
 }
 
+/** What a child runs in place of the entry: a script or code. flags are the others of node, with their values. */
+export interface Program {
+  script?: string;
+  code?: string;
+  prints?: boolean;
+  flags: [flag: string, value: string][];
+}
+
 let project: Project;
 let main: Module | undefined;
 const evaluations = new WeakMap<Module, Evaluation>();
@@ -259,12 +267,36 @@ function setVariablesOfNpm(): void {
   set('npm_package', { name, version, config });
 }
 
+/** Makes the script of a child the entry. */
+function enter({ script, flags }: Program): void {
+  for (const [flag, file] of flags) {
+    const isWanted = flag === '--env-file' || (flag === '--env-file-if-exists' && fileAt(resolve(file)));
+    if (isWanted) Reflect.get(process, 'loadEnvFile')(file);
+  }
+  project.entry = script ? Module._resolveFilename(script, null, true) : '';
+  const translation = fileAt(project.translations + project.entry);
+  project.isModule = translation ? /^\((async )?function\*/.test(readText(translation)) : false;
+}
+
+/** Runs the main module, or the code of node -e. */
+function runMain(own?: Program): Promise<unknown> | undefined {
+  if (own?.code === undefined) return evaluations.get(moduleAt(project.entry))?.pending;
+  const file = resolve('[eval]');
+  const code = own.prints ? `console.log(eval(${JSON.stringify(own.code)}))` : `(() => {${own.code}\n})()`; // it may declare module
+  placed(new Module('[eval]'), file)._compile(code, file);
+  return undefined;
+}
+
 /** Runs the modules of NODE_OPTIONS and the main module. It returns a promise unless all are CommonJS. */
-export function start(given: Project): Promise<unknown> | undefined {
+export function start(given: Project, own?: Program): Promise<unknown> | undefined {
   project = given;
-  process.env.NODE_ENV ??= project.mode;
-  setVariablesOfNpm();
-  Object.assign(process.argv, { 1: project.entry });
+  if (own) {
+    enter(own);
+  } else {
+    process.env.NODE_ENV ??= project.mode;
+    setVariablesOfNpm();
+    Object.assign(process.argv, { 1: project.entry });
+  }
   for (const [name, value] of Object.entries(loadModule('node:module') as object)) {
     if (!(name in Module)) Reflect.set(Module, name, value);
   }
@@ -272,14 +304,15 @@ export function start(given: Project): Promise<unknown> | undefined {
   Reflect.deleteProperty(globalThis, 'require');
   Module._initPaths();
   const imports: string[] = [];
-  for (const [, flag, name] of (process.env.NODE_OPTIONS ?? '').matchAll(/(?:^|\s)(-r|--require|--import)[\s=]+"?([^\s"]+)/g)) {
+  const options = (process.env.NODE_OPTIONS ?? '').matchAll(/(?:^|\s)(-r|--require|--import)[\s=]+"?([^\s"]+)/g);
+  for (const [flag, name] of [...Array.from(options, (match) => match.slice(1)), ...(own?.flags ?? [])]) {
     if (flag === '--import') imports.push(name);
-    else Module._load(name);
+    else if (flag === '-r' || flag === '--require') Module._load(name);
   }
-  if (!given.isModule && imports.length === 0) return evaluations.get(moduleAt(project.entry))?.pending;
+  if (!given.isModule && imports.length === 0) return runMain(own);
   return (async () => {
     for (const name of imports) await importLater(name);
     await undefined; // Node.js evaluates a module in a microtask
-    await evaluations.get(moduleAt(project.entry))?.pending;
+    await runMain(own);
   })();
 }

@@ -70,7 +70,11 @@ func (e *Engine) collect() {
 	e.call(jsRunGC, e.runtime)
 	alive := e.allocated()
 	growth := max(alive/2, min(e.limit/8, garbageBytes))
-	if room := e.limit - min(e.limit, e.memory.Size()); growth > room/2 {
+	taken := uint64(e.memory.Size())
+	if e.MemoryOfOthers != nil {
+		taken += uint64(e.MemoryOfOthers())
+	}
+	if room := e.limit - uint32(min(uint64(e.limit), taken)); growth > room/2 {
 		growth = min(growth, max((room+e.freeBytes())/2, e.limit/256))
 	}
 	if Stress {

@@ -21,6 +21,8 @@ var le = binary.LittleEndian
 type Engine struct {
 	// Unrecorded hides the patterns that are compiled meanwhile from [Engine.KeepLastMatch].
 	Unrecorded bool
+	// MemoryOfOthers returns how many bytes of the limit other guests have. It may be nil.
+	MemoryOfOthers func() int
 
 	module api.Module
 	memory api.Memory

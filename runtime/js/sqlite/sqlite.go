@@ -63,7 +63,9 @@ func open(c *native.Call) (_ any, err error) {
 	if len(all.All) >= capability.MaxProcessConnections {
 		return nil, native.RangeError("%d databases are open, which is the limit: close some", len(all.All))
 	}
-	all.last = max(all.last, 1) + 1 // D1 has the first
+	if all.last = max(all.last, 1) + 1; c.Process != nil { // D1 has the first
+		all.last = c.Process.Shared.Connections.Add(1) + 1
+	}
 	conn := &connection{Connection: capability.Connection{Number: all.last, CapabilityID: capability.TypeSQL}}
 	conn.state.Settings = sqlitedriver.Settings(c.Text(2))
 	switch {
@@ -74,7 +76,7 @@ func open(c *native.Call) (_ any, err error) {
 	case path == "":
 		conn.session, conn.CapabilityID, conn.Database = c.Process.Memory, capability.MemoryProvider, fmt.Sprint("memory-", all.last)
 		if shared := c.Text(3); shared != "" {
-			conn.Database = fmt.Sprintf("%x", sha256.Sum224([]byte(shared)))
+			conn.Database = fmt.Sprintf("%x", sha256.Sum224(fmt.Append(nil, c.Process.Seat, " ", shared)))
 		}
 		return all.Add(conn), nil
 	}
@@ -85,7 +87,8 @@ func open(c *native.Call) (_ any, err error) {
 		return nil, native.Coded("SQLITE_CANTOPEN", "%v: a file of SQLite needs capability: {sql: [sql:read, sql:write]}", err)
 	}
 	if c.Process != nil {
-		c.Block(func() { conn.Database, err = c.Files().OpenDatabase(path, create) })
+		disk := c.Files()
+		c.Block(func() { conn.Database, err = disk.OpenDatabase(path, create) })
 		if err == nil {
 			err = conn.session.Connect(conn.Connection)
 		}
@@ -199,8 +202,8 @@ func drop(c *native.Call) (any, error) {
 func closeConnection(c *native.Call) (any, error) {
 	all := native.State[connections](c.Run).All
 	if conn := all[c.Int(0)]; conn != nil {
+		c.Block(conn.close) // first, because it may end the guest before it closes
 		delete(all, c.Int(0))
-		c.Block(conn.close)
 	}
 	return nil, nil
 }

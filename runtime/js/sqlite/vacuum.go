@@ -27,10 +27,10 @@ func vacuumInto(c *native.Call) (any, error) {
 	}
 	file, err := root.Open(path, files.How{Follow: true, Create: true, Truncate: true})
 	if err == nil {
+		defer file.Close() // the file system outlasts a killed child
 		if err = conn.copyTo(c, file); err != nil {
 			err = errors.Join(err, root.Remove(path))
 		}
-		file.Close()
 	}
 	if err != nil {
 		return fmt.Sprintf("unable to write /%s: %v", path, err), nil

@@ -1,0 +1,218 @@
+package child_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
+)
+
+// project returns testdata as a project that starts with one of its files.
+func project(t *testing.T, entry string) jstest.App {
+	t.Helper()
+	var packed bytes.Buffer
+	if _, err := (files.Packing{}).Pack(&packed, "testdata", 1<<20); err != nil {
+		t.Fatal(err)
+	}
+	image, err := files.Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return jstest.App{
+		Script: &script.Script{
+			Source:   fmt.Appendf(nil, `({dir: '/app', entry: '/app/%s', translations: '/none', links: {}})`, entry),
+			Settings: script.Settings{Process: true, Project: true, Node: true, NodeTimers: true, CommonJS: true},
+		},
+		Spec: runtime.Spec{Files: []files.Mount{{Path: "/app", Image: image}}, MemoryLimit: 128 << 20},
+	}
+}
+
+func limited(t *testing.T) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestCasesPass(t *testing.T) {
+	t.Parallel()
+	for file, logged := range map[string]string{
+		"processes.js": "", "workers.js": "", "databases.js": "",
+		"limits.js": "the process has 16 children and workers, which is the limit; start fewer at once\n" +
+			"wasmatrix can't start other programs, so the app is told that the shell is missing\n" +
+			"wasmatrix can't start other programs, so the app is told that nodemon is missing\n",
+	} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			exit, output := jstest.OpenProviders(t, file == "databases.js").RunProcess(limited(t), t, project(t, file))
+			if exit != (runtime.Exit{HasCode: true}) || output != logged+"done\n" {
+				t.Errorf("%+v\n%s", exit, output)
+			}
+		})
+	}
+}
+
+// forking returns a bundle that runs itself as a child.
+func forking(parent, child string) jstest.App {
+	return jstest.App{Source: fmt.Sprintf(`import { fork } from 'node:child_process'; import http from 'node:http';
+		import { DatabaseSync } from 'node:sqlite';
+		process.argv[1] = '/main.js';
+		const start = () => fork('/main.js');
+		if (process.send) { %s } else { %s }`, child, parent)}
+}
+
+func TestBundleStartsOnlyItself(t *testing.T) {
+	t.Parallel()
+	app := forking(`fork('other.js').on('error', (e) => console.log(e.code)); start().on('message', (m) => console.log(m))`,
+		`process.send(42)`)
+	_, output := jstest.OpenProviders(t, false).RunProcess(limited(t), t, app)
+	const want = "a bundle can start only its own main file, and not /other.js; deploy the app with project\nENOENT\n42\n"
+	if output != want {
+		t.Errorf("got %q, want %q", output, want)
+	}
+}
+
+func TestChildrenUseTheFuelOfTheirParentAndEndWithIt(t *testing.T) {
+	t.Parallel()
+	const fuel = 2_000_000_000
+	app := forking(`start(); start().on('exit', () => { for (;;); })`, `console.log('spins'); for (;;);`)
+	app.Settings = script.Settings{Process: true, Node: true, NodeTimers: true}
+	module := jstest.Compile(t, app)
+	engine, _ := jstest.Engine() // Compile has checked it
+	var output bytes.Buffer
+	spec := runtime.Spec{Process: &runtime.Process{Guest: live.New()}, MemoryLimit: 128 << 20, Fuel: fuel, Stdout: &output}
+	guest, err := engine.Instantiate(t.Context(), module, spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	exit := guest.Run(limited(t))
+	// Each guest may have begun its last quantum.
+	if used := guest.Usage(); !exit.OutOfFuel || used.Fuel < fuel || used.Fuel > fuel+fuel/20 || used.Memory != 0 {
+		t.Errorf("got %+v after %+v", exit, used)
+	}
+	if !strings.Contains(output.String(), "spins") {
+		t.Error("no child has started")
+	}
+}
+
+// lostCommit is an early commit that is never stored.
+type lostCommit struct{ made atomic.Bool }
+
+var errLost = errors.New("the commit is lost")
+
+func (c *lostCommit) Unstored() uint64 {
+	if c.made.Load() {
+		return 1
+	}
+	return 0
+}
+
+func (c *lostCommit) AwaitStored(context.Context, uint64, bool) error { return errLost }
+
+type recorder struct{ *httptest.ResponseRecorder }
+
+func (recorder) Accept() (io.ReadWriteCloser, error) { return nil, http.ErrNotSupported }
+
+func get(ctx context.Context, process *live.Guest, path string) (string, error) {
+	w := recorder{httptest.NewRecorder()}
+	err := process.Serve(ctx, w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody))
+	return w.Body.String(), err
+}
+
+// serve runs a process while a client visits it, and returns its output.
+func serve(t *testing.T, app jstest.App, gate *capability.Gate, visit func(context.Context, *live.Guest)) string {
+	t.Helper()
+	ctx, stop := context.WithCancel(limited(t))
+	process := &runtime.Process{Guest: live.New()}
+	process.Gate, app.Spec.Process = gate, process
+	var client sync.WaitGroup
+	defer client.Wait()
+	defer stop()
+	client.Go(func() {
+		select {
+		case <-process.Listening():
+			visit(ctx, process.Guest)
+			process.Post(live.Terminate, 0)
+		case <-ctx.Done():
+			t.Error("the process has not listened")
+		}
+	})
+	_, output := jstest.OpenProviders(t, true).RunProcess(ctx, t, app)
+	return output
+}
+
+func TestOutputOfAChildWaitsForEarlyCommits(t *testing.T) {
+	t.Parallel()
+	commit, gate := &lostCommit{}, capability.NewGate(t.Context())
+	gate.Commits = commit
+	output := serve(t, forking(`start()`, `const db = new DatabaseSync('/shop.db');
+		http.createServer((q, r) => {
+			try { db.exec('CREATE TABLE told (a)') } catch (error) { console.log(error.message) }
+			r.end('told')
+		}).listen(8080)`), gate, func(ctx context.Context, process *live.Guest) {
+		commit.made.Store(true)
+		if body, err := get(ctx, process, "/"); body != "" || err == nil {
+			t.Errorf("the client got %q and %v", body, err)
+		}
+	})
+	if !strings.Contains(output, errLost.Error()) {
+		t.Errorf("the statement has left: %q", output)
+	}
+}
+
+// A launcher starts its server as a child, and again when that has ended.
+func TestChildGetsTheRequests(t *testing.T) {
+	t.Parallel()
+	app := forking(`const again = () => start().on('exit', again); again(); process.on('SIGTERM', () => process.exit())`,
+		`http.createServer((q, r) => {
+			if (q.url == '/exit') process.exit();
+			r.end(String(process.pid), () => { while (q.url == '/spin'); })
+		}).listen(8080)`)
+	serve(t, app, nil, func(ctx context.Context, process *live.Guest) {
+		await := func(what string, holds func() bool) {
+			for !holds() {
+				if !retry.Pause(ctx, time.Millisecond) {
+					t.Errorf("it never happens that %s", what)
+					return
+				}
+			}
+		}
+		answers := func(path, pid string) func() bool {
+			return func() bool {
+				body, _ := get(ctx, process, path) // no server listens between two children
+				return body == pid
+			}
+		}
+		await("the first child answers", answers("/", "2"))
+		if _, err := get(ctx, process, "/exit"); err == nil {
+			t.Error("an ended child has answered")
+		}
+		await("the second child answers", answers("/", "3"))
+		await("all rest", func() bool { _, rests := process.Rests(); return rests })
+		await("the child spins", answers("/spin", "3"))
+		await("the node sees that it hangs", func() bool {
+			process.Probe()
+			retry.Pause(ctx, 10*time.Millisecond)
+			return !process.Responds()
+		})
+		if _, rests := process.Rests(); rests {
+			t.Error("the process rests while its child computes")
+		}
+	})
+}

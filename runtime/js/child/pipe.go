@@ -1,0 +1,146 @@
+package child
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
+
+const (
+	// pipeBytes is how much may wait in a pipe before its writer should pause, about as in Linux.
+	pipeBytes = 256 << 10
+	// chunkCost is what a chunk takes besides its bytes.
+	chunkCost = 64
+	// mostJoined is the size in bytes up to which a read joins the chunks of a stream.
+	mostJoined = 64 << 10
+)
+
+// pipe carries chunks in one direction. A write never waits, because postMessage can't. The chunks
+// count towards what the host may hold for the process, and a write beyond that fails.
+type pipe struct {
+	family *family
+
+	mu      sync.Mutex // guards the fields below
+	chunks  [][]byte
+	size    int  // with chunkCost
+	ended   bool // nothing more will be written
+	broken  bool // nothing more will be read
+	waiting []*member
+}
+
+// The results of a write.
+const (
+	broken = iota - 1
+	full
+	written
+)
+
+// write takes a chunk, which may be empty. If the result is full, the writer is told of room.
+func (p *pipe) write(by *member, chunk []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ended || p.broken {
+		return broken, nil
+	}
+	if len(chunk) > 0 {
+		cost := len(chunk) + chunkCost
+		if !p.family.hold(cost) {
+			return 0, native.RangeError("the messages and output that nobody has read need more than %d MiB: "+
+				"send less at once, or raise --memory", p.family.limit>>20)
+		}
+		p.chunks, p.size = append(p.chunks, chunk), p.size+cost
+		if len(p.chunks) == 1 {
+			p.wakeLocked()
+		}
+	}
+	if p.size < pipeBytes {
+		return written, nil
+	}
+	p.waitLocked(by)
+	return full, nil
+}
+
+// read returns the next chunk, or nil. Unless the pipe has ended, the reader is then told of more.
+// With most above 0, it returns up to so many bytes, however they were written.
+func (p *pipe) read(by *member, most int) (chunk []byte, ended bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.chunks) == 0 {
+		if ended = p.ended || p.broken; !ended {
+			p.waitLocked(by)
+		}
+		return nil, ended
+	}
+	before := p.size
+	chunk = p.takeLocked(cmp.Or(most, len(p.chunks[0])))
+	for len(p.chunks) > 0 && len(chunk)+len(p.chunks[0]) <= most { // whole ones, because the log hides secrets only within a write
+		chunk = append(chunk, p.takeLocked(most)...)
+	}
+	p.family.release(before - p.size)
+	if before >= pipeBytes && p.size < pipeBytes {
+		p.wakeLocked()
+	}
+	return chunk, false
+}
+
+// takeLocked removes at most so many bytes of the first chunk.
+func (p *pipe) takeLocked(most int) []byte {
+	first := p.chunks[0]
+	if len(first) > most {
+		p.chunks[0], p.size = first[most:], p.size-most
+		return first[:most:most]
+	}
+	p.chunks[0] = nil
+	p.chunks, p.size = p.chunks[1:], p.size-len(first)-chunkCost
+	return first
+}
+
+// end lets the reader reach the end after what was written.
+func (p *pipe) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = true
+	p.wakeLocked()
+}
+
+// drop discards what was written, and lets further writes fail.
+func (p *pipe) drop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.family.release(p.size)
+	p.chunks, p.size, p.broken = nil, 0, true
+	p.wakeLocked()
+}
+
+func (p *pipe) waitLocked(m *member) {
+	if !slices.Contains(p.waiting, m) {
+		p.waiting = append(slices.DeleteFunc(p.waiting, (*member).hasEnded), m)
+	}
+}
+
+func (p *pipe) wakeLocked() {
+	for _, m := range p.waiting {
+		m.notify()
+	}
+	p.waiting = nil
+}
+
+// stream is one end of two pipes, like one of a pair of sockets.
+type stream struct {
+	in, out   *pipe
+	inherited bool // it stays open for the parent
+}
+
+func (f *family) newStreams() (one, other *stream) {
+	there, back := &pipe{family: f}, &pipe{family: f}
+	return &stream{in: back, out: there}, &stream{in: there, out: back}
+}
+
+func (s *stream) close() {
+	if !s.inherited {
+		s.out.end()
+		s.in.drop()
+	}
+}

@@ -1,0 +1,62 @@
+// What differs from Node.js. The process has 128 MiB.
+
+const assert = require('node:assert');
+const cp = require('node:child_process');
+const { once } = require('node:events');
+const { Worker } = require('node:worker_threads');
+const { calling, next, run } = require('./cases');
+
+const spawn = (f, ...args) => cp.spawn('node', calling(f, ...args), { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+const end = (child) => child.kill() && once(child, 'exit');
+const same = assert.deepStrictEqual;
+
+run({
+  async 'all descendants count towards the number of children'() {
+    const outer = spawn(() => {
+      const start = () => require('child_process').spawn('node', ['-e', 'setInterval(() => {}, 1e6)'], { stdio: 'ignore' });
+      process.send(Array.from({ length: 15 }, start).every((child) => child.pid));
+    });
+    same(await next(outer), true);
+    assert.match((await next(cp.fork('echo.js'), 'error')).message, /EAGAIN: the process has 16 children and workers/);
+    assert.throws(() => new Worker('./echo.js'), { code: 'ERR_WORKER_INIT_FAILED', message: /16 children/ });
+    await end(outer);
+    same(cp.spawnSync('node', ['-e', '']).status, 0);
+  },
+
+  async 'all share the memory'() {
+    const take = (size) => {
+      try {
+        globalThis.kept = new ArrayBuffer(size << 20);
+      } catch {}
+      process.on('message', () => {}).send('kept' in globalThis);
+    };
+    const first = spawn(take, 70);
+    same(await next(first), true);
+    const second = spawn(take, 70);
+    same(await next(second), false);
+    assert.throws(() => new ArrayBuffer(70 << 20), /out of memory/);
+    await Promise.all([end(first), end(second)]);
+    const third = spawn(take, 70);
+    same(await next(third), true);
+    await end(third);
+  },
+
+  async 'unread messages have a limit'() {
+    const worker = new Worker('for (;;);', { eval: true });
+    const message = new ArrayBuffer(8 << 20);
+    assert.throws(() => {
+      for (;;) worker.postMessage(message);
+    }, /that nobody has read need more than 128 MiB/);
+    await worker.terminate();
+    same(cp.spawnSync('node', ['-e', ''], { input: new Uint8Array(message) }).status, 0);
+  },
+
+  async 'nothing is shared, and no other program starts'() {
+    const workerData = new Int32Array(new SharedArrayBuffer(4));
+    assert.throws(() => new Worker('./echo.js', { workerData }), /wasmatrix lacks shared memory/);
+    assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, 7, 7] }), /lacks descriptors of files/);
+    for (const line of ['node -v | cat', 'node $A', 'node -v; ls', 'node -v\nls', 'node "`ls`"', 'nodemon a.js'])
+      assert.throws(() => cp.execSync(line), { code: 'ENOENT', path: '/bin/sh' });
+    assert.throws(() => cp.execSync('node --watch echo.js', { stdio: 'pipe' }), { status: 9, message: /lacks --watch/ });
+  },
+});
