@@ -7,6 +7,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 // Links returns the watch that hears the answers to pings.
@@ -25,9 +26,17 @@ func (c *Cluster) keepTime(ctx context.Context) error {
 }
 
 // ProbeFailed is [linkwatch.Watch.ProbeFailed]. It waits longer than gossip does for a dead node,
-// so that a node which restarts isn't lost any sooner.
+// so that a node which restarts isn't lost any sooner. Probes have no handshake, so they also count
+// as failed if the node may reject certificates.
 func (c *Cluster) ProbeFailed(nodeID string) (failed, losesLarge bool) {
-	return c.udp.links.ProbeFailed(nodeID, 2*c.udp.cfg.timing().settle)
+	failed, losesLarge = c.udp.links.ProbeFailed(nodeID, 2*c.udp.cfg.timing().settle)
+	return failed || c.MayRejectCertificates(nodeID), losesLarge
+}
+
+// MayRejectCertificates reports whether a node's clock is so wrong that valid certificates may seem
+// invalid there.
+func (c *Cluster) MayRejectCertificates(nodeID string) bool {
+	return c.Clock().Outvoted(nodeID, c.udp.cfg.NodeID, identity.MaxSkew+clock.Tolerance)
 }
 
 // LinkFaults returns the faults of the nodes that are alive, which include this one.

@@ -11,10 +11,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
-	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
-	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 const (
@@ -129,6 +127,5 @@ func (w *impairedWatch) handOver(ctx context.Context, group string, heirs []clus
 // packets, or because this host's clock is so wrong that it may reject valid certificates.
 func (s *Service) cantConnect(nodeID string) bool {
 	m, _ := s.cluster.Member(nodeID)
-	farOff := s.cluster.Clock().Outvoted(s.cfg.NodeID, s.cfg.NodeID, identity.MaxSkew+clock.Tolerance)
-	return m.State == "alive" && (farOff || s.cluster.Links().Fault(nodeID) != "")
+	return m.State == "alive" && (s.cluster.MayRejectCertificates(s.cfg.NodeID) || s.cluster.Links().Fault(nodeID) != "")
 }

@@ -25,7 +25,7 @@ const (
 	// pauseWeight is what a silent tick counts for if the node's host accepts connections. A pause
 	// loses no packet, so its harm ends with it.
 	pauseWeight = 0.6
-	// A voter is a suspect from this level on, if at most this share of its best peer's probes is late.
+	// A voter is a suspect from this level on, if its best peer is late for at most this share.
 	suspectFrom, wellUpTo = 0.4, 0.05
 )
 
