@@ -72,3 +72,13 @@ func TestExecHasNoSettingsOfRoutes(t *testing.T) {
 		t.Errorf("got %v, %v; a run without routes can't have these settings", spec, err)
 	}
 }
+
+// Otherwise the step would read the shipped settings, and not those that the process has saved.
+func TestStepGetsWritableFilesFromTheProcessWhoseVolumeItUses(t *testing.T) {
+	step := &pb.InstanceSpec{Name: "shop.migrate", Volume: "/data", ReleaseStep: true}
+	web := &pb.InstanceSpec{Name: "shop.web", Volume: "/data", WritableFiles: true}
+	actFor(step, &pb.Release{Components: []*pb.Component{{Spec: step}, {Spec: web}}}, func(string) []*pb.Instance { return nil })
+	if !step.GetWritableFiles() {
+		t.Errorf("the step has the spec %v", step)
+	}
+}
