@@ -84,12 +84,13 @@ func TestSickHostHasOneProblem(t *testing.T) {
 	got := sickHosts([]cluster.Member{
 		{Name: "a", State: "alive"}, {Name: "b", State: "alive", Aside: slow}, {Name: "c", State: "alive", Aside: slow, BadDisk: true},
 		{Name: "d", State: "dead", Aside: &health.Finding{Symptom: health.SlowLink}},
+		{Name: "e", State: "alive", Aside: &health.Finding{Symptom: health.SlowAnswers}, BadDisk: true},
 	}).Texts()
 	for n, want := range []string{
 		"node b is set aside, and other nodes do its work until it is well again: its disk needed 4s or more",
-		"writes to the disk of node c hang", "node d is set aside",
+		"writes to the disk of node c hang", "node d is set aside", "node e is set aside",
 	} {
-		if len(got) != 3 || !strings.HasPrefix(got[n], want) {
+		if len(got) != 4 || !strings.HasPrefix(got[n], want) {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	}

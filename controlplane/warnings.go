@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -103,7 +104,7 @@ func sickHosts(members []cluster.Member) (all problem.List) {
 	for _, m := range members {
 		page := "/nodes/" + url.PathEscape(m.Name)
 		switch {
-		case m.BadDisk && reachable(m):
+		case m.BadDisk && reachable(m) && (m.Aside == nil || m.Aside.Symptom != health.SlowAnswers): // starved writes seem to hang
 			all.Add(problem.Critical, problem.Disk, m.Name+" bad", page,
 				"writes to the disk of node %s hang or fail, so the node can't store anything: "+
 					"its log has the cause. Free or repair the disk, or replace the host", m.Name)

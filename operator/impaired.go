@@ -92,11 +92,14 @@ func (w *impairedWatch) heirs(c Copy) (_ []cluster.Member, sick, scored bool) {
 	members := slices.DeleteFunc(w.members(), func(m cluster.Member) bool { return m.State != "alive" })
 	var alive, voters []string
 	for _, m := range members {
+		sick = sick || m.NodeID == w.nodeID && m.Sick()
+		if m.Aside != nil { // its own fault explains those of its links
+			continue
+		}
 		alive = append(alive, m.NodeID)
 		if m.Voter {
 			voters = append(voters, m.NodeID)
 		}
-		sick = sick || m.NodeID == w.nodeID && m.Sick()
 	}
 	found := w.links(alive)
 	faults := found.FaultyLinks(alive, voters)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 )
@@ -24,6 +25,7 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 	type links = map[string][]string
 	for name, c := range map[string]struct {
 		badDisks     string
+		aside        string
 		broken, slow links
 		longer       time.Duration // than three looks
 		want         string
@@ -42,6 +44,8 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 		"a link to an agent":           {broken: links{"a": {"x"}, "b": {"x"}}, want: "c"},
 		"an agent that nobody reaches": {broken: links{"a": {"x"}, "b": {"x"}, "c": {"x"}}},
 		"an agent's claim":             {broken: links{"x": {"a"}}},
+		"a sick voter's claim":         {broken: links{"b": {"a"}}, aside: "b"},
+		"a link to a sick voter":       {broken: links{"a": {"b"}}, aside: "b"},
 		"an hour of broken links":      {broken: links{"a": {"b"}}, longer: time.Hour, want: "ccccccccccc"},
 		"a link to a dead node":        {broken: links{"a": {"z"}}},
 		"the third has a bad disk":     {broken: links{"a": {"b"}}, badDisks: "c"},
@@ -56,6 +60,9 @@ func TestLeaderHandsOverOnlyToAVoterInBetterShape(t *testing.T) {
 					all := []cluster.Member{{NodeID: "z", State: "dead", Voter: true}, {NodeID: "x", State: "alive"}}
 					for _, id := range []string{"a", "b", "c"} {
 						all = append(all, cluster.Member{NodeID: id, State: "alive", Voter: true, BadDisk: strings.Contains(c.badDisks, id)})
+						if id == c.aside {
+							all[len(all)-1].Aside = &health.Finding{}
+						}
 					}
 					return all
 				},
