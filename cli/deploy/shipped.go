@@ -60,11 +60,13 @@ func conflictsOf(ctx context.Context, c *client.Client, app string, s *pb.Instan
 }
 
 func conflictNotes(process string, conflicts []volumes.Conflict) (notes []string) {
-	var outdated, more []string
+	var outdated, dropped, more []string
 	for _, one := range conflicts {
 		switch {
 		case one.Outdated:
 			outdated = append(outdated, one.Path)
+		case one.Dropped:
+			dropped = append(dropped, one.Path)
 		case len(notes) == mostConflicts:
 			more = append(more, one.Path)
 		default:
@@ -76,9 +78,14 @@ func conflictNotes(process string, conflicts []volumes.Conflict) (notes []string
 			output.Count(len(more), "more file"), strings.Join(more, ", ")))
 	}
 	if len(outdated) > 0 {
-		notes = append(notes, fmt.Sprintf("the build replaces %s that %s has changed, and the volume keeps the old content "+
-			"until the process changes that path again: %.300s",
+		notes = append(notes, fmt.Sprintf("the build replaces %s that %s has written, and the volume keeps the old content "+
+			"only until the process changes that path again: %.300s",
 			output.Count(len(outdated), "file"), process, strings.Join(outdated, ", ")))
+	}
+	if len(dropped) > 0 {
+		notes = append(notes, fmt.Sprintf("%s still sees %s of an earlier build that it has changed; "+
+			"`wasmatrix volume rm %s PATH` removes one: %.300s",
+			process, output.Count(len(dropped), "file"), process, strings.Join(dropped, ", ")))
 	}
 	return notes
 }

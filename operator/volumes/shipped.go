@@ -133,8 +133,9 @@ type Conflict struct {
 	Type     string
 	Database string
 	// Outdated says that the release wins, because the volume's file belongs to an earlier build.
-	// Otherwise the volume hides shipped content that it has not replaced.
-	Outdated bool
+	// Dropped says that such a file stays visible, because the build no longer has its path.
+	// Without either, the volume hides shipped content that it has not replaced.
+	Outdated, Dropped bool
 }
 
 // Conflicts compares the volume of a process with the shipped files of a spec, which the cluster
@@ -154,17 +155,22 @@ func Conflicts(ctx context.Context, c Cluster, app string, spec *pb.InstanceSpec
 	found := map[string]Conflict{}
 	for at, file := range known {
 		kind, exists := kinds[at]
-		digest, recorded := replaced[at]
 		switch {
-		case digest == file.GetDigest(), file.GetTemporary(), file.GetDirectory() && (!exists || kind == files.Directory):
+		case replaced[at] == file.GetDigest(), file.GetTemporary(), file.GetDirectory() && (!exists || kind == files.Directory):
 		case exists && d.hasContentOf(at, file):
 		case file.GetInBuild() && d.catalog.Name(at) == "":
-			if exists && recorded {
+			if exists {
 				found[at] = Conflict{Path: at, Outdated: true}
 			}
 		default:
 			at = coverOf(at, kinds)
 			found[at] = d.conflictAt(at, kinds)
+		}
+	}
+	for at := range replaced {
+		inBuild := slices.ContainsFunc(strings.Split(strings.TrimPrefix(path.Dir(at), spec.GetVolume()), "/"), files.IsBuildName)
+		if kind, exists := kinds[at]; exists && kind == files.Regular && inBuild && known[at] == nil {
+			found[at] = Conflict{Path: at, Dropped: true}
 		}
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b Conflict) int { return strings.Compare(a.Path, b.Path) }), nil

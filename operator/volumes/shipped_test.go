@@ -171,7 +171,8 @@ func TestLaterReleaseConflictsOnlyWhereItShipsOtherContentUntilThatIsRemoved(t *
 	s.run(func(data *files.File) { // saving again tells nothing about the new content
 		must(t, errors.Join(save(data, "next", "mine"), data.Rename("next", data, "changed")))
 	})
-	s.wantConflicts("[{/data/changed file  false} {/data/deleted   false} {/data/linked link  false} {/data/own file  false}]")
+	s.wantConflicts("[{/data/changed file  false false} {/data/deleted   false false} " +
+		"{/data/linked link  false false} {/data/own file  false false}]")
 
 	for _, name := range []string{"changed", "deleted", "linked", "own"} {
 		must(t, Remove(t.Context(), s.Cluster, "shop", name))
@@ -190,7 +191,7 @@ func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
 	s.ship(t, map[string]string{"dist/page": "2", "dist/gone": "2", "dist/settings": "1", "dist/made": "2"})
 	second := s.image.Load()
 	s.wantSeen("dist/page=2 dist/gone=2 dist/settings=mine dist/made=2")
-	s.wantConflicts("[{/data/dist/page   true}]")
+	s.wantConflicts("[{/data/dist/made   true false} {/data/dist/page   true false}]")
 
 	s.image.Store(first)
 	s.wantSeen("dist/page=mine dist/gone=absent dist/made/a=mine")
@@ -206,6 +207,18 @@ func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
 	}
 }
 
+func TestChangedFileThatABuildDropsIsNamed(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"dist/old": "1", "dist/kept": "1", "settings": "1"})
+	s.run(func(data *files.File) {
+		must(t, errors.Join(save(data, "dist/old", "mine"), save(data, "settings", "mine"), save(data, "dist/own", "mine")))
+	})
+	s.ship(t, map[string]string{"dist/kept": "1"})
+	s.wantConflicts("[{/data/dist/old   false true}]")
+	must(t, Remove(t.Context(), s.Cluster, "shop", "dist/old"))
+	s.wantSeen("dist/old=absent dist/own=mine settings=mine")
+	s.wantConflicts("[]")
+}
+
 func TestMountedBuildWinsUnderAnyNameButNotForOtherMountsBesideIt(t *testing.T) {
 	s := startWritableShop(t, map[string]string{"public/page": "1"})
 	s.front.Store(s.image.Load())
@@ -219,7 +232,7 @@ func TestMountedBuildWinsUnderAnyNameButNotForOtherMountsBesideIt(t *testing.T) 
 	s.front.Store(s.image.Load())
 	s.ship(t, map[string]string{"public/logo": "2"})
 	s.wantSeen("public/page=2 public/logo=mine")
-	s.wantConflicts("[{/data/public/logo file  false} {/data/public/page   true}]")
+	s.wantConflicts("[{/data/public/logo file  false false} {/data/public/page   true false}]")
 }
 
 // The digests are in users' volumes. Other ones would end their changes in builds.
@@ -242,15 +255,15 @@ func TestCopyReplacesShippedFilesAndRemembersTheirContent(t *testing.T) {
 	s.wantSeen("config=mine dist/page=mine themes/a=1 themes/b=mine")
 	s.wantConflicts("[]")
 
-	s.ship(t, map[string]string{"config": "2"})
-	s.wantConflicts("[{/data/config file  false}]")
+	s.ship(t, map[string]string{"config": "2", "dist/page": "1"})
+	s.wantConflicts("[{/data/config file  false false}]")
 	must(t, s.put(t, ".", user{}, treeOf(map[string]string{"config": "merged"})))
 	s.wantConflicts("[]")
 
-	s.ship(t, map[string]string{"config": "merged"})
+	s.ship(t, map[string]string{"config": "merged", "dist/page": "1"})
 	s.wantConflicts("[]")
-	s.ship(t, map[string]string{"config": "MERGED"})
-	s.wantConflicts("[{/data/config file  false}]")
+	s.ship(t, map[string]string{"config": "MERGED", "dist/page": "1"})
+	s.wantConflicts("[{/data/config file  false false}]")
 }
 
 func TestChangesOfShippedFilesWaitWhileTheSettingIsOff(t *testing.T) {
