@@ -220,7 +220,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		req.Spec.ModuleHash = r.modules[req.Module].Hash
 	}
 	r.noteExports(ctx, c, one)
-	one.request.Owner = r.ownerOf(one)
+	one.request.Owner, one.request.Migrated = r.ownerOf(one), len(r.source.Migrations.Words) > 0
 	packed, err := upload.Pack(c, one.request)
 	if err == nil {
 		r.Components, r.packed = append(r.Components, one.message()), append(r.packed, packed...)

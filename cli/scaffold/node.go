@@ -94,6 +94,7 @@ func readNodeProject(base project, choices Choices) (*project, error) {
 	}
 	n.takeImage(n.image, cmp.Or(n.server.layout, layoutOf(projectDir, ".")))
 	n.noteFixedPaths()
+	n.findPrismaMigrations()
 	if err := n.takeVariablesAndData(); err != nil {
 		return nil, invalid("%s", err)
 	}

@@ -31,7 +31,14 @@ func (n *nodeProject) replacesPrisma(c dockerfile.Command) bool {
 		n.has(path.Join(n.pkg, prismaMigrations))
 }
 
-// followPrisma adds the generator and the migrations.
+// findPrismaMigrations takes the migrations of Prisma, if they are for SQLite.
+func (n *nodeProject) findPrismaMigrations() {
+	if dir := path.Join(n.pkg, prismaMigrations); n.uses("@prisma/client") && n.prismaHas(prismaOnSQLite) && n.has(dir) {
+		n.migrations = dir
+	}
+}
+
+// followPrisma adds the generator, and the database that gets the migrations.
 func (n *nodeProject) followPrisma() {
 	if !n.uses("@prisma/client") || !n.has(path.Join(n.pkg, prismaSchema)) {
 		return
@@ -52,12 +59,11 @@ func (n *nodeProject) followPrisma() {
 		n.notef("Prisma's commands don't run in a guest: run `prisma migrate deploy` on your machine before each deploy")
 		return
 	}
-	if !n.has(path.Join(n.pkg, prismaMigrations)) {
+	if n.migrations == "" {
 		n.notef("the database gets its tables from %s: create them with `prisma migrate dev`, and add `migrations: %[1]s`",
 			prismaMigrations)
 		return
 	}
-	n.migrations = path.Join(n.pkg, prismaMigrations)
 	variables, _ := n.readEnvFiles(n.EnvFiles) // takeDotEnv has read them
 	url := n.server.env["DATABASE_URL"]
 	if url == "" {

@@ -9,8 +9,12 @@ import (
 )
 
 // shipTrackedDatabases takes the SQLite files that Git tracks out of the data. They are a part of
-// the program, such as a template that it copies at its first start.
+// the program, such as a template that it copies at its first start. With migrations, they
+// stay data, because a shipped file would take the place of the migrated database.
 func (p *project) shipTrackedDatabases() {
+	if p.migrations != "" {
+		return
+	}
 	var all []string
 	for _, name := range p.Data {
 		p.holds(name, func(file string) bool {

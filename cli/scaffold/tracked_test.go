@@ -15,14 +15,22 @@ func TestSQLiteFilesThatGitTracksAreNoData(t *testing.T) {
 	for name, c := range map[string]struct {
 		program    map[string]string
 		file, want string
+		data       string
 	}{
 		"Node.js": {
 			map[string]string{"package.json": `{"scripts": {"start": "node a.js"}}`, "a.js": ""},
-			ignoreFile, "data/* … !data/places.db",
+			ignoreFile, "data/* … !data/places.db", "local.db",
+		},
+		"Prisma": {
+			map[string]string{
+				"package.json": `{"scripts": {"start": "node a.js"}, "dependencies": {"@prisma/client": "7"}}`, "a.js": "",
+				prismaSchema: `datasource db { provider = "sqlite" }`, prismaMigrations + "/1/migration.sql": "",
+			},
+			"wasmatrix.yaml", "migrations: ", "data local.db seed/empty.db",
 		},
 		"Go": {
 			map[string]string{"go.mod": "module example.com/shop", "main.go": aServer},
-			"wasmatrix.yaml", "data/places.db:/data/places.db … seed/empty.db:/seed/empty.db",
+			"wasmatrix.yaml", "data/places.db:/data/places.db … seed/empty.db:/seed/empty.db", "local.db",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +53,7 @@ func TestSQLiteFilesThatGitTracksAreNoData(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := strings.Join(app.Data, " "); got != "local.db" {
+			if got := strings.Join(app.Data, " "); got != c.data {
 				t.Errorf("the data are %s", got)
 			}
 			text, _ := os.ReadFile(filepath.Join(dir, c.file))

@@ -72,6 +72,7 @@ type Request struct {
 	Timeless    bool             // directories are packed without the times of their files
 	Updated     *pb.InstanceSpec // decides how a program is built for an update; else nil
 	Owner       *pb.InstanceSpec // has the settings of the process whose volume a release step uses; else nil
+	Migrated    bool             // the app has migrations for its database
 	Asked       bool             // the cluster was asked to start the instances
 }
 

@@ -95,17 +95,20 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 }
 
 // shipDatabases adds the SQLite files that Git tracks to the project's own files, and returns their
-// names and those of the others. Without writable-files, a process couldn't open a shipped file.
-// The file of the setting database stays out, because it would replace the migrated tables.
+// names and those of the others. Without writable-files, or outside of the volume, a process
+// couldn't open a shipped file. A file stays out if it may replace the migrated tables.
 func (p *project) shipDatabases(req *spec.Request) (shipped, left []string) {
 	for _, f := range p.databases {
 		if !covers(req.Directories, f.name) {
 			left = append(left, f.name)
 		}
 	}
-	if process := cmp.Or(req.Owner, req.Spec); process.GetWritableFiles() {
+	process := cmp.Or(req.Owner, req.Spec)
+	if process.GetWritableFiles() && (!req.Migrated || process.GetDatabaseFile() != "") {
 		shipped = slices.DeleteFunc(Tracked(p.dir, left), func(name string) bool {
-			return databaseOf(path.Join(jsbuild.ProjectPath, name)) == path.Clean(process.GetDatabaseFile())
+			file := databaseOf(path.Join(jsbuild.ProjectPath, name))
+			inVolume := strings.HasPrefix(file, strings.TrimSuffix(process.GetVolume(), "/")+"/")
+			return !inVolume || file == path.Clean(process.GetDatabaseFile())
 		})
 	}
 	for _, f := range p.databases {

@@ -205,7 +205,7 @@ func TestSQLiteFilesThatGitTracksTravelIfTheProcessCanOpenThem(t *testing.T) {
 	writeTo(t, req, "seed/empty.db own.db ignored.db local.db", "SQLite format 3\x00")
 	writeTo(t, req, "seed/empty.db-wal", "")
 	writeTo(t, req, projectIgnoreFile, "ignored.db\n"+projectIgnoreFile)
-	writable := &pb.InstanceSpec{WritableFiles: true, DatabaseFile: "/app/own.db"}
+	writable := &pb.InstanceSpec{WritableFiles: true, Volume: "/", DatabaseFile: "/app/own.db"}
 	req.Spec = writable
 	wantPacked(t, req, "dist/main.js") // there is no repository
 	for _, args := range [][]string{{"init"}, {"add", "seed/empty.db", "own.db", "ignored.db"}} {
@@ -217,5 +217,10 @@ func TestSQLiteFilesThatGitTracksTravelIfTheProcessCanOpenThem(t *testing.T) {
 	req.Spec = &pb.InstanceSpec{} // an app file of version 0.6
 	wantPacked(t, req, "dist/main.js")
 	req.Spec, req.Owner = &pb.InstanceSpec{}, writable
+	req.Migrated = true
 	wantPacked(t, req, "dist/main.js seed/empty.db")
+	writable.Volume = "/app/se"
+	wantPacked(t, req, "dist/main.js")
+	writable.Volume, writable.DatabaseFile = "/", "" // any of them may get the migrations
+	wantPacked(t, req, "dist/main.js")
 }
