@@ -60,7 +60,9 @@ var (
 	// namesURL matches options and variables whose values begin with a slash, but are no files.
 	namesURL  = regexp.MustCompile(`(?i)(^|[^a-z])(base|url|uri|href|api|endpoint|route)|public.?path|(path|asset).?prefix`)
 	placeName = regexp.MustCompile(`(?i)dir|folder|file`)
-	fileURL   = regexp.MustCompile(`^(file|sqlite3?):/`)
+	// attachedValue matches a short option with a path, such as -o../dist.
+	attachedValue = regexp.MustCompile(`^-[^-].*/`)
+	fileURL       = regexp.MustCompile(`^(file|sqlite3?):/`)
 )
 
 const managerOptions = "--filter -F --workspace --network-timeout --network-concurrency --registry --cache --cache-folder " +
@@ -255,6 +257,9 @@ func (s *Step) relocate(output File) bool {
 	args, env := slices.Clone(s.Args), maps.Clone(s.Env)
 	for n := 1; n < len(args); n++ {
 		at := strings.Index(args[n], "=") + 1
+		if at == 0 && attachedValue.MatchString(args[n]) {
+			at = len("-o")
+		}
 		value, ok := relative(cmp.Or(args[n][:at], args[n-1]), args[n][at:])
 		if !ok {
 			return false

@@ -108,6 +108,9 @@ func confine(script syntax.Node) (expansions int) {
 				_, isOutput := a.Value.Parts[0].(*syntax.CmdSubst)
 				return isOutput
 			})
+			confineAssignments(n.Args)
+		case *syntax.CallExpr:
+			confineAssignments(n.Assigns)
 		case *syntax.ParamExp:
 			expansions++
 			confineParameter(n)
@@ -165,9 +168,26 @@ func confineParameter(n *syntax.ParamExp) {
 		r.With = literal(Unknown)
 	}
 	if e := n.Exp; e != nil && e.Word != nil && (e.Op == syntax.AssignUnset || e.Op == syntax.AssignUnsetOrNull) {
-		check := &syntax.Stmt{Cmd: &syntax.CallExpr{Args: []*syntax.Word{literal(":")}}}
-		e.Word.Parts = append(e.Word.Parts, &syntax.CmdSubst{Stmts: []*syntax.Stmt{check}})
+		e.Word.Parts = append(e.Word.Parts, checkOfLimits())
 	}
+}
+
+// confineAssignments checks the limits between the assignments of one statement.
+func confineAssignments(all []*syntax.Assign) {
+	for n, a := range all {
+		switch {
+		case n == 0:
+		case a.Array != nil && len(a.Array.Elems) > 0: // a failed check would leave the other elements
+			a.Array.Elems = []*syntax.ArrayElem{{Value: literal(Unknown)}}
+		case a.Value != nil && a.Value.Lit() == "":
+			a.Value.Parts = slices.Insert(a.Value.Parts, 0, checkOfLimits())
+		}
+	}
+}
+
+// checkOfLimits returns $(:), which is empty, and counts as a statement.
+func checkOfLimits() syntax.WordPart {
+	return &syntax.CmdSubst{Stmts: []*syntax.Stmt{{Cmd: &syntax.CallExpr{Args: []*syntax.Word{literal(":")}}}}}
 }
 
 func subshell(kind string, statements ...*syntax.Stmt) *syntax.Stmt {

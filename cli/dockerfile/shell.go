@@ -223,7 +223,7 @@ func (s *shell) open(ctx context.Context, name string, flag int, _ os.FileMode) 
 		s.write(absolute(h.Dir, name))
 		file.isSettings = s.step == nil && settingsName.MatchString(name)
 	}
-	return file, nil
+	return file, s.spend(h.Env) // a statement may have only a redirection
 }
 
 func (s *shell) stat(_ context.Context, name string, _ bool) (fs.FileInfo, error) {

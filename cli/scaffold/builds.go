@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -100,6 +101,8 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 		}
 		switch isBuilt := !p.has(c.From) || dockerfile.BuildOutput.MatchString(c.From) || p.isUntracked(c.From); {
 		case !isRead(c.To), settingsOfTools.MatchString(c.To), isBelow("/"+c.From, "/"+c.To):
+		case !filepath.IsLocal(p.resolve(c.To)):
+			p.imageNotef("a link leads %s out of the project, so `build` doesn't copy %s there", c.To, c.From)
 		case !p.has(c.From) && !c.Built:
 			p.imageNotef("the project lacks %s: build it, and copy it to %s", c.From, c.To)
 		case isBuilt && (isDir || dockerfile.BuildOutput.MatchString(c.From)), !p.has(c.To) && isDir:

@@ -90,14 +90,14 @@ func (p *project) readImages(given string, ownNames []string) (images []*dockerf
 		if !filepath.IsLocal(p.relative(given)) {
 			return nil, invalid("--dockerfile %s: must be a file in %s", given, p.dir)
 		}
-		image, err := dockerfile.Read(os.DirFS(p.dir), p.relative(given), ownNames...)
+		image, err := dockerfile.Read(ownFiles{p}, p.relative(given), ownNames...)
 		if err != nil {
 			return nil, invalid("--dockerfile: %w", err)
 		}
 		return []*dockerfile.Image{image}, nil
 	}
 	for _, name := range findDockerfiles(p.dir) {
-		image, err := dockerfile.Read(os.DirFS(p.dir), name, ownNames...)
+		image, err := dockerfile.Read(ownFiles{p}, name, ownNames...)
 		if err != nil {
 			p.notef("%s; this file is ignored", err)
 			continue

@@ -229,6 +229,7 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"npx stranger":                      "leaves out `npx stranger`",
 		"npm run db:migrate && npm test":    "leaves out `npm run db:migrate`, `npm test`",
 		"npx tsc --outDir /usr/lib/a":       "leaves out `npx tsc /usr/lib/a`",
+		"npx tsc -o../a":                    "leaves out `npx tsc`",
 		"npx tsc --outDir=../a":             "leaves out `npx tsc`",
 		"npx tsc --baseDir /a":              "leaves out `npx tsc /a`",
 		"cd /opt && npm install":            "leaves out `npm install`",

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -37,7 +36,7 @@ func (n *nodeProject) findServer(given string) (*nodeProject, error) {
 			"workspace with --dockerfile", images[0].Name)
 		images = nil
 	}
-	plain := n.with(dockerfile.Assume(os.DirFS(n.dir), projectDir))
+	plain := n.with(dockerfile.Assume(ownFiles{&n.project}, projectDir))
 	plainErr := plain.followScript(projectDir)
 	images = only(images, func(image *dockerfile.Image) bool { // those of other packages yield to the start script
 		dir := path.Dir(image.Name)
