@@ -87,6 +87,8 @@ type Job struct {
 	// Next has further jobs for the same queue, if none has a key. To save round trips, [Queues.Send]
 	// may add all of them, too. It then returns the id of the last one.
 	Next []Job
+	// Guest is the sender, as in [Connection]. Only the session uses it.
+	Guest int
 }
 
 // complete gives a job an id. It returns an error if the job is malformed or exceeds a limit.

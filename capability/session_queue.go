@@ -11,7 +11,7 @@ import (
 // SendJob adds a job to a queue, as described for [Queues]. It doesn't keep the job's data.
 func (s *Session) SendJob(ctx context.Context, capabilityID, queue string, j Job) (id string, err error) {
 	return s.send(ctx, capabilityID, queue, j, func(q QueueName) (*connection, error) {
-		if len(s.writersOf(q)) > 0 {
+		if len(s.writersOf(q, j.Guest)) > 0 {
 			return nil, Errorf(InvalidRequest, "the job would wait for the guest's own transaction in database %s, which stores "+
 				"the queue; send it in that transaction, or after its end", q.Database)
 		}
@@ -40,7 +40,7 @@ func (s *Session) SendJobIn(ctx context.Context, number uint32, capabilityID, qu
 // SendJobInTransaction is like SendJobIn, for the guest's only transaction in the queue's database.
 func (s *Session) SendJobInTransaction(ctx context.Context, capabilityID, queue string, j Job) (id string, err error) {
 	return s.send(ctx, capabilityID, queue, j, func(q QueueName) (*connection, error) {
-		open := s.writersOf(q)
+		open := s.writersOf(q, j.Guest)
 		if len(open) != 1 {
 			return nil, Errorf(InvalidRequest, "the guest has %d open transactions that may write to the replicated database %s of "+
 				"provider %s, which stores the queue; it needs exactly one", len(open), q.Database, QueueDatabases)
@@ -93,13 +93,14 @@ func (s *Session) holds(c *connection, q QueueName) bool {
 	return c.CapabilityID == QueueDatabases && c.dialect == SQLite && s.databaseOf(c) == q.Database
 }
 
-// writersOf returns the connections with a transaction that may write to the database of a queue.
-func (s *Session) writersOf(q QueueName) []*connection {
+// writersOf returns a guest's connections with a transaction that may write to the database of a
+// queue. It must not lock those of other guests, whose statements may wait for this guest's commit.
+func (s *Session) writersOf(q QueueName, guest int) []*connection {
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.connections))
 	s.mu.Unlock()
 	return slices.DeleteFunc(all, func(c *connection) bool {
-		if !s.holds(c, q) {
+		if c.Guest != guest || !s.holds(c, q) {
 			return true
 		}
 		c.mu.Lock()

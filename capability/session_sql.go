@@ -16,6 +16,8 @@ type Connection struct {
 	Number       uint32 // chosen by the guest or its runtime
 	CapabilityID string
 	Database     string // empty for the instance's own
+	// Guest tells apart a process and its children, which have one session. It is 0 for all others.
+	Guest int
 }
 
 // connection is an open [Connection].

@@ -25,6 +25,7 @@ func (g *Guest) Main() *Guest {
 
 // Leave notes that a child has ended. Its clients still get what it has written.
 func (g *Guest) Leave() {
+	g.Open(func() {}) // the old function refers to the child's whole run
 	main := g.main
 	main.mu.Lock()
 	defer main.mu.Unlock()

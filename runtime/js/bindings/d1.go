@@ -126,8 +126,8 @@ func statementsOf(r *native.Run, text string) (texts []string) {
 	return texts
 }
 
-func (d *d1Connection) open(ctx context.Context, p provider, database string, number uint32) error {
-	id := capability.Connection{Number: number, CapabilityID: p.id, Database: database}
+func (d *d1Connection) open(ctx context.Context, p provider, database string, number uint32, guest int) error {
+	id := capability.Connection{Number: number, CapabilityID: p.id, Database: database, Guest: guest}
 	if d.Connection == id {
 		return nil
 	}

@@ -76,7 +76,8 @@ func (d *d1Call) do(ctx context.Context, lane int) (any, error) {
 		conn, number = &d1Connection{}, connectionOf(d.run, lane)
 		defer conn.Close()
 	}
-	if d.err = cmp.Or(conn.open(ctx, d.provider, d.database, number), d.run.AwaitFiles(ctx)); d.err == nil {
+	refused := conn.open(ctx, d.provider, d.database, number, d.run.GuestOfSession())
+	if d.err = cmp.Or(refused, d.run.AwaitFiles(ctx)); d.err == nil {
 		d.transact(ctx, conn)
 	}
 	return nil, nil

@@ -108,7 +108,7 @@ func jobOf(message *native.Call) (job capability.Job, err error) {
 	}
 	id, err := uuid.NewV7()
 	id[6], id[15] = typedID<<4|id[6]&0x0f, byte(contentType)
-	return capability.Job{ID: id.String(), Data: bytes.Clone(data), Delay: delay}, err
+	return capability.Job{ID: id.String(), Data: bytes.Clone(data), Delay: delay, Guest: message.GuestOfSession()}, err
 }
 
 func delayOf(seconds float64) (time.Duration, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/child"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
@@ -215,4 +216,71 @@ func TestChildGetsTheRequests(t *testing.T) {
 			t.Error("the process rests while its child computes")
 		}
 	})
+}
+
+// The guests of a process have one session, but each has its own transactions.
+func TestJobsBelongToTheTransactionsOfTheirOwnGuest(t *testing.T) {
+	t.Parallel()
+	app := forking(`const child = start();
+		child.once('message', async () => {
+			const outcome = async (send) => console.log(await Promise.try(send).then(() => 'sent', (error) => error.message));
+			await outcome(() => job('mail', 'without a transaction').run());
+			child.send('commit soon');
+			await outcome(() => env.MAIL.send('after the transaction of the child'));
+			db.exec('BEGIN IMMEDIATE');
+			child.send('wait for the turn');
+			child.once('message', () => setTimeout(async () => {
+				await outcome(() => job('mail', 'while the child waits').run());
+				db.exec('COMMIT');
+				child.disconnect();
+			}, 50));
+		})`,
+		`db.exec('BEGIN IMMEDIATE; CREATE TABLE orders (id)');
+		process.send('in a transaction');
+		process.on('message', (what) => {
+			if (what == 'commit soon') return setTimeout(() => db.exec('COMMIT'), 50);
+			process.send('about to wait');
+			db.exec('INSERT INTO orders VALUES (1)');
+		})`)
+	app.Source = `import { env, job } from 'wasmatrix:app';
+		const db = new DatabaseSync('/shop.db', { timeout: 60_000 });` + app.Source
+	app.Settings.Bindings = []script.Binding{{Name: "MAIL", Kind: script.Queue, Target: "mail"}}
+	_, output := jstest.OpenProviders(t, true).RunProcess(limited(t), t, app)
+	refusal, rest, _ := strings.Cut(output, "\n")
+	if !strings.HasPrefix(refusal, "the guest has 0 open transactions") || rest != strings.Repeat("sent\n", 2) {
+		t.Error(output)
+	}
+}
+
+// heapLog notes the size of Go's heap at each write.
+type heapLog []int64
+
+func (l *heapLog) Write(b []byte) (int, error) {
+	*l = append(*l, child.HeapBytes())
+	return len(b), nil
+}
+
+// A parent that never returns to its event loop can have thousands of such children.
+func TestEndedChildrenKeepNoMemoryWhileTheirExitWaits(t *testing.T) {
+	app := forking(`for (let n = 0; n < 6; n++) {
+			const { pid } = start();
+			try { for (;;) process.kill(pid, 0) } catch {}
+			console.log('ended');
+		}`, `try { (function deep() { deep() })() } catch {} process.exit()`)
+	app.Settings = script.Settings{Process: true, Node: true, NodeTimers: true}
+	module := jstest.Compile(t, app)
+	engine, _ := jstest.Engine() // Compile has checked it
+	var heap heapLog
+	spec := runtime.Spec{Process: &runtime.Process{Guest: live.New()}, MemoryLimit: 128 << 20, Stdout: &heap}
+	guest, err := engine.Instantiate(t.Context(), module, spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if exit := guest.Run(limited(t)); exit != (runtime.Exit{HasCode: true}) || len(heap) != 6 {
+		t.Fatalf("got %+v after %d children", exit, len(heap))
+	}
+	// Each had a call stack of 12 MB. The goroutine of the last one may not have returned yet.
+	if grown := heap[5] - heap[1]; grown > 20<<20 {
+		t.Errorf("four children have left %d bytes", grown)
+	}
 }

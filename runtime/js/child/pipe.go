@@ -22,12 +22,19 @@ const (
 type pipe struct {
 	family *family
 
-	mu      sync.Mutex // guards the fields below
-	chunks  [][]byte
-	size    int  // with chunkCost
-	ended   bool // nothing more will be written
-	broken  bool // nothing more will be read
-	waiting []*member
+	mu          sync.Mutex // guards the fields below
+	first, last *queued    // a list, because a slice would keep its largest size
+	size        int        // the cost of all chunks
+	ended       bool       // nothing more will be written
+	broken      bool       // nothing more will be read
+	waiting     []*member
+}
+
+// queued is a chunk in a pipe. It keeps all its memory until its last byte is read.
+type queued struct {
+	unread []byte
+	cost   int // in bytes, with chunkCost
+	next   *queued
 }
 
 // The results of a write.
@@ -50,10 +57,14 @@ func (p *pipe) write(by *member, chunk []byte) (int, error) {
 			return 0, native.RangeError("the messages and output that nobody has read need more than %d MiB: "+
 				"send less at once, or raise --memory", p.family.limit>>20)
 		}
-		p.chunks, p.size = append(p.chunks, chunk), p.size+cost
-		if len(p.chunks) == 1 {
+		added := &queued{unread: chunk, cost: cost}
+		if p.first == nil {
+			p.first = added
 			p.wakeLocked()
+		} else {
+			p.last.next = added
 		}
+		p.last, p.size = added, p.size+cost
 	}
 	if p.size < pipeBytes {
 		return written, nil
@@ -67,15 +78,15 @@ func (p *pipe) write(by *member, chunk []byte) (int, error) {
 func (p *pipe) read(by *member, most int) (chunk []byte, ended bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.chunks) == 0 {
+	if p.first == nil {
 		if ended = p.ended || p.broken; !ended {
 			p.waitLocked(by)
 		}
 		return nil, ended
 	}
 	before := p.size
-	chunk = p.takeLocked(cmp.Or(most, len(p.chunks[0])))
-	for len(p.chunks) > 0 && len(chunk)+len(p.chunks[0]) <= most { // whole ones, because the log hides secrets only within a write
+	chunk = p.takeLocked(cmp.Or(most, len(p.first.unread)))
+	for p.first != nil && len(chunk)+len(p.first.unread) <= most { // whole ones, because the log hides secrets only within a write
 		chunk = append(chunk, p.takeLocked(most)...)
 	}
 	p.family.release(before - p.size)
@@ -87,14 +98,16 @@ func (p *pipe) read(by *member, most int) (chunk []byte, ended bool) {
 
 // takeLocked removes at most so many bytes of the first chunk.
 func (p *pipe) takeLocked(most int) []byte {
-	first := p.chunks[0]
-	if len(first) > most {
-		p.chunks[0], p.size = first[most:], p.size-most
-		return first[:most:most]
+	unread := p.first.unread
+	if len(unread) > most {
+		p.first.unread = unread[most:]
+		return unread[:most:most]
 	}
-	p.chunks[0] = nil
-	p.chunks, p.size = p.chunks[1:], p.size-len(first)-chunkCost
-	return first
+	p.first, p.size = p.first.next, p.size-p.first.cost
+	if p.first == nil {
+		p.last = nil
+	}
+	return unread
 }
 
 // end lets the reader reach the end after what was written.
@@ -110,7 +123,7 @@ func (p *pipe) drop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.family.release(p.size)
-	p.chunks, p.size, p.broken = nil, 0, true
+	p.first, p.last, p.size, p.broken = nil, nil, 0, true
 	p.wakeLocked()
 }
 

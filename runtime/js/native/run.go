@@ -192,6 +192,15 @@ func (r *Run) Cause() fact.Cause {
 	return fact.CauseOf(r.Request)
 }
 
+// GuestOfSession returns the run's [capability.Connection].Guest. The node's own connections in the
+// session of a process have 0.
+func (r *Run) GuestOfSession() int {
+	if r.Process == nil {
+		return 0
+	}
+	return r.Process.Seat + 1
+}
+
 // Commit passes on the writes of an object. If that fails, it ends the guest.
 func (r *Run) Commit() {
 	if o := r.Object; o != nil && o.Storage != nil && o.Storage.Busy() {

@@ -67,7 +67,7 @@ func open(c *native.Call) (_ any, err error) {
 		all.last = c.Process.Shared.Connections.Add(1) + 1
 	}
 	conn := &connection{Connection: capability.Connection{Number: all.last, CapabilityID: capability.TypeSQL}}
-	conn.state.Settings = sqlitedriver.Settings(c.Text(2))
+	conn.Guest, conn.state.Settings = c.GuestOfSession(), sqlitedriver.Settings(c.Text(2))
 	switch {
 	case c.Loading:
 		return nil, errors.New("a script can't run statements while it loads: use a handler or a migration, or set process: true")
