@@ -21,6 +21,7 @@ var Functions = native.Functions{
 
 	"cryptoDigest":     digest,
 	"cryptoHashUpdate": updateHash,
+	"cryptoShake":      brief(shake),
 	"cryptoPBKDF2":     derivePBKDF2,
 	"cryptoHKDF":       deriveHKDF,
 	"cryptoScrypt":     deriveScrypt,

@@ -106,6 +106,13 @@ func TestDamagedStatesOfHashesCauseNoPanic(t *testing.T) {
 			state[i] ^= 1
 		}
 	}
+	state := call[[]byte](t, "cryptoShake", "SHAKE128", data)
+	for i := range state {
+		state[i] ^= 1
+		_, _ = try(newRun(t.Context()), "cryptoShake", "SHAKE128", data, state, 8)
+		_, _ = try(newRun(t.Context()), "cryptoShake", "SHAKE128", data, append(slices.Clone(state), 0), 8)
+		state[i] ^= 1
+	}
 }
 
 func TestCounterContinuesGCMFromAnyOffset(t *testing.T) {

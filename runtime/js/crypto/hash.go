@@ -86,6 +86,38 @@ func restore(h hash.Hash, state []byte) bool {
 	return !isSHA3 || state[len(state)-1] == 0
 }
 
+// maxShake limits a result of SHAKE in bytes, to what takes a few milliseconds.
+const maxShake = 1 << 20
+
+// shake hashes data with SHAKE128 or SHAKE256, after the data of a state if there is one. It
+// returns the new state, or with a length, a result of that length.
+func shake(c *native.Call) (any, error) {
+	h := sha3.NewSHAKE256()
+	if c.Text(0) == "SHAKE128" {
+		h = sha3.NewSHAKE128()
+	}
+	if c.Has(2) {
+		state := c.Bytes(2)
+		fresh, _ := h.MarshalBinary()                                                                // it never fails
+		if len(state) != len(fresh) || state[len(state)-1] != 0 || h.UnmarshalBinary(state) != nil { // see restore
+			return nil, native.TypeError("this is not the state of a hash with %.40s", c.Text(0))
+		}
+	}
+	for piece := range pieces(c.Run, c.Bytes(1)) {
+		_, _ = h.Write(piece) // it never fails
+	}
+	if !c.Has(3) {
+		return h.MarshalBinary()
+	}
+	length := c.Int(3)
+	if length < 0 || length > maxShake {
+		return nil, native.RangeError("outputLength is %d, but must be from 0 to %d", length, maxShake)
+	}
+	sum := make([]byte, length)
+	_, err := h.Read(sum)
+	return sum, err
+}
+
 // blockOf returns the block that stands for a key in an HMAC. It leaves h reset.
 func blockOf(r *native.Run, h hash.Hash, key []byte) []byte {
 	block := make([]byte, h.BlockSize())

@@ -21,6 +21,8 @@ declare module '../core/host' {
     cryptoDigest(hash: string, data: Bytes, key?: Bytes, state?: Bytes): Bytes;
     /** Returns a state. */
     cryptoHashUpdate(hash: string, data: Bytes, key?: Bytes, state?: Bytes): Bytes;
+    /** Returns a state, or with a length, the result. */
+    cryptoShake(hash: string, data: Bytes, state?: Bytes, length?: number): Bytes;
     cryptoPBKDF2(hash: string, password: Bytes, salt: Bytes, iterations: number, length: number): Bytes;
     cryptoHKDF(hash: string, key: Bytes, salt: Bytes, info: Bytes, length: number): Bytes;
     cryptoScrypt(password: Bytes, salt: Bytes, N: number, r: number, p: number, length: number): Bytes;

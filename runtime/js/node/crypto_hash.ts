@@ -3,7 +3,7 @@ import type { Buffer } from './buffer';
 import { nodeError } from './errors';
 import { noBytes } from '../crypto/algorithm';
 import type { Bytes } from '../crypto/host';
-import { input, output, string } from './crypto_args';
+import { input, integer, output, string } from './crypto_args';
 import { secretBytes } from './crypto_keys';
 import { Updatable } from './crypto_updatable';
 
@@ -24,7 +24,7 @@ const hashes = new Map([
 ]);
 
 export function getHashes(): string[] {
-  return [...hashes.keys()];
+  return [...hashes.keys(), 'shake128', 'shake256'];
 }
 
 /** Also knows OpenSSL's other spellings, such as RSA-SHA256. */
@@ -39,7 +39,8 @@ export function hashNamed(name: unknown): string {
         .replace('/', '-'),
     );
   if (found) return found;
-  throw nodeError(TypeError, 'ERR_CRYPTO_INVALID_DIGEST', `Invalid digest: ${name}. Use one of ${getHashes().join(', ')}`);
+  const known = [...hashes.keys()].join(', ');
+  throw nodeError(TypeError, 'ERR_CRYPTO_INVALID_DIGEST', `Invalid digest: ${name}. Use one of ${known}`);
 }
 
 /** A hash, or an HMAC, of the data so far. */
@@ -68,17 +69,50 @@ export class Summing {
   }
 }
 
-function open(summing: Summing | undefined): Summing {
+type HashOptions = { outputLength?: number };
+
+/** SHAKE, whose result can have any length. It serves neither for HMACs nor for signatures. */
+class Shaking {
+  readonly #length: number;
+
+  constructor(
+    private readonly hash: string,
+    options: HashOptions | undefined,
+    private state?: Bytes,
+  ) {
+    this.#length = integer('options.outputLength', options?.outputLength ?? (hash === 'SHAKE128' ? 16 : 32), 0);
+  }
+
+  add(data: Bytes): void {
+    this.state = host.cryptoShake(this.hash, data, this.state);
+  }
+
+  sum(): Bytes {
+    return host.cryptoShake(this.hash, noBytes, this.state, this.#length);
+  }
+
+  copy(options?: HashOptions): Shaking {
+    return new Shaking(this.hash, options, this.state);
+  }
+}
+
+function shaking(algorithm: unknown, options?: HashOptions): Shaking | undefined {
+  const name = string('algorithm', algorithm).toUpperCase().replace('-', '');
+  return name === 'SHAKE128' || name === 'SHAKE256' ? new Shaking(name, options) : undefined;
+}
+
+function open<T>(summing: T | undefined): T {
   if (summing) return summing;
   throw nodeError(Error, 'ERR_CRYPTO_HASH_FINALIZED', 'Digest already called');
 }
 
 export class Hash extends Updatable {
-  #summing: Summing | undefined;
+  #summing: Summing | Shaking | undefined;
 
-  constructor(algorithm: unknown) {
+  constructor(algorithm: unknown, options?: HashOptions) {
     super();
-    this.#summing = algorithm instanceof Summing ? algorithm : new Summing(hashNamed(algorithm));
+    const isCopy = algorithm instanceof Summing || algorithm instanceof Shaking;
+    this.#summing = isCopy ? algorithm : (shaking(algorithm, options) ?? new Summing(hashNamed(algorithm)));
   }
 
   update(data: unknown, encoding?: string): this {
@@ -96,8 +130,8 @@ export class Hash extends Updatable {
     return this.#summing?.sum();
   }
 
-  copy(): Hash {
-    return new Hash(open(this.#summing).copy());
+  copy(options?: HashOptions): Hash {
+    return new Hash(open(this.#summing).copy(options));
   }
 }
 
@@ -125,7 +159,13 @@ export class Hmac extends Updatable {
   }
 }
 
-export function hash(algorithm: unknown, data: unknown, options: string | { outputEncoding?: string } = 'hex'): Buffer | string {
+export function hash(
+  algorithm: unknown,
+  data: unknown,
+  options: string | (HashOptions & { outputEncoding?: string }) = 'hex',
+): Buffer | string {
   const encoding = typeof options === 'string' ? options : (options.outputEncoding ?? 'hex');
-  return output(host.cryptoDigest(hashNamed(algorithm), input('input', data)), encoding);
+  const shake = shaking(algorithm, options as HashOptions);
+  shake?.add(input('input', data));
+  return output(shake?.sum() ?? host.cryptoDigest(hashNamed(algorithm), input('input', data)), encoding);
 }

@@ -36,6 +36,13 @@ test('hashes and HMACs agree with Node', () => {
   assert.ok(Buffer.isBuffer(hash('md5', data, 'buffer')));
 });
 
+test('SHAKE gives results of any length', () => {
+  const results = ['shake128', 'SHAKE-256'].flatMap((name) => [undefined, 0, 16, 500].map((outputLength) => createHash(name, { outputLength }).update(text).update(text.repeat(9)).digest('hex')));
+  matches([...results, createHash('shake256', { outputLength: 3 }).update(text).copy({ outputLength: 5 }).digest('hex'), hash('shake128', text)], 'a8c4eef24686');
+  failsWith('ERR_OUT_OF_RANGE', () => createHash('shake128', { outputLength: -1 }));
+  assert.throws(() => createHmac('shake128', 'key'));
+});
+
 test('a hash can be copied, and ends with its digest', () => {
   const first = createHash('sha256').update('a');
   assert.equal(first.copy().update('b').digest('hex'), hash('sha256', 'ab'));
