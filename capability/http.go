@@ -49,6 +49,9 @@ type HTTPResponse struct {
 	Body   io.ReadCloser
 	// Trailers returns the trailers, after Body has returned [io.EOF]. nil for none.
 	Trailers func() []HTTPField
+	// Certificates are the verified chain in DER, from the server to the root. They are nil without
+	// TLS, or if the provider runs on another node. The caller must not change them.
+	Certificates [][]byte
 }
 
 // HTTP makes requests.

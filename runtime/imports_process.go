@@ -2,11 +2,9 @@ package runtime
 
 import (
 	"context"
-	"encoding/pem"
 	"errors"
 	"math"
 	"net"
-	"os"
 	"slices"
 	"time"
 
@@ -210,29 +208,13 @@ func netRecords(ctx context.Context, h *host) (int64, error) {
 	return int64(len(records)), nil
 }
 
-// rootCertificates returns the host's bundle. Package x509 can't list the roots that it trusts.
 func rootCertificates(_ context.Context, h *host) (int64, error) {
-	for _, name := range []string{
-		os.Getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-		"/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
-	} {
-		if bundle, err := os.ReadFile(name); err == nil { //nolint:gosec // the operator has set it
-			h.result = certificatesIn(bundle)
-			return int64(len(h.result)), nil
-		}
+	roots, err := sockets.Roots()
+	h.result = nil
+	for _, der := range roots {
+		h.result = appendItem(h.result, der)
 	}
-	return 0, capability.Errorf(capability.NotFound,
-		"this host has no root certificates; install its package ca-certificates, or set SSL_CERT_FILE for the node")
-}
-
-// certificatesIn returns a list of the certificates in a file, which may also have keys.
-func certificatesIn(bundle []byte) (all []byte) {
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			all = appendItem(all, block.Bytes)
-		}
-	}
-	return all
+	return int64(len(h.result)), err
 }
 
 func volumeSync(ctx context.Context, h *host) (int64, error) {

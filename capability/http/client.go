@@ -173,9 +173,19 @@ func (c *Client) Do(ctx context.Context, r *capability.HTTPRequest) (*capability
 		failed: func(err error) error { return last.failed(ctx, err) },
 	}
 	return &capability.HTTPResponse{
-		Status: resp.StatusCode, Header: fields(resp.Header), Body: body,
+		Status: resp.StatusCode, Header: fields(resp.Header), Body: body, Certificates: verifiedChain(resp.TLS),
 		Trailers: func() []capability.HTTPField { return fields(resp.Trailer) },
 	}, nil
+}
+
+func verifiedChain(state *tls.ConnectionState) (chain [][]byte) {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return nil
+	}
+	for _, certificate := range state.VerifiedChains[0] {
+		chain = append(chain, certificate.Raw)
+	}
+	return chain
 }
 
 // follow makes the request and follows redirects if the guest wants that. It returns the last hop,

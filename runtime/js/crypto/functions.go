@@ -47,6 +47,10 @@ var Functions = native.Functions{
 	"cryptoExport":        brief(exportKey),
 	"cryptoExportJWK":     brief(exportJWK),
 
+	"cryptoCertificate":       brief(readCertificate),
+	"cryptoVerifyCertificate": brief(verifyCertificate),
+	"cryptoNamesIssuer":       brief(namesIssuer),
+
 	"cryptoSignRSA":       apart(workers, signRSA),
 	"cryptoVerifyRSA":     brief(verifyRSA),
 	"cryptoEncryptRSA":    apartIfLarge(encryptRSA),

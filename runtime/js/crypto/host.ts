@@ -11,6 +11,20 @@ export type KeyFormat = 'spki' | 'pkcs8' | 'pkcs1-public' | 'pkcs1-private' | 's
 
 export type Bytes = Uint8Array;
 
+export interface CertificateFields {
+  subject: [name: string, value: string][];
+  issuer: [name: string, value: string][];
+  /** As in "DNS:example.com, IP Address:192.0.2.1". */
+  altNames: string;
+  validFrom: string;
+  validTo: string;
+  serial: string;
+  ca: boolean;
+  usages: string[] | null;
+  /** In base64. */
+  pubkey: string;
+}
+
 declare module '../core/host' {
   interface Host {
     cryptoRandom(into: Bytes): void;
@@ -47,6 +61,10 @@ declare module '../core/host' {
     cryptoImportJWK(json: string): Described;
     cryptoExport(from: KeyFormat, der: Bytes, to: 'raw' | 'pkcs1' | 'sec1'): Bytes;
     cryptoExportJWK(from: KeyFormat, der: Bytes): Record<string, string>;
+
+    cryptoCertificate(der: Bytes): CertificateFields;
+    cryptoVerifyCertificate(der: Bytes, spki: Bytes): boolean;
+    cryptoNamesIssuer(der: Bytes, issuer: Bytes): boolean;
 
     // With a salt, these two use PSS. A salt of -1 is the longest in cryptoSignRSA, and any in cryptoVerifyRSA.
     cryptoSignRSA(pkcs8: Bytes, hash: string, digest: Bytes, salt: number | undefined): Bytes;

@@ -144,8 +144,8 @@ func closeUnread(r *native.Run) {
 	}
 }
 
-// send sends a prepared request. Its promise has the status, its text, the length of the body, and
-// the header.
+// send sends a prepared request. Its promise has the status, its text, the length of the body, the
+// header, and for a response that isn't decoded, the server's certificates.
 func send(c *native.Call) (any, error) {
 	all := native.State[bodies](c.Run)
 	b, err := all.Get(c.Int(0))
@@ -209,5 +209,11 @@ func (b *body) receive(response *capability.HTTPResponse) []any {
 	if encoding == gzipEncoding && length != 0 {
 		length = -1
 	}
-	return []any{response.Status, http.StatusText(response.Status), length, list}
+	result := []any{response.Status, http.StatusText(response.Status), length, list}
+	if b.outgoing.manual { // node:https can report them, but fetch can't
+		for _, der := range response.Certificates {
+			result = append(result, der)
+		}
+	}
+	return result
 }

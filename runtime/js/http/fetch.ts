@@ -27,7 +27,7 @@ export interface Hop {
   readonly site?: string;
 }
 
-export type Reply<Content = Payload> = [status: number, text: string, list: string[], body: Content];
+export type Reply<Content = Payload> = [status: number, text: string, list: string[], body: Content, chain?: Uint8Array[]];
 
 /** child/relatives.ts and net/websocket.ts replace these. */
 export const fetching = {
@@ -113,9 +113,9 @@ export async function exchange(hop: Hop): Promise<Reply<HostBody>> {
     body = new HostBody(handle, -1);
     body.closed = closed;
     if (signal) unwatch = onAbort(signal, () => body?.abort(signal.reason));
-    const [status, text, length, received] = await body.use(host.httpSend, () => false);
+    const [status, text, length, received, ...chain] = await body.use(host.httpSend, () => false);
     body.length = length;
-    return [status, text, received, body];
+    return [status, text, received, body, chain];
   } catch (error) {
     if (!body) closed();
     throw upload ? upload.explain(error) : error;

@@ -51,7 +51,7 @@ declare module '../core/host' {
       component: string | undefined,
       site?: string,
     ): number;
-    httpSend(request: number): Promise<[status: number, text: string, length: number, headers: string[]]>;
+    httpSend(request: number): Promise<[status: number, text: string, length: number, headers: string[], ...chain: Uint8Array[]]>;
     httpDataURL(url: string): [type: string, content: Uint8Array];
 
     httpBoundary(): string;

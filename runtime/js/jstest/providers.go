@@ -2,6 +2,7 @@ package jstest
 
 import (
 	"context"
+	"crypto/x509"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,17 @@ func OpenProviders(t testing.TB, withSQL bool) *Providers {
 		p.engines[capability.TypeSQL], p.engines[capability.TypeQueue] = databases, sqltest.Queues(t, databases)
 	}
 	return p
+}
+
+// TrustOnly replaces the roots that the shared connections of later sessions trust.
+func (p *Providers) TrustOnly(t testing.TB, root *x509.Certificate) {
+	t.Helper()
+	roots := x509.NewCertPool()
+	roots.AddCert(root)
+	client, err := httpclient.New(httpclient.Config{RootCAs: roots})
+	must(t, err)
+	t.Cleanup(client.Close)
+	p.engines[capability.TypeHTTP] = client
 }
 
 // WrapSQL puts something between later sessions and the databases, such as a fault.

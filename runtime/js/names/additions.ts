@@ -93,6 +93,13 @@ function ofThreads(): Exports {
   };
 }
 
+function ofTLS(module: Exports): Exports {
+  const { rootCertificates } = require('../net/context') as unknown as typeof import('../net/context');
+  // The list takes 200 kB, and few programs read it.
+  Object.defineProperty(module, 'rootCertificates', { get: rootCertificates, enumerable: true, configurable: true });
+  return { CLIENT_RENEG_LIMIT: 3, CLIENT_RENEG_WINDOW: 600, DEFAULT_ECDH_CURVE: 'auto' };
+}
+
 /** The heap is the guest's memory, as for process.memoryUsage. */
 function getHeapStatistics(): object {
   const [used, limit] = host.processMemory();
@@ -112,7 +119,11 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
   child_process: () => require('../child').default,
   cluster: () => ({ SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2, settings: {} }),
   console: () => ({ createTask: () => ({ run: (f: Callback) => f() }) }),
-  crypto: (module) => ({ ...require('./ecdh').default, ...moreConstants(module, numbers().crypto) }),
+  crypto: (module) => ({
+    ...require('./ecdh').default,
+    ...require('./x509').default,
+    ...moreConstants(module, numbers().crypto),
+  }),
   dns,
   'dns/promises': dns,
   domain: () => ({ active: null }),
@@ -144,7 +155,7 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
     builtinModules: (loadModule('node:module') as Exports).builtinModules,
   }),
   stream: () => require('./stream').default,
-  tls: () => ({ CLIENT_RENEG_LIMIT: 3, CLIENT_RENEG_WINDOW: 600, DEFAULT_ECDH_CURVE: 'auto' }),
+  tls: ofTLS,
   trace_events: () => ({ getEnabledCategories: nothing }),
   url: () => ({
     domainToUnicode: (domain: string) => host.nodePunycode(url.domainToASCII(domain), false),

@@ -52,7 +52,7 @@ export const unset: Names = {
   module: 'findPackageJSON stripTypeScriptTypes',
   process: 'execve finalization getActiveResourcesInfo initgroups report setegid seteuid setgid setgroups setuid',
   timers: 'active enroll unenroll',
-  tls: 'getCACertificates rootCertificates setDefaultCACertificates',
+  tls: 'getCACertificates setDefaultCACertificates',
   util: 'getCallSite getCallSites getSystemErrorMap getSystemErrorMessage',
   v8: 'GCProfiler promiseHooks',
 };

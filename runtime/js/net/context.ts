@@ -1,9 +1,11 @@
 // The settings of TLS. Each one that restricts a connection takes effect, or causes an error or a warning.
 
+import { host } from '../core/host';
 import { loadModule } from '../core/modules';
 import { Buffer } from '../node/buffer';
 import { nodeError } from '../node/errors';
 import process from '../node/process';
+import { pemOf } from './certificate';
 import { ignores } from './grants';
 import type { Security } from './wire';
 
@@ -43,7 +45,8 @@ export class SecureContext {
     const ciphers = list === allCiphers ? '' : list;
     const only = onlyVersion(options);
     const curves = ecdhCurve === 'auto' ? '' : ecdhCurve;
-    this.context = { roots: pem(ca), cert: pem(cert), key: pem(key), minVersion: only, maxVersion: only, ciphers, curves };
+    const roots = ca && pem(ca) !== listedRoots?.join('\n') ? pem(ca) : '';
+    this.context = { roots, cert: pem(cert), key: pem(key), minVersion: only, maxVersion: only, ciphers, curves };
   }
 }
 
@@ -78,6 +81,19 @@ function onlyVersion(options: ContextOptions): string | undefined {
   const allowed = Object.keys(offBits).filter((one) => one >= least && one <= most && !(secureOptions & offBits[one]));
   if (allowed.length === 0) return wrong('wasmatrix has only TLSv1.2 and TLSv1.3: allow one of them');
   return allowed.length === 1 ? allowed[0] : undefined;
+}
+
+let listedRoots: readonly string[] | undefined;
+
+/** Returns the roots that the node trusts. */
+export function rootCertificates(): readonly string[] {
+  try {
+    listedRoots ??= Object.freeze([...new Set(host.netRoots().map(pemOf))]);
+  } catch (error) {
+    listedRoots = Object.freeze([]);
+    process.emitWarning(`tls.rootCertificates is empty: ${(error as Error).message}`);
+  }
+  return listedRoots;
 }
 
 let extra: string | undefined;

@@ -3,7 +3,7 @@
 import { host } from '../core/host';
 import { nodeError } from '../node/errors';
 
-export type Certificate = { subjectaltname?: string; subject?: { CN?: string | string[] } };
+export type Certificate = { subjectaltname?: string; subject?: { CN?: string | string[] }; issuerCertificate?: Certificate };
 
 export function checkServerIdentity(given: string, cert: Certificate): Error | undefined {
   const name = `${given}`.replace(/\.$/, '');
@@ -31,7 +31,7 @@ function mismatch(name: string, { subjectaltname = '', subject }: Certificate): 
 }
 
 /** One wildcard can stand for a part of the first label, if two labels follow. */
-function covers(pattern: string, name: string): boolean {
+export function covers(pattern: string, name: string): boolean {
   if (/[^!-~]/.test(pattern + name)) return false; // toLowerCase turns some other letters into ASCII
   const [first, ...domain] = pattern.toLowerCase().replace(/\.$/, '').split('.');
   const [label, ...rest] = name.toLowerCase().split('.');

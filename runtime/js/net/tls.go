@@ -2,7 +2,6 @@ package jsnet
 
 import (
 	"context"
-	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 const (
@@ -42,12 +42,18 @@ type tlsOptions struct {
 
 var versions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
+// verdict is the result of checking a server's certificates.
+type verdict struct {
+	chain    []*x509.Certificate // up to a trusted root, or else as the server has sent them
+	distrust error
+}
+
 // startTLS makes the handshake on an open connection, and returns the Handshake of wire.ts.
 func startTLS(call *native.Call, c *conn) native.Later {
 	var options tlsOptions
 	call.DecodeUpTo(maxOptions, 1, &options)
-	var distrust error
-	config, err := options.config(&distrust)
+	var found verdict
+	config, err := options.config(&found)
 	return c.using(&c.writing, func(ctx context.Context, plain net.Conn) (any, error) {
 		if _, nested := plain.(*tls.Conn); nested {
 			err = native.Coded("EINVAL", "the connection already has TLS")
@@ -65,12 +71,12 @@ func startTLS(call *native.Call, c *conn) native.Later {
 		if err := errors.Join(interrupted, plain.SetReadDeadline(time.Time{}), secure.HandshakeContext(ctx)); err != nil {
 			return nil, err
 		}
-		return describe(secure.ConnectionState(), distrust)
+		return describe(secure.ConnectionState(), found)
 	})
 }
 
 // config returns a configuration that also tells why it doesn't trust a server that it accepts.
-func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
+func (o *tlsOptions) config(found *verdict) (*tls.Config, error) {
 	if o.ServerName == "" {
 		return nil, native.TypeError("TLS needs the name of the server")
 	}
@@ -93,13 +99,15 @@ func (o *tlsOptions) config(distrust *error) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		if err := o.verify(state.PeerCertificates, roots); err != nil {
-			*distrust = &tls.CertificateVerificationError{Err: err}
+		chain, err := o.verify(state.PeerCertificates, roots)
+		found.chain = chain
+		if err != nil {
+			found.distrust = &tls.CertificateVerificationError{Err: err}
 		}
 		if o.AnyServer {
 			return nil
 		}
-		return *distrust
+		return found.distrust
 	}
 	return config, nil
 }
@@ -119,15 +127,19 @@ func (o *tlsOptions) roots() (pool *x509.CertPool, err error) {
 	return pool, err
 }
 
-// verify returns an error unless a server's certificates are trusted, and have its name.
-func (o *tlsOptions) verify(sent []*x509.Certificate, roots *x509.CertPool) error {
+// verify returns an error unless a server's certificates are trusted, and have its name. It always
+// returns the chain of a [verdict].
+func (o *tlsOptions) verify(sent []*x509.Certificate, roots *x509.CertPool) ([]*x509.Certificate, error) {
 	leaf, options := sent[0], x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, issuer := range sent[1:] {
 		options.Intermediates.AddCert(issuer)
 	}
 	chains, err := leaf.Verify(options)
-	if err != nil || o.AnyName {
-		return err
+	if err != nil {
+		return sent, err
+	}
+	if o.AnyName {
+		return chains[0], nil
 	}
 	// Private certificates often have only a common name, which Node.js accepts. Verify has not
 	// checked that name against the constraints of the issuers.
@@ -135,41 +147,30 @@ func (o *tlsOptions) verify(sent []*x509.Certificate, roots *x509.CertPool) erro
 	if roots != nil && len(leaf.DNSNames) == 0 && !slices.ContainsFunc(chains[0], constrains) {
 		leaf = &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}, IPAddresses: leaf.IPAddresses}
 	}
-	return leaf.VerifyHostname(o.ServerName)
+	return chains[0], leaf.VerifyHostname(o.ServerName)
 }
 
-// publicKey returns the bytes that Node.js has in pubkey, whose hash apps pin.
-func publicKey(c *x509.Certificate) []byte {
-	if key, ok := c.PublicKey.(*ecdsa.PublicKey); ok {
-		if point, err := key.Bytes(); err == nil {
-			return point
-		}
-	}
-	return c.RawSubjectPublicKeyInfo
-}
-
-func describe(state tls.ConnectionState, distrust error) (any, error) {
-	const layout = "Jan _2 15:04:05 2006 GMT"
-	leaf, code := state.PeerCertificates[0], ""
-	if e, ok := errors.AsType[*native.Error](coded(distrust)); ok {
+func describe(state tls.ConnectionState, found verdict) (any, error) {
+	code, chain := "", [][]byte{}
+	if e, ok := errors.AsType[*native.Error](coded(found.distrust)); ok {
 		code = e.Code
 	}
-	var names []string
-	for _, name := range leaf.DNSNames {
-		if !strings.Contains(name, ",") { // it would read as two names
-			names = append(names, "DNS:"+name)
-		}
-	}
-	for _, ip := range leaf.IPAddresses {
-		names = append(names, "IP Address:"+ip.String())
+	for _, certificate := range found.chain {
+		chain = append(chain, certificate.Raw)
 	}
 	return native.AsJSON(map[string]any{
 		"version": strings.Replace(tls.VersionName(state.Version), " ", "v", 1), "cipher": tls.CipherSuiteName(state.CipherSuite),
-		"protocol": state.NegotiatedProtocol, "distrust": code, "raw": leaf.Raw, "pubkey": publicKey(leaf),
-		"certificate": map[string]any{
-			"subject": map[string]string{"CN": leaf.Subject.CommonName}, "issuer": map[string]string{"CN": leaf.Issuer.CommonName},
-			"valid_from": leaf.NotBefore.Format(layout), "valid_to": leaf.NotAfter.Format(layout),
-			"subjectaltname": strings.Join(names, ", "), "serialNumber": strings.ToUpper(leaf.SerialNumber.Text(16)),
-		},
+		"protocol": state.NegotiatedProtocol, "distrust": code, "chain": chain,
 	})
+}
+
+// hostRoots returns the host's root certificates in DER.
+func hostRoots(c *native.Call) (any, error) {
+	c.Yield()
+	roots, err := sockets.Roots()
+	all := make([]any, len(roots))
+	for n, der := range roots {
+		all[n] = der
+	}
+	return all, err
 }

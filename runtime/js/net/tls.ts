@@ -1,10 +1,10 @@
 // node:tls, for clients.
 
 import { Buffer } from '../node/buffer';
-import crypto from '../node/crypto';
 import { type NodeError, nodeError } from '../node/errors';
 import process from '../node/process';
 import type { Done } from '../node/stream_base';
+import { peerCertificate } from './certificate';
 import { type ContextOptions, defaults, extraRoots, SecureContext } from './context';
 import { type Certificate, checkServerIdentity } from './identity';
 import { Socket, type Target, targetOf } from './socket';
@@ -112,7 +112,7 @@ export class TLSSocket extends Socket {
       (error, handshake) => {
         if (!handshake || this.destroyed) return void this.#failHandshake(error);
         [this.#handshake, this.servername, this.alpnProtocol] = [handshake, serverName, handshake.protocol || false];
-        const wrong: NodeError | undefined = handshake.distrust ? undefined : check?.(serverName, this.getPeerCertificate());
+        const wrong: NodeError | undefined = handshake.distrust ? undefined : check?.(serverName, this.getPeerCertificate(true));
         if (wrong && !anyServer) return void this.destroy(wrong);
         this.authorizationError = handshake.distrust || wrong?.code || wrong?.message || null;
         this.authorized = !handshake.distrust && !wrong;
@@ -127,16 +127,9 @@ export class TLSSocket extends Socket {
     this.destroy(error && Object.assign(error, { path, host, port, localAddress }));
   }
 
-  getPeerCertificate(): Certificate {
-    if (!this.#handshake) return {};
-    const raw = Buffer.from(this.#handshake.raw, 'base64');
-    const [fingerprint, fingerprint256, fingerprint512] = ['sha1', 'sha256', 'sha512'].map((name) =>
-      (crypto.hash as (name: string, data: Uint8Array) => string)(name, raw)
-        .toUpperCase()
-        .replace(/..(?!$)/g, '$&:'),
-    );
-    const pubkey = Buffer.from(this.#handshake.pubkey, 'base64');
-    return Object.assign({ raw, pubkey, fingerprint, fingerprint256, fingerprint512 }, this.#handshake.certificate);
+  getPeerCertificate(detailed?: boolean): Certificate {
+    const chain = this.#handshake?.chain.map((der) => Buffer.from(der, 'base64'));
+    return chain ? peerCertificate(chain, detailed) : {};
   }
 
   getProtocol(): string | null {

@@ -46,10 +46,8 @@ export interface Handshake {
   protocol: string;
   /** The code of the reason why the server isn't trusted, or empty. */
   distrust: string;
-  /** The certificate and its key in base64. */
-  raw: string;
-  pubkey: string;
-  certificate: { subjectaltname: string };
+  /** The certificates in base64, beginning with the server's. */
+  chain: string[];
 }
 
 declare module '../core/host' {
@@ -60,6 +58,7 @@ declare module '../core/host' {
     netWrite(connection: number, chunks: Chunk[]): Promise<number>;
     netShutdown(connection: number): Promise<void>;
     netStartTLS(connection: number, options: string): Promise<Handshake>;
+    netRoots(): Uint8Array[];
     netClose(connection: number): void;
     netFamily(address: string): number;
   }

@@ -5,6 +5,7 @@ import { AbortController } from '../events';
 import { exchange } from '../http/fetch';
 import { headerValue } from '../http/headers';
 import { streamOf } from '../http/payload';
+import { peerCertificate } from '../net/certificate';
 import { ignores, mayConnect, mayName } from '../net/grants';
 import { Socket, type Target } from '../net/socket';
 import { type SecureOptions, TLSSocket } from '../net/tls';
@@ -24,6 +25,8 @@ const codes: [RegExp, string][] = [
 ];
 
 class Gateway implements Wire, Listener {
+  /** The server's certificates, which arrive with the response. */
+  chain: Uint8Array[] = [];
   readonly #parser = new Parser(this, false, 256 << 10);
   readonly #aborter = new AbortController();
   readonly #request = Promise.withResolvers<[Head, ReadableStream<Uint8Array> | null]>();
@@ -70,7 +73,8 @@ class Gateway implements Wire, Listener {
     const site = this.#site(origin, headerValue(list, 'host') ?? '');
     try {
       const hop = { method: method!, url: origin + url, list, content, signal: this.#aborter.signal };
-      const [status, text, received, body] = await exchange({ ...hop, component: undefined, undecoded: true, site });
+      const [status, text, received, body, chain] = await exchange({ ...hop, component: undefined, undecoded: true, site });
+      this.chain = chain!;
       const lines = received.map((part, n) => (n % 2 === 0 ? `${part}: ` : `${part}\r\n`)).join('');
       yield joined([`HTTP/1.1 ${status} ${text}\r\n${lines}\r\n`]);
       const reader = streamOf(body).getReader();
@@ -127,6 +131,7 @@ function noHandshake({ host, port }: Target): Error {
 
 /** It connects by itself if the app waits for the handshake, which is how apps pin certificates. */
 export class SecureGateway extends TLSSocket {
+  readonly #gateway: Gateway;
   #shared = true;
   #reads = false;
   #awaited = false; // a listener waits for the handshake of a shared connection
@@ -135,7 +140,8 @@ export class SecureGateway extends TLSSocket {
     super(undefined, options);
     this.authorized = true;
     this.#offerCertificate(undefined);
-    open(this, options, new Gateway('https:', options, ignoresHost, () => this.#check(options))).on('newListener', (event) => {
+    this.#gateway = new Gateway('https:', options, ignoresHost, () => this.#check(options));
+    open(this, options, this.#gateway).on('newListener', (event) => {
       if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
     });
   }
@@ -177,7 +183,7 @@ export class SecureGateway extends TLSSocket {
     } catch (error) {
       this.destroy(error as Error);
     }
-    if (this.destroyed || this.bytesRead > 0) this.#offerCertificate(undefined);
+    if (this.destroyed || this.bytesRead > 0) this.#offerReceived();
   }
 
   /** Apps that merely report the certificate test whether the method exists. */
@@ -185,13 +191,18 @@ export class SecureGateway extends TLSSocket {
     Object.assign(this, { getPeerCertificate });
   }
 
+  #offerReceived(): void {
+    const { chain } = this.#gateway;
+    this.#offerCertificate(chain.length > 0 ? (detailed?: boolean) => peerCertificate(chain, detailed) : undefined);
+  }
+
   override push(chunk: unknown, encoding?: string): boolean {
-    if (this.#shared) this.#offerCertificate(undefined);
+    if (this.#shared) this.#offerReceived();
     return super.push(chunk, encoding);
   }
 
   override _destroy(error: unknown, done: Done): void {
-    if (#shared in this && this.#shared) this.#offerCertificate(undefined); // a signal can abort the constructor
+    if (#shared in this && this.#shared) this.#offerReceived(); // a signal can abort the constructor
     super._destroy(error, done);
   }
 
