@@ -116,7 +116,7 @@ func (e *Engine) HasFunctions() bool { return e.levels != nil }
 const stackBytes, stackMargin = 1 << 20, 64 << 10
 
 // ErrMemory means that the guest's memory is too small for the engine.
-var ErrMemory = errors.New("the engine has too little memory")
+var ErrMemory = errors.New("the engine has too little memory: raise --memory")
 
 // Start starts the engine in a new guest. The keys of its hash tables come from the seed.
 func (e *Engine) Start(seed [64]byte) error {
