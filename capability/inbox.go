@@ -168,6 +168,7 @@ func (b *inbox) unsubscribe(id uint32) (capabilityID string, err error) {
 	}
 	delete(b.subs, id)
 	b.dropLocked(sub)
+	b.wakeLocked()
 	handle := sub.handle
 	b.mu.Unlock()
 	if handle != nil {

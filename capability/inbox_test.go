@@ -43,6 +43,23 @@ func TestFullInboxDropsAndCountsNewMessages(t *testing.T) {
 	}
 }
 
+func TestUnsubscribeEndsAWaitingReceive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := guest(t, newEngines(), &counter{}, Subscribe)
+		id := subscribe(t, s, "a")
+		ended := make(chan error)
+		go func() {
+			_, _, err := s.Receive(t.Context(), id, time.Hour)
+			ended <- err
+		}()
+		synctest.Wait()
+		if err := s.Unsubscribe(id); err != nil {
+			t.Fatal(err)
+		}
+		want(t, <-ended, InvalidRequest)
+	})
+}
+
 func TestReceiveFromOneSubscriptionOrAny(t *testing.T) {
 	h := newEngines()
 	s := guest(t, h, &counter{}, Subscribe)

@@ -121,6 +121,9 @@ func TestWorkersUseMessagesSignedURLsAndHyperdrive(t *testing.T) {
 		export default { async fetch(r, env) {
 			if (r.url.endsWith('/nonce')) return new Response(crypto.randomUUID());
 			if (r.url.endsWith('/pg')) return new Response([env.PG.host, env.PG.port, env.PG.password].join());
+			if (r.url.endsWith('/visits')) {
+				for (let n = 0; n < 1001; n++) subscribe('room', () => {})();
+				return new Response('ended subscriptions count towards no limit') }
 			await env.FILES.put('a', 'content');
 			const [client, server] = Object.values(new WebSocketPair());
 			server.accept();
@@ -130,6 +133,7 @@ func TestWorkersUseMessagesSignedURLsAndHyperdrive(t *testing.T) {
 	set := p.types("wasmatrix deploy", 2, `wasmatrix secret set [\w./-]+`)
 	p.types(set+" postgres://a:p%40ss@db.test/shop && wasmatrix deploy", 0, "are not warm: … http-reuse")
 	serves(t, p.node, "/pg", "200 db.test,5432,p@ss")
+	serves(t, p.node, "/visits", "200 ended subscriptions count towards no limit")
 	one, _, err := websocket.Dial(t.Context(), ingress(p.node), nil)
 	must(t, err)
 	other, _, err := websocket.Dial(t.Context(), ingress(p.node), nil)

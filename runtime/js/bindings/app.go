@@ -81,7 +81,7 @@ func messageUnsubscribe(c *native.Call) (any, error) {
 	all := native.State[subscriptions](c.Run).All
 	if id, ok := all[c.Int(0)]; ok {
 		delete(all, c.Int(0))
-		c.Block(func() { c.Session.EndSubscription(id) })
+		c.Block(func() { _ = c.Session.Unsubscribe(id) }) // it may have been revoked
 	}
 	return nil, nil
 }
