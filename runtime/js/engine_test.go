@@ -39,6 +39,8 @@ func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
 			"true", "false"},
 		{`return ['0000-00-00 00:00:00', '2024-00-10', '2024-02-32 10:00'].every((text) => isNaN(new Date(text)))`, "true", "false"},
 		{`return /a/v.flags`, "v", "uv"},
+		{`return ['X-a', 'a::b', 'a&&b', 'a/b'].every((text) => RegExp(text, 'v').test(text))`, "true", "true"},
+		{`return ['[a::b]', '[(]', ']'].filter((text) => { try { return RegExp(text, 'v') } catch {} }).length`, "0", "0"},
 		{`return RegExp('^\\p{RGI_Emoji}$', 'v').test('👍🏽')`, "true", "lacks sets of strings"},
 		{`return RegExp('^[\\q{ab}]$', 'v').test('ab')`, "true", "lacks sets of strings"},
 	} {

@@ -45,6 +45,8 @@ var edits = []edit{
 	{"quickjs.c", 1, `(?s)(resolve_reject\[1\] =) JS_UNDEFINED;(\s+res =) (perform_promise_then\(ctx, value_wrapper_promise.*?;)`,
 		"$1 done || magic == GEN_MAGIC_RETURN ? JS_UNDEFINED : new_closer(ctx, s->sync_iter);" +
 			"$2 JS_IsException(resolve_reject[1]) ? -1 : $3 JS_FreeValue(ctx, resolve_reject[1]);"},
+	// With the flag v, - and :: are reserved only in a class.
+	{"libregexp.c", 2, `if \((s->unicode_sets( && p\[1\] == c)?\) {\W+(forbidden double|invalid characters))`, "if (inclass && $1"},
 	// See c/regexp.c.
 	{"libregexp.c", 2, `CHECK_STACK_SPACE\(3\);\s+.*pc1;`, "PUSH_TO_SERIES $0"},
 	{"libregexp.c", 1, `(?s)no_match:.*?sp -= 2;\s+}`, "$0 POP_FROM_SERIES"},
