@@ -2,6 +2,7 @@
 
 import { Buffer } from '../node/buffer';
 import { type NodeError, nodeError } from '../node/errors';
+import { EventEmitter } from '../node/events';
 import process from '../node/process';
 import type { Done } from '../node/stream_base';
 import { peerCertificate } from './certificate';
@@ -162,6 +163,8 @@ export function noServer(): never {
     'the node handles TLS for clients: use createServer of node:http, and a route with a host',
   );
 }
+// Subclasses may use its methods before they call it.
+Object.setPrototypeOf(noServer.prototype, EventEmitter.prototype);
 
 export default Object.assign(defaults, {
   TLSSocket,

@@ -106,3 +106,12 @@ test('servers and clients publish their requests', async () => {
   assert.deepEqual(seen.slice(0, 5), names.slice(0, 5));
   assert.deepEqual([...new Set(seen)].sort(), names.sort());
 });
+
+test('a subclass of a server for TLS learns why it is refused', () => {
+  function Both() {
+    this.removeAllListeners('connection');
+    https.Server.call(this);
+  }
+  Object.setPrototypeOf(Both.prototype, https.Server.prototype);
+  assert.throws(() => new Both(), /the node handles TLS/);
+});
