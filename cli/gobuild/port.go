@@ -22,8 +22,9 @@ var systems = [][2]string{{"js", "wasm"}, linux, {"plan9", "amd64"}}
 // linux has an architecture for which few packages have assembly.
 var linux = [2]string{"linux", "riscv64"}
 
-// mayBePorted matches the errors that other files could mend.
-var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints exclude|missing method`)
+// mayBePorted matches the errors that other files could mend. WASI's signals and errors have smaller
+// types than those of other systems.
+var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints exclude|missing method|overflows`)
 
 // ports holds what a build changes in packages that don't compile for WASI.
 type ports struct {
