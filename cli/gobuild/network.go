@@ -11,7 +11,7 @@ import (
 // networkHooks give a process files for its Unix sockets, and errors for what its network lacks.
 var networkHooks = []hook{
 	{"net", "", "socket", "if err := wasmatrixPrepare($7, $8); err != nil { return nil, err }", ""},
-	{"net", "", "fakeAddr", "if key, _ := wasmatrixSocketFile($1); key.address != `` { return key }", ""},
+	{"net", "", "fakeAddr", "if key := wasmatrixKey($1); key.address != `` { return key }", ""},
 	{"net", "", "validateResolvedAddr", "if _, ok := $3.(*UnixAddr); ok { return nil }", ""},
 	{"net", "fakeNetFD", "writeTo", "if err := $0.wasmatrixDeliverable($2); err != nil { return 0, err }", ""},
 	{"net", "Resolver", "lookupIP", "$0.wasmatrixCheck()", ""},

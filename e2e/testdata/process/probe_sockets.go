@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"time"
 )
 
@@ -60,6 +61,16 @@ func init() {
 		must(c.WriteTo([]byte("ping"), c.LocalAddr()))
 		n, _, err := c.ReadFrom(make([]byte, 9))
 		return say(n, err)
+	})
+	same("udp-on-the-port-of-tcp", func() string {
+		c := must(net.ListenPacket("udp", "127.0.0.1:0"))
+		defer c.Close()
+		if ln, err := net.Listen("tcp", c.LocalAddr().String()); err == nil {
+			ln.Close()
+		} else if runtime.GOOS == "wasip1" { // on a host, another program may have that port
+			return "TCP: " + cause(err)
+		}
+		return cause(errOf(net.ListenPacket("udp", c.LocalAddr().String())))
 	})
 	noUDP := probe{Why: "it is an error", Here: "have no UDP", Log: "nothing is sent to"}
 	differs("udp-dial", noUDP, func() string { return cause(errOf(net.Dial("udp", os.Getenv("PROBE_UDP")))) })

@@ -42,6 +42,16 @@ func wasmatrixPath(a sockaddr) string {
 	return ""
 }
 
+// wasmatrixKey returns the key of an address, or none if Go's own is right. Go would give TCP and UDP
+// the same ports.
+func wasmatrixKey(a sockaddr) fakeSockAddr {
+	if at, ok := a.(*UDPAddr); ok {
+		return fakeSockAddr{at.family(), "udp " + at.String()}
+	}
+	key, _ := wasmatrixSocketFile(a) // wasmatrixPrepare reports that
+	return key
+}
+
 // wasmatrixSocketFile returns the key of a socket that has a file. The key is the inode, so every
 // path to the file reaches the socket.
 func wasmatrixSocketFile(a sockaddr) (key fakeSockAddr, _ error) {
