@@ -82,6 +82,11 @@ func (g *guests) runProgram(
 	}()
 	d.putBehind(gate)
 	p.disk = d
+	if file := i.rec.Load().GetSpec().GetUnlessExists(); file != "" && again == nil && d.has(file) {
+		i.out.remark("the step is skipped, because %s exists", file)
+		begun()
+		return end{began: true, exited: true}
+	}
 	calls := &recentCalls{}
 	d.guest.Watch = func(call capability.Step) {
 		p.guest.Progress.Add(1)

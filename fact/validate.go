@@ -1,6 +1,7 @@
 package fact
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -136,8 +137,15 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 }
 
 func validateStep(s *pb.InstanceSpec) error {
-	if s.GetReleaseStep() && (KindOf(s) != Command || !RunsOnce(s)) {
-		return fmt.Errorf("a release step runs once to its end, so it has no --http, --schedule or --restart")
+	switch file := s.GetUnlessExists(); {
+	case s.GetReleaseStep() && (KindOf(s) != Command || !RunsOnce(s)):
+		return errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
+	case file == "":
+	case !s.GetReleaseStep() || s.GetVolume() == "":
+		return errors.New("unless-exists skips a release step if its volume has a file: add release-step and volume")
+	case !validMount(file) || file == s.GetVolume() || strings.HasPrefix(file+"/", "/tmp/") ||
+		!strings.HasPrefix(file, strings.TrimSuffix(s.GetVolume(), "/")+"/"):
+		return fmt.Errorf("unless-exists %.200q: want an absolute path in the volume %s, outside of /tmp", file, s.GetVolume())
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ const (
 	withRoute   = `http {path: "/"} `
 	withVolume  = `process: true volume: "/data" `
 	neverAgain  = `restart_policy {policy_type: POLICY_TYPE_NEVER} `
+	setUp       = neverAgain + `process: true `
 	restarting  = `restart_policy {policy_type: POLICY_TYPE_ALWAYS} `
 	stopping    = `on_partition: ON_PARTITION_STOP `
 	replacing   = `replaces: "0198c0de-0000-7000-8000-000000000001" `
@@ -178,6 +179,12 @@ func TestAppHasOnlyComponentsThatAUserMayWrite(t *testing.T) {
 		{many(1, 1, `app: "blog"`), "only the leader sets replaces"},
 		{many(1, 1, neverAgain+`exec: true acts_for: "shop.web"`), "only the leader sets exec"},
 		{many(1, 2, neverAgain+"release_step: true"), "a release step runs once"},
+		{many(1, 1, setUp+`volume: "/data" unless_exists: "/data/a"`), "add release-step and volume"},
+		{many(1, 1, setUp+`release_step: true unless_exists: "/data/a"`), "add release-step and volume"},
+		{many(1, 1, setUp+`release_step: true volume: "/data" unless_exists: "/data"`), "in the volume /data"},
+		{many(1, 1, setUp+`release_step: true volume: "/" unless_exists: "/"`), "in the volume /"},
+		{many(1, 1, setUp+`release_step: true volume: "/" unless_exists: "/a/../b"`), "in the volume /"},
+		{many(1, 1, setUp+`release_step: true volume: "/" unless_exists: "/tmp/a"`), "outside of /tmp"},
 		{many(1, 2, everyHour), "one guest at a time"},
 		{many(1, MaxCount+1, ""), "want at most"},
 		{many(MaxComponents, MaxCount, ""), "an app has at most"},

@@ -49,6 +49,7 @@ func Settings() []appfile.Setting {
 			Name: "release-step", Read: flags.Boolean,
 			Help: "run the module to its end once for each release, after the migrations and before anything is replaced",
 		},
+		{Name: "unless-exists", Help: "skip a release step if its volume has this absolute path"},
 	}
 	for _, f := range spec.Flags() {
 		if f.Names()[0] != "name" {
@@ -140,6 +141,9 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 	req.Spec.Name, req.Spec.PrivateSubjects = fact.ComponentName(a.App, from.Name), a.PrivateSubjects
 	if req.Private = a.Private; req.Module != "" || req.Static != "" {
 		req.Spec.ModuleHash = upload.HashPrefix + strings.Repeat("0", 64) // until the module is read
+	}
+	if file := strings.TrimSpace(from.Text("unless-exists")); file != "" {
+		req.Spec.UnlessExists = path.Clean(file)
 	}
 	if req.Spec.ReleaseStep = from.Text("release-step") == "true"; req.Spec.GetReleaseStep() {
 		req.Spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}

@@ -23,6 +23,10 @@ func processFlags() []cli.Flag {
 			Name: "project", EnvVars: flags.Env("project"),
 			Usage: "mount the project directory `DIR` at /app in a Node.js process, and load modules from there",
 		},
+		&cli.BoolFlag{
+			Name: "omit-dev", EnvVars: flags.Env("omit-dev"),
+			Usage: "leave the packages out of the project that only its devDependencies need",
+		},
 		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),
 			Usage: "give a process a persistent, replicated volume at `PATH`; / persists everything except /tmp",
@@ -47,6 +51,9 @@ func processFlags() []cli.Flag {
 // readProject returns the directory of --project, or "".
 func readProject(c *cli.Context) (string, error) {
 	dir := c.String("project")
+	if dir == "" && c.Bool("omit-dev") {
+		return "", usage.Errorf(c, "--omit-dev needs --project; a bundle has only the packages that it imports")
+	}
 	if dir == "" {
 		return "", nil
 	}

@@ -67,6 +67,7 @@ type Request struct {
 	// Directories are packed into the spec's files.
 	Directories []Directory
 	Project     string           // the directory of a Node.js project, or ""
+	OmitDev     bool             // the project lacks the packages for development
 	Static      string           // the directory that is packed in place of a module, or ""
 	Private     []string         // files and directories that must not be served, if Static contains them
 	Timeless    bool             // directories are packed without the times of their files
@@ -161,7 +162,7 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 	if spec.Grants, err = ParseGrants(c, c.StringSlice("capability")); err != nil {
 		return nil, err
 	}
-	req := &Request{Module: module, Spec: spec, Directories: directories}
+	req := &Request{Module: module, Spec: spec, Directories: directories, OmitDev: c.Bool("omit-dev")}
 	if req.Project, err = readProject(c); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the project: %w", err)
 	}
+	if req.OmitDev {
+		p.omitDevelopment()
+	}
 	shipped, left := p.shipDatabases(req)
 	own, replaced := split(p.own), p.replacedEnvFiles(req.Spec)
 	parts := slices.Concat(own, split(p.packages))
@@ -47,7 +50,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 	case !slices.ContainsFunc(p.own, isEntry) && !slices.ContainsFunc(p.packages, isEntry):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the module %s is left out of the project: check %s", p.entry, projectIgnoreFile)
 	case 2*len(parts)+min(len(replaced), 1)+len(req.Directories) > fact.MaxMounts:
-		return nil, rpc.Errorf(rpc.ResourceExhausted, "the project is too large, with %s: run `npm prune --omit=dev`, "+
+		return nil, rpc.Errorf(rpc.ResourceExhausted, "the project is too large, with %s: set omit-dev, "+
 			"or list what the app doesn't need in %s", p.summary(), projectIgnoreFile)
 	}
 	fmt.Fprintf(c.IO.Err, "the project has %s\n", output.Clean(p.summary()))

@@ -191,6 +191,9 @@ func readDirectory(dir string) ([]fs.FileInfo, error) {
 	return all, err
 }
 
+// compilerCaches are the ends of paths that only builds read.
+var compilerCaches = strings.Fields("node_modules/.cache node_modules/.vite .next/cache/webpack .next/cache/turbopack")
+
 // neverTravels reports whether a file may have secrets, or has a meaning only on this machine.
 func (p *project) neverTravels(name string, info fs.FileInfo) bool {
 	base := strings.ToLower(info.Name())
@@ -200,7 +203,7 @@ func (p *project) neverTravels(name string, info fs.FileInfo) bool {
 	}
 	return strings.HasPrefix(base, ".env.") && !info.Mode().IsRegular() || IsEnvFile(base) && !info.IsDir() ||
 		strings.HasPrefix(base, ".envrc") || strings.HasPrefix(base, ".dev.vars") ||
-		strings.HasSuffix(name, "node_modules/.cache") || strings.HasSuffix(name, "node_modules/.vite") ||
+		slices.ContainsFunc(compilerCaches, func(cache string) bool { return strings.HasSuffix(name, cache) }) ||
 		info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 ||
 		slices.ContainsFunc(p.private, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
 }

@@ -55,12 +55,66 @@ func TestProjectTravelsWithoutSecretsDataAndIgnoredFiles(t *testing.T) {
 	req := newProject(t)
 	const want = "dist/main.js docs/api.md views/a.md node_modules/p/dist/a.log"
 	writeTo(t, req, want+` .env .env.local views/.env prod.env .git/config node_modules/p/.env node_modules/big/a vars
-		a.md docs/b.md views/b.log dist/key uploads/a data-wal new.db`, "")
+		.next/cache/webpack/a a.md docs/b.md views/b.log dist/key uploads/a data-wal new.db`, "")
 	writeTo(t, req, "data", "SQLite format 3\x00")
 	writeTo(t, req, ".dockerignore", ".*ignore\nnode_modules\n**/dist\ndist/key\n*.md\n**/*.log\r\n./docs/\n!docs/api.md\n!.env")
 	writeTo(t, req, projectIgnoreFile, "uploads/*\nnode_modules/big")
 	req.Private = []string{filepath.Join(req.Project, "vars")}
 	wantPacked(t, req, want)
+}
+
+func TestOmitDevLeavesOutWhatOnlyDevelopmentNeeds(t *testing.T) {
+	req := newProject(t)
+	for dir, manifest := range map[string]string{
+		".":                "\ufeff" + `{"dependencies": {"web": "1", "linked": "1", "away": "1"}, "devDependencies": {"@a/tool": "1", "pg": "1"}}`,
+		"api":              `{"optionalDependencies": {"fast": "1", "absent": "1"}, "devDependencies": {"lint": "1"}}`,
+		"node_modules/web": `{"dependencies": {"both": "2"}, "peerDependencies": {"pg": "1"}, "devDependencies": {"lint": "1"}}`,
+
+		"node_modules/web/node_modules/both": `{"dependencies": {"web": "1"}}`,
+		"node_modules/.pnpm/l/node_modules/linked": `{"dependencies": {"beside": "1"}}`,
+		"node_modules/.pnpm/l/node_modules/beside": "{}",
+
+		"node_modules/@a/tool": `{"dependencies": {"both": "1", "web": "1", "linked": "1", "fast": "1"}}`,
+		"node_modules/both":    "{}", "node_modules/fast": "{}", "node_modules/lint": "{}", "node_modules/pg": "{}",
+		"node_modules/unnamed": "{}", "node_modules/@next/swc-linux-x64-gnu": "{}",
+	} {
+		writeTo(t, req, dir+"/package.json", manifest)
+	}
+	modules := filepath.Join(req.Project, "node_modules")
+	if err := errors.Join(os.Symlink(".pnpm/l/node_modules/linked", modules+"/linked"),
+		os.Symlink(t.TempDir(), modules+"/away")); err != nil {
+		t.Fatal(err)
+	}
+	wantWithout := func(want string) {
+		t.Helper()
+		p, err := readProject(req.Project, req.Module, "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := slices.Clone(p.packages)
+		p.omitDevelopment()
+		var got []string
+		for _, f := range all {
+			if f.mode.IsRegular() && !slices.Contains(p.packages, f) {
+				got = append(got, strings.TrimSuffix(strings.TrimPrefix(f.name, "node_modules/"), "/package.json"))
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("it leaves out %s, want %s", got, want)
+		}
+	}
+	wantWithout("@a/tool @next/swc-linux-x64-gnu both lint")
+	writeTo(t, req, "node_modules/@a/tool/bin/cli.js", "")
+	req.Module = modules + "/@a/tool/bin/cli.js"
+	wantWithout("@next/swc-linux-x64-gnu lint")
+}
+
+func TestOmitDevIsASetting(t *testing.T) {
+	req := newProject(t)
+	writeTo(t, req, "package.json node_modules/tool/a.txt", `{"devDependencies": {"tool": "1"}}`)
+	wantPacked(t, req, "dist/main.js package.json node_modules/tool/a.txt")
+	req.OmitDev = true
+	wantPacked(t, req, "dist/main.js package.json")
 }
 
 // wantPacked compares the names of all packed files, and checks that none has the secret sesame.

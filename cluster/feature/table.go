@@ -45,6 +45,7 @@ var (
 	StartTimeout    = declare("start-timeout", "the setting start-timeout")
 	MaxBody         = declare("http-max-body", "the setting http-max-body")
 	WritableFiles   = declare("writable-files", "the setting writable-files")
+	UnlessExists    = declare("unless-exists", "the setting unless-exists")
 )
 
 var declared []string

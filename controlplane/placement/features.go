@@ -16,6 +16,7 @@ var needs = []struct {
 	// every node, because an old leader would ignore the setting.
 	host, all bool
 }{
+	{feature: feature.UnlessExists, usedBy: func(s *pb.InstanceSpec) bool { return s.GetUnlessExists() != "" }, host: true, all: true},
 	{feature: feature.WritableFiles, usedBy: (*pb.InstanceSpec).GetWritableFiles, host: true, all: true},
 	{feature: feature.MaxBody, usedBy: fact.HasMaxBody, all: true},
 	{feature: feature.StartTimeout, usedBy: fact.HasStartTimeout, host: true, all: true},

@@ -35,7 +35,7 @@ func (h History) ExecSpec(
 			"add a component with the same module, `count: 0` and no route or queue", spec.GetName())
 	}
 	spec.Http, spec.HttpCheck, spec.Headers, spec.BasicAuth, spec.RateLimit = nil, "", nil, "", ""
-	spec.StartTimeout, spec.HttpMaxBodyBytes = nil, 0
+	spec.StartTimeout, spec.HttpMaxBodyBytes, spec.UnlessExists = nil, 0, ""
 	spec.Args, spec.Schedule, spec.RunTimeout, spec.UpdateId = nil, "", timeout, current.GetReleaseId()
 	spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}
 	spec.OnPartition = pb.OnPartition_ON_PARTITION_UNSPECIFIED

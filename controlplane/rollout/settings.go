@@ -15,7 +15,7 @@ import (
 // fixed are the fields of a spec that no update names.
 var fixed = []string{
 	"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin", "private_subjects",
-	"process", "release", "memory_unreserved", "exec", "acts_for", "beside", "preview_of",
+	"process", "release", "memory_unreserved", "exec", "acts_for", "beside", "preview_of", "unless_exists",
 }
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.

@@ -72,3 +72,23 @@ components:
 	}
 	p.types("wasmatrix app rollback shop", 0, "copy of release 1")
 }
+
+func TestStepIsSkippedOnceItsFileExists(t *testing.T) {
+	p := newProject(t)
+	const step = "{module: main.js, process: true, volume: /data, release-step: true, capability: {sql: [sql:read, sql:write]}"
+	p.has("package.json", "{}", "main.js", serverWithCommands+`
+		if (command === 'create') new (require('node:sqlite').DatabaseSync)('/data/shop.db').exec('CREATE TABLE t (a)');`,
+		"wasmatrix.yaml", `app: shop
+components:
+  web: {module: main.js, process: true, volume: /data, http: /, args: [serve, $V]}
+  file: `+step+`, args: [add, file], unless-exists: "${FILE:-/data/words}"}
+  database: `+step+`, args: [create, database], unless-exists: /data/shop.db}
+  never: `+step+`, args: [add, always], unless-exists: /data/words/below}`)
+	p.types("V=one FILE=/database/words wasmatrix deploy", 2, "want an absolute path in the volume /data")
+	p.types("V=one wasmatrix deploy", 0, "Release 1")
+	serves(t, p.node, "/", "200 file database always one ")
+	p.types("V=two FILE=/data/./words/ wasmatrix deploy", 0, "skipped, because /data/words exists … Release 2")
+	serves(t, p.node, "/", "200 file database always one always two ")
+	p.types("wasmatrix exec shop.file -- add asked", 0, "")
+	serves(t, p.node, "/", "200 file database always one always two asked two ")
+}

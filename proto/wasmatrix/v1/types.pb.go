@@ -673,6 +673,8 @@ type InstanceSpec struct {
 	HttpMaxBodyBytes uint64 `protobuf:"varint,63,opt,name=http_max_body_bytes,json=httpMaxBodyBytes,proto3" json:"http_max_body_bytes,omitempty"`
 	// The process can change the mounted files that lie in its volume, and the volume keeps the changes.
 	WritableFiles bool `protobuf:"varint,64,opt,name=writable_files,json=writableFiles,proto3" json:"writable_files,omitempty"`
+	// A release step succeeds without running its program if its volume has this path.
+	UnlessExists  string `protobuf:"bytes,65,opt,name=unless_exists,json=unlessExists,proto3" json:"unless_exists,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1090,6 +1092,13 @@ func (x *InstanceSpec) GetWritableFiles() bool {
 		return x.WritableFiles
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetUnlessExists() string {
+	if x != nil {
+		return x.UnlessExists
+	}
+	return ""
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3662,7 +3671,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x89\x13\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xae\x13\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3727,7 +3736,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\rearly_commits\x18= \x01(\bR\fearlyCommits\x12>\n" +
 	"\rstart_timeout\x18> \x01(\v2\x19.google.protobuf.DurationR\fstartTimeout\x12-\n" +
 	"\x13http_max_body_bytes\x18? \x01(\x04R\x10httpMaxBodyBytes\x12%\n" +
-	"\x0ewritable_files\x18@ \x01(\bR\rwritableFiles\x1a6\n" +
+	"\x0ewritable_files\x18@ \x01(\bR\rwritableFiles\x12#\n" +
+	"\runless_exists\x18A \x01(\tR\funlessExists\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
