@@ -79,7 +79,7 @@ func (s Step) Copies() (all []Copy) {
 		if f.Source == "" || parent == "/" || !Known(f.Path) || path.Base(f.Path) == "node_modules" {
 			continue
 		}
-		if home := s.tree.home(parent); home != "" && path.Join(home, path.Base(f.Path)) != f.Source {
+		if home := s.tree.homeOfDirectory(parent); home != "" && path.Join(home, path.Base(f.Path)) != f.Source {
 			moved[f.Path] = path.Join(cmp.Or(moved[parent], home), path.Base(f.Path))
 			all = append(all, Copy{f.Source, moved[f.Path], f.Built})
 		}

@@ -62,8 +62,8 @@ const (
 
 // scope is a running statement that affects the commands in it.
 type scope struct {
-	kind       string
-	missesFile bool
+	kind    string
+	missing []string // the files that it has not found
 }
 
 func (s *shell) enter(kind string) *device {
@@ -141,6 +141,13 @@ func confineStatement(n *syntax.Stmt, inList map[*syntax.Stmt]bool) {
 	switch c := n.Cmd.(type) {
 	case *syntax.IfClause:
 		kind = inBranch
+		for _, condition := range c.Cond { // what its lists miss belongs to the branches
+			for node := range syntax.Preorder(condition) {
+				if part, ok := node.(*syntax.Stmt); ok {
+					inList[part] = true
+				}
+			}
+		}
 	case *syntax.BinaryCmd:
 		if c.Op == syntax.Pipe || c.Op == syntax.PipeAll {
 			writer := subshell("", c.X)

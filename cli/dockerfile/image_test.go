@@ -24,7 +24,7 @@ func describe(i *Image) string {
 	}
 	text += "; before"
 	for _, c := range i.Before {
-		text += fmt.Sprintf(" %s%s", c, map[bool]string{true: "?"}[c.Conditional])
+		text += fmt.Sprintf(" %s%s", c, map[bool]string{true: "?"}[c.Missing != ""])
 	}
 	return text + fmt.Sprintf("; check %s; notes %v", i.CheckPath, i.Notes)
 }

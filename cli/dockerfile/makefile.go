@@ -24,6 +24,7 @@ var (
 	makeAssignment = regexp.MustCompile(`^(?:(?:export|override) +)?([\w.-]+) *(\?=|\+=|:{0,2}=|!=) *(.*)`)
 	makeTargets    = regexp.MustCompile(`^([^\s:=#][^:=#]*):([^=#;]*)`)
 	makeVariable   = regexp.MustCompile(`\$\([^$()]*\)|\$\{[^${}]*\}`)
+	makeLookup     = regexp.MustCompile(`^shell (?:which|command -v) ([\w-]+)`)
 	makeCondition  = regexp.MustCompile(`^ *(ifn?(eq|def)|define)\b`)
 )
 
@@ -134,6 +135,9 @@ func (m *makefile) expand(text string) string {
 		size := len(text)
 		expanded := makeVariable.ReplaceAllStringFunc(text, func(reference string) string {
 			name := reference[2 : len(reference)-1]
+			if found := makeLookup.FindStringSubmatch(name); found != nil {
+				return found[1]
+			}
 			if size += len(m.variables[name]); size > longest || strings.ContainsAny(name, " :") {
 				return Unknown
 			}

@@ -25,7 +25,7 @@ var (
 	// there.
 	harmless = strings.Fields(`addgroup adduser awk cat chgrp chmod chown cut date delgroup deluser df du getent groupadd groupdel
 		groupmod head hostname ls nproc sed seq setcap sleep sort stat sync tail tee tr update-ca-certificates
-		useradd userdel usermod wc`)
+		useradd userdel usermod wc dos2unix env grep`)
 
 	shebang    = regexp.MustCompile(`^#!.*\b(ba|a|da)?sh\b`)
 	inlineFlag = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
@@ -181,7 +181,11 @@ func (t *tree) copy(command, pattern, destination string, isContent bool) {
 	if path.Base(pattern) == "*" {
 		pattern, isContent = path.Dir(pattern), true
 	}
-	for _, name := range t.glob(pattern) {
+	names := t.glob(pattern)
+	if t.built && BuildOutput.MatchString(pattern) { // the next build has other files
+		names = []string{pattern}
+	}
+	for _, name := range names {
 		target := destination
 		inBuild := path.Ext(name) != "" && path.Ext(target) == "" && BuildOutput.MatchString(t.Locate(target))
 		if (t.isDir(target) || inBuild) && !isContent {
@@ -191,7 +195,11 @@ func (t *tree) copy(command, pattern, destination string, isContent bool) {
 			t.mkdir(target) // a link to a volume
 			continue
 		}
+		isMissing := !t.Has(name)
 		t.place(t, name, target)
+		if last := len(t.Files) - 1; command == "ln" && isMissing && t.Files[last].Path == target {
+			t.Files[last].linksTo = name
+		}
 		if command == "mv" {
 			t.remove(name)
 		}

@@ -33,8 +33,8 @@ type Command struct {
 	Env  map[string]string
 	// Beside says that it runs in the background, reads a pipe, or prints a value or settings.
 	Beside bool
-	// Conditional says that it runs because a file is missing, as on the first start.
-	Conditional bool
+	// Missing is the file whose absence makes it run, as on the first start, or "".
+	Missing string
 
 	background   bool
 	unprivileged bool
@@ -55,6 +55,7 @@ type shell struct {
 	step     func(Command)
 	commands []Command
 	scopes   []*scope
+	created  []string // missing files that recorded commands name, and so probably create
 	output   lastLine
 }
 
@@ -198,10 +199,20 @@ func (s *shell) wait() {
 }
 
 func (s *shell) record(c Command) {
+	missing := []string{c.Missing}
 	for _, open := range s.scopes {
 		c.background = c.background || open.kind == inBackground
 		c.Beside = c.Beside || open.kind != inBranch
-		c.Conditional = c.Conditional || open.missesFile
+		missing = append(missing, open.missing...)
+	}
+	c.Missing = cmp.Or(missing...)
+	for _, arg := range c.Args[1:] {
+		if name := pathIn(c.Dir, arg); slices.Contains(missing, name) {
+			c.Missing = name
+		}
+	}
+	if slices.ContainsFunc(c.Args, func(arg string) bool { return pathIn(c.Dir, arg) == c.Missing }) {
+		s.created = append(s.created, c.Missing)
 	}
 	if s.step != nil {
 		s.step(c)
@@ -230,8 +241,12 @@ func (s *shell) stat(_ context.Context, name string, _ bool) (fs.FileInfo, error
 	if info, ok := s.info(name); ok && name != "" {
 		return info, nil
 	}
+	if slices.Contains(s.created, name) {
+		return fileInfo{name: path.Base(name)}, nil
+	}
 	if len(s.scopes) > 0 {
-		s.scopes[len(s.scopes)-1].missesFile = true
+		open := s.scopes[len(s.scopes)-1]
+		open.missing = append(open.missing, cmp.Or(name, Unknown))
 	}
 	return nil, fs.ErrNotExist
 }
@@ -350,6 +365,9 @@ func exported(env expand.Environ) map[string]string {
 	}
 	return values
 }
+
+// pathIn returns the file that an argument may name.
+func pathIn(dir, arg string) string { return absolute(dir, arg[strings.LastIndex(arg, "=")+1:]) }
 
 func absolute(dir, name string) string {
 	if path.IsAbs(name) {

@@ -41,7 +41,7 @@ func CutServer(all []Command) (server Command, others []Command, ok bool) {
 		case isProxy && !c.Beside && slices.ContainsFunc(all, func(other Command) bool { return other.background }):
 			behindProxy = true
 		case !behindProxy && !c.Beside, behindProxy && c.background && !isProxy:
-			c.Conditional, c.Beside = false, false
+			c.Missing, c.Beside = "", false
 			return c, slices.Delete(slices.Clone(all), at, at+1), true
 		}
 	}

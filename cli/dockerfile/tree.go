@@ -27,6 +27,8 @@ type File struct {
 	Built bool
 	// Edited says that a command changes its content.
 	Edited bool
+
+	linksTo string // the missing target of a symbolic link
 }
 
 // mayBeDir reports whether a build has yet to create the file, and its name suggests a directory.
@@ -109,6 +111,21 @@ func (t *tree) home(name string) string {
 	return ""
 }
 
+// homeOfDirectory is like home. But a directory doesn't become the source of the files that were
+// copied into it, if it lies in a copy of the project and has no package of its own.
+func (t *tree) homeOfDirectory(name string) string {
+	var nearest File
+	for _, f := range t.Files {
+		if _, ok := Below(f.Path, name); ok && f.Source != "" && f.IsDir && len(f.Path) >= len(nearest.Path) {
+			nearest = f
+		}
+	}
+	if rest, _ := Below(nearest.Path, name); nearest.Source != "" && !t.Has(path.Join(name, "package.json")) {
+		return path.Join(nearest.Source, rest)
+	}
+	return t.home(name)
+}
+
 // Locate returns the path that a file has in the project after the build, or "".
 func (t *tree) Locate(name string) string {
 	if source := t.source(name); source != "" {
@@ -125,6 +142,9 @@ func (t *tree) Locate(name string) string {
 	}
 	return t.home(name)
 }
+
+// Has reports whether the Dockerfile or a script has created a file.
+func (t *tree) Has(name string) bool { return t.at(name) != nil }
 
 // read returns the content of a file that comes from the project. A file of a build that is still
 // missing may be a copy of the one beside the build.
@@ -231,6 +251,12 @@ func (t *tree) add(f File) {
 	if len(t.Files) <= maxFiles {
 		isReplaced := func(old File) bool { return old == f || old.Path == f.Path && !old.IsDir && !old.mayBeDir() }
 		t.Files = append(slices.DeleteFunc(t.Files, isReplaced), f)
+		for n, link := range t.Files {
+			if link.linksTo == f.Path && f.linksTo == "" {
+				t.Files[n] = f
+				t.Files[n].Path = link.Path
+			}
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // buildLine is a shell command of the app file's build.
@@ -23,13 +25,15 @@ var (
 	installOption = regexp.MustCompile(`^--((no-)?frozen-lockfile|immutable|legacy-peer-deps|force|ignore-(scripts|engines)|` +
 		`shamefully-hoist|(omit=|no-)optional)$`)
 	withoutDevelopment = regexp.MustCompile(` (--prod(uction)?(=true)?|--omit[= ]dev|--only[= ]prod(uction)?|-P) `)
+	withDevelopment    = regexp.MustCompile(` (--include[= ]dev|--production=false) `)
 	// housekeeping matches the commands whose absence changes nothing for the app.
 	housekeeping = regexp.MustCompile(`^((xx-)?go (build|install \.|mod|get|env|version|work)|corepack|upx|strip|` +
 		`\S+ (cache|store|-v|--version)\b|(apk|apt|apt-get) (-\S+ )*(update|upgrade|clean|del|purge|autoremove|remove))`)
 	systemInstall = regexp.MustCompile(`^(apk|apt|apt-get|yum|dnf|microdnf) `)
 	// basicPackage matches the words of such an install that name nothing which an app would start.
 	basicPackage = regexp.MustCompile(`^([-.].*|add|install|ca-certificates|tzdata|curl|wget|bash|tini|dumb-init|gosu|su-exec|` +
-		`shadow|mailcap|nodejs|npm|yarn|openssl|lib.*|gcompat|sqlite3?|tini-static|make|gcc|g\+\+|build-.*|.*-dev|gnupg|unzip)$`)
+		`shadow|mailcap|nodejs|npm|yarn|openssl|lib.*|gcompat|sqlite3?|tini-static|make|gcc|g\+\+|build-.*|.*-dev|gnupg|unzip|` +
+		`sudo|vim|nano)$`)
 	// settingsOfTools matches the files that package managers read. The project has them in their
 	// place.
 	settingsOfTools = regexp.MustCompile(`(^|/)(\.[^/]*|package[^/]*\.json|[^/]*[.-]lock[^/]*|go\.(mod|sum))$`)
@@ -38,19 +42,31 @@ var (
 // takeSteps adds those steps of an image to the build that can be repeated in the project.
 func (p *project) takeSteps(image *dockerfile.Image) {
 	var others, packages []string
+	lacksGenerators := false
 	for _, step := range image.Steps {
 		line := strings.Join(step.Args, " ")
+		lacksGenerators = lacksGenerators || strings.HasPrefix(line, "go install ") && strings.Contains(line, "@")
+		if lacksGenerators && strings.HasPrefix(line, "go generate") { // most projects have its results in Git
+			step.Kind = dockerfile.Other
+		}
 		switch isGo := isGoCommand(step.Args); {
 		case step.Kind == dockerfile.Installs:
 			p.addInstall(step.Home, step.Args)
 		case step.Kind == dockerfile.Builds:
 			p.addCopies(step, func(to string) bool { return !isGo && isBelow("/"+step.Home, "/"+to) || overlaps(p.embeds, to) })
-			p.addBuild(step.Home, assignments(step.Env)+toolLine(step.Args))
+			line := assignments(step.Env) + toolLine(step.Args)
+			if isGo && p.has(path.Join(step.Home, "package.json")) { // its generators may call the package's tools
+				line = `PATH="$PWD/node_modules/.bin:$PATH" ` + line
+			}
+			p.addBuild(step.Home, line)
 		case isGo && (step.Args[1] == "build" || step.Args[1] == "install"), step.Args[0] == "goreleaser":
 			p.addCopies(step, func(to string) bool { return overlaps(p.embeds, to) })
 		case step.Kind == dockerfile.Prunes, housekeeping.MatchString(line):
 		case systemInstall.MatchString(line):
-			names := only(step.Args[1:], func(word string) bool { return !basicPackage.MatchString(word) })
+			names := only(step.Args[1:], func(word string) bool {
+				name, _, _ := strings.Cut(word, "=")
+				return !basicPackage.MatchString(name)
+			})
 			if step.Final {
 				packages = appendNew(packages, names...)
 			} else if names = slices.DeleteFunc(names, func(name string) bool { return name == "git" }); len(names) > 0 {
@@ -90,14 +106,10 @@ func (p *project) addInstall(dir string, args []string) {
 // addCopies puts files where a step expects them. Only the result of a build replaces a file.
 func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 	for _, c := range step.Copies() {
-		from, to := "./"+c.From, "./"+c.To
 		isDir := p.isDir(c.From) || !p.has(c.From) && path.Ext(c.From) == ""
-		line := shellLine([]string{"cp", from, to})
-		if isDir {
-			line = shellLine([]string{"cp", "-R", from + "/.", to})
-		}
-		if !p.has(path.Dir(c.To)) {
-			line = shellLine([]string{"mkdir", "-p", "./" + path.Dir(c.To)}) + " && " + line
+		lines := []string{copyLine(c, isDir)}
+		if dir := path.Dir(c.To); !p.has(dir) || dockerfile.BuildOutput.MatchString(dir) {
+			lines = slices.Insert(lines, 0, shellLine([]string{"mkdir", "-p", "./" + dir}))
 		}
 		switch isBuilt := !p.has(c.From) || dockerfile.BuildOutput.MatchString(c.From) || p.isUntracked(c.From); {
 		case !isRead(c.To), settingsOfTools.MatchString(c.To), isBelow("/"+c.From, "/"+c.To):
@@ -106,13 +118,36 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 		case !p.has(c.From) && !c.Built:
 			p.imageNotef("the project lacks %s: build it, and copy it to %s", c.From, c.To)
 		case isBuilt && (isDir || dockerfile.BuildOutput.MatchString(c.From)), !p.has(c.To) && isDir:
-			p.addBuild(".", line)
+			for _, line := range lines {
+				p.addBuild(".", line)
+			}
 		case !p.has(c.To):
-			p.addBuild(".", "("+shellLine([]string{"test", "-e", to})+" || ("+line+"))")
-		default:
+			p.addBuild(".", "("+shellLine([]string{"test", "-e", "./" + c.To})+" || ("+strings.Join(lines, " && ")+"))")
+		case !p.areEqual(c.From, c.To):
 			p.imageNotef("it replaces %s with %s before a build, but `build` keeps your file", c.To, c.From)
 		}
 	}
+}
+
+// copyLine returns the command for a copy. The shell expands the stars of its source.
+func copyLine(c dockerfile.Copy, isDir bool) string {
+	from, to := "./"+c.From, "./"+c.To
+	switch hasStars := strings.Contains(from, "*") && plainWord.MatchString(strings.ReplaceAll(from, "*", "")); {
+	case hasStars && strings.Contains(path.Base(to), "*"):
+		return "cp -R " + from + " " + shellLine([]string{"./" + path.Dir(c.To)})
+	case hasStars:
+		return "cp -R " + from + " " + shellLine([]string{to})
+	case isDir:
+		return shellLine([]string{"cp", "-R", from + "/.", to})
+	}
+	return shellLine([]string{"cp", from, to})
+}
+
+// areEqual reports whether two files have the same content.
+func (p *project) areEqual(one, other string) bool {
+	a, err := textfile.Read(p.local(one))
+	b, otherErr := textfile.Read(p.local(other))
+	return err == nil && otherErr == nil && bytes.Equal(a, b)
 }
 
 // buildsWithNode reports whether the build runs a tool for JavaScript, other than to install.

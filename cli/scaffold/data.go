@@ -93,7 +93,8 @@ func (p *project) takeOtherEnvFiles(server map[string]string) error {
 		}
 	}
 	for _, name := range upload.EnvFiles(p.dir) {
-		if !slices.ContainsFunc(known, func(other string) bool { return path.Clean(other) == name }) {
+		isKnown := slices.ContainsFunc(known, func(other string) bool { return path.Clean(other) == name })
+		if !isKnown && !auxiliary.MatchString(path.Dir(name)) {
 			p.notef("%s isn't deployed: if the app reads it, list its variables in app-secrets, and add --env-file %[1]s", name)
 		}
 	}

@@ -151,7 +151,7 @@ func (i *goImage) takePrograms(g *goProject) {
 			g.imageNotef("%s is left out of the start; only the server's own program can run before it", c)
 			continue
 		}
-		g.addStep(program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c)
+		g.addStep(i.Image, program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c)
 	}
 	i.Files = slices.DeleteFunc(i.Files, func(f dockerfile.File) bool {
 		isBinary := slices.Contains(binaries, path.Base(f.Path)) || f.Made != "" && slices.Contains(binaries, path.Base(f.Made))

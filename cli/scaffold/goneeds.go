@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -118,9 +119,26 @@ func (g *goProject) addFrontEnds(read []string) {
 			g.builds = slices.DeleteFunc(g.builds, func(b buildLine) bool { return b.installs && b.dir == dir })
 			lines = append(lines, buildLine{dir, n.packageManager() + " install", true},
 				buildLine{dir: dir, text: n.packageManager() + " run " + shellLine([]string{script})})
+			lines = append(lines, g.copiesToEmbed(dir, only(g.embeds, isMissing))...)
 		}
 	}
 	g.builds = append(lines, g.builds...)
+}
+
+// copiesToEmbed puts the build of the package in dir where the program embeds a missing build, as
+// the project's script for releases would.
+func (g *goProject) copiesToEmbed(dir string, missing []string) (lines []buildLine) {
+	outputs := only(g.outputsOf(dir), func(name string) bool { return filepath.IsLocal(name) })
+	at := slices.IndexFunc(outputs, dockerfile.BuildOutput.MatchString)
+	for _, pattern := range missing {
+		to := strings.TrimPrefix(builtPages.FindString("/"+pattern), "/")
+		if at >= 0 && to != "" && !overlaps(outputs, to) && filepath.IsLocal(g.resolve(to)) {
+			from := "./" + outputs[at]
+			line := "(test ! -d " + shellLine([]string{from}) + " || " + shellLine([]string{"cp", "-R", from + "/.", "./" + to}) + ")"
+			lines = appendNew(lines, buildLine{dir: ".", text: line})
+		}
+	}
+	return lines
 }
 
 // scriptWriting returns the script of the package in dir that writes one of some paths outside of

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/module"
+
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 )
 
 // goProject chooses the program of a Go project, and its Dockerfile.
@@ -135,6 +137,12 @@ func (g *goProject) chooseImage(program string, given bool) *goImage {
 	fitting := only(g.images, func(i *goImage) bool {
 		if given || i.program != "" {
 			return given || i.program == program
+		}
+		isFinished := slices.ContainsFunc(i.Files, func(f dockerfile.File) bool {
+			return f.Made != "" && path.Base(f.Made) == i.binary()
+		})
+		if isFinished && len(only(g.mains(), g.serves)) == 1 && g.serves(program) {
+			return true
 		}
 		return isDefault(i.Image) || slices.ContainsFunc(append(slices.Clone(g.names), path.Base(program)), func(name string) bool {
 			return name != "." && strings.HasPrefix(i.binary(), name)

@@ -23,7 +23,7 @@ var (
 	// managers. A guest gets root certificates and time zones without them.
 	hostVariable = regexp.MustCompile(`^(PATH|DEBIAN_FRONTEND|SSL_CERT_(FILE|DIR)|ZONEINFO|LD_\w+|P?[UG]ID|` +
 		`(TARGET|BUILD)(PLATFORM|OS|ARCH|VARIANT)|PNPM_HOME|COREPACK_\w+|(?i:npm_config_\w+)|` +
-		`CGO_.*|GO(PATH|ROOT|BIN|OS|ARCH|FLAGS|PROXY|PRIVATE|SUMDB|(MOD)?CACHE|TOOLCHAIN|111MODULE))$`)
+		`(C|CXX|LD|RUST)FLAGS|CGO_.*|GO(PATH|ROOT|BIN|OS|ARCH|FLAGS|PROXY|PRIVATE|SUMDB|(MOD)?CACHE|TOOLCHAIN|111MODULE))$`)
 	// hostPath matches what images copy from a distribution of Linux.
 	hostPath = regexp.MustCompile(`^/(tmp$|(usr/(local/)?)?(s?bin|lib(64)?)(/|$)|` +
 		`etc/(ssl|passwd|group|shadow|mime|nsswitch|localtime|timezone|apt|apk))|ca-certificates|zoneinfo`)
@@ -71,7 +71,7 @@ func (l layout) place(name string) string {
 
 // apply moves the paths of a program.
 func (l layout) apply(p *program) {
-	p.args, p.dir = slices.Clone(p.args), l.place(p.dir)
+	p.args, p.dir, p.unless = slices.Clone(p.args), l.place(p.dir), l.move(p.unless)
 	for n, arg := range p.args {
 		p.args[n] = l.move(arg)
 	}
@@ -159,12 +159,15 @@ func (p *project) imageNotef(format string, args ...any) {
 }
 
 // addStep adds a program that the container starts before its server.
-func (p *project) addStep(step program, c dockerfile.Command) {
-	step.onRequest = c.Conditional
-	if step.onRequest {
-		p.notef("%s runs only if a file is missing; if the app needs it, run `%s` once", c, p.execLine(len(p.steps), step))
-	} else {
+func (p *project) addStep(image *dockerfile.Image, step program, c dockerfile.Command) {
+	switch {
+	case c.Missing == "":
 		p.notef("%s runs once for each release, and not at each start", c)
+	case image.Has(c.Missing), !dockerfile.Known(c.Missing), isBelow("/tmp", c.Missing): // the app won't create that file
+		step.onRequest = true
+		p.notef("%s runs only if a file is missing; if the app needs it, run `%s` once", c, p.execLine(len(p.steps), step))
+	default:
+		step.unless = c.Missing
 	}
 	p.steps = append(p.steps, step)
 }
@@ -211,7 +214,10 @@ func (p *project) takeVolume(image *dockerfile.Image, l layout) {
 	moved := slices.ContainsFunc([]string{"/root", "/home", binary}, func(dir string) bool {
 		return dir != "/" && isBelow(dir, volumes[0])
 	})
-	if named || !moved {
+	hasAll := !slices.ContainsFunc(p.steps, func(step program) bool {
+		return step.unless != "" && !strings.HasPrefix(step.unless, volumes[0]+"/")
+	})
+	if hasAll && (named || !moved) {
 		p.volume = volumes[0]
 	}
 }
@@ -228,7 +234,10 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		case unreadFile.MatchString(f.Path), (f.Source == "" || f.Made != "") && hostPath.MatchString(f.Path),
 			f.Source != "" && (programPath.MatchString(f.Path) || p.hasOnlyUnread(f.Source)),
 			l.shipped != "" && strings.Contains(f.Path+"/", "/node_modules/"), f.Source == "" && isBelow("/tmp", f.Path):
-		case f.Made != "" && (f.Source == "" || !isBuilt), !dockerfile.Known(f.Path):
+		case f.Made != "" && f.Source == "" && l.shipped == "" && p.hasReleased(image, f):
+			mounts = appendNew(mounts, path.Base(f.Made)+":"+target)
+			p.imageNotef("it gets %s from elsewhere, so the program gets the project's %s instead", f.Path, path.Base(f.Made))
+		case f.Made != "" && (f.Source == "" || !isBuilt), !dockerfile.Known(f.Path), strings.Contains(path.Dir(f.Source), "*"):
 			missing = appendNew(missing, strings.ReplaceAll(f.Path, dockerfile.Unknown, "…"))
 		case f.Source == "":
 			p.mkdir = append(p.mkdir, l.move(f.Path))
@@ -246,10 +255,13 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 					mounts = appendNew(mounts, name+":/"+entry.Name())
 				}
 			}
+		case strings.Contains(f.Source, "*"): // some files of a build
+			mounts = appendNew(mounts, path.Dir(f.Source)+":"+path.Dir(target))
 		default:
 			mounts = appendNew(mounts, f.Source+":"+target)
 		}
 	}
+	mounts = p.joinMounts(mounts)
 	if p.serverDir != "" { // the steps get the whole project
 		p.serverFiles = appendNew(p.serverFiles, mounts...)
 	} else {
@@ -261,6 +273,34 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 	if missing != nil {
 		p.imageNotef("the project lacks %s; if the program reads these paths, create them, and add them to `files`", someOf(missing))
 	}
+}
+
+// hasReleased reports whether the project has the directory that an image takes from a download,
+// which is usually the archive of a release.
+func (p *project) hasReleased(image *dockerfile.Image, f dockerfile.File) bool {
+	name := path.Base(f.Made)
+	return slices.Contains(slices.Concat(usualSettings, readDirectories), name) && p.isDir(name) &&
+		!slices.ContainsFunc(image.Files, func(other dockerfile.File) bool { return other.Source == name })
+}
+
+// joinMounts replaces the mounts of all files in a directory by one of the directory, because their
+// number is limited. Go's source doesn't count.
+func (p *project) joinMounts(mounts []string) (joined []string) {
+	for _, mount := range mounts {
+		source, target, _ := strings.Cut(mount, ":")
+		from, to := path.Dir(source), path.Dir(target)
+		entries, _ := os.ReadDir(p.local(from)) // a build may have yet to create it
+		entries = only(entries, func(e fs.DirEntry) bool { return !goFile.MatchString(e.Name()) })
+		isLeftOut := func(e fs.DirEntry) bool {
+			return !slices.Contains(mounts, path.Join(from, e.Name())+":"+path.Join(to, e.Name()))
+		}
+		if len(entries) > 2 && to != "/" && path.Base(source) == path.Base(target) && p.has(source) &&
+			!slices.ContainsFunc(entries, isLeftOut) {
+			mount = from + ":" + to
+		}
+		joined = appendNew(joined, mount)
+	}
+	return joined
 }
 
 // takeDirectories adds the directories that the server expects to those of the image, and removes
@@ -315,7 +355,8 @@ func (p *project) noteMissingSettings() {
 		if !path.IsAbs(name) {
 			name = path.Join(p.server.dir, name)
 		}
-		if !slices.ContainsFunc(p.files, func(mount string) bool {
+		isCreated := slices.ContainsFunc(p.steps, func(step program) bool { return step.unless == name })
+		if !isCreated && !slices.ContainsFunc(p.files, func(mount string) bool {
 			source, target, _ := strings.Cut(mount, ":")
 			rest, ok := dockerfile.Below(target, name)
 			return ok && p.has(path.Join(source, rest))

@@ -74,8 +74,49 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 					"FROM node\nWORKDIR /app\nCOPY --from=b /b/dist .\nCOPY --from=b /b/node_modules node_modules\nCMD node main.js",
 				".dockerignore": "dist",
 			},
-			want: `module: "dist/main.js" build: "npm install --no-save && npx --no-install tsc && npm prune --omit=dev --no-save" ` +
-				`env: PWD: "/app/dist" … ignored: !dist`,
+			want: `module: "dist/main.js" build: "npm install --no-save && npx --no-install tsc" ` +
+				`env: PWD: "/app/dist" … omit-dev: true … ignored: !dist data:`,
+		},
+		"build without packages": {
+			files: sources{"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/dist /a\nCMD node /a/m.js"},
+			want:  "ignored: node_modules", not: "omit-dev",
+		},
+		"build with the whole stage": {
+			files: sources{"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop /a\nCMD node /a/dist/m.js"},
+			want:  `module: "dist/m.js"`, not: "node_modules",
+		},
+		"build, and packages of its own": {
+			files: sources{
+				"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nWORKDIR /a\nCOPY package.json .\nRUN pnpm i --prod\n" +
+					"COPY --from=0 /srv/shop/dist dist\nCMD node dist/m.js",
+			},
+			want: `build: "pnpm install && pnpm build" … omit-dev: true`, not: "node_modules",
+		},
+		"packages for development in production": {
+			files: sources{"Dockerfile": nodeImage + "ENV NODE_ENV=production\nRUN npm ci --include=dev\nCMD node web"},
+			want:  `build: "npm install --no-save"`, not: "omit-dev",
+		},
+		"first start": {
+			files: sources{
+				"Dockerfile": nodeImage + "CMD ./run.sh",
+				"run.sh": "if [ ! -e /c.yml ] && [ ! -e db/c.yml ]; then yarn prod --to=db/c.yml; fi\n[ -f /tmp/a ] || node other\n" +
+					"if [ -e db/c.yml ]; then exec node web new; else exec node web old; fi",
+			},
+			want: "args: [new] … step-1: … unless-exists: /app/db/c.yml step-2: … count: 0",
+		},
+		"link to settings that the start creates": {
+			files: sources{"Dockerfile": nodeImage + "RUN npm ci && ln -s /c/a.json a.json\nCMD cp d.json /c/a.json && node web", "d.json": ""},
+			want:  `code - "d.json:/app/a.json" - "d.json:/c/a.json" process`,
+		},
+		"seed of Prisma": {
+			files: sources{
+				"Dockerfile": nodeImage + "CMD npx prisma db seed && node web", "prisma.config.ts": "  migrations: {seed: 'tsx other.js all'},",
+			},
+			want: `step-1: module: "other.js" args: [all]`,
+		},
+		"desktop app with a server": {
+			files: sources{"package.json": `{"scripts": {"start": "electron other.js", "server": "node web"}}`},
+			want:  `from the script server … module: "web.js"`,
 		},
 		"member of a workspace": {
 			files: sources{
@@ -94,6 +135,14 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			want: `module: ".next/standalone/server.js" … project: .next/standalone … ` +
 				`code - ".next/static:/app/.next/static" - "extra:/app/extra" process`,
 			not: "PWD",
+		},
+		"step beside a standalone build": {
+			files: sources{
+				"package.json": `{"scripts": {"build": "next build"}, "dependencies": {"next": "16"}}`,
+				"Dockerfile": nodeImage + "RUN npm run build\nFROM node\nWORKDIR /app\nCOPY --from=0 /srv/shop/.next/standalone ./\n" +
+					"COPY other.js .\nCMD node other.js && node server.js",
+			},
+			want: `step-1: … project: . … omit-dev: true … ignored: .next data:`,
 		},
 		"Next.js in a workspace": {
 			files: sources{
@@ -205,6 +254,33 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 			want: `build: "(cd ui && npm run build) && cp -R ./ui/dist/. ./static && ` +
 				`… cp ./ui/dist/a.htm ./static/b.htm" build-tags: [ui]`,
 		},
+		"embedded in parts": {
+			files: sources{
+				"Dockerfile": goStage + "RUN cd ui && yarn && yarn build\nRUN rm -rf static/dist && mkdir -p static/dist/js && " +
+					"cp ui/dist/a.css static/dist && cp ui/dist/*.js static/dist/js\n" + goServer,
+				"e.go": embedding, "static/a.txt": "", "ui/dist/old.js": "",
+			},
+			want: `mkdir -p ./static/dist && cp ./ui/dist/a.css ./static/dist/a.css && ` +
+				`mkdir -p ./static/dist/js && cp -R ./ui/dist/*.js ./static/dist/js"`,
+		},
+		"mounted in parts": {
+			files: sources{"Dockerfile": goStage + "RUN cd ui && yarn && yarn build && mkdir /www && cp dist/*.js /www\nRUN go build\nCMD ./shop"},
+			want:  `"ui/dist:/www"`, not: "*",
+		},
+		"embedded by a script for releases": {
+			files: sources{"e.go": "package main\n//go:embed all:web/dist", "web/dist/.gitkeep": ""},
+			want:  `npm run build) && (test ! -d ./ui/dist || cp -R ./ui/dist/. ./web/dist)"`,
+		},
+		"by generators": {
+			files: sources{
+				"package.json": "{}", "Makefile": "GO = $(shell which go)\nbuild:\n\tnpm ci\n\t$(GO) generate ./...\n\t$(GO) build",
+			},
+			want: `PATH=\"$PWD/node_modules/.bin:$PATH\" go generate ./..."`,
+		},
+		"by generators that the image installs": {
+			files: sources{"Dockerfile": goStage + "RUN go install example.com/gen@v1 && go generate ./...\n" + goServer},
+			want:  "leaves out `go generate ./...`", not: "build: ",
+		},
 		"by the script that writes it": {
 			files: sources{
 				"ui/package.json": `{"scripts": {"build": "vite build", "release": "vite build --outDir=../static"}}`,
@@ -215,6 +291,34 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 		"step": {
 			files: sources{"Dockerfile": goStage + goServer + "WORKDIR /d\nCMD /shop migrate && exec /shop web"},
 			want:  `args: [web] … step-1: module: "." args: [migrate] env: PWD: "/d" … release-step`,
+		},
+	})
+}
+
+func TestFilesOfAGoImage(t *testing.T) {
+	common := sources{"go.mod": "module shop", "m.go": aServer, "i18n/a.yml": "", "i18n/b.yml": "", "i18n/c.yml": "", "i18n/e.go": "package i"}
+	const translations = "COPY i18n/*.yml /data/i18n/\n"
+	checkImages(t, common, map[string]imageCase{
+		"all of a directory": {files: sources{"Dockerfile": goStage + goServer + translations}, want: `code - "i18n:/data/i18n" process`},
+		"most of a directory": {
+			files: sources{"Dockerfile": goStage + goServer + translations, "i18n/key.pem": ""},
+			want:  `"i18n/a.yml:/data/i18n/a.yml" … "i18n/c.yml:/data/i18n/c.yml" process`,
+		},
+		"from the archive of a release": {
+			files: sources{
+				"Dockerfile": "FROM alpine AS a\nRUN curl https://example.com/a | tar x\nFROM alpine\nCOPY --from=a /shop /shop\n" +
+					"COPY --from=a /config /config\nCOPY --from=a /i18n /i18n\nCMD /shop",
+				"config/a.yml": "",
+			},
+			want: `the project's config instead … lacks /i18n … code - "config:/config" process`,
+		},
+		"finished binary of another name": {
+			files: sources{"docker/Dockerfile": "FROM scratch\nCOPY brand /\nENV A=1\nCMD /brand"},
+			want:  `A: "1"`,
+		},
+		"first start outside of the volume": {
+			files: sources{"Dockerfile": goStage + goServer + "VOLUME /data\nCMD [ -f /etc/a.yml ] || /shop init /etc/a.yml; /shop -c /etc/a.yml"},
+			want:  "volume: / … unless-exists: /etc/a.yml", not: "it names",
 		},
 	})
 }
@@ -233,7 +337,7 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"npx tsc --outDir=../a":             "leaves out `npx tsc`",
 		"npx tsc --baseDir /a":              "leaves out `npx tsc /a`",
 		"cd /opt && npm install":            "leaves out `npm install`",
-		"apk add curl ffmpeg":               "it installs ffmpeg;",
+		"apk add curl=8.1 ffmpeg":           "it installs ffmpeg;",
 		"rm -rf /etc/a old && cp web.js /a": `"web.js:/a"`,
 	} {
 		got := adoptFiles(t, sources{
@@ -244,10 +348,10 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		}
 	}
 	wantInOrder(t, adoptFiles(t, sources{
-		"package.json": "{}", "web.js": "", "c.example.js": "", "d.js": "",
+		"package.json": "{}", "web.js": "", "c.example.js": "", "d.js": "mine", "e.js": "",
 		"Dockerfile": nodeImage + "ENV DATABASE_PATH=/data/a DB=file:/data/a BASE_URL=/a\n" +
-			"RUN cp c.example.js c.js && cp c.example.js d.js && npm ci --cache /x && tsc --outDir /srv/shop/lib\nCMD node web",
-	}), "`build` keeps your file … "+`build: "npm install --no-save && (test -e ./c.js || (cp ./c.example.js ./c.js)) && `+
+			"RUN cp c.example.js c.js && cp c.example.js d.js && cp c.example.js e.js && npm ci --cache /x && tsc --outDir /srv/shop/lib\nCMD node web",
+	}), "it replaces d.js with c.example.js before a build, but `build` keeps your file app: … "+`build: "npm install --no-save && (test -e ./c.js || (cp ./c.example.js ./c.js)) && `+
 		`BASE_URL=/a npx --no-install tsc --outDir lib"`)
 }
 

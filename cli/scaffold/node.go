@@ -34,6 +34,8 @@ type manifest struct {
 	DevDependencies map[string]string `json:"devDependencies"`
 	PackageManager  string            `json:"packageManager"`
 	Bin             any               `json:"bin"` // a path, or paths by command
+
+	Prisma struct{ Seed string } `json:"prisma"`
 }
 
 // nodeProject finds out how a package is built and started.

@@ -133,6 +133,11 @@ func (n *nodeProject) trimPackages() {
 			n.ignore(literalPattern(b.dir + "/node_modules"))
 		}
 	}
+	if n.needsNoPackages() {
+		n.ignore(literalPattern(path.Join(n.pkg, "node_modules")))
+	}
+	n.omitsDev = (n.serverDir != "" && n.Dockerfile != "" || n.imagePrunes()) &&
+		!slices.ContainsFunc(n.programs(), func(p *program) bool { return n.isForDevelopment(p.module) })
 	at := slices.IndexFunc(n.builds, func(b buildLine) bool { return b.installs && b.dir == n.pkg })
 	if at < 0 {
 		return
@@ -142,22 +147,36 @@ func (n *nodeProject) trimPackages() {
 			return own.installs && own.dir == b.dir && b.dir != n.pkg
 		})
 	})
-	prunes := strings.HasPrefix(n.builds[at].text, "npm ") && slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool {
-		return s.Home == n.pkg && s.Kind != dockerfile.Builds && s.Kind != dockerfile.Other &&
-			(s.Env["NODE_ENV"] == "production" || withoutDevelopment.MatchString(strings.Join(s.Args, " ")+" "))
-	}) && !slices.ContainsFunc(n.steps, func(step program) bool { return n.isForDevelopment(step.module) })
 	lacksTools := slices.ContainsFunc(slices.Collect(maps.Keys(n.manifest.DevDependencies)), func(name string) bool {
 		return !n.has(n.installed(name))
 	})
 	switch {
 	case isInstalled && (!isBuilt || !lacksTools): // a developer keeps the packages up to date, and needs all of them
 		n.builds = slices.Delete(n.builds, at, at+1)
-	case isInstalled, !prunes, n.serverDir != "":
-	case isBuilt:
-		n.addBuild(n.pkg, strings.Replace(n.builds[at].text, "install", "prune --omit=dev", 1))
-	default:
+	case !isInstalled && !isBuilt && n.omitsDev && strings.HasPrefix(n.builds[at].text, "npm "):
 		n.builds[at].text += " --omit=dev"
 	}
+}
+
+// imagePrunes reports whether the image lacks the server's packages for development.
+func (n *nodeProject) imagePrunes() bool {
+	return slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool {
+		line := strings.Join(s.Args, " ") + " "
+		byMode := s.Args[0] == "npm" && s.Env["NODE_ENV"] == "production" && !withDevelopment.MatchString(line)
+		return isBelow("/"+s.Home, path.Join("/", n.pkg)) && (s.Kind == dockerfile.Installs || s.Kind == dockerfile.Prunes) &&
+			(byMode || withoutDevelopment.MatchString(line))
+	})
+}
+
+// needsNoPackages reports whether the image has a built server, but not the packages of its build.
+func (n *nodeProject) needsNoPackages() bool {
+	mayHavePackages := func(f dockerfile.File) bool {
+		return strings.Contains(f.Path, "node_modules") || f.Built && isBelow("/"+f.Source, path.Join("/", n.pkg))
+	}
+	mayInstall := func(s dockerfile.Step) bool { return s.Final && slices.Contains(dockerfile.PackageManagers, s.Args[0]) }
+	return n.Dockerfile != "" && n.serverDir == "" && len(n.steps) == 0 && dockerfile.BuildOutput.MatchString(n.server.module) &&
+		slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool { return s.Kind == dockerfile.Builds }) &&
+		!slices.ContainsFunc(n.image.Files, mayHavePackages) && !slices.ContainsFunc(n.image.Steps, mayInstall)
 }
 
 func (n *nodeProject) isForDevelopment(module string) bool {

@@ -106,6 +106,8 @@ func (n *nodeProject) expand(c dockerfile.Command) ([]dockerfile.Command, error)
 	case (name == "yarn" || name == "pnpm") && len(args) > 0 &&
 		(args[0] == "node" || n.uses(args[0]) || n.has("node_modules/.bin/"+args[0])):
 		return n.expandText(c, shellLine(args))
+	case shellLine(c.Args) == "prisma db seed" && n.prismaSeed(c) != "":
+		return n.expandText(c, n.prismaSeed(c))
 	case name == "pm2-runtime" && len(rest) > 0:
 		if rest = without("start", rest); len(rest) > 0 && scriptName.MatchString(rest[0]) && !strings.Contains(rest[0], ".config.") {
 			c.Args = []string{"node", rest[0]}

@@ -16,6 +16,9 @@ import (
 // startScripts are the usual names of the script for production, the likeliest first.
 var startScripts = strings.Fields("start:prod start:production start prod")
 
+// serverScripts are the usual names of that script if `start` is for a desktop app or a front end.
+var serverScripts = strings.Fields("start:server server")
+
 var (
 	errNoStart = errors.New("found no server; add a script such as \"start\": \"node server.js\", " +
 		"or see docs/sites.md for a site without a server")
@@ -37,7 +40,7 @@ func (n *nodeProject) findServer(given string) (*nodeProject, error) {
 		images = nil
 	}
 	plain := n.with(dockerfile.Assume(ownFiles{&n.project}, projectDir))
-	plainErr := plain.followScript(projectDir)
+	plainErr := plain.followScript(projectDir, n.startScript())
 	images = only(images, func(image *dockerfile.Image) bool { // those of other packages yield to the start script
 		dir := path.Dir(image.Name)
 		isOwn := dir == "." || plainErr != nil || !n.has(dir+"/package.json")
@@ -57,13 +60,21 @@ func (n *nodeProject) findServer(given string) (*nodeProject, error) {
 			try = n.with(image)
 			reason := strings.TrimPrefix(err.Error(), strings.Join(image.Notes, "; ")+"; ") // those are noted anyway
 			try.imageNotef("the start script stands in for its command: %s", reason)
-			if try.followScript(home) == nil {
+			if try.followScript(home, n.startScript()) == nil {
 				return try, nil
 			}
 		}
 	}
 	if first != nil && given != "" {
 		return nil, fmt.Errorf("--dockerfile %w", first)
+	}
+	for _, script := range serverScripts {
+		try := n.with(dockerfile.Assume(ownFiles{&n.project}, projectDir))
+		if plainErr != nil && !errors.Is(plainErr, errNotInstalled) && n.manifest.Scripts[script] != "" &&
+			try.followScript(projectDir, script) == nil {
+			try.notef("init takes the server from the script %s", script)
+			plain, plainErr = try, nil
+		}
 	}
 	return plain.orGuess(plainErr, first)
 }
@@ -143,9 +154,9 @@ func (n *nodeProject) startScript() string {
 	return cmp.Or(only(startScripts, func(s string) bool { return n.manifest.Scripts[s] != "" })...)
 }
 
-// followScript takes the programs that the start script starts in a directory of the image.
-func (n *nodeProject) followScript(dir string) error {
-	c, script := n.withPort(dockerfile.Command{Dir: dir, Env: n.image.Server.Env}), n.startScript()
+// followScript takes the programs that a script starts in a directory of the image. It may be "".
+func (n *nodeProject) followScript(dir, script string) error {
+	c := n.withPort(dockerfile.Command{Dir: dir, Env: n.image.Server.Env})
 	if script == "" {
 		n.takeBuilds()
 		if n.findRecipe() == nil {
@@ -197,7 +208,7 @@ func (n *nodeProject) takeCommands(all []dockerfile.Command, origin string) erro
 		case err != nil:
 			n.notef("%s of %s is left out: %s", c, strings.Replace(origin, "its", n.Dockerfile+"'s", 1), err)
 		default:
-			n.addStep(step, c)
+			n.addStep(n.image, step, c)
 		}
 	}
 	if n.Dockerfile != "" && !strings.Contains(n.server.module, "node_modules/") {

@@ -17,6 +17,7 @@ const prismaSchema, prismaMigrations = "prisma/schema.prisma", "prisma/migration
 var (
 	prismaOnSQLite = regexp.MustCompile(`(?m)^[^/\n]*provider *= *"sqlite"`)
 	prismaInScript = regexp.MustCompile(`(?m)^[^/\n]*engineType *= *"client"`)
+	prismaSeed     = regexp.MustCompile(`(?m)^[^/\n]*\bseed: *['"]([^'"\n]+)`)
 	majorVersion   = regexp.MustCompile(`\d+`)
 )
 
@@ -29,6 +30,16 @@ func (n *nodeProject) prismaHas(setting *regexp.Regexp) bool {
 func (n *nodeProject) replacesPrisma(c dockerfile.Command) bool {
 	return strings.HasPrefix(shellLine(c.Args), "prisma migrate ") && n.prismaHas(prismaOnSQLite) &&
 		n.has(path.Join(n.pkg, prismaMigrations))
+}
+
+// prismaSeed returns the script that a command `prisma db seed` runs, or "".
+func (n *nodeProject) prismaSeed(c dockerfile.Command) string {
+	pkg := n.packageAt(c.Dir)
+	config, _ := os.ReadFile(n.local(n.sourceFile(path.Join(pkg, "prisma.config")))) // a project needs none
+	if m := prismaSeed.FindSubmatch(config); m != nil {
+		return string(m[1])
+	}
+	return n.manifestOf(pkg).Prisma.Seed
 }
 
 // findPrismaMigrations takes the migrations of Prisma, if they are for SQLite.

@@ -53,6 +53,7 @@ type project struct {
 	deployed    string   // the directory that all components get, or ""
 	serverDir   string   // replaces it for the server
 	serverFiles []string // in addition to files
+	omitsDev    bool     // deployed goes without the packages for development
 
 	migrations, database string // as in the app file
 
@@ -74,6 +75,7 @@ type program struct {
 	ownSecrets []string // the variables of a step whose values the server must not get
 	migrates   bool     // it applies pending migrations, and does nothing else
 	onRequest  bool     // releases skip this step
+	unless     string   // releases skip this step if the volume has this file
 }
 
 // servers has the usual ports for the imports of some clients.
@@ -84,6 +86,7 @@ var servers = []struct {
 	{regexp.MustCompile(`smtp|mailyak|go-?mail|nodemailer`), 587},
 	{regexp.MustCompile(`jackc/pgx|lib/pq|driver/postgres|"pg"|"postgres"`), 5432},
 	{regexp.MustCompile(`mysql`), 3306},
+	{regexp.MustCompile(`mongo`), 27017},
 	{regexp.MustCompile(`redis|redigo|valkey`), 6379},
 }
 
@@ -207,6 +210,9 @@ func (p *project) appFile() (text string) {
 	for n, step := range p.steps {
 		text += fmt.Sprintf("  step-%d:\n    module: %s\n", n+1, quoted(step.module))
 		text += p.settings(step, "release-step: true")
+		if step.unless != "" {
+			text += "    unless-exists: " + scalar(step.unless) + "\n"
+		}
 		if step.onRequest {
 			text += "    count: 0 # remove this line to run the step for each release\n"
 		}
@@ -248,6 +254,9 @@ func (p *project) settings(of program, role string) string {
 	}
 	if dir != "" {
 		text += "    project: " + plainPath(dir) + " # the process sees these files in " + projectDir + "\n"
+	}
+	if dir != "" && dir == p.deployed && p.omitsDev {
+		text += "    omit-dev: true # packages for development aren't deployed\n"
 	}
 	if len(mounts) > 0 {
 		text += "    files: # the files that the program reads; the module contains only code\n"

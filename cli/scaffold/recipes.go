@@ -102,6 +102,11 @@ func (n *nodeProject) followRecipe(r *recipe) {
 func (n *nodeProject) followStandalone(r *recipe) {
 	n.serverDir = path.Join(n.pkg, r.project)
 	n.notef("the server sees only %s, into which the build copies the files that it needs", n.serverDir)
+	build, _, _ := strings.Cut(r.project, "/")
+	if build = path.Join(n.pkg, build); len(n.steps) > 0 && // steps get the whole project
+		!slices.ContainsFunc(n.steps, func(step program) bool { return isBelow(build, step.module) }) {
+		n.ignore(build)
+	}
 	nested := strings.TrimPrefix(path.Dir(n.server.module), n.serverDir)
 	if l := &n.server.layout; isBelow(path.Join(projectDir, n.serverDir), l.guestHome) { // the image has only that build
 		l.guestHome, l.shipped = projectDir+strings.TrimPrefix(l.guestHome, path.Join(projectDir, n.serverDir)), n.serverDir
