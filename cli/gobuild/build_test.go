@@ -209,9 +209,12 @@ func TestProgramForOtherSystemsBuilds(t *testing.T) {
 		"go.sum": string(sums),
 		"main.go": `package main; import ("syscall"; "example.com/app/disk")
 			func main() { println(disk.Free(), syscall.Exec, syscall.Flock(0, syscall.LOCK_EX), &syscall.SysProcAttr{Setpgid: true}) }`,
-		"disk/doc.go": `package disk; import (_ "example.com/app/empty"; _ "example.com/app/term")`,
-		"empty/empty_linux.go": "package empty", "term/unix.go": "//go:build unix\n\npackage term",
-		"term/other.go": "//go:build !unix\n\n" + `package term; import "syscall"; var Resized = syscall.Signal(-1)`,
+		"disk/doc.go":          `package disk; import (_ "example.com/app/empty"; _ "example.com/app/term")`,
+		"empty/empty_linux.go": "package empty",
+		"term/unix.go":         "//go:build unix\n\n" + `package term; import "example.com/app/tty"; var Flags = new(tty.State).Flags`,
+		"tty/unix.go":          "//go:build unix\n\npackage tty; type State struct{ Flags int }",
+		"tty/other.go":         "//go:build !unix\n\npackage tty; type State struct{}",
+		"term/other.go":        "//go:build !unix\n\n" + `package term; import "syscall"; var Resized = syscall.Signal(-1)`,
 		"disk/unix.go": "//go:build linux || darwin\n\n" + `package disk; import "golang.org/x/sys/unix"
 			func Free() string { if unix.Statfs("/", new(unix.Statfs_t)) == unix.ENOSYS { return "nobody knows" }; return "" }`,
 	}), Command)

@@ -22,8 +22,8 @@ var systems = [][2]string{{"js", "wasm"}, linux, {"plan9", "amd64"}}
 // linux has an architecture for which few packages have assembly.
 var linux = [2]string{"linux", "riscv64"}
 
-// mayBePorted matches the errors that other files could mend. WASI's signals and errors have smaller
-// types than those of other systems.
+// mayBePorted matches the errors that other files could mend. WASI's signals and errors have
+// smaller types than those of other systems.
 var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints exclude|missing method|overflows`)
 
 // ports holds what a build changes in packages that don't compile for WASI.
@@ -90,17 +90,23 @@ func (ps *ports) next(p *program, failed map[string]string) bool {
 		if pkg == nil || ps.system[name] == 0 && !mayBePorted.MatchString(errors) {
 			return false
 		}
-		if !slices.ContainsFunc(append(lackingNames(p, pkg, errors), pkg), advance) {
+		if !slices.ContainsFunc(append(ps.lackingNames(p, pkg, errors), pkg), advance) {
 			return false
 		}
 	}
 	return len(failed) > 0
 }
 
-// lackingNames returns the imports of a package that compile, but without names that it needs.
-func lackingNames(p *program, pkg *listed, errors string) (all []*listed) {
-	for _, name := range pkg.Imports {
-		if other := p.find(name); other != nil && name != unixPath && strings.Contains(errors, "undefined: "+other.Name+".") {
+// lackingNames returns the imports of a package that compile, but without names or fields that it
+// needs.
+func (ps *ports) lackingNames(p *program, pkg *listed, errors string) (all []*listed) {
+	imports := pkg.Imports
+	if n := ps.system[pkg.ImportPath]; n > 0 {
+		imports = ps.filesFor(pkg, systems[n-1]).Imports
+	}
+	for _, name := range imports {
+		other := p.find(name)
+		if other != nil && name != unixPath && regexp.MustCompile(`undefined(: | \(type \*?)`+other.Name+`\.`).MatchString(errors) {
 			all = append(all, other)
 		}
 	}
