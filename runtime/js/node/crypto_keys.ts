@@ -10,7 +10,8 @@ import type { Bytes, Described, KeyFormat } from '../crypto/host';
 import { type Jwk, jsonOf, jwkOf, secretJwk } from '../crypto/jwk';
 import { CryptoKey, keyOf } from '../crypto/key';
 import { importKey } from '../crypto/subtle';
-import { absent, input } from './crypto_args';
+import { input } from './crypto_args';
+import { badPassphrase, isSealedPKCS8, openPEM, openPKCS8, sealPEM, sealPKCS8 } from './crypto_passphrase';
 
 type State = { type: 'secret'; secret: Bytes } | { type: 'public' | 'private'; pair: Described };
 
@@ -33,12 +34,11 @@ export interface KeyOptions {
   type?: string;
   encoding?: string;
   cipher?: string;
+  passphrase?: unknown;
 }
 
 const invalidOption = (name: string, value: unknown, advice: string): Error =>
   nodeError(TypeError, 'ERR_INVALID_ARG_VALUE', `The option ${name} is ${value}: use ${advice}`);
-
-const encrypted = (): Error => absent('keys with a passphrase', 'decrypt the key, and pass it as a secret');
 
 const created = Symbol('created');
 
@@ -98,21 +98,25 @@ export class KeyObject {
 
   export(options: KeyOptions = {}): Buffer | string | Jwk {
     const state = this.#state;
-    const { format, type, cipher } = options;
+    const { format, type, cipher, passphrase } = options;
     if (state.type === 'secret') {
       if (format === 'jwk') return secretJwk(state.secret);
       if (format !== undefined && format !== 'buffer') throw invalidOption('format', format, 'buffer or jwk');
       return wrap(new Uint8Array(state.secret));
     }
-    if (cipher !== undefined) throw encrypted();
+    const isSealed = cipher !== undefined && state.type === 'private';
+    if (isSealed && (format === 'jwk' || (format === 'der' && type !== 'pkcs8')))
+      throw nodeError(Error, 'ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS', 'only pem, and der with pkcs8, can have a passphrase');
     const [own, der] = encoded(state) as [KeyFormat, Bytes];
     if (format === 'jwk') return host.cryptoExportJWK(own, der);
     if (format !== 'pem' && format !== 'der') throw invalidOption('format', format, 'pem, der or jwk');
     if (type !== own && type !== 'pkcs1' && type !== 'sec1') throw invalidOption('type', type, own);
-    const result = type === own ? der.slice() : host.cryptoExport(own, der, type as 'pkcs1' | 'sec1');
+    let [headers, result] = ['', type === own ? der.slice() : host.cryptoExport(own, der, type as 'pkcs1' | 'sec1')];
+    let label = labels[type === 'pkcs1' ? (`pkcs1-${state.type}` as const) : (type as KeyFormat)];
+    if (isSealed && type === own) [label, result] = [`ENCRYPTED ${label}`, sealPKCS8(result, cipher, passphrase)];
+    else if (isSealed) [headers, result] = sealPEM(result, cipher, passphrase);
     if (format === 'der') return wrap(result);
-    const label = labels[type === 'pkcs1' ? (`pkcs1-${state.type}` as const) : (type as KeyFormat)];
-    return `-----BEGIN ${label}-----\n${result.toBase64().replace(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`;
+    return `-----BEGIN ${label}-----\n${headers}${result.toBase64().replace(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`;
   }
 
   toCryptoKey(algorithm: unknown, extractable: unknown, usages: unknown): CryptoKey {
@@ -142,15 +146,24 @@ export function secretBytes(key: unknown, encoding?: string): Bytes {
   return state.secret;
 }
 
+/** One wrong passphrase in 256 gives a valid padding. */
+function importOpened(format: KeyFormat, der: Bytes): Described {
+  if (der[0] !== 0x30) throw badPassphrase();
+  return host.cryptoImport(format, der);
+}
+
 /** Returns the first key of a text that has the type, or from which a key of that type follows. */
-function readPEM(text: string, type: 'public' | 'private'): Described {
+function readPEM(text: string, type: 'public' | 'private', passphrase: unknown): Described {
   for (const [, label, body] of matchesIn(text, /-----BEGIN ([A-Z ]+)-----(.*?)-----END \1-----/gs)) {
-    if (label!.startsWith('ENCRYPTED') || body!.includes(',ENCRYPTED')) throw encrypted();
-    const format = (Object.keys(labels) as KeyFormat[]).find((name) => labels[name] === label);
+    const format = (Object.keys(labels) as KeyFormat[]).find((name) =>
+      [labels[name], `ENCRYPTED ${labels[name]}`].includes(label!),
+    );
     if (!format || (type === 'private' && !label!.includes('PRIVATE'))) continue;
     if (body!.includes('\\n'))
       throw nodeError(Error, 'ERR_OSSL_UNSUPPORTED', 'the key has \\n in place of line breaks: replace them');
-    return host.cryptoImport(format, encode(body!, 'base64'));
+    const [[, cipher, iv, content] = []] = matchesIn(body!, /DEK-Info: *([\w-]+),(\w+)(.*)/gs);
+    if (cipher) return importOpened(format, openPEM(encode(content!, 'base64'), cipher, encode(iv!, 'hex'), passphrase));
+    return importDER(format, encode(body!, 'base64'), passphrase);
   }
   throw nodeError(
     Error,
@@ -159,8 +172,13 @@ function readPEM(text: string, type: 'public' | 'private'): Described {
   );
 }
 
-function readDER(der: Bytes, given: string | undefined, type: 'public' | 'private'): Described {
-  if (given === 'spki' || given === 'pkcs8' || given === 'sec1') return host.cryptoImport(given, der);
+function importDER(format: KeyFormat, der: Bytes, passphrase: unknown): Described {
+  const isSealed = format === 'pkcs8' && isSealedPKCS8(der);
+  return isSealed ? importOpened(format, openPKCS8(der, passphrase)) : host.cryptoImport(format, der);
+}
+
+function readDER(der: Bytes, given: string | undefined, type: 'public' | 'private', passphrase: unknown): Described {
+  if (given === 'spki' || given === 'pkcs8' || given === 'sec1') return importDER(given, der, passphrase);
   if (given !== 'pkcs1') throw invalidOption('type', given, 'spki, pkcs8, pkcs1 or sec1');
   // A private key begins with its version, a number of one byte, and a public key with its modulus.
   return host.cryptoImport(type === 'private' || (der[4] === 2 && der[5] === 1) ? 'pkcs1-private' : 'pkcs1-public', der);
@@ -175,7 +193,7 @@ export function optionsOf<T>(key: unknown): Partial<T> & KeyOptions {
 
 /** Reads a key in any form. A private key will do as a public one. */
 export function pairOf(given: unknown, type: 'public' | 'private'): Described {
-  const { key, format = 'pem', type: structure, encoding } = optionsOf(given);
+  const { key, format = 'pem', type: structure, encoding, passphrase } = optionsOf(given);
   const state = stateOf(key);
   if (state) {
     if (state.type === 'private' || state.type === type) return state.pair;
@@ -183,9 +201,9 @@ export function pairOf(given: unknown, type: 'public' | 'private'): Described {
   }
   let pair: Described;
   if (format === 'jwk') pair = host.cryptoImportJWK(jsonOf(jwkOf(key)));
-  else if (format === 'der') pair = readDER(input('key', key, encoding), structure, type);
+  else if (format === 'der') pair = readDER(input('key', key, encoding), structure, type, passphrase);
   else if (format === 'pem')
-    pair = readPEM(typeof key === 'string' && !encoding ? key : decode(input('key', key, encoding)), type);
+    pair = readPEM(typeof key === 'string' && !encoding ? key : decode(input('key', key, encoding)), type, passphrase);
   else throw invalidOption('format', format, 'pem, der or jwk');
   if (type === 'private' && !pair[2]) throw wrongType('public', type);
   return pair;

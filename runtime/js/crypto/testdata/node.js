@@ -243,6 +243,49 @@ test('random values fill their range, and nothing else', async () => {
   failsWith('ERR_CRYPTO_TIMING_SAFE_EQUAL_LENGTH', () => timingSafeEqual(data, data.subarray(1)));
 });
 
+test('private keys have a passphrase', () => {
+  const passphrase = 'sesame';
+  const secretOf = (options) => createPrivateKey({ passphrase, ...options }).export({ format: 'jwk' }).d;
+  const d = 'GRnj8RgKCtqwZXR307NjMKwrcWlFDtH83TKqntXPpVM';
+  const byNode = [
+    `-----BEGIN ENCRYPTED PRIVATE KEY-----
+MIHsMFcGCSqGSIb3DQEFDTBKMCkGCSqGSIb3DQEFDDAcBAjumtLtgNqkXQICCAAw
+DAYIKoZIhvcNAgkFADAdBglghkgBZQMEAQIEEHDL3gLWefg7A0k54njHvA0EgZD7
+6iJl2/gqDgFgKUon27gZQCjOaWQryJePuU/D5Gy8s6+W81hevw7+++38cJUNTkCe
+sOz7bAVAwfE2hKGsGZyudZ/rJDZo9YQT8i+STM2lDxBD6ZY/RCQRCpn4HpyJGwq6
+CNOht5oTPkR1214nz4NLb1j5nxA8dV/oYBN4h+PPw/Ynu1EzIK/4n8J0PHGEtVg=
+-----END ENCRYPTED PRIVATE KEY-----
+`,
+    `-----BEGIN EC PRIVATE KEY-----
+Proc-Type: 4,ENCRYPTED
+DEK-Info: AES-256-CBC,DE6BB2C4D2DD21D328BDDC669E97EAE8
+
+bowIFLL0rT73EUyFpbN7ktPZKfMnScjx+/J+q61rCOFSvpJmeDDoiZvpj9eWbOeQ
+h6Lr0tkS7Vk0LULSeiFHCjChUiUXCZxR+BN8qMXtJ97O6+C+XW4V5cZzZfIeufAv
+UWHns6KkuLjUFGn7auNg5bm0Kh/FvttMIogDMncYNoI=
+-----END EC PRIVATE KEY-----
+`,
+  ];
+  for (const key of byNode) {
+    assert.deepEqual([secretOf({ key }), secretOf({ key: key.replaceAll('\n', '\r\n') })], [d, d]);
+    assert.equal(createPublicKey({ key, passphrase: Buffer.from(passphrase) }).type, 'public');
+    failsWith('ERR_OSSL_BAD_DECRYPT', () => secretOf({ key, passphrase: 'other' }));
+    assert.throws(() => createPrivateKey(key));
+  }
+  const own = createPrivateKey({ key: byNode[0], passphrase });
+  for (const [format, type] of [['pem', 'pkcs8'], ['der', 'pkcs8'], ['pem', 'sec1']])
+    for (const cipher of ['aes-128-cbc', 'aes192', 'AES-256-CBC']) {
+      const key = own.export({ format, type, cipher, passphrase });
+      assert.equal(secretOf({ key, format, type }), d);
+      assert.throws(() => createPrivateKey({ key, format, type }));
+    }
+  const options = { format: 'der', type: 'sec1', cipher: 'aes-128-cbc', passphrase };
+  failsWith('ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS', () => own.export(options));
+  assert.throws(() => own.export({ ...options, format: 'pem', passphrase: undefined }), /passphrase/);
+  const der = own.export({ ...options, type: 'pkcs8' });
+  for (let size = 0; size < der.length; size++) assert.throws(() => secretOf({ key: der.subarray(0, size), format: 'der', type: 'pkcs8' }));
+});
+
 // In Node, these errors turn up again in later calls, so this test is its last.
 test('scrypt checks its parameters', () => {
   failsWith('ERR_CRYPTO_INVALID_SCRYPT_PARAMS', () => scryptSync('a', 'b', 8, { N: 3 }));
@@ -254,7 +297,8 @@ test('only here: what is absent says so', () => {
   assert.throws(() => new nodeCrypto.X509Certificate(''), /node:crypto has no X509Certificate/);
   assert.throws(() => generateKeyPairSync('ec', { namedCurve: 'secp256k1' }), /has no curve secp256k1/);
   const [own] = keysOf(vectorOf('Ed25519'));
-  assert.throws(() => own.export({ format: 'pem', type: 'pkcs8', cipher: 'aes-256-cbc', passphrase: 'a' }), /passphrase/);
+  assert.throws(() => own.export({ format: 'pem', type: 'pkcs8', cipher: 'des3', passphrase: 'a' }), /encrypted with des3/);
+  assert.throws(() => createHash('shake128', { outputLength: 2 ** 20 + 1 }).digest(), /must be from 0 to 1048576/);
   assert.throws(() => createPrivateKey(own.export({ format: 'pem', type: 'pkcs8' }).replaceAll('\n', '\\n')), /line breaks/);
   assert.throws(() => scryptSync('a', 'b', 8, { N: 1 << 20, maxmem: 2 ** 31 }), /RangeError.*1024 MiB.*--memory/);
 });
