@@ -227,3 +227,16 @@ func TestAssetRoutingHasOnlyRulesThatANodeCanFollow(t *testing.T) {
 		wantRefusal(t, r, r.Validate(), want)
 	}
 }
+
+func TestMountsWithoutASpecAreChecked(t *testing.T) {
+	mount := &pb.FileMount{Path: "/app", FilesHash: "sha256:" + strings.Repeat("0", 64)}
+	if err := ValidateMounts([]*pb.FileMount{mount}, "/data"); err != nil {
+		t.Error(err)
+	}
+	if ValidateMounts([]*pb.FileMount{mount}, "data") == nil {
+		t.Error("a relative volume is accepted")
+	}
+	if ValidateMounts([]*pb.FileMount{{Path: "/app", FilesHash: "../key"}}, "/data") == nil {
+		t.Error("a path is accepted as a hash")
+	}
+}

@@ -4,6 +4,7 @@
 import { console } from '../console';
 import type { Callback } from '../core/context';
 import type { AbortSignal } from '../events';
+import fs from '../fs';
 import { checkString, invalidValue, type NodeError, nodeError } from '../node/errors';
 import { commandOf, directoryOf, isNode, obstacleOf, signalNumber, startChild, wordsOf } from './command';
 import { channelOfChild, ignored, newPipe } from './host';
@@ -97,10 +98,14 @@ function streamsFor(stdio: unknown[]): number[] {
   return [...standard, stdio.includes('ipc') ? newPipe : ignored];
 }
 
+/** The package open ships xdg-open, so its users expect no error. In a container, that script finds no browser. */
+const withoutDesktop = (words: string[]): string[] =>
+  words[0]?.endsWith('/xdg-open') && fs.existsSync(words[0]) ? ['node', '-e', 'process.exit(3)'] : words;
+
 /** Returns the result of childStart, or the error for a program that can't start. */
 export function launch(what: string, call: Call): number[] | (Error & { errno: number }) {
   const { options } = call;
-  const [file = '', ...args] = options.shell ? (wordsOf(lineOf(call)) ?? []) : [call.file, ...call.args];
+  const [file = '', ...args] = withoutDesktop(options.shell ? (wordsOf(lineOf(call)) ?? []) : [call.file, ...call.args]);
   if (!isNode(file)) {
     const name = call.file.trim().split(/[\s=]/)[0].slice(0, 100);
     warn(`wasmatrix can't start other programs, so the app is told that ${isNode(name) ? 'the shell' : name} is missing`);

@@ -56,6 +56,7 @@ func TestCasesPass(t *testing.T) {
 	for file, logged := range map[string]string{
 		"processes.js": "", "workers.js": "", "databases.js": "",
 		"limits.js": "the process has 16 children and workers, which is the limit; start fewer at once\n" +
+			"4096 pipes and connections to children are open, which is the limit: close some\n" +
 			"wasmatrix can't start other programs, so the app is told that the shell is missing\n" +
 			"wasmatrix can't start other programs, so the app is told that nodemon is missing\n",
 	} {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,5 +102,16 @@ func TestCodeThatAProcessCompilesUsesItsFuel(t *testing.T) {
 	app.Imported, app.Spec.Fuel = nil, 1e9
 	if exit, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app); !exit.OutOfFuel || output != "compiled\n" {
 		t.Errorf("got %+v and %q", exit, output)
+	}
+}
+
+func TestProcessCompilesOnlySoManyModules(t *testing.T) {
+	app := appWith(t, "")
+	app.Imported, app.Source = nil, `for (let n = 0; n < 200; n++)
+		try { new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 0, 2, 0, n)) }
+		catch (error) { console.log(n, error.message); break }`
+	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, app)
+	if !strings.HasPrefix(output, "128 ") || !strings.Contains(output, "has compiled 128 modules") {
+		t.Error(output)
 	}
 }

@@ -51,6 +51,28 @@ run({
     same(cp.spawnSync('node', ['-e', ''], { input: new Uint8Array(message) }).status, 0);
   },
 
+  async 'the variables of a child have a limit'() {
+    assert.throws(() => cp.spawn('node', ['-e', ''], { env: { LARGE: 'x'.repeat(1 << 20) } }), { code: 'E2BIG' });
+  },
+
+  async 'connections to children have a limit'() {
+    const server = spawn(() => require('net').createServer().listen(4000, () => process.send(0)));
+    await next(server);
+    const all = [];
+    const connect = () => once(all[all.push(require('node:net').connect(4000)) - 1], 'connect');
+    await assert.rejects(async () => {
+      while (all.length < 5000) await connect();
+    }, /4096 pipes and connections/);
+    assert.match(cp.spawnSync('node', ['-e', '']).error.message, /EMFILE/);
+    for (const socket of all) socket.destroy();
+    await end(server);
+  },
+
+  async 'the script of the package open finds no browser'() {
+    require('node:fs').writeFileSync('/tmp/xdg-open', '');
+    same(await once(cp.spawn('/tmp/xdg-open', ['http://localhost'], { stdio: 'ignore', detached: true }), 'exit'), [3, null]);
+  },
+
   async 'nothing is shared, and no other program starts'() {
     const workerData = new Int32Array(new SharedArrayBuffer(4));
     assert.throws(() => new Worker('./echo.js', { workerData }), /wasmatrix lacks shared memory/);

@@ -51,6 +51,7 @@ async function main() {
   assert.deepEqual([middle, root].map((one) => [leaf.checkIssued(one), leaf.verify(one.publicKey)]), [[true, true], [false, false]]);
   assert.deepEqual([leaf, root].map((one) => one.checkPrivateKey(createPrivateKey(KEY))), [true, false]);
   assert.throws(() => new X509Certificate('nothing'), /PEM/);
+  assert.throws(() => new X509Certificate(Buffer.alloc(300 << 10, 0x30)), /the limit is 262144/);
   console.log('done');
 }
 
