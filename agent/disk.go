@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -118,11 +117,6 @@ func (d *disk) putBehind(gate *capability.Gate) {
 	if d.commits != nil {
 		gate.Commits, d.guest.CommitsEarly = d.commits, true
 	}
-}
-
-// has reports whether the volume has a file, a directory or a database, before the guest runs.
-func (d *disk) has(name string) bool {
-	return slices.Contains(d.catalog.Paths(), name) || d.volume.Had(strings.TrimPrefix(strings.TrimPrefix(name, d.Path), "/"))
 }
 
 // tidy only logs a failure. The catalog tries again when it needs to.

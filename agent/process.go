@@ -82,11 +82,6 @@ func (g *guests) runProgram(
 	}()
 	d.putBehind(gate)
 	p.disk = d
-	if file := i.rec.Load().GetSpec().GetUnlessExists(); file != "" && again == nil && d.has(file) {
-		i.out.remark("the step is skipped, because %s exists", file)
-		begun()
-		return end{began: true, exited: true}
-	}
 	calls := &recentCalls{}
 	d.guest.Watch = func(call capability.Step) {
 		p.guest.Progress.Add(1)
@@ -98,6 +93,9 @@ func (g *guests) runProgram(
 	defer p.memory.Close()
 	p.memory.Watch = func(capability.Step) { p.guest.Progress.Add(1) }
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk, Memory: p.memory, Restart: p.restartItself}
+	if again == nil {
+		s.Process.UnlessExists = i.rec.Load().GetSpec().GetUnlessExists()
+	}
 	again.apply(&s)
 	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
 		p.running, err = g.engine.Instantiate(ctx, module, s)

@@ -3,6 +3,7 @@ package runtime
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net"
 	"slices"
@@ -53,6 +54,30 @@ type Process struct {
 	Memory *capability.Session
 	// Restart ends the guest soon, and starts it again. It must not wait, and may be nil.
 	Restart func(args []string, env map[string]string)
+	// UnlessExists is an absolute path, or "". If the guest has it, the guest exits with 0 before it
+	// has begun, and the disk explains that.
+	UnlessExists string
+}
+
+// isSkipped reports whether the guest has the file of [Process.UnlessExists].
+func (h *host) isSkipped() (bool, error) {
+	p := h.spec.Process
+	if p == nil || p.UnlessExists == "" {
+		return false, nil
+	}
+	if f := h.spec.family; f != nil {
+		f.files.holder = h.work // it has no children yet
+	}
+	root := h.openFiles().Root()
+	defer root.Close()
+	switch _, err := root.Lookup("."+p.UnlessExists, true); {
+	case errors.Is(err, files.ErrNotExist), errors.Is(err, files.ErrNotDirectory):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("look for %s: %w", p.UnlessExists, err)
+	}
+	p.Disk.Explain("the step is skipped, because %s exists", p.UnlessExists)
+	return true, nil
 }
 
 // IsProcess reports whether the module was built to run as a process.

@@ -16,7 +16,7 @@ var needs = []struct {
 	// every node, because an old leader would ignore the setting.
 	host, all bool
 }{
-	{feature: feature.UnlessExists, usedBy: func(s *pb.InstanceSpec) bool { return s.GetUnlessExists() != "" }, host: true, all: true},
+	{feature: feature.UnlessExists, usedBy: mayBeSkipped, host: true, all: true},
 	{feature: feature.WritableFiles, usedBy: (*pb.InstanceSpec).GetWritableFiles, host: true, all: true},
 	{feature: feature.MaxBody, usedBy: fact.HasMaxBody, all: true},
 	{feature: feature.StartTimeout, usedBy: fact.HasStartTimeout, host: true, all: true},
@@ -64,5 +64,7 @@ func NeededByAll(specs ...*pb.InstanceSpec) (features []feature.Feature) {
 func HasProject(spec *pb.InstanceSpec) bool {
 	return slices.ContainsFunc(spec.GetFiles(), func(m *pb.FileMount) bool { return m.GetPath() == "/.translations" })
 }
+
+func mayBeSkipped(s *pb.InstanceSpec) bool { return s.GetUnlessExists() != "" }
 
 func hasDatabaseFile(s *pb.InstanceSpec) bool { return s.GetDatabaseFile() != "" }

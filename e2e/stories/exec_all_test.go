@@ -77,12 +77,16 @@ func TestStepIsSkippedOnceItsFileExists(t *testing.T) {
 	p := newProject(t)
 	const step = "{module: main.js, process: true, volume: /data, release-step: true, capability: {sql: [sql:read, sql:write]}"
 	p.has("package.json", "{}", "main.js", serverWithCommands+`
-		if (command === 'create') new (require('node:sqlite').DatabaseSync)('/data/shop.db').exec('CREATE TABLE t (a)');`,
+		if (command === 'create') {
+			fs.mkdirSync('/data/v1'); fs.symlinkSync('v1', '/data/current');
+			new (require('node:sqlite').DatabaseSync)('/data/v1/shop.db').exec('CREATE TABLE t (a)');
+		}`,
 		"wasmatrix.yaml", `app: shop
 components:
   web: {module: main.js, process: true, volume: /data, http: /, args: [serve, $V]}
   file: `+step+`, args: [add, file], unless-exists: "${FILE:-/data/words}"}
-  database: `+step+`, args: [create, database], unless-exists: /data/shop.db}
+  database: `+step+`, args: [create, database], unless-exists: /data/current/shop.db}
+  shipped: `+step+`, args: [add, shipped], files: [package.json:/data/a.json], unless-exists: /data/a.json}
   never: `+step+`, args: [add, always], unless-exists: /data/words/below}`)
 	p.types("V=one FILE=/database/words wasmatrix deploy", 2, "want an absolute path in the volume /data")
 	p.types("V=one wasmatrix deploy", 0, "Release 1")

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -187,20 +185,6 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 func (v *Volume) Names() (all map[uint64][]files.Stored) {
 	all, v.initial = v.initial, nil
 	return all
-}
-
-// Had reports whether the volume had a relative path when it was opened. It follows no links, and
-// must be called before Names.
-func (v *Volume) Had(relative string) bool {
-	dir := uint64(files.VolumeRoot)
-	for text := range strings.SplitSeq(relative, "/") {
-		at := slices.IndexFunc(v.initial[dir], func(s files.Stored) bool { return s.Name == text })
-		if at < 0 {
-			return false
-		}
-		dir = v.initial[dir][at].File
-	}
-	return true
 }
 
 // Together implements [files.Volume].

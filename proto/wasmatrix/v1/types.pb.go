@@ -673,7 +673,7 @@ type InstanceSpec struct {
 	HttpMaxBodyBytes uint64 `protobuf:"varint,63,opt,name=http_max_body_bytes,json=httpMaxBodyBytes,proto3" json:"http_max_body_bytes,omitempty"`
 	// The process can change the mounted files that lie in its volume, and the volume keeps the changes.
 	WritableFiles bool `protobuf:"varint,64,opt,name=writable_files,json=writableFiles,proto3" json:"writable_files,omitempty"`
-	// A release step succeeds without running its program if its volume has this path.
+	// A release step succeeds without running its program if this path in its volume exists.
 	UnlessExists  string `protobuf:"bytes,65,opt,name=unless_exists,json=unlessExists,proto3" json:"unless_exists,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
