@@ -23,7 +23,7 @@ const howUpdatesWork = "A new instance starts for each old one, and takes over t
 
 func updateCommand() *cli.Command {
 	own := slices.DeleteFunc(spec.Flags(), func(f cli.Flag) bool {
-		return slices.Contains([]string{"name", "count", "process", "project"}, f.Names()[0])
+		return slices.Contains([]string{"name", "count", "process", "project", "omit-dev"}, f.Names()[0])
 	})
 	own = append([]cli.Flag{&cli.GenericFlag{
 		Name: "count", Value: flags.Whole(0), DefaultText: "as many as now",

@@ -10,8 +10,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
-// nativeCompiler matches packages of over 50 MB each that Next.js installs for its builds.
-var nativeCompiler = regexp.MustCompile(`node_modules/@(next/swc|swc/core)-(linux|darwin|win32)-[^/]*$`)
+var (
+	packageManifest = regexp.MustCompile(`(^|/)node_modules/(@[^/]+/)?[^/]+/package\.json$`)
+	// nativeCompiler matches packages of over 50 MB each that Next.js installs for its builds.
+	nativeCompiler = regexp.MustCompile(`node_modules/@(next/swc|swc/core)-(linux|darwin|win32)-[^/]*$`)
+)
 
 // dependencies has the fields of a package.json that name other packages.
 type dependencies struct {
@@ -29,6 +32,11 @@ func (p *project) omitDevelopment() {
 		if dir := path.Dir(f.name); path.Base(f.name) == "package.json" {
 			p.reach(dir, needed)
 			p.reachAll(dir, p.dependenciesOf(dir).DevDependencies, tools)
+		}
+	}
+	for _, f := range p.packages {
+		if dir := path.Dir(f.name); packageManifest.MatchString(f.name) && !tools[dir] {
+			p.reach(dir, needed)
 		}
 	}
 	p.packages = slices.DeleteFunc(p.packages, func(f projectFile) bool {

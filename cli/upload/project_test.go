@@ -66,17 +66,19 @@ func TestProjectTravelsWithoutSecretsDataAndIgnoredFiles(t *testing.T) {
 func TestOmitDevLeavesOutWhatOnlyDevelopmentNeeds(t *testing.T) {
 	req := newProject(t)
 	for dir, manifest := range map[string]string{
-		".":                "\ufeff" + `{"dependencies": {"web": "1", "linked": "1", "away": "1"}, "devDependencies": {"@a/tool": "1", "pg": "1"}}`,
+		".": "\ufeff" + `{"dependencies": {"web": "1", "linked": "1", "away": "1"},
+			"devDependencies": {"@a/tool": "1", "pg": "1"}}`,
 		"api":              `{"optionalDependencies": {"fast": "1", "absent": "1"}, "devDependencies": {"lint": "1"}}`,
 		"node_modules/web": `{"dependencies": {"both": "2"}, "peerDependencies": {"pg": "1"}, "devDependencies": {"lint": "1"}}`,
 
-		"node_modules/web/node_modules/both": `{"dependencies": {"web": "1"}}`,
+		"node_modules/web/node_modules/both":       `{"dependencies": {"web": "1"}}`,
 		"node_modules/.pnpm/l/node_modules/linked": `{"dependencies": {"beside": "1"}}`,
 		"node_modules/.pnpm/l/node_modules/beside": "{}",
 
-		"node_modules/@a/tool": `{"dependencies": {"both": "1", "web": "1", "linked": "1", "fast": "1"}}`,
+		"node_modules/@a/tool": `{"dependencies": {"both": "1", "web": "1", "linked": "1", "fast": "1", "used": "1"}}`,
 		"node_modules/both":    "{}", "node_modules/fast": "{}", "node_modules/lint": "{}", "node_modules/pg": "{}",
-		"node_modules/unnamed": "{}", "node_modules/@next/swc-linux-x64-gnu": "{}",
+		"node_modules/unnamed": `{"dependencies": {"used": "1"}}`, "node_modules/used": "{}",
+		"node_modules/@next/swc-linux-x64-gnu": "{}",
 	} {
 		writeTo(t, req, dir+"/package.json", manifest)
 	}
