@@ -48,6 +48,10 @@ type Copy struct {
 // PackageManagers are those of Node.js.
 var PackageManagers = strings.Fields("npm pnpm yarn bun")
 
+// managerCommands are their own commands, which win over a package with the same name.
+var managerCommands = strings.Fields(`add bin cache config create dlx env global import init link login node pack patch plugin
+	remove runtime self-update set store unlink up update upgrade version`)
+
 var (
 	// BuildTool matches the commands of well-known compilers and bundlers.
 	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
@@ -98,7 +102,7 @@ func (s *stage) addStep(c Command) {
 		return
 	}
 	step := Step{Command: c, Home: s.source(c.Dir)}
-	if step.Home != "" && Known(c.Args...) && !c.Beside {
+	if step.Home != "" && Known(c.Args...) && (!c.Beside || c.background) { // builds may run in parallel
 		step.Kind = s.kindOf(c)
 	}
 	step.tree = s.clone()
@@ -131,6 +135,7 @@ func (s *stage) kindOf(c Command) Kind {
 		words = words[2:]
 	}
 	m, isPackage := s.manifest(c.Dir)
+	isPackage = isPackage || s.Has(path.Join(c.Dir, "pnpm-workspace.yaml"))
 	line := strings.Join(words, " ")
 	isManager := slices.Contains(PackageManagers, name)
 	switch verb, task, _ := strings.Cut(line, " "); {
@@ -153,6 +158,8 @@ func (s *stage) kindOf(c Command) Kind {
 	case isManager && name != "npm" && (m.Scripts[verb] != "" && verb != "version" || buildName.MatchString(verb) ||
 		BuildTool.MatchString(line) || strings.HasPrefix(line, "workspaces foreach ")):
 		return kindOfTask(line)
+	case isManager && name != "npm" && !slices.Contains(managerCommands, verb):
+		return m.kindOfTool(line)
 	case BuildTool.MatchString(name + " " + line):
 		return Builds
 	}

@@ -2,6 +2,7 @@ package dockerfile
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -104,7 +105,9 @@ func readService(project fs.FS, file, dockerfile string, ownNames []string) (Ser
 			best, own = score, name
 		}
 	}
-	if own == "" {
+	if len(all) == 0 {
+		return Service{}, errors.New("it starts no service without a profile")
+	} else if own == "" {
 		return Service{}, fmt.Errorf("none of its services, %s, runs this image", strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 	}
 	d := all[own]

@@ -24,7 +24,7 @@ var (
 	// harmless programs leave nothing behind that a guest lacks. Users, owners and modes mean nothing
 	// there.
 	harmless = strings.Fields(`addgroup adduser awk cat chgrp chmod chown cut date delgroup deluser df du getent groupadd groupdel
-		groupmod head hostname ls nproc sed seq setcap sleep sort stat sync tail tee tr update-ca-certificates
+		groupmod head hostname ls nproc sed seq setcap sleep sort stat sync tail tr update-ca-certificates
 		useradd userdel usermod wc dos2unix env grep`)
 
 	shebang    = regexp.MustCompile(`^#!.*\b(ba|a|da)?sh\b`)
@@ -158,7 +158,7 @@ func (t *tree) apply(c Command) bool {
 			t.mkdir(name)
 		case "rm", "rmdir":
 			t.remove(name)
-		case "touch":
+		case "touch", "tee":
 			if _, exists := t.info(name); !exists {
 				t.write(name)
 			}

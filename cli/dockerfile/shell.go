@@ -33,7 +33,8 @@ type Command struct {
 	Env  map[string]string
 	// Beside says that it runs in the background, reads a pipe, or prints a value or settings.
 	Beside bool
-	// Missing is the file whose absence makes it run, as on the first start, or "".
+	// Missing is the file whose absence makes it run, as on the first start, or "". Among several,
+	// it is the one that the command names, or [Unknown].
 	Missing string
 
 	background   bool
@@ -206,6 +207,9 @@ func (s *shell) record(c Command) {
 		missing = append(missing, open.missing...)
 	}
 	c.Missing = cmp.Or(missing...)
+	if slices.ContainsFunc(missing, func(name string) bool { return name != "" && name != c.Missing }) {
+		c.Missing = Unknown
+	}
 	for _, arg := range c.Args[1:] {
 		if name := pathIn(c.Dir, arg); slices.Contains(missing, name) {
 			c.Missing = name

@@ -27,6 +27,8 @@ type File struct {
 	Built bool
 	// Edited says that a command changes its content.
 	Edited bool
+	// IsLink says that it stands for a symbolic link to a file that was created later.
+	IsLink bool
 
 	linksTo string // the missing target of a symbolic link
 }
@@ -254,7 +256,7 @@ func (t *tree) add(f File) {
 		for n, link := range t.Files {
 			if link.linksTo == f.Path && f.linksTo == "" {
 				t.Files[n] = f
-				t.Files[n].Path = link.Path
+				t.Files[n].Path, t.Files[n].IsLink = link.Path, true
 			}
 		}
 	}

@@ -112,6 +112,8 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 			lines = slices.Insert(lines, 0, shellLine([]string{"mkdir", "-p", "./" + dir}))
 		}
 		switch isBuilt := !p.has(c.From) || dockerfile.BuildOutput.MatchString(c.From) || p.isUntracked(c.From); {
+		case isRead(c.To) && path.Base(c.To) == ".env" && p.has(c.From) && filepath.IsLocal(p.resolve(c.To)):
+			p.lendEnvFile(c)
 		case !isRead(c.To), settingsOfTools.MatchString(c.To), isBelow("/"+c.From, "/"+c.To):
 		case !filepath.IsLocal(p.resolve(c.To)):
 			p.imageNotef("a link leads %s out of the project, so `build` doesn't copy %s there", c.To, c.From)
@@ -129,10 +131,23 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 	}
 }
 
+// lendEnvFile gives the build an image's example values if the user has no .env. The copy doesn't
+// stay, because a deploy would take it for the user's. A shell has only one trap.
+func (p *project) lendEnvFile(c dockerfile.Copy) {
+	if !slices.ContainsFunc(p.builds, func(b buildLine) bool { return strings.Contains(b.text, " && trap ") }) {
+		to := shellLine([]string{"./" + c.To})
+		remove := shellLine([]string{"trap", "rm " + to, "EXIT"})
+		p.addBuild(".", fmt.Sprintf("if ! test -e %s; then %s && %s; fi", to, copyLine(c, false), remove))
+	}
+}
+
+// plainPattern matches a path with stars that needs no quotes, and can't match .. in a shell.
+var plainPattern = regexp.MustCompile(`^((\.[\w-]+|[\w*@-][\w*.-]*)(/|$))+$`)
+
 // copyLine returns the command for a copy. The shell expands the stars of its source.
 func copyLine(c dockerfile.Copy, isDir bool) string {
 	from, to := "./"+c.From, "./"+c.To
-	switch hasStars := strings.Contains(from, "*") && plainWord.MatchString(strings.ReplaceAll(from, "*", "")); {
+	switch hasStars := strings.Contains(from, "*") && plainPattern.MatchString(c.From); {
 	case hasStars && strings.Contains(path.Base(to), "*"):
 		return "cp -R " + from + " " + shellLine([]string{"./" + path.Dir(c.To)})
 	case hasStars:

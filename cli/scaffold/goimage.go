@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -56,6 +57,21 @@ func newGoImage(s *goSource, image *dockerfile.Image) *goImage {
 	}
 	i.program = i.started(s)
 	return i
+}
+
+// startsGoBuild reports whether the Dockerfile at the top of a project starts a program that it has
+// compiled from a module in a subdirectory.
+func startsGoBuild(dir string) bool {
+	if modules, _ := fs.Glob(os.DirFS(dir), "*/go.mod"); modules == nil { // the pattern is valid
+		return false
+	}
+	source, err := readGoSource(os.DirFS(dir))
+	image, unread := dockerfile.Read(ownFiles{&project{dir: dir}}, "Dockerfile")
+	if err != nil || unread != nil {
+		return false
+	}
+	i := newGoImage(source, image)
+	return slices.ContainsFunc(i.builds, func(b goBuild) bool { return b.output == i.binary() })
 }
 
 func isGoCommand(args []string) bool {
@@ -151,7 +167,7 @@ func (i *goImage) takePrograms(g *goProject) {
 			g.imageNotef("%s is left out of the start; only the server's own program can run before it", c)
 			continue
 		}
-		g.addStep(i.Image, program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c)
+		g.addStep(i.Image, program{module: g.server.module, args: c.Args[1:], env: c.Env, dir: c.Dir}, c, i.Before)
 	}
 	i.Files = slices.DeleteFunc(i.Files, func(f dockerfile.File) bool {
 		isBinary := slices.Contains(binaries, path.Base(f.Path)) || f.Made != "" && slices.Contains(binaries, path.Base(f.Made))

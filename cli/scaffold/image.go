@@ -14,11 +14,16 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 var (
 	isDockerfile = regexp.MustCompile(`(?i)^(docker|container)file([._-].*)?$|\.dockerfile$`)
+	// aboutDockerfile matches files such as the grammar of a highlighter.
+	aboutDockerfile = regexp.MustCompile(`\.(dockerignore|[cm]?js|ts|go|json|md|svg|ya?ml)$`)
+	// releaseDirectory matches where projects that keep all their tooling in dev build their image.
+	releaseDirectory = regexp.MustCompile(`^dev/(build|release|prod|production)/`)
 	// hostVariable matches the variables of the base image, of Docker, of compilers and of package
 	// managers. A guest gets root certificates and time zones without them.
 	hostVariable = regexp.MustCompile(`^(PATH|DEBIAN_FRONTEND|SSL_CERT_(FILE|DIR)|ZONEINFO|LD_\w+|P?[UG]ID|` +
@@ -27,6 +32,7 @@ var (
 	// hostPath matches what images copy from a distribution of Linux.
 	hostPath = regexp.MustCompile(`^/(tmp$|(usr/(local/)?)?(s?bin|lib(64)?)(/|$)|` +
 		`etc/(ssl|passwd|group|shadow|mime|nsswitch|localtime|timezone|apt|apk))|ca-certificates|zoneinfo`)
+	passingPath = regexp.MustCompile(`^/(tmp|(var/)?run|proc|dev)(/|$)`)
 	programPath = regexp.MustCompile(`^/(usr/(local/)?)?s?bin/[^/]+$`)
 	// mountPoint matches a path in a directory where users of an image usually mount a volume.
 	mountPoint = regexp.MustCompile(`(?:^|[=:]|://)(/(?:data|config|db|storage|uploads))(?:/|$)`)
@@ -112,12 +118,14 @@ func findDockerfiles(dir string) (names []string) {
 		if err != nil || entry.IsDir() && skipped.MatchString(entry.Name()) && name != ".docker" {
 			return fs.SkipDir
 		}
-		if !entry.IsDir() && isDockerfile.MatchString(entry.Name()) && path.Ext(name) != ".dockerignore" {
+		if !entry.IsDir() && isDockerfile.MatchString(entry.Name()) && !aboutDockerfile.MatchString(name) {
 			names = append(names, name)
 		}
 		return nil
 	})
-	names = slices.DeleteFunc(names, dockerfile.NotForProduction.MatchString)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return dockerfile.NotForProduction.MatchString(releaseDirectory.ReplaceAllString(name, ""))
+	})
 	slices.SortStableFunc(names, func(a, b string) int {
 		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), len(path.Base(a))-len(path.Base(b)))
 	})
@@ -158,16 +166,20 @@ func (p *project) imageNotef(format string, args ...any) {
 	p.notef("%s: %s", cmp.Or(p.Dockerfile, "the project's scripts"), fmt.Sprintf(format, args...))
 }
 
-// addStep adds a program that the container starts before its server.
-func (p *project) addStep(image *dockerfile.Image, step program, c dockerfile.Command) {
+// addStep adds the program for one of the commands that the container starts before its server.
+func (p *project) addStep(image *dockerfile.Image, step program, c dockerfile.Command, all []dockerfile.Command) {
+	// The node can decide only if the app itself creates the file, and at a path that we know.
+	isAlone := len(only(all, func(other dockerfile.Command) bool { return other.Missing == c.Missing })) == 1
+	isByApp := isAlone && dockerfile.Known(c.Missing) && !image.Has(c.Missing) && !passingPath.MatchString(c.Missing)
 	switch {
 	case c.Missing == "":
 		p.notef("%s runs once for each release, and not at each start", c)
-	case image.Has(c.Missing), !dockerfile.Known(c.Missing), isBelow("/tmp", c.Missing): // the app won't create that file
+	case isByApp && step.layout.home != "/":
+		step.unless = c.Missing
+		p.notef("%s runs for a release while %s is missing; check what the script would do once that exists", c, c.Missing)
+	default:
 		step.onRequest = true
 		p.notef("%s runs only if a file is missing; if the app needs it, run `%s` once", c, p.execLine(len(p.steps), step))
-	default:
-		step.unless = c.Missing
 	}
 	p.steps = append(p.steps, step)
 }
@@ -230,6 +242,9 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		if f.Edited && !unreadFile.MatchString(f.Path) && f.Source != "" {
 			edited = appendNew(edited, f.Source)
 		}
+		if f.IsLink {
+			p.imageNotef("its link %s becomes a second copy of %s, so change both", f.Path, f.Source)
+		}
 		switch isBuilt := f.Built || p.buildsWithNode() && dockerfile.BuildOutput.MatchString(f.Source); {
 		case unreadFile.MatchString(f.Path), (f.Source == "" || f.Made != "") && hostPath.MatchString(f.Path),
 			f.Source != "" && (programPath.MatchString(f.Path) || p.hasOnlyUnread(f.Source)),
@@ -237,7 +252,8 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		case f.Made != "" && f.Source == "" && l.shipped == "" && p.hasReleased(image, f):
 			mounts = appendNew(mounts, path.Base(f.Made)+":"+target)
 			p.imageNotef("it gets %s from elsewhere, so the program gets the project's %s instead", f.Path, path.Base(f.Made))
-		case f.Made != "" && (f.Source == "" || !isBuilt), !dockerfile.Known(f.Path), strings.Contains(path.Dir(f.Source), "*"):
+		case f.Made != "" && (f.Source == "" || !isBuilt), !dockerfile.Known(f.Path),
+			strings.Contains(f.Source, "*") && !p.standsForBuild(image, f):
 			missing = appendNew(missing, strings.ReplaceAll(f.Path, dockerfile.Unknown, "…"))
 		case f.Source == "":
 			p.mkdir = append(p.mkdir, l.move(f.Path))
@@ -255,13 +271,15 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 					mounts = appendNew(mounts, name+":/"+entry.Name())
 				}
 			}
-		case strings.Contains(f.Source, "*"): // some files of a build
+		case strings.Contains(f.Source, "*"):
 			mounts = appendNew(mounts, path.Dir(f.Source)+":"+path.Dir(target))
 		default:
 			mounts = appendNew(mounts, f.Source+":"+target)
 		}
 	}
-	mounts = p.joinMounts(mounts)
+	if len(mounts) > fact.MaxMounts/2 {
+		mounts = p.joinMounts(mounts)
+	}
 	if p.serverDir != "" { // the steps get the whole project
 		p.serverFiles = appendNew(p.serverFiles, mounts...)
 	} else {
@@ -275,11 +293,21 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 	}
 }
 
+// standsForBuild reports whether a whole build can be mounted in place of a pattern for its files.
+func (p *project) standsForBuild(image *dockerfile.Image, f dockerfile.File) bool {
+	build := path.Dir(f.Source)
+	return dockerfile.BuildOutput.MatchString(build) && !strings.Contains(build, "*") && (!p.has(build) || p.isUntracked(build)) &&
+		!slices.ContainsFunc(image.Files, func(other dockerfile.File) bool {
+			return other.Source != "" && isBelow(other.Path, path.Dir(f.Path))
+		})
+}
+
 // hasReleased reports whether the project has the directory that an image takes from a download,
 // which is usually the archive of a release.
 func (p *project) hasReleased(image *dockerfile.Image, f dockerfile.File) bool {
 	name := path.Base(f.Made)
 	return slices.Contains(slices.Concat(usualSettings, readDirectories), name) && p.isDir(name) &&
+		p.resolve(name) == name && !p.isUntracked(name) && !upload.DockerEmpties(p.dir, name) &&
 		!slices.ContainsFunc(image.Files, func(other dockerfile.File) bool { return other.Source == name })
 }
 

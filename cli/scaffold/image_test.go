@@ -78,12 +78,30 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 				`env: PWD: "/app/dist" … omit-dev: true … ignored: !dist data:`,
 		},
 		"build without packages": {
-			files: sources{"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/dist /a\nCMD node /a/m.js"},
-			want:  "ignored: node_modules", not: "omit-dev",
+			files: sources{
+				"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/dist /a\nCMD node /a/m.js",
+			},
+			want: "ignored: node_modules", not: "omit-dev",
+		},
+		"bundle of a workspace's member": {
+			files: sources{
+				"Dockerfile":       nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/api/lib/m.js /a/\nCMD node /a/m.js",
+				"api/package.json": "{}",
+			},
+			want: "ignored: node_modules api/node_modules",
 		},
 		"build with the whole stage": {
-			files: sources{"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop /a\nCMD node /a/dist/m.js"},
-			want:  `module: "dist/m.js"`, not: "node_modules",
+			files: sources{
+				"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop /a\nCMD node /a/dist/m.js",
+			},
+			want: `module: "dist/m.js"`, not: "node_modules",
+		},
+		"build with a stage that was copied in parts": {
+			files: sources{
+				"Dockerfile": "FROM node\nWORKDIR /b\nCOPY package.json .\nRUN npm ci\nCOPY web.js .\nRUN npm run build\n" +
+					"FROM node\nCOPY --from=0 /b /a\nCMD node /a/dist/m.js",
+			},
+			want: `module: "dist/m.js"`, not: "node_modules",
 		},
 		"build, and packages of its own": {
 			files: sources{
@@ -105,12 +123,37 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			want: "args: [new] … step-1: … unless-exists: /app/db/c.yml step-2: … count: 0",
 		},
 		"link to settings that the start creates": {
-			files: sources{"Dockerfile": nodeImage + "RUN npm ci && ln -s /c/a.json a.json\nCMD cp d.json /c/a.json && node web", "d.json": ""},
-			want:  `code - "d.json:/app/a.json" - "d.json:/c/a.json" process`,
+			files: sources{
+				"Dockerfile": nodeImage + "RUN npm ci && ln -s /c/a.json a.json\nCMD cp d.json /c/a.json && node web", "d.json": "",
+			},
+			want: `a second copy … code - "d.json:/app/a.json" - "d.json:/c/a.json" process`,
 		},
+		"image for releases in dev": {
+			files: sources{"dev/build/Dockerfile": nodeImage + "CMD node web", "dev/Dockerfile": nodeImage + "CMD node other a"},
+			want:  `module: "web.js"`, not: "starts a server, too",
+		},
+		"workspace whose package comes later, and a tool of its own": {
+			files: sources{
+				"Dockerfile": "FROM node\nWORKDIR /a\nCOPY pnpm-workspace.yaml .\nRUN pnpm i\nCOPY . .\n" +
+					"RUN pnpm patch-all && pnpm other\nCMD node web",
+				"pnpm-workspace.yaml": "", "package.json": `{"devDependencies": {"patch-all": "1"}}`,
+			},
+			want: "leaves out `pnpm other` … " + `build: "pnpm install && pnpm patch-all"`,
+		},
+		"example values for the build": {
+			files: sources{"Dockerfile": nodeImage + "RUN cp .env.example .env && npm run build\nCMD node web", ".env.example": "A=1"},
+			want:  `build: "if ! test -e ./.env; then cp ./.env.example ./.env && trap 'rm ./.env' EXIT; fi && npm run build"`,
+		},
+		"packages that only the build lacks": {
+			files: sources{"package.json": `{"scripts": {"start": "node web", "build": "tsc"}, "dependencies": {"a": "1"}}`},
+			want:  `build: "npm install && npm run build"`, not: "before the deploy",
+		},
+		"highlighter": {files: sources{"public/dockerfile.min.js": "hljs"}, want: `module: "other.js"`, not: "before FROM"},
 		"seed of Prisma": {
 			files: sources{
-				"Dockerfile": nodeImage + "CMD npx prisma db seed && node web", "prisma.config.ts": "  migrations: {seed: 'tsx other.js all'},",
+				"Dockerfile": nodeImage + "CMD npx prisma db seed && node web",
+
+				"prisma.config.ts": "  migrations: {seed: 'tsx other.js all'},",
 			},
 			want: `step-1: module: "other.js" args: [all]`,
 		},
@@ -130,7 +173,8 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			files: sources{
 				"package.json": `{"scripts": {"build": "next build"}, "dependencies": {"next": "16"}}`, "extra/a": "",
 				"Dockerfile": "FROM node AS b\nWORKDIR /b\nCOPY . .\nRUN npm run build\nFROM node\nWORKDIR /app\n" +
-					"COPY --from=b /b/.next/standalone ./\nCOPY --from=b /b/.next/static .next/static\nCOPY extra ./extra\nCMD node server.js",
+					"COPY --from=b /b/.next/standalone ./\nCOPY --from=b /b/.next/static .next/static\nCOPY extra ./extra\n" +
+					"CMD node server.js",
 			},
 			want: `module: ".next/standalone/server.js" … project: .next/standalone … ` +
 				`code - ".next/static:/app/.next/static" - "extra:/app/extra" process`,
@@ -249,7 +293,8 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 		"by make, for a finished binary": {
 			files: sources{
 				"Dockerfile": "FROM alpine\nCOPY shop /\nCMD /shop", "e.go": embedding,
-				"Makefile": "build:\n\tnpm --prefix ui run build\n\tmv ui/dist/a.htm ui/dist/b.htm\n\tmv ui/dist static\n\tgo build -tags ui",
+				"Makefile": "build:\n\tnpm --prefix ui run build\n\tmv ui/dist/a.htm ui/dist/b.htm\n\tmv ui/dist static\n" +
+					"\tgo build -tags ui",
 			},
 			want: `build: "(cd ui && npm run build) && cp -R ./ui/dist/. ./static && ` +
 				`… cp ./ui/dist/a.htm ./static/b.htm" build-tags: [ui]`,
@@ -263,13 +308,27 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 			want: `mkdir -p ./static/dist && cp ./ui/dist/a.css ./static/dist/a.css && ` +
 				`mkdir -p ./static/dist/js && cp -R ./ui/dist/*.js ./static/dist/js"`,
 		},
+		"patterns that stand for no build": {
+			files: sources{
+				"Dockerfile": goStage + "RUN cd ui && yarn && yarn build\nRUN mkdir /www && cp *.html build/*.js /www && " +
+					"cp ui/dist/*.txt static && cp ui/dist/.*/*.md static\nRUN go build\nCMD ./shop",
+				"build/key.pem": "", "static/a": "", "e.go": embedding,
+			},
+			want: `lacks /www/*.html, /www/*.js, /s/static/*.txt … cp './ui/dist/.*/*.md'`, not: ":/www",
+		},
 		"mounted in parts": {
-			files: sources{"Dockerfile": goStage + "RUN cd ui && yarn && yarn build && mkdir /www && cp dist/*.js /www\nRUN go build\nCMD ./shop"},
-			want:  `"ui/dist:/www"`, not: "*",
+			files: sources{
+				"Dockerfile": goStage + "RUN cd ui && yarn && yarn build && mkdir /www && cp dist/*.js /www\nRUN go build\nCMD ./shop",
+			},
+			want: `"ui/dist:/www"`, not: "*",
 		},
 		"embedded by a script for releases": {
 			files: sources{"e.go": "package main\n//go:embed all:web/dist", "web/dist/.gitkeep": ""},
 			want:  `npm run build) && (test ! -d ./ui/dist || cp -R ./ui/dist/. ./web/dist)"`,
+		},
+		"in the background": {
+			files: sources{"Dockerfile": goStage + "RUN npm run build:a --prefix ui & npm run build:b --prefix ui & wait\n" + goServer},
+			want:  `build: "(cd ui && npm run build:a && npm run build:b)"`,
 		},
 		"by generators": {
 			files: sources{
@@ -295,30 +354,67 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 	})
 }
 
+func TestStepOfAFirstStartWaitsForTheUserIfItsFileMayNeverAppear(t *testing.T) {
+	for _, image := range []string{
+		nodeImage + "CMD if [ ! -f /d/key ]; then openssl rand -out /d/key 32; node a --reset; fi",
+		nodeImage + "CMD if [ ! -f /d/done ]; then node a --reset; date | tee /d/done; fi",
+		nodeImage + "CMD if [ ! -f /d/a.db ]; then node a migrate; node a seed; fi",
+		nodeImage + "CMD if [ ! -f /d/a.yml ] && [ ! -f /d/a.json ]; then node a; fi",
+		nodeImage + "CMD [ -f /run/a ] || node a",
+		"FROM node\nCOPY . .\nCMD [ -f a.json ] || node a.js a.json",
+	} {
+		got := adoptFiles(t, sources{"package.json": "{}", "a.js": "", "Dockerfile": image + "; node a web"})
+		if !strings.Contains(got, "count: 0") || strings.Contains(got, "unless-exists") {
+			t.Errorf("%s\ngives %s", image, got)
+		}
+	}
+}
+
+func TestDockerfileFindsAGoProgramBelowAFrontEnd(t *testing.T) {
+	checkImages(t, sources{"package.json": viteBuild, "core/go.mod": "module shop", "core/m.go": aServer}, map[string]imageCase{
+		"that it starts": {
+			files: sources{"Dockerfile": "FROM golang\nWORKDIR /s\nCOPY core .\nRUN go build -o shop\nCMD ./shop"},
+			want:  `module: "./core"`,
+		},
+		"that is only a tool": {
+			files: sources{"Dockerfile": nodeImage + "RUN go build -C core -o shop\nCMD node web", "web.js": ""},
+			want:  `module: "web.js"`,
+		},
+	})
+}
+
 func TestFilesOfAGoImage(t *testing.T) {
-	common := sources{"go.mod": "module shop", "m.go": aServer, "i18n/a.yml": "", "i18n/b.yml": "", "i18n/c.yml": "", "i18n/e.go": "package i"}
+	common := sources{"go.mod": "module shop", "m.go": aServer, "i18n/e.go": "package i"}
+	for _, language := range "abcdefghi" {
+		common["i18n/"+string(language)+".yml"] = ""
+	}
 	const translations = "COPY i18n/*.yml /data/i18n/\n"
 	checkImages(t, common, map[string]imageCase{
-		"all of a directory": {files: sources{"Dockerfile": goStage + goServer + translations}, want: `code - "i18n:/data/i18n" process`},
+		"all of a directory": {
+			files: sources{"Dockerfile": goStage + goServer + translations}, want: `code - "i18n:/data/i18n" process`,
+		},
 		"most of a directory": {
 			files: sources{"Dockerfile": goStage + goServer + translations, "i18n/key.pem": ""},
-			want:  `"i18n/a.yml:/data/i18n/a.yml" … "i18n/c.yml:/data/i18n/c.yml" process`,
+			want:  `"i18n/a.yml:/data/i18n/a.yml" … "i18n/i.yml:/data/i18n/i.yml" process`,
 		},
 		"from the archive of a release": {
 			files: sources{
 				"Dockerfile": "FROM alpine AS a\nRUN curl https://example.com/a | tar x\nFROM alpine\nCOPY --from=a /shop /shop\n" +
-					"COPY --from=a /config /config\nCOPY --from=a /i18n /i18n\nCMD /shop",
-				"config/a.yml": "",
+					"COPY --from=a /config /config\nCOPY --from=a /i18n /i18n\nCOPY --from=a /conf /conf\n" +
+					"COPY --from=a /public /public\nCMD /shop",
+				"config/a.yml": "", "conf/key": "", ".gitignore": "conf", "public/a": "", ".dockerignore": "public",
 			},
-			want: `the project's config instead … lacks /i18n … code - "config:/config" process`,
+			want: `the project's config instead … lacks /i18n, /conf, /public; … code - "config:/config" process`,
 		},
 		"finished binary of another name": {
 			files: sources{"docker/Dockerfile": "FROM scratch\nCOPY brand /\nENV A=1\nCMD /brand"},
 			want:  `A: "1"`,
 		},
 		"first start outside of the volume": {
-			files: sources{"Dockerfile": goStage + goServer + "VOLUME /data\nCMD [ -f /etc/a.yml ] || /shop init /etc/a.yml; /shop -c /etc/a.yml"},
-			want:  "volume: / … unless-exists: /etc/a.yml", not: "it names",
+			files: sources{
+				"Dockerfile": goStage + goServer + "VOLUME /data\nCMD [ -f /etc/a.yml ] || /shop init /etc/a.yml; /shop -c /etc/a.yml",
+			},
+			want: "volume: / … unless-exists: /etc/a.yml", not: "it names",
 		},
 	})
 }
@@ -327,6 +423,7 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 	for run, want := range map[string]string{
 		"npm i -g pnpm":                     "leaves out `npm i -g pnpm`",
 		"npm config set a b":                "leaves out `npm config set a`",
+		"yarn config set a b":               "leaves out `yarn config set a`",
 		"pnpm setup":                        "leaves out `pnpm setup`",
 		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
 		"npx browser install":               "leaves out `npx browser install`",
@@ -341,7 +438,9 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"rm -rf /etc/a old && cp web.js /a": `"web.js:/a"`,
 	} {
 		got := adoptFiles(t, sources{
-			"package.json": `{"dependencies": {"browser": "1"}}`, "web.js": "", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
+			"package.json": `{"dependencies": {"browser": "1", "config": "1"}}`, "web.js": "",
+			"Dockerfile": nodeImage + "RUN " + run + "\n" +
+				"CMD node web",
 		})
 		if wantInOrder(t, got, want); strings.Contains(got, "build: ") {
 			t.Errorf("%s is repeated: %s", run, got)
@@ -350,8 +449,10 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 	wantInOrder(t, adoptFiles(t, sources{
 		"package.json": "{}", "web.js": "", "c.example.js": "", "d.js": "mine", "e.js": "",
 		"Dockerfile": nodeImage + "ENV DATABASE_PATH=/data/a DB=file:/data/a BASE_URL=/a\n" +
-			"RUN cp c.example.js c.js && cp c.example.js d.js && cp c.example.js e.js && npm ci --cache /x && tsc --outDir /srv/shop/lib\nCMD node web",
-	}), "it replaces d.js with c.example.js before a build, but `build` keeps your file app: … "+`build: "npm install --no-save && (test -e ./c.js || (cp ./c.example.js ./c.js)) && `+
+			"RUN cp c.example.js c.js && cp c.example.js d.js && cp c.example.js e.js\n" +
+			"RUN npm ci --cache /x && tsc --outDir /srv/shop/lib\nCMD node web",
+	}), "it replaces d.js with c.example.js before a build, but `build` keeps your file app: … "+
+		`build: "npm install --no-save && (test -e ./c.js || (cp ./c.example.js ./c.js)) && `+
 		`BASE_URL=/a npx --no-install tsc --outDir lib"`)
 }
 
@@ -369,8 +470,10 @@ func TestComposeFileCompletesTheImage(t *testing.T) {
 				`env: A: "1.10" B: "2" PORT: "3000" … "c.yml:/etc/c.yml" mkdir: [/app/up, /data] … http-check: /up`,
 		},
 		"variables for other services": {
-			files: sources{"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, KIND=postgres, B=1]"},
-			want:  `left out: DB_HOST, DB_USER, KIND, URL … env: A: "0" B: "1" TOKEN`,
+			files: sources{
+				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, KIND=postgres, B=1]",
+			},
+			want: `left out: DB_HOST, DB_USER, KIND, URL … env: A: "0" B: "1" TOKEN`,
 		},
 		"the user's values win over examples": {
 			files: sources{
@@ -392,6 +495,10 @@ func TestComposeFileCompletesTheImage(t *testing.T) {
 		"of another image": {
 			files: sources{"compose.yaml": "services: {shop: {build: {dockerfile: Other}, environment: [A=1]}}"},
 			want:  `compose.yaml is ignored … A: "0"`,
+		},
+		"only with profiles": {
+			files: sources{"compose.yaml": "services: {shop: {image: shop, profiles: [a]}}"},
+			want:  "it starts no service without a profile",
 		},
 		"anchors": {
 			files: sources{"compose.yaml": "x-a: &a {A: 1}\nx-b: &b {<<: *a, B: 2}\n" + service + "    environment: *b"},

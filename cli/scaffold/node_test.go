@@ -96,14 +96,14 @@ func TestSvelteKitNeedsNoStartScript(t *testing.T) {
 }
 
 func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
-	const next = `module: ".next/standalone/server.js" build: "export NEXT_PRIVATE_STANDALONE=true ` +
+	const next = `module: ".next/standalone/server.js" build: "npm install && export NEXT_PRIVATE_STANDALONE=true ` +
 		`NEXT_PRIVATE_OUTPUT_TRACE_ROOT=\"$(pwd -P)\" && npm run build" … ` +
 		`project: .next/standalone … ".next/static:/app/.next/static" - "public:/app/public" process`
 	for _, c := range []struct{ uses, start, config, want string }{
 		{"next", "next start -p 4000", "// output: 'export'", next},
 		{"next", "node .next/standalone/server.js", "", next},
 		{"next", "node web && next start", "", next + ` … module: "web.js" project: . # the process sees these files in /app process`},
-		{"next", "node web", "", `module: "web.js" build: "npm run build" project: . `},
+		{"next", "node web", "", `module: "web.js" build: "npm install && npm run build" project: . `},
 		{"next", "next start", "export default { output: 'export' }", "docs/sites.md"},
 		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: !build node_modules .nuxt`},
 		{"@astrojs/node", "astro dev", "", `allowedDomains … passthroughImageService … module: "dist/server/entry.mjs"`},

@@ -126,7 +126,11 @@ func (p *project) outputsOf(pkg string, usual ...string) (names []string) {
 func (n *nodeProject) trimPackages() {
 	isInstalled := n.has(path.Join(n.pkg, "node_modules")) || n.has("node_modules") && n.patternsOf(".") != nil
 	if len(n.manifest.Dependencies) > 0 && !isInstalled && !n.installs() && n.outsidePackage() == "" {
-		n.notef("run `%s install` before the deploy", n.packageManager())
+		if install := n.packageManager() + " install"; len(n.builds) > 0 && n.enclosingWorkspace() == "" {
+			n.builds = slices.Insert(n.builds, 0, buildLine{n.pkg, install, true})
+		} else {
+			n.notef("run `%s` before the deploy", install)
+		}
 	}
 	for _, b := range n.builds {
 		if b.installs && !isBelow("/"+b.dir, path.Join("/", n.pkg)) && n.patternsOf(".") == nil && n.serverDir == "" {
@@ -134,6 +138,7 @@ func (n *nodeProject) trimPackages() {
 		}
 	}
 	if n.needsNoPackages() {
+		n.ignore("node_modules") // a workspace has them at its top
 		n.ignore(literalPattern(path.Join(n.pkg, "node_modules")))
 	}
 	n.omitsDev = (n.serverDir != "" && n.Dockerfile != "" || n.imagePrunes()) &&
@@ -171,10 +176,11 @@ func (n *nodeProject) imagePrunes() bool {
 // needsNoPackages reports whether the image has a built server, but not the packages of its build.
 func (n *nodeProject) needsNoPackages() bool {
 	mayHavePackages := func(f dockerfile.File) bool {
-		return strings.Contains(f.Path, "node_modules") || f.Built && isBelow("/"+f.Source, path.Join("/", n.pkg))
+		return strings.Contains(f.Path, "node_modules") || f.Built && path.Base(f.Path) == "package.json" ||
+			f.Source != "" && isBelow("/"+f.Source, path.Join("/", n.pkg))
 	}
 	mayInstall := func(s dockerfile.Step) bool { return s.Final && slices.Contains(dockerfile.PackageManagers, s.Args[0]) }
-	return n.Dockerfile != "" && n.serverDir == "" && len(n.steps) == 0 && dockerfile.BuildOutput.MatchString(n.server.module) &&
+	return n.Dockerfile != "" && n.serverDir == "" && len(n.steps) == 0 &&
 		slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool { return s.Kind == dockerfile.Builds }) &&
 		!slices.ContainsFunc(n.image.Files, mayHavePackages) && !slices.ContainsFunc(n.image.Steps, mayInstall)
 }

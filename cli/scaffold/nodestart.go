@@ -208,7 +208,7 @@ func (n *nodeProject) takeCommands(all []dockerfile.Command, origin string) erro
 		case err != nil:
 			n.notef("%s of %s is left out: %s", c, strings.Replace(origin, "its", n.Dockerfile+"'s", 1), err)
 		default:
-			n.addStep(n.image, step, c)
+			n.addStep(n.image, step, c, others)
 		}
 	}
 	if n.Dockerfile != "" && !strings.Contains(n.server.module, "node_modules/") {

@@ -31,7 +31,8 @@ func IsGoProject(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, name, "go.mod"))
 		return err == nil
 	}
-	return isModule(".") || slices.ContainsFunc([]string{"backend", "server", "api", "src"}, isModule) && !hasNodeServer(dir)
+	return isModule(".") || slices.ContainsFunc([]string{"backend", "server", "api", "src"}, isModule) && !hasNodeServer(dir) ||
+		startsGoBuild(dir)
 }
 
 // project is what the source of a program suggests.
