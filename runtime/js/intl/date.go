@@ -19,6 +19,9 @@ type dateFormat struct {
 	table   *cldr.Table
 	zone    zone
 	pattern pattern
+	// isISO says that it has the calendar iso8601, whose dates are the Gregorian ones. Polyfills of
+	// Temporal read its parts. We lack its patterns.
+	isISO bool
 }
 
 // components are the options that ask for a field, with the token for each value.
@@ -44,7 +47,11 @@ var hourLetters = map[string]byte{"h11": 'K', "h12": 'h', "h23": 'H', "h24": 'k'
 
 func newDateFormat(l locale, o *options) any {
 	f := &dateFormat{table: l.table()}
-	o.only("calendar", "ca", "gregory")
+	if f.isISO = strings.EqualFold(o.keyword("calendar", "ca"), "iso8601"); f.isISO {
+		o.show("calendar", "iso8601")
+	} else {
+		o.only("calendar", "ca", "gregory")
+	}
 	o.only("numberingSystem", "nu", "latn")
 	if o.choice("formatMatcher", "", "basic", "best fit") == "basic" {
 		o.lack("formatMatcher", "basic", "best fit")

@@ -130,7 +130,7 @@ func resolve(c *native.Call) (any, error) {
 	return s.resolved, nil
 }
 
-func partsOf(c *native.Call) (parts, error) {
+func partsOf(c *native.Call, asText bool) (parts, error) {
 	s, err := serviceOf(c)
 	if err != nil {
 		return nil, err
@@ -139,16 +139,19 @@ func partsOf(c *native.Call) (parts, error) {
 	if !ok {
 		return nil, native.TypeError("this class of Intl formats nothing")
 	}
+	if date, ok := f.(*dateFormat); ok && date.isISO && asText {
+		return nil, native.RangeError(`Intl has the calendar "iso8601" only for formatToParts: use gregory`)
+	}
 	return f.format(c)
 }
 
 func format(c *native.Call) (any, error) {
-	all, err := partsOf(c)
+	all, err := partsOf(c, true)
 	return all.String(), err
 }
 
 func formatToParts(c *native.Call) (any, error) {
-	all, err := partsOf(c)
+	all, err := partsOf(c, false)
 	if err != nil {
 		return nil, err
 	}

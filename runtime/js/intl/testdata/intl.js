@@ -42,6 +42,13 @@ test('dates and times', () => {
   );
 });
 
+test('polyfills of Temporal get the parts of the calendar iso8601', () => {
+  const format = new Intl.DateTimeFormat('en', { calendar: 'iso8601', timeZone: 'Asia/Tokyo' });
+  const { year, month, day } = Object.fromEntries(format.formatToParts(date).map(Object.values));
+  assert.deepEqual([format.resolvedOptions().calendar, +year, +month, +day], ['iso8601', 2023, 7, 16]);
+  assert.throws(() => format.format(date), /RangeError: .* only for formatToParts/);
+});
+
 test('numbers', () => {
   assert.equal(
     [1234567.8915, -0, NaN, 10n ** 21n].toLocaleString('en-IN'),
