@@ -104,17 +104,18 @@ export class KeyObject {
       if (format !== undefined && format !== 'buffer') throw invalidOption('format', format, 'buffer or jwk');
       return wrap(new Uint8Array(state.secret));
     }
-    const isSealed = cipher !== undefined && state.type === 'private';
+    const isSealed = (cipher ?? passphrase) != null && state.type === 'private';
     if (isSealed && (format === 'jwk' || (format === 'der' && type !== 'pkcs8')))
       throw nodeError(Error, 'ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS', 'only pem, and der with pkcs8, can have a passphrase');
+    if (isSealed && !cipher) throw invalidOption('cipher', cipher, 'aes-256-cbc with a passphrase');
     const [own, der] = encoded(state) as [KeyFormat, Bytes];
     if (format === 'jwk') return host.cryptoExportJWK(own, der);
     if (format !== 'pem' && format !== 'der') throw invalidOption('format', format, 'pem, der or jwk');
     if (type !== own && type !== 'pkcs1' && type !== 'sec1') throw invalidOption('type', type, own);
     let [headers, result] = ['', type === own ? der.slice() : host.cryptoExport(own, der, type as 'pkcs1' | 'sec1')];
     let label = labels[type === 'pkcs1' ? (`pkcs1-${state.type}` as const) : (type as KeyFormat)];
-    if (isSealed && type === own) [label, result] = [`ENCRYPTED ${label}`, sealPKCS8(result, cipher, passphrase)];
-    else if (isSealed) [headers, result] = sealPEM(result, cipher, passphrase);
+    if (isSealed && type === own) [label, result] = [`ENCRYPTED ${label}`, sealPKCS8(result, cipher!, passphrase)];
+    else if (isSealed) [headers, result] = sealPEM(result, cipher!, passphrase);
     if (format === 'der') return wrap(result);
     return `-----BEGIN ${label}-----\n${headers}${result.toBase64().replace(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`;
   }
@@ -193,7 +194,8 @@ export function optionsOf<T>(key: unknown): Partial<T> & KeyOptions {
 
 /** Reads a key in any form. A private key will do as a public one. */
 export function pairOf(given: unknown, type: 'public' | 'private'): Described {
-  const { key, format = 'pem', type: structure, encoding, passphrase } = optionsOf(given);
+  const { key, format = 'pem', type: structure, encoding, passphrase: phrase } = optionsOf(given);
+  const passphrase = typeof phrase === 'string' ? input('passphrase', phrase, encoding) : phrase;
   const state = stateOf(key);
   if (state) {
     if (state.type === 'private' || state.type === type) return state.pair;

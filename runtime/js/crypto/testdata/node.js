@@ -282,6 +282,10 @@ UWHns6KkuLjUFGn7auNg5bm0Kh/FvttMIogDMncYNoI=
   const options = { format: 'der', type: 'sec1', cipher: 'aes-128-cbc', passphrase };
   failsWith('ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS', () => own.export(options));
   assert.throws(() => own.export({ ...options, format: 'pem', passphrase: undefined }), /passphrase/);
+  failsWith('ERR_INVALID_ARG_VALUE', () => own.export({ format: 'pem', type: 'pkcs8', passphrase }));
+  failsWith('ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS', () => own.export({ format: 'jwk', passphrase }));
+  assert.ok(own.export({ format: 'pem', type: 'pkcs8', cipher: null }).startsWith('-----BEGIN PRIVATE'));
+  assert.equal(secretOf({ key: hex(byNode[0]), passphrase: hex(passphrase), encoding: 'hex' }), d);
   const der = own.export({ ...options, type: 'pkcs8' });
   for (let size = 0; size < der.length; size++) assert.throws(() => secretOf({ key: der.subarray(0, size), format: 'der', type: 'pkcs8' }));
 });
