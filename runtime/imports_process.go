@@ -11,6 +11,7 @@ import (
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
+	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -60,11 +61,20 @@ type Process struct {
 }
 
 // isSkipped reports whether the guest has the file of [Process.UnlessExists].
-func (h *host) isSkipped() (bool, error) {
+func (h *host) isSkipped() (_ bool, err error) {
 	p := h.spec.Process
 	if p == nil || p.UnlessExists == "" {
 		return false, nil
 	}
+	defer func() { // see interrupt; no call of wazero is below this function
+		switch cause := recover().(type) {
+		case nil:
+		case *sys.ExitError:
+			err = cause
+		default:
+			panic(cause)
+		}
+	}()
 	if f := h.spec.family; f != nil {
 		f.files.holder = h.work // it has no children yet
 	}

@@ -140,6 +140,22 @@ func TestGuestChangesItsPrivateCopy(t *testing.T) {
 	}
 }
 
+func TestOnlyRegularFilesGetASizeAndOnlyAPossibleOne(t *testing.T) {
+	g := newGuest(t, mib)
+	file := g.open("a", How{Create: true})
+	defer file.Close()
+	g.want(g.SetSize(1), ErrIsDirectory)
+	g.want(file.SetSize(-1), ErrInvalid)
+	g.want(file.SetSize(MaxLimit+1), ErrTooLarge)
+}
+
+func TestHidingAPackedFileNeedsRoom(t *testing.T) {
+	g := newGuest(t, 64<<10, Mount{Path: "/", Image: pack(t, map[string]string{"a": "", "b": ""})})
+	g.want(g.Remove("a"), nil)
+	g.fs.limit = g.fs.used
+	g.want(g.Remove("b"), ErrNoSpace)
+}
+
 // The commits of a Flask app's sqlite3 vanished after each request, without a word.
 func TestFirstDatabaseThatDoesNotLastIsReported(t *testing.T) {
 	for _, ending := range []string{"-journal", "-wal"} {
