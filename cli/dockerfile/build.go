@@ -48,15 +48,15 @@ type Copy struct {
 // PackageManagers are those of Node.js.
 var PackageManagers = strings.Fields("npm pnpm yarn bun")
 
-// managerCommands are their own commands, which win over a package with the same name.
-var managerCommands = strings.Fields(`add bin cache config create dlx env global import init link login node pack patch plugin
-	remove runtime self-update set store unlink up update upgrade version`)
-
 var (
 	// BuildTool matches the commands of well-known compilers and bundlers.
 	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
 		`(ncc|nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
 	buildName = regexp.MustCompile(`^(build|compile|bundle|generate)\b`)
+	// saysBuild matches the commands of other tools whose words show that they build.
+	saysBuild = regexp.MustCompile(`^(\S*(build|codegen|patch-)\S*|\S+ (build|compile|bundle|generate|codegen))( |$)`)
+	// harmfulTool matches the commands of tools that change a database, publish, or never end.
+	harmfulTool = regexp.MustCompile(`\b(db|drop|reset|release|vercel|netlify|watch|preview|http-server)\b`)
 	// notABuild matches the names of checks, and of tasks that may change a server or the machine.
 	notABuild = regexp.MustCompile(`(?i)\b(tests?|e2e|(es)?lint|type-?check|check|audit|migrat\w*|seed|deploy|publish|push|upload|` +
 		`setup|telemetry|prune|start|serve|dev)\b`)
@@ -102,8 +102,11 @@ func (s *stage) addStep(c Command) {
 		return
 	}
 	step := Step{Command: c, Home: s.source(c.Dir)}
-	if step.Home != "" && Known(c.Args...) && (!c.Beside || c.background) { // builds may run in parallel
+	if step.Home != "" && Known(c.Args...) && (!c.Beside || c.background) {
 		step.Kind = s.kindOf(c)
+	}
+	if c.background && step.Kind == Builds && !slices.ContainsFunc(c.Args, buildName.MatchString) { // it may be a server
+		step.Kind = Other
 	}
 	step.tree = s.clone()
 	output, _ := cutOption(c.Args[1:], "-o -O --output --outDir --outdir --out-dir --output-path --dest")
@@ -158,7 +161,7 @@ func (s *stage) kindOf(c Command) Kind {
 	case isManager && name != "npm" && (m.Scripts[verb] != "" && verb != "version" || buildName.MatchString(verb) ||
 		BuildTool.MatchString(line) || strings.HasPrefix(line, "workspaces foreach ")):
 		return kindOfTask(line)
-	case isManager && name != "npm" && !slices.Contains(managerCommands, verb):
+	case isManager && name != "npm" && saysBuild.MatchString(line):
 		return m.kindOfTool(line)
 	case BuildTool.MatchString(name + " " + line):
 		return Builds
@@ -188,7 +191,8 @@ func (t *tree) manifest(dir string) (m manifest, ok bool) {
 func (m manifest) kindOfTool(line string) Kind {
 	tool, task, _ := strings.Cut(line, " ")
 	isOwn := m.Dependencies[tool]+m.DevDependencies[tool] != ""
-	if BuildTool.MatchString(line) || isOwn && !strings.HasPrefix(task, "install") { // such as that of a browser
+	installs := strings.HasPrefix(task, "install") // such as a browser
+	if BuildTool.MatchString(line) || isOwn && !installs && !harmfulTool.MatchString(line) {
 		return kindOfTask(line)
 	}
 	return Other

@@ -134,11 +134,15 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 // lendEnvFile gives the build an image's example values if the user has no .env. The copy doesn't
 // stay, because a deploy would take it for the user's. A shell has only one trap.
 func (p *project) lendEnvFile(c dockerfile.Copy) {
-	if !slices.ContainsFunc(p.builds, func(b buildLine) bool { return strings.Contains(b.text, " && trap ") }) {
-		to := shellLine([]string{"./" + c.To})
-		remove := shellLine([]string{"trap", "rm " + to, "EXIT"})
-		p.addBuild(".", fmt.Sprintf("if ! test -e %s; then %s && %s; fi", to, copyLine(c, false), remove))
+	from, to := shellLine([]string{"./" + c.From}), shellLine([]string{"./" + c.To})
+	remove := shellLine([]string{fmt.Sprintf("if cmp -s %s %s; then rm %[2]s; fi", from, to)})
+	line := fmt.Sprintf("if ! test -e %s; then trap %s EXIT; trap 'exit 1' HUP INT TERM; cp %s %[1]s; fi", to, remove, from)
+	isOther := func(b buildLine) bool { return strings.Contains(b.text, "; then trap ") && b.text != line }
+	if p.has(c.To) || slices.ContainsFunc(p.builds, isOther) {
+		p.imageNotef("it builds with %s as %s, but `build` uses your own file, if you have one", c.From, c.To)
+		return
 	}
+	p.addBuild(".", line)
 }
 
 // plainPattern matches a path with stars that needs no quotes, and can't match .. in a shell.

@@ -71,7 +71,8 @@ func startsGoBuild(dir string) bool {
 		return false
 	}
 	i := newGoImage(source, image)
-	return slices.ContainsFunc(i.builds, func(b goBuild) bool { return b.output == i.binary() })
+	wrapsNode := slices.ContainsFunc(i.Server.Args, func(arg string) bool { return nodeTool.MatchString(arg + " ") })
+	return !wrapsNode && slices.ContainsFunc(i.builds, func(b goBuild) bool { return b.output == i.binary() })
 }
 
 func isGoCommand(args []string) bool {

@@ -242,6 +242,9 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		if f.Edited && !unreadFile.MatchString(f.Path) && f.Source != "" {
 			edited = appendNew(edited, f.Source)
 		}
+		if path.Base(f.Path) == ".env" && f.Source != "" && path.Base(f.Source) != ".env" {
+			p.imageNotef("the program gets %s as its .env: replace example passwords with app-secrets", f.Source)
+		}
 		if f.IsLink {
 			p.imageNotef("its link %s becomes a second copy of %s, so change both", f.Path, f.Source)
 		}

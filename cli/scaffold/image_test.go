@@ -2,10 +2,13 @@ package scaffold
 
 import (
 	"maps"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/cli/dockerfile"
 )
 
 // imageCase is a project, parts of what init writes for it, and what it must not write.
@@ -85,7 +88,8 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 		},
 		"bundle of a workspace's member": {
 			files: sources{
-				"Dockerfile":       nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/api/lib/m.js /a/\nCMD node /a/m.js",
+				"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\n" +
+					"COPY --from=0 /srv/shop/api/lib/m.js /a/\nCMD node /a/m.js",
 				"api/package.json": "{}",
 			},
 			want: "ignored: node_modules api/node_modules",
@@ -142,7 +146,15 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 		},
 		"example values for the build": {
 			files: sources{"Dockerfile": nodeImage + "RUN cp .env.example .env && npm run build\nCMD node web", ".env.example": "A=1"},
-			want:  `build: "if ! test -e ./.env; then cp ./.env.example ./.env && trap 'rm ./.env' EXIT; fi && npm run build"`,
+			want:  `gets .env.example as its .env … cp ./.env.example ./.env; fi && npm run build"`,
+		},
+		"own values for the build": {
+			files: sources{"Dockerfile": nodeImage + "RUN cp a.txt .env && npm run build\nCMD node web", "a.txt": "", ".env": ""},
+			want:  "`build` uses your own file", not: "trap",
+		},
+		"packages that the start installs": {
+			files: sources{"Dockerfile": nodeImage + "RUN npm run build\nFROM node\nCOPY web.js /a/\nCMD npm i && node /a/web.js"},
+			want:  `module: "web.js"`, not: "node_modules",
 		},
 		"packages that only the build lacks": {
 			files: sources{"package.json": `{"scripts": {"start": "node web", "build": "tsc"}, "dependencies": {"a": "1"}}`},
@@ -376,11 +388,32 @@ func TestDockerfileFindsAGoProgramBelowAFrontEnd(t *testing.T) {
 			files: sources{"Dockerfile": "FROM golang\nWORKDIR /s\nCOPY core .\nRUN go build -o shop\nCMD ./shop"},
 			want:  `module: "./core"`,
 		},
+		"that only starts node": {
+			files: sources{"Dockerfile": nodeImage + "RUN go build -C core -o /run\nCMD /run node web", "web.js": ""},
+			want:  "found no server",
+		},
 		"that is only a tool": {
 			files: sources{"Dockerfile": nodeImage + "RUN go build -C core -o shop\nCMD node web", "web.js": ""},
 			want:  `module: "web.js"`,
 		},
 	})
+}
+
+func TestExampleValuesOfABuildDoNotStay(t *testing.T) {
+	for build, want := range map[string]string{"true": "", "false": "", "kill $$; sleep 1": "", "echo A=mine >.env": "A=mine\n"} {
+		p := &project{dir: t.TempDir()}
+		if err := os.WriteFile(p.local("an example"), []byte("A=1\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p.lendEnvFile(dockerfile.Copy{From: "an example", To: ".env"})
+		shell := exec.CommandContext(t.Context(), "sh", "-c", p.builds[0].text+" && cat .env && "+build)
+		shell.Dir = p.dir
+		seen, _ := shell.Output()               // some of the builds fail
+		left, _ := os.ReadFile(p.local(".env")) // it is missing after most
+		if string(seen) != "A=1\n" || string(left) != want {
+			t.Errorf("%s sees %q, and leaves %q", build, seen, left)
+		}
+	}
 }
 
 func TestFilesOfAGoImage(t *testing.T) {
@@ -424,6 +457,9 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"npm i -g pnpm":                     "leaves out `npm i -g pnpm`",
 		"npm config set a b":                "leaves out `npm config set a`",
 		"yarn config set a b":               "leaves out `yarn config set a`",
+		"npx browser db drop":               "leaves out `npx browser db drop`",
+		"yarn browser":                      "leaves out `yarn browser`",
+		"node web.js & sleep 1":             "leaves out `node web.js`",
 		"pnpm setup":                        "leaves out `pnpm setup`",
 		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
 		"npx browser install":               "leaves out `npx browser install`",

@@ -179,10 +179,12 @@ func (n *nodeProject) needsNoPackages() bool {
 		return strings.Contains(f.Path, "node_modules") || f.Built && path.Base(f.Path) == "package.json" ||
 			f.Source != "" && isBelow("/"+f.Source, path.Join("/", n.pkg))
 	}
-	mayInstall := func(s dockerfile.Step) bool { return s.Final && slices.Contains(dockerfile.PackageManagers, s.Args[0]) }
+	isManager := func(c dockerfile.Command) bool { return slices.Contains(dockerfile.PackageManagers, c.Args[0]) }
+	mayInstall := func(s dockerfile.Step) bool { return s.Final && isManager(s.Command) }
 	return n.Dockerfile != "" && n.serverDir == "" && len(n.steps) == 0 &&
 		slices.ContainsFunc(n.image.Steps, func(s dockerfile.Step) bool { return s.Kind == dockerfile.Builds }) &&
-		!slices.ContainsFunc(n.image.Files, mayHavePackages) && !slices.ContainsFunc(n.image.Steps, mayInstall)
+		!slices.ContainsFunc(n.image.Files, mayHavePackages) && !slices.ContainsFunc(n.image.Steps, mayInstall) &&
+		!slices.ContainsFunc(n.image.Before, isManager)
 }
 
 func (n *nodeProject) isForDevelopment(module string) bool {
