@@ -66,6 +66,9 @@ var dockerfiles = map[string]string{
 	"\nENV A=1":         `line 2: "ENV" comes before FROM`,
 	"FROM a\nCOPY":      "has no arguments",
 	"FROM a\nRUN <<END": "no line ends",
+
+	"FROM a\nCMD printenv A || x":                    `["x"]`,
+	"FROM a" + strings.Repeat("\nRUN x", maxSteps+1): "too many files or commands",
 }
 
 func TestInstructionsMeanWhatTheyMeanToDocker(t *testing.T) {

@@ -160,7 +160,14 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			files: sources{"package.json": `{"scripts": {"start": "node web", "build": "tsc"}, "dependencies": {"a": "1"}}`},
 			want:  `build: "npm install && npm run build"`, not: "before the deploy",
 		},
-		"highlighter": {files: sources{"public/dockerfile.min.js": "hljs"}, want: `module: "other.js"`, not: "before FROM"},
+		"highlighter":  {files: sources{"public/dockerfile.min.js": "hljs"}, want: `module: "other.js"`, not: "before FROM"},
+		"of a package": {files: sources{"node_modules/a/Dockerfile": nodeImage + "CMD node web"}, want: `module: "other.js"`},
+		"missing server": {
+			files: sources{"Dockerfile": nodeImage + "CMD node gone.js"}, want: "gone.js is not a JavaScript file",
+		},
+		"script without a server": {
+			files: sources{"package.json": `{"scripts": {"start": "node web & node other &"}}`}, want: "ends in no single program",
+		},
 		"seed of Prisma": {
 			files: sources{
 				"Dockerfile": nodeImage + "CMD npx prisma db seed && node web",

@@ -1,0 +1,18 @@
+package spec
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/urfave/cli/v2"
+)
+
+func TestOmitDevNeedsAProject(t *testing.T) {
+	app := &cli.App{Flags: Flags(), Action: func(c *cli.Context) error {
+		_, err := readProject(c)
+		return err
+	}}
+	if err := app.Run([]string{"run", "--process", "--omit-dev"}); err == nil || !strings.Contains(err.Error(), "needs --project") {
+		t.Errorf("got %v", err)
+	}
+}
