@@ -135,7 +135,7 @@ func (p *project) addCopies(step dockerfile.Step, isRead func(to string) bool) {
 // stay, because a deploy would take it for the user's. A shell has only one trap.
 func (p *project) lendEnvFile(c dockerfile.Copy) {
 	from, to := shellLine([]string{"./" + c.From}), shellLine([]string{"./" + c.To})
-	remove := shellLine([]string{fmt.Sprintf("if cmp -s %s %s; then rm %[2]s; fi", from, to)})
+	remove := shellLine([]string{fmt.Sprintf(`if [ "$(cat %s)" = "$(cat %s)" ]; then rm %[2]s; fi`, from, to)})
 	line := fmt.Sprintf("if ! test -e %s; then trap %s EXIT; trap 'exit 1' HUP INT TERM; cp %s %[1]s; fi", to, remove, from)
 	isOther := func(b buildLine) bool { return strings.Contains(b.text, "; then trap ") && b.text != line }
 	if p.has(c.To) || slices.ContainsFunc(p.builds, isOther) {

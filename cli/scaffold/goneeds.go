@@ -128,7 +128,7 @@ func (g *goProject) addFrontEnds(read []string) {
 // copiesToEmbed puts the build of the package in dir where the program embeds a missing build, as
 // the project's script for releases would.
 func (g *goProject) copiesToEmbed(dir string, missing []string) (lines []buildLine) {
-	outputs := only(g.outputsOf(dir), func(name string) bool { return filepath.IsLocal(name) })
+	outputs := only(g.outputsOf(dir), filepath.IsLocal)
 	at := slices.IndexFunc(outputs, dockerfile.BuildOutput.MatchString)
 	for _, pattern := range missing {
 		to := strings.TrimPrefix(builtPages.FindString("/"+pattern), "/")
