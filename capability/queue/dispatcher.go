@@ -30,6 +30,8 @@ type dispatcher struct {
 	lease time.Duration
 	clock *clock.Clock
 
+	mended time.Time // see mendTimes; only the rounds use it
+
 	wake  chan struct{} // has a token if a call has arrived
 	ended chan struct{}
 	err   error // why; set before ended is closed

@@ -431,3 +431,14 @@ func TestClockThatOthersContradictStartsNoDelayedJobEarly(t *testing.T) {
 	clocktest.SetAhead(r.group.Clock, 0)
 	r.claim("one", 10)
 }
+
+// In the storm with the seed 2273853364, the leader's clock was 15 minutes fast for a moment.
+func TestJobWithoutADelayRunsAlthoughAFastClockHasStampedIt(t *testing.T) {
+	r := newRig(t, time.Hour)
+	r.send(capability.Job{Data: []byte("now")})
+	r.send(capability.Job{Data: []byte("later"), Delay: time.Minute})
+	r.exec(r.sql(), "UPDATE wasmatrix_jobs SET due = due + 900000, sent = sent + 900000")
+	if jobs := r.claim("one", 5); len(jobs) != 1 || string(jobs[0].GetData()) != "now" {
+		t.Errorf("got %v", jobs)
+	}
+}

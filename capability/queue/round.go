@@ -16,7 +16,7 @@ import (
 // mostClaimed is how many jobs one round claims. Their data must fit into one result.
 const mostClaimed = 64
 
-// Every statement finds its rows through an index, so waiting jobs cost nothing.
+// Every statement finds its rows through an index or reads few, so waiting jobs cost nothing.
 const (
 	// lookAtJobs returns the running jobs, and then when the next one is due.
 	lookAtJobs = `SELECT id, attempt FROM wasmatrix_jobs WHERE queue = ?1 AND state = 'running'
@@ -37,7 +37,17 @@ RETURNING ` + jobColumns + `, data`
 	// An interrupted job keeps its place at the front.
 	releaseJob = `UPDATE wasmatrix_jobs SET error = ?4, state = 'waiting'` + ofAttempt + ifRunning
 	ifRunning  = ` AND +state = 'running'`
+
+	// fromTheFuture selects the jobs without a delay that a fast clock has stamped. Only the newest
+	// rows are read.
+	fromTheFuture = `SELECT number
+FROM (SELECT rowid AS number, queue, state, due, sent FROM wasmatrix_jobs ORDER BY rowid DESC LIMIT 1000)
+WHERE queue = ?1 AND state = 'waiting' AND due = sent AND sent > ?2`
+	makeDue = `UPDATE wasmatrix_jobs SET due = ?3 WHERE rowid IN (` + fromTheFuture + `)`
 )
+
+// mendEvery is how often a dispatcher with waiting jobs looks for those from the future.
+const mendEvery = 5 * time.Second
 
 // view is the state of a queue at one moment.
 type view struct {
@@ -58,6 +68,9 @@ func (d *dispatcher) round(ctx context.Context) (next time.Time, err error) {
 	}
 	var claimed []*pb.Job
 	v, err := d.look(ctx)
+	if err == nil && !v.due.IsZero() && time.Since(d.mended) >= mendEvery {
+		err = d.mendTimes(ctx)
+	}
 	if err == nil && (len(v.running) > 0 || !v.due.IsZero()) {
 		if lost, room := d.plan(v); len(outcomes)+len(lost)+room > 0 {
 			v, claimed, err = d.write(ctx, outcomes)
@@ -80,6 +93,18 @@ func (d *dispatcher) round(ctx context.Context) (next time.Time, err error) {
 		return next, err
 	}
 	return d.followLocked(v, claimed), nil
+}
+
+// mendTimes makes the jobs due that were sent without a delay on a host whose clock was fast. Its
+// commit causes the next round.
+func (d *dispatcher) mendTimes(ctx context.Context) error {
+	d.mended = time.Now()
+	future := d.now().Add(clock.Noise).UnixMilli()
+	rows, err := d.db.rows(ctx, fromTheFuture, d.queue, future)
+	if len(rows) > 0 {
+		_, err = d.db.do(ctx, makeDue, d.queue, future, d.clock.Now().UnixMilli())
+	}
+	return err
 }
 
 func (d *dispatcher) look(ctx context.Context) (view, error) {
