@@ -130,7 +130,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	if spec.GetProcess() || s.Request != nil && i.pooled {
 		s.LosesFile = i.losesFile
 	}
-	s.LosesDatabase = i.losesDatabase
+	s.LosesDatabase, s.Remark = i.losesDatabase, i.out.remarkOnce
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	if s.Share == 0 { // a reservation belongs to its instance
 		s.Owner = cmp.Or(s.Owner, spec.GetApp())

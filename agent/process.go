@@ -48,9 +48,8 @@ type process struct {
 func (g *guests) runProcess(
 	ctx context.Context, clock *timeLimit, i *instance, module *wasm.Module, fuel uint64, begun func(),
 ) (e end) {
-	if !module.IsProcess() {
-		return i.notBegun(rpc.Errorf(rpc.InvalidRequest,
-			"--process needs the directory of a Go program or the source of a script, and not a finished module"))
+	if err := module.CheckProcess(i.rec.Load().GetSpec().GetWasiProcess()); err != nil {
+		return i.notBegun(err)
 	}
 	begun = sync.OnceFunc(begun)
 	return i.throughSelfRestarts(ctx, func(again *selfRestart, fuel uint64) end {
@@ -221,6 +220,9 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 		return nil
 	case errors.Is(err, live.ErrUnseen):
 		return hs.noRequests(i)
+	case errors.Is(err, live.ErrFull):
+		i.out.remarkOnce("%s", err)
+		return rpc.Errorf(rpc.ResourceExhausted, "%w", err)
 	case errors.Is(x.over(), errStreamEnds):
 		return nil
 	case x.signaled.Load() && x.isRepeatable():

@@ -47,6 +47,9 @@ func (s *Session) CheckTCP(ctx context.Context, capabilityID string) error {
 	return nil
 }
 
+// MayDial reports whether the grant tcp allows some port of a host. It records no refusal.
+func (s *Session) MayDial(host string) bool { return s.rights.Load().mayDial(host) }
+
 // Lookup returns the addresses of a host. The permissions for the host then apply to them.
 func (s *Session) Lookup(ctx context.Context, capabilityID, host string) ([]netip.Addr, error) {
 	ctx, began, err := s.begin(ctx, TypeTCP, "lookup")

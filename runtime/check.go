@@ -219,8 +219,14 @@ func typeText(params, results []api.ValueType) string {
 	return strings.TrimSpace(fmt.Sprintf("(%s) %s", names(params), names(results)))
 }
 
+const usesExceptions = "the module uses WebAssembly's exceptions, which wasmatrix doesn't support: " +
+	"build C++ with -fno-exceptions in place of -fwasm-exceptions, C without -mllvm -wasm-enable-sjlj, and Rust with -C panic=abort"
+
 // boundError turns an error of meter.Bound into an [*InvalidModuleError].
 func boundError(err error) error {
+	if errors.Is(err, meter.ErrExceptions) {
+		return invalid(usesExceptions)
+	}
 	var many *meter.TooManyElementsError
 	if errors.As(err, &many) {
 		return invalid("the tables of the module start with %s elements, more than the %s that an instance may have: "+
@@ -240,6 +246,9 @@ func boundError(err error) error {
 // compileError turns wazero's error about a module into an [*InvalidModuleError].
 func compileError(err error) error {
 	first := firstLine(err.Error())
+	if strings.Contains(first, meter.ErrExceptions.Error()) { // the compiler's process returns only text
+		return invalid(usesExceptions)
+	}
 	if strings.Contains(first, "EOF") {
 		return invalid("the module is truncated (%s): build or copy it again", first)
 	}

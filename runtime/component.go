@@ -117,12 +117,29 @@ func (e *Engine) link(wasm []byte) (*component.Plan, error) {
 func linkComponent(wasm []byte, cfg component.Config) (*component.Plan, error) {
 	plan, err := component.Link(wasm, cfg)
 	if missing, ok := errors.AsType[*component.MissingError](err); ok {
-		return nil, missingError("component", missing.Imports, componentHint)
+		if missing.Dependency != "" {
+			return nil, missingError("dependency "+missing.Dependency, missing.Imports,
+				"a dependency can't have dependencies, so compose it with them first, for example with `wac plug`")
+		}
+		hint := componentHint
+		if !slices.ContainsFunc(missing.Imports, isOfHost) {
+			hint = "name the component that exports it under `dependencies` in the app file or in spin.toml"
+		}
+		return nil, missingError("component", missing.Imports, hint)
+	}
+	if misfit, ok := errors.AsType[*component.MisfitError](err); ok {
+		return nil, invalid("%v: build both with the same version of the interface", misfit)
 	}
 	if err != nil {
 		return nil, invalid("the component is invalid or uses unknown features (%v): %s", err, componentHint)
 	}
 	return plan, nil
+}
+
+// isOfHost reports whether an import belongs to a package that hosts provide, in some version.
+func isOfHost(name string) bool {
+	namespace, _, _ := strings.Cut(name, ":")
+	return slices.Contains([]string{"wasi", "spin", "fermyon", "wasmatrix"}, namespace)
 }
 
 // missingText lists missing imports. If an interface lacks several functions, it names only the
@@ -140,7 +157,7 @@ func missingText(imports []string) string {
 
 // instantiateComponent instantiates the core modules of a component.
 func (i *Instance) instantiateComponent(ctx context.Context, m *Module, c *component.Code, s Spec) error {
-	i.guest = c.Program.NewGuest()
+	i.guest, i.host.isComponent = c.Program.NewGuest(), true
 	i.connect(m, s)
 	err := c.Instantiate(ctx, i.guest, instanceConfig, s.restored)
 	if prepare := c.Export("", component.InitFunction); err == nil && prepare != nil && !s.restored {
@@ -153,13 +170,20 @@ func (i *Instance) instantiateComponent(ctx context.Context, m *Module, c *compo
 func (i *Instance) connect(m *Module, s Spec) {
 	var w *world.Guest
 	if i.reused == nil {
-		w = world.New(i.worldConfig(s))
+		cfg := i.worldConfig(s)
+		if s.Process != nil {
+			i.configureProcess(&cfg, s)
+		}
+		w = world.New(cfg)
 	} else {
 		w = i.guest.World.(*world.Guest)
 		w.Reuse(i.worldConfig(s))
 	}
 	i.guest.World, i.guest.Yield, i.guest.Sleep = w, i.host.work.yield, w.Idle
 	i.guest.Watch, i.guest.Hold = i.host.work.stack.watch, i.host.work.stack.hold
+	if s.Process != nil {
+		i.guest.Hold, i.guest.MoreHandles = w.HoldBuffer, world.MoreHandles
+	}
 	i.run = m.command
 	if s.Request != nil && !m.SpeaksCGI() {
 		answer := w.Answer()
@@ -177,7 +201,7 @@ func (m *Module) checkKind(request bool) error {
 		return nil
 	case request && m.handler == nil:
 		return invalid("the component exports neither wasi:http/incoming-handler nor wasi:http/handler, " +
-			"so it can't answer HTTP requests: run it without --http")
+			"so it can't answer HTTP requests: if it listens on a port, add --process; otherwise run it without --http")
 	case !request && m.command == nil:
 		return invalid("the component is not a command, but answers HTTP requests: run it with --http /PATH")
 	}
@@ -206,10 +230,10 @@ func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
 // worldConfig returns the configuration of a component's host functions.
 func (i *Instance) worldConfig(s Spec) world.Config {
 	return world.Config{
-		Args: s.Args, Env: world.SortedPairs(s.Env), App: s.App, Files: i.host.openFiles(),
-		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
+		Granted: world.Access{Args: s.Args, Env: world.SortedPairs(s.Env), App: s.App, Files: i.host.openFiles(), Session: s.Session},
+		Stdin:   s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
 		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Charge: i.host.work.charge,
 		Sockets: &i.host.sockets, Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,
-		Blobs: &i.host.blobs, Upgrade: i.host.upgrade, Holding: i.host.work.charges.hold,
+		Blobs: &i.host.blobs, Upgrade: i.host.upgrade, Holding: i.host.work.charges.hold, Remark: s.Remark,
 	}
 }

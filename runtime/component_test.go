@@ -310,7 +310,8 @@ func TestDescriptionsNameImportsAndExports(t *testing.T) {
 		want Description
 	}{
 		"component": {text(t, "missing"), Description{
-			KindComponent, []string{"wasi:nn/tensor@0.2.0-rc-2024-10-28", "wasi:cli/stdin@0.2.7"}, []string{"wasi:cli/run@0.2.0"},
+			Kind: KindComponent, Imports: []string{"wasi:nn/tensor@0.2.0-rc-2024-10-28", "wasi:cli/stdin@0.2.7"},
+			Exports: []string{"wasi:cli/run@0.2.0"},
 		}},
 		"module": {tiny(oneFunction, exportStart, emptyCode), Description{Kind: KindModule}},
 		"handler": {tiny(oneFunction, section(7, append([]byte("\x01\x15"+handleFunction), 0, 0)...), emptyCode),

@@ -16,6 +16,11 @@ import (
 type Description struct {
 	Kind             string // module, handler, component or files
 	Imports, Exports []string
+	// MayListen says that a component imports a function to listen on a port. C libraries may link
+	// one into any program that has sockets.
+	MayListen bool
+	// IsBundle says that a component contains its dependencies.
+	IsBundle bool
 }
 
 // The kinds of files that the cluster stores.
@@ -26,13 +31,19 @@ const (
 	KindFiles     = "files"
 )
 
+// HandlesHTTP reports whether a component exports a handler of wasi:http.
+func (d Description) HandlesHTTP() bool {
+	return d.exports("wasi:http/incoming-handler") || d.exports("wasi:http/handler")
+}
+
+// exports reports whether a component exports any version of an interface.
+func (d Description) exports(name string) bool {
+	return slices.ContainsFunc(d.Exports, func(e string) bool { return strings.HasPrefix(e, name+"@") })
+}
+
 // OnlyHandlesHTTP reports whether the module answers HTTP requests, and can't run as a command.
 func (d Description) OnlyHandlesHTTP() bool {
-	exports := func(name string) bool { // in any version
-		return slices.ContainsFunc(d.Exports, func(e string) bool { return strings.HasPrefix(e, name+"@") })
-	}
-	handles := exports("wasi:http/incoming-handler") || exports("wasi:http/handler")
-	return d.Kind == KindHandler || handles && !exports("wasi:cli/run")
+	return d.Kind == KindHandler || d.HandlesHTTP() && !d.exports("wasi:cli/run")
 }
 
 // Describe reads only the parts of a file that it needs.
@@ -48,11 +59,18 @@ func Describe(file io.ReaderAt, size int64) (Description, error) {
 		return describeCore(file, size)
 	}
 	imports, exports, err := component.ReadInterface(file, size)
-	return Description{KindComponent, imports, exports}, err //nolint:wrapcheck // it explains itself
+	if err != nil {
+		return Description{}, err //nolint:wrapcheck // it explains itself
+	}
+	types, err := component.ReadSections(file, size, sectionTypes)
+	listens := slices.ContainsFunc(types, func(s component.Section) bool {
+		return bytes.Contains(s.Body, []byte("]tcp-socket.start-listen")) || bytes.Contains(s.Body, []byte("]tcp-socket.listen"))
+	})
+	return Description{KindComponent, imports, exports, listens, component.IsBundle(start)}, err //nolint:wrapcheck // likewise
 }
 
-// sectionExport is the id of the section with a core module's exports.
-const sectionExport = 7
+// The ids of the sections with a core module's exports, and with a component's types.
+const sectionExport, sectionTypes = 7, 7
 
 func describeCore(file io.ReaderAt, size int64) (Description, error) {
 	sections, err := component.ReadSections(file, size, sectionExport)

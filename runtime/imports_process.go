@@ -90,8 +90,22 @@ func (h *host) isSkipped() (_ bool, err error) {
 	return true, nil
 }
 
-// IsProcess reports whether the module was built to run as a process.
-func (m *Module) IsProcess() bool {
+// CheckProcess returns an [*InvalidModuleError] unless the module can run as a process.
+// declaredAsWASI is the field wasi_process of its spec.
+func (m *Module) CheckProcess(declaredAsWASI bool) error {
+	switch {
+	case m.command != nil && !declaredAsWASI: // older nodes could get the instance
+		return invalid("a component needs the field wasi_process to run as a process: upgrade the command line, which sets it")
+	case m.command != nil, m.isBuiltAsProcess():
+		return nil
+	case m.handler != nil:
+		return invalid("the component has no main function that could listen, but a handler of wasi:http: run it without --process")
+	}
+	return invalid("--process needs the directory of a Go program, the source of a script, or a component: " +
+		"build the module for WASI 0.2, for example with cargo build --target wasm32-wasip2")
+}
+
+func (m *Module) isBuiltAsProcess() bool {
 	if settings := m.Script(); settings != nil {
 		return settings.Process
 	}

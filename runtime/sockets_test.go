@@ -173,7 +173,9 @@ func TestComponentsUseSocketsOfBothVersions(t *testing.T) {
 		t.Errorf("%+v\n%s", exit, out)
 	}
 	spec.Session = newEngines().session(t, "guest")
-	if exit, out := run(t, e, m, spec); exit != (Exit{HasCode: true}) || out != "resolve: failed\nresolve: failed\n" {
+	const withoutGrant = "resolve: ok\naddress: ok\nearly shutdown: failed\nconnect: failed\n" +
+		"resolve: ok\nearly send: failed\nconnect: failed\n"
+	if exit, out := run(t, e, m, spec); exit != (Exit{HasCode: true}) || out != withoutGrant {
 		t.Errorf("without a grant: %+v\n%s", exit, out)
 	}
 }

@@ -40,6 +40,7 @@ func (h *host) openFiles() *files.FS {
 		}
 		if h.spec.Process != nil {
 			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }
+			cfg.Disk.OwnSQLite = h.isComponent
 		}
 		if h.spec.family != nil {
 			h.spec.family.shareFiles(&cfg)

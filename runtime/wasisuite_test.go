@@ -7,13 +7,17 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
 // The tests of github.com/WebAssembly/wasi-testsuite, branch prod/testsuite-base. WASI_TESTSUITE is
@@ -32,8 +36,8 @@ func TestOfficialWASITests(t *testing.T) {
 		for _, path := range paths {
 			t.Run(version+"/"+strings.TrimSuffix(filepath.Base(path), ".wasm"), func(t *testing.T) {
 				switch c := readSuiteTest(t, path); {
-				case slices.Contains(c.Proposals, "sockets"), strings.HasPrefix(filepath.Base(path), "sockets-udp"):
-					t.Skip("guests can't listen, and have no UDP")
+				case strings.HasPrefix(filepath.Base(path), "sockets-udp"):
+					t.Skip("guests have no UDP")
 				case c.World == "wasi:http/service":
 					c.serve(t, e, path)
 				default:
@@ -94,12 +98,17 @@ func (c *suiteTest) run(t *testing.T, e *Engine, path string) {
 	stdin, input := io.Pipe()
 	output := map[string]*screen{"stdout": newScreen(), "stderr": newScreen()}
 	ended := make(chan Exit, 1)
+	var process *Process
+	if slices.Contains(c.Proposals, "sockets") {
+		process = &Process{Guest: live.New()}
+	}
+	var answered string
 	for _, o := range c.Operations {
 		switch o.Type {
 		case "run":
 			spec := Spec{
 				Args: append([]string{filepath.Base(path)}, o.Args...), Env: o.Env, Scratch: mib, MemoryLimit: 64 * mib,
-				Stdin: stdin, Stdout: output["stdout"], Stderr: output["stderr"],
+				Stdin: stdin, Stdout: output["stdout"], Stderr: output["stderr"], Process: process,
 				Session: newEngines().session(t, "guest", "tcp=tcp:connect:localhost:1"),
 			}
 			if o.Root != "" {
@@ -130,6 +139,14 @@ func (c *suiteTest) run(t *testing.T, e *Engine, path string) {
 			if got := output[o.ID].next(len(o.Payload)); got != o.Payload {
 				t.Errorf("the guest prints %q to %s, want %q", got, o.ID, o.Payload)
 			}
+		case "connect":
+			<-process.Listening()
+		case "send": // clients reach a process only with HTTP, and the test returns the start of the request
+			answered = echoOf(t, process.Guest, o.Payload)
+		case "recv":
+			if !strings.Contains(answered, o.Payload) {
+				t.Errorf("the guest has answered %q, want %q", answered, o.Payload)
+			}
 		case "wait":
 			_ = input.Close()
 			if exit := <-ended; exit != (Exit{HasCode: true, Code: o.ExitCode}) {
@@ -139,4 +156,16 @@ func (c *suiteTest) run(t *testing.T, e *Engine, path string) {
 			t.Fatalf("the operation %q is unknown", o.Type)
 		}
 	}
+}
+
+// echoOf sends a request that begins like a response with a text, and returns the text that comes
+// back.
+func echoOf(t *testing.T, g *live.Guest, text string) string {
+	t.Helper()
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", http.NoBody)
+	r.Method = "HTTP/1.1 200 OK\r\nContent-Length: " + strconv.Itoa(len(text)) + "\r\n\r\n" + text
+	if err := g.Serve(t.Context(), switching{ResponseWriter: w}, r); err != nil {
+		t.Error(err)
+	}
+	return w.Body.String()
 }

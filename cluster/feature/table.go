@@ -45,6 +45,8 @@ var (
 	StartTimeout    = declare("start-timeout", "the setting start-timeout")
 	MaxBody         = declare("http-max-body", "the setting http-max-body")
 	WritableFiles   = declare("writable-files", "the setting writable-files")
+	WASIProcesses   = declare("wasi-processes", "components as processes")
+	Dependencies    = declare("dependencies", "the setting dependencies")
 	UnlessExists    = declare("unless-exists", "the setting unless-exists")
 )
 

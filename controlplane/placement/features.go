@@ -16,6 +16,8 @@ var needs = []struct {
 	// every node, because an old leader would ignore the setting.
 	host, all bool
 }{
+	{feature: feature.Dependencies, usedBy: (*pb.InstanceSpec).GetHasDependencies, host: true, all: true},
+	{feature: feature.WASIProcesses, usedBy: (*pb.InstanceSpec).GetWasiProcess, host: true, all: true},
 	{feature: feature.UnlessExists, usedBy: mayBeSkipped, host: true, all: true},
 	{feature: feature.WritableFiles, usedBy: (*pb.InstanceSpec).GetWritableFiles, host: true, all: true},
 	{feature: feature.MaxBody, usedBy: fact.HasMaxBody, all: true},

@@ -37,6 +37,31 @@ func WorldC(tb testing.TB, file string, flags ...string) string {
 	return must(tb, path, err)
 }
 
+// Server returns the path of a component that listens through wasi:sockets. See testdata/server.c.
+func Server(tb testing.TB, withSQLite bool) string {
+	tb.Helper()
+	path, err := BuildServer(context.Background(), withSQLite)
+	return must(tb, path, err)
+}
+
+// BuildServer builds the guest of [Server].
+func BuildServer(ctx context.Context, withSQLite bool) (string, error) {
+	repo, err := root()
+	if err != nil {
+		return "", fmt.Errorf("guest server: %w", err)
+	}
+	source := filepath.Join(repo, "internal", "guest", "testdata", "server")
+	var flags []string
+	if withSQLite { // optimizing SQLite would take a minute
+		flags = []string{"-DWITH_SQLITE", "-O0", "-Wl,-z,stack-size=1048576"}
+	}
+	module, err := BuildC(ctx, source+".c", flags...)
+	if err != nil {
+		return "", err
+	}
+	return BuildComponent(ctx, module, source+".wit")
+}
+
 // BuildComponent turns a module into a component. wit is a file that describes further imports, or
 // empty.
 func BuildComponent(ctx context.Context, module, wit string) (string, error) {

@@ -10,6 +10,9 @@
 // [LinkModule] makes such a plan for one core module that follows the canonical ABI, and has the
 // types of its imports and exports in custom sections.
 //
+// [Bundle] puts a component and its dependencies into one file, which [Link] treats like a composed
+// component. The file names only what is linked to what, so writing it needs no types.
+//
 // A component is evaluated like a program whose values are functions, types and instances. To
 // validate a definition, it is evaluated with imports of which only the type is known. So there is
 // only one implementation of the rules. Evaluation has a budget, as a few bytes can describe an

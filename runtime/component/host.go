@@ -62,7 +62,10 @@ func NewHost(functions map[string]abi.HostFunc, definitions ...[]byte) (host *Ho
 
 // MissingError lists the imports of a component that the host doesn't provide: interfaces such as
 // wasi:http/types@0.2.0, and functions such as wasi:io/streams@0.2.0#[method]input-stream.read.
-type MissingError struct{ Imports []string }
+type MissingError struct {
+	Imports    []string
+	Dependency string // that has the imports, or ""
+}
 
 func (e *MissingError) Error() string { return "missing imports: " + strings.Join(e.Imports, ", ") }
 

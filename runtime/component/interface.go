@@ -54,12 +54,24 @@ func readAt(r io.ReaderAt, b []byte, at int64) error {
 // component.
 func ReadInterface(wasm io.ReaderAt, size int64) (imports, exports []string, err error) {
 	defer recovered(&err)
-	sections, err := ReadSections(wasm, size, 10, 11)
+	start := make([]byte, min(size, 64))
+	if err := readAt(wasm, start, 0); err != nil {
+		return nil, nil, fmt.Errorf("read a module: %w", err)
+	}
+	ids := []byte{10, 11}
+	if IsBundle(start) {
+		ids = []byte{customSection}
+	}
+	sections, err := ReadSections(wasm, size, ids...)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, section := range sections {
 		r := readerAt(section.Body, 0)
+		if section.ID == customSection {
+			m := readManifest(r)
+			return m.Imports, m.Exports, nil
+		}
 		for range r.count() {
 			name := r.externName().string
 			if section.ID == 10 {

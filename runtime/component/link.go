@@ -37,6 +37,9 @@ type linker struct {
 	// lenient is set while an import of the component is matched with what the host provides.
 	lenient bool
 	missing []string
+	// dependency is set while one is evaluated, and supplied has their exports by imports' names.
+	dependency *Dependency
+	supplied   map[string]supply
 }
 
 // Config says what core modules are linked to, beside each other.
@@ -53,7 +56,8 @@ type Config struct {
 	Native func(module, name string, params, results []byte) bool
 }
 
-// Link validates a component and links it. It returns an [*InvalidError] or a [*MissingError].
+// Link validates a component or a bundle, and links it. It returns an [*InvalidError], a
+// [*MissingError] or a [*MisfitError].
 func Link(wasm []byte, cfg Config) (plan *Plan, err error) {
 	if cfg.Host == nil {
 		cfg.Host = &Host{}
@@ -61,12 +65,18 @@ func Link(wasm []byte, cfg Config) (plan *Plan, err error) {
 	l := newLinker(wasm, cfg)
 	defer recovered(&err)
 	c := &component{body: wasm}
+	if IsBundle(wasm) {
+		c.body, err = l.dependencies(wasm)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if cfg.CheckNames {
 		l.check(c)
 	}
 	s := l.component(c, nil, abi.Host)
 	if len(l.missing) > 0 {
-		return nil, &MissingError{l.missing}
+		return nil, &MissingError{Imports: l.missing}
 	}
 	l.plan.finish(s)
 	return l.plan, nil
@@ -84,6 +94,8 @@ func recovered(err *error) {
 	switch p := recover().(type) {
 	case nil:
 	case *InvalidError:
+		*err = p
+	case *MisfitError:
 		*err = p
 	default:
 		panic(p)
@@ -356,7 +368,7 @@ func (l *linker) importItem(s *scope, r *reader, args *instance) {
 		}
 		l.match(m, d, name)
 	case l.Host != nil:
-		m = member{d.sort, l.fromHost(name, d)}
+		m = l.fromOutside(name, d)
 	default:
 		m = member{d.sort, l.fresh(d, name)}
 	}

@@ -93,7 +93,7 @@ func LinkModule(wasm []byte, cfg Config) (plan *Plan, err error) {
 		items[n] = l.provide(i)
 	}
 	if len(l.missing) > 0 {
-		return nil, &MissingError{l.missing}
+		return nil, &MissingError{Imports: l.missing}
 	}
 	l.plan.Instances = []int{l.copyModule(l.module, items)}
 	l.liftExports()

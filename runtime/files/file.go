@@ -14,6 +14,7 @@ type File struct {
 
 	changed bool // its content, apart from the entries of a log
 	logged  int  // bytes of those entries
+	journal bool // see ownsqlite.go
 }
 
 // mostLogged is how many bytes a guest may append before it closes a file that counts as a log.
@@ -237,7 +238,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 			return nil, err
 		}
 		created := f.hold(n)
-		created.changed = true
+		created.changed, created.journal = true, f.isJournal(at.name)
 		return created, nil
 	case how.Create && how.Exclusive:
 		return nil, ErrExist
@@ -248,10 +249,11 @@ func (h *File) Open(path string, how How) (*File, error) {
 	case n.kind == Directory && (how.Truncate || how.Create && !how.Directory):
 		return nil, ErrIsDirectory
 	}
-	return f.holdExisting(at.node, how.Truncate)
+	return f.holdExisting(at, how.Truncate)
 }
 
-func (f *FS) holdExisting(n *node, truncate bool) (*File, error) {
+func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
+	n := at.node
 	if err := f.measure(n); err != nil {
 		return nil, err
 	}
@@ -259,6 +261,7 @@ func (f *FS) holdExisting(n *node, truncate bool) (*File, error) {
 		n = n.descriptor()
 	}
 	file := f.hold(n)
+	file.journal = f.isJournal(at.name)
 	if truncate && (n.data.size > 0 || n.database != nil) {
 		if err := file.SetSize(0); err != nil {
 			file.Close()
@@ -273,6 +276,9 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 	at, err := h.fs.existing(h.node, path, follow || isDirectoryPath(path))
 	if err != nil {
 		return Info{}, err
+	}
+	if hidesLock(at) {
+		return Info{}, ErrNotExist
 	}
 	err = h.fs.measure(at.node)
 	return at.node.info(), err
@@ -299,7 +305,12 @@ func (h *File) Mkdir(path string) error {
 	if err != nil {
 		return err
 	}
-	if at.node != nil {
+	switch isLock, err := h.fs.isLock(at); {
+	case err != nil:
+		return err
+	case isLock:
+		return h.fs.addLock(at)
+	case at.node != nil:
 		return ErrExist
 	}
 	return h.fs.addNew(at, h.fs.create(Directory))

@@ -33,6 +33,7 @@ type node struct {
 
 	overwritten bool // it was a database
 	cache       bool // see caches.go
+	lock        bool // see ownsqlite.go
 }
 
 type times struct{ accessed, modified, changed, created int64 }
@@ -248,8 +249,10 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	delete(d.names, as)
 	n.links--
 	n.times.changed = time.Now().UnixNano()
-	dir.touch()
-	f.storeTime(dir)
+	if !n.lock { // each query would change the volume
+		dir.touch()
+		f.storeTime(dir)
+	}
 	f.release(n)
 	return nil
 }

@@ -12,6 +12,8 @@ type Disk struct {
 	Path   string
 	// Writable lets the guest change the shipped files that lie in the volume: see writable.go.
 	Writable bool
+	// OwnSQLite says that the guest brings SQLite with it: see ownsqlite.go.
+	OwnSQLite bool
 	// Databases may be nil.
 	Databases Databases
 	// Explain is told why an operation has failed, if its error code doesn't say that.
@@ -157,7 +159,7 @@ func (n *node) pin(change int32) {
 }
 
 // isTmp reports whether a directory is /tmp, or is treated like it.
-func (f *FS) isTmp(n *node) bool { return n.cache || n.parent == f.root && n.name == "tmp" }
+func (f *FS) isTmp(n *node) bool { return n.cache || n.lock || n.parent == f.root && n.name == "tmp" }
 
 // place returns the volume's directory, /tmp or the root: the first one at or above a directory.
 func (f *FS) place(dir *node) *node {
@@ -231,6 +233,8 @@ func (f *FS) mayChange(dir, n *node) error {
 // mayMove returns an error unless a file may get a name in another directory.
 func (f *FS) mayMove(from, to location) error {
 	switch {
+	case from.node.lock:
+		return f.refuse(ErrOtherDevice, "the lock of a SQLite file can't be renamed")
 	case f.lasts(from.dir) != f.lasts(to.dir):
 		return f.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
@@ -253,7 +257,7 @@ func (f *FS) refuse(err Error, format string, args ...any) error {
 // noteLoss reports the first file outside of /tmp whose change ends with the guest, and the first
 // such database anywhere. A guest with its own SQLite creates a journal when it writes.
 func (f *FS) noteLoss(dir *node, name string) {
-	for _, ending := range []string{"-journal", "-wal"} {
+	for _, ending := range []string{journalName, walEnding} {
 		if database, ok := strings.CutSuffix(name, ending); ok && f.losesDatabase != nil && dir.hasFile(database) {
 			f.losesDatabase(database)
 			f.losesDatabase = nil
@@ -295,6 +299,7 @@ func (h *File) writeStored(b []byte, at int64) (n int, err error) {
 	if h.fs.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
 		h.node.data.size = max(h.node.data.size, at+int64(n))
 		h.fs.storeTime(h.node)
+		h.noteCommit()
 	}
 	return n, err
 }
@@ -303,6 +308,7 @@ func (h *File) resizeStored(size int64) (err error) {
 	if h.fs.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
 		h.node.data.size = size
 		h.fs.storeTime(h.node)
+		h.noteCommit()
 	}
 	return err
 }

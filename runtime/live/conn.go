@@ -11,7 +11,7 @@ import (
 const window = 64 << 10
 
 // Conn is a connection to a guest. The node uses the methods of package io, which wait. The guest
-// uses Receive, Send and Shut, which don't. An idle connection has no buffers.
+// uses the others, which don't. An idle connection has no buffers.
 type Conn struct {
 	Peer string // the address of the client
 
@@ -20,10 +20,15 @@ type Conn struct {
 	number  uint32
 	changed sync.Cond // wakes the node; its lock guards the fields below
 
+	purpose    purpose
+	admittedAt pressure
+	refusal    error // why the guest has not accepted it, or nil
+
 	in, out  []byte // for the guest, and from it
 	received int64  // by the guest, in all
 	written  int64  // by the guest, for the current request
 	waits    bool   // the guest wants the event Ready
+	cramped  bool   // it wants that when the node takes any bytes
 	awaited  bool   // the node waits for bytes of the guest
 	closed   bool   // by the node
 	shut     bool   // the guest writes no more
@@ -42,13 +47,13 @@ type Conn struct {
 func (c *Conn) Write(b []byte) (int, error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
-	for len(c.in) >= window && !c.closed && !c.deaf {
+	for len(c.in) >= SmallWindow && len(c.in) >= c.guest.windowLocked(short) && !c.closed && !c.deaf {
 		c.changed.Wait()
 	}
 	if c.closed || c.deaf {
 		return 0, ErrClosed
 	}
-	c.in = append(c.in, b...)
+	c.setLocked(&c.in, append(c.in, b...))
 	c.wakeLocked()
 	return len(b), nil
 }
@@ -60,7 +65,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 }
 
 // next waits for bytes of the guest, and takes at most so many.
-func (c *Conn) next(most int) (b []byte, _ error) {
+func (c *Conn) next(most int) ([]byte, error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
 	for len(c.out) == 0 && !c.closed && !c.shut {
@@ -73,10 +78,12 @@ func (c *Conn) next(most int) (b []byte, _ error) {
 		return nil, ErrClosed
 	case len(c.out) == 0:
 		return nil, io.EOF
-	case len(c.out) == window:
+	case c.cramped:
+		c.cramped = false
 		c.wakeLocked()
 	}
-	b, c.out = split(c.out, most)
+	b, rest := split(c.out, most)
+	c.setLocked(&c.out, rest)
 	return b, nil
 }
 
@@ -101,8 +108,10 @@ func (c *Conn) Close() {
 const lastBytes = 4 << 10
 
 func (c *Conn) closeLocked() {
-	if c.closed, c.out = true, nil; len(c.in) > lastBytes {
-		c.in = nil
+	c.closed = true
+	c.setLocked(&c.out, nil)
+	if len(c.in) > lastBytes {
+		c.setLocked(&c.in, nil)
 	}
 	c.changed.Broadcast()
 	c.wakeLocked()
@@ -130,7 +139,8 @@ func (c *Conn) withdraw(progress int64) bool {
 	if c.received != progress {
 		return false
 	}
-	c.in, c.withdrawn = nil, true
+	c.withdrawn = true
+	c.setLocked(&c.in, nil)
 	c.closeLocked()
 	return true
 }
@@ -149,17 +159,46 @@ func (c *Conn) setSending(sending bool) {
 func (c *Conn) Receive(b []byte) (int, error) {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
-	if len(c.in) == 0 && !c.closed && (!c.left || c.sending) {
-		c.waits = true
+	if !c.readableLocked() {
 		return 0, ErrPending
 	}
-	if len(c.in) > lastBytes { // for Write and drain
+	if len(c.in) >= min(SmallWindow, lastBytes) { // for Write and drain
 		c.changed.Broadcast()
 	}
 	n := copy(b, c.in)
-	_, c.in = split(c.in, n)
+	_, rest := split(c.in, n)
+	c.setLocked(&c.in, rest)
 	c.received += int64(n)
 	return n, nil
+}
+
+// Readable reports whether Receive has a result. If not, the guest gets the event [Ready] later.
+func (c *Conn) Readable() bool {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	return c.readableLocked()
+}
+
+func (c *Conn) readableLocked() bool {
+	readable := len(c.in) > 0 || c.closed || c.left && !c.sending
+	c.waits = c.waits || !readable
+	return readable
+}
+
+// Room returns how many bytes the guest should send, which are fewer while its memory is short. If
+// there is no room, the guest gets the event [Ready] later.
+func (c *Conn) Room() (int, error) {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	if c.closed || c.shut || c.unheard {
+		return 0, ErrClosed
+	}
+	most := c.guest.windowLocked(short)
+	if len(c.out) >= most {
+		c.waits, c.cramped = true, true
+		return 0, nil
+	}
+	return most - len(c.out), nil
 }
 
 // Send takes as many of the guest's bytes as fit, or returns [ErrPending].
@@ -169,12 +208,14 @@ func (c *Conn) Send(b []byte) (int, error) {
 	if c.closed || c.shut || c.unheard {
 		return 0, ErrClosed
 	}
-	if len(c.out) == window {
-		c.waits = true
+	most := c.guest.windowLocked(exhausted) // until then, an earlier result of Room holds
+	if len(c.out) >= most {
+		c.waits, c.cramped = true, true
 		return 0, ErrPending
 	}
-	b = b[:min(len(b), window-len(c.out))]
-	c.out, c.mark = append(c.out, b...), c.guest.Gate.Mark(c.withLogs)
+	b = b[:min(len(b), most-len(c.out))]
+	c.setLocked(&c.out, append(c.out, b...))
+	c.mark = c.guest.Gate.Mark(c.withLogs)
 	c.written += int64(len(b))
 	c.changed.Broadcast()
 	return len(b), nil
@@ -191,11 +232,20 @@ func (c *Conn) shutLocked(both bool) {
 	if !c.shut { // that may end a response
 		c.mark = c.guest.Gate.Mark(c.withLogs)
 	}
-	if c.shut = true; both {
-		c.deaf, c.waits, c.in = true, false, nil
+	c.shut = true
+	if both && !c.deaf {
+		c.guest.connsFor[c.purpose]--
+		c.deaf, c.waits = true, false
+		c.setLocked(&c.in, nil)
 		delete(c.guest.conns, c.number)
 	}
 	c.changed.Broadcast()
+}
+
+// setLocked replaces the content of one of the two buffers.
+func (c *Conn) setLocked(buffer *[]byte, content []byte) {
+	c.guest.buffered += len(content) - len(*buffer)
+	*buffer = content
 }
 
 // split cuts a buffer after at most n bytes. An empty rest doesn't keep its memory.

@@ -30,7 +30,8 @@ func (c *client) depart() {
 // deliverRest lets the guest read the request of a client that takes no more of the response.
 func (c *Conn) deliverRest() {
 	c.guest.mu.Lock()
-	c.unheard, c.out = true, nil
+	c.unheard = true
+	c.setLocked(&c.out, nil)
 	c.wakeLocked()
 	c.guest.mu.Unlock()
 	c.awaitDelivery(unreadFor)

@@ -42,6 +42,8 @@ type Guest struct {
 	Gate *capability.Gate
 	// Progress counts what shows that the guest works, such as its calls.
 	Progress atomic.Uint64
+	// Memory limits the connections. It may be nil, and is set before the guest listens.
+	Memory Memory
 
 	created     time.Time
 	sleepsUntil atomic.Int64 // counts from created; 0 while the guest is awake, or has a call in progress
@@ -57,6 +59,9 @@ type Guest struct {
 	conns  map[uint32]*Conn // that the guest has not closed; nil after its end
 	last   uint32
 	idle   []*client // the last one was used last
+	// buffered counts the bytes of all connections, and peak the most connections so far.
+	buffered, peak int
+	connsFor       [forCheck + 1]int
 	// awaited is the highest mark of the gate for which a response has begun to wait.
 	awaited uint64
 
@@ -151,21 +156,22 @@ func (g *Guest) Responds() bool {
 	return !probed.queued[event{Event: probe}]
 }
 
-// maxConns limits the connections that a guest has not closed.
-const maxConns = 1 << 16
-
 // dial opens a connection for the client at an address.
-func (g *Guest) dial(peer string) (*Conn, error) {
+func (g *Guest) dial(peer string, p purpose) (*Conn, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.conns == nil || len(g.conns) >= maxConns {
-		return nil, ErrClosed
+	if g.conns == nil {
+		return nil, ErrUnseen
+	}
+	if err := g.admitLocked(p, len(g.conns)); err != nil {
+		return nil, err
 	}
 	for taken := true; taken; taken = g.conns[g.last] != nil {
 		g.last = g.last%math.MaxInt32 + 1
 	}
 	c := &Conn{guest: g, server: g.serverLocked(), number: g.last, Peer: peer, changed: sync.Cond{L: &g.mu}}
-	g.conns[c.number] = c
+	g.conns[c.number], c.purpose, c.admittedAt = c, p, g.pressureLocked()
+	g.connsFor[p]++
 	g.postToLocked(c.server, Connected, c.number)
 	return c, nil
 }

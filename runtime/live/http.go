@@ -69,20 +69,31 @@ func (g *Guest) Serve(ctx context.Context, w Response, r *http.Request) error {
 		}
 	}
 	ip, _, _ := net.SplitHostPort(r.RemoteAddr) // without a port, all are alike
-	if !long {
+	p := purposeOf(ctx, r)
+	if !long && (p != forWebSocket || g.Memory == nil) { // an idle connection may be a spare one
 		if c := g.takeIdle(ip); c != nil {
 			if err := c.serve(ctx, w, r, head.Bytes(), false); !errors.Is(err, ErrUnseen) {
 				return err
 			}
 		}
 	}
-	conn, err := g.dial(r.RemoteAddr)
+	conn, err := g.dial(r.RemoteAddr, p)
 	if err != nil {
-		return ErrUnseen
+		return err
 	}
 	c := &client{Conn: conn, ip: ip, limited: io.LimitedReader{R: conn}}
 	c.reader, c.abort, c.leave = bufio.NewReaderSize(&c.limited, 1<<10), c.Close, c.depart
 	return c.serve(ctx, w, r, head.Bytes(), long)
+}
+
+func purposeOf(ctx context.Context, r *http.Request) purpose {
+	switch {
+	case isCheck(ctx):
+		return forCheck
+	case r.Header["Sec-Websocket-Key"] != nil:
+		return forWebSocket
+	}
+	return forRequests
 }
 
 var ownHeaders = map[string]bool{"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Expect": true, "Trailer": true}
@@ -150,7 +161,7 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	resp, err := c.readHead(r, out, up) //nolint:bodyclose // Close would read all of it
 	switch {
 	case err != nil && !long && ctx.Err() == nil && c.withdraw(before):
-		return ErrUnseen
+		return c.whyUnseen()
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("it has closed the connection without a response")
 	case err != nil:
@@ -253,8 +264,13 @@ func (g *Guest) putIdle(c *client) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.idle) == maxIdle {
-		g.idle[0].closeLocked()
-		g.idle = slices.Delete(g.idle, 0, 1)
+		g.closeOldestLocked()
 	}
 	g.idle = append(g.idle, c)
+}
+
+// closeOldestLocked closes the connection that has been idle for longest.
+func (g *Guest) closeOldestLocked() {
+	g.idle[0].closeLocked()
+	g.idle = slices.Delete(g.idle, 0, 1)
 }

@@ -29,6 +29,8 @@ type checkKey struct{}
 // volume that can't store made checks fail, the restart would lose the changes in memory.
 func AsCheck(ctx context.Context) context.Context { return context.WithValue(ctx, checkKey{}, true) }
 
+func isCheck(ctx context.Context) bool { return ctx.Value(checkKey{}) != nil }
+
 // outputFor begins the output for a request that the guest has not seen yet. A request that only
 // reads doesn't wait for the files of earlier responses. Any other one may be the retry of a failed
 // upload, and find its file in memory.
@@ -38,7 +40,7 @@ func (c *Conn) outputFor(ctx context.Context, r *http.Request) *output {
 	c.written = 0
 	o := &output{conn: c, ctx: ctx}
 	switch {
-	case ctx.Value(checkKey{}) != nil:
+	case isCheck(ctx):
 		o.check = true
 	case r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions:
 		o.reads, o.passed = true, c.guest.awaited

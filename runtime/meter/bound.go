@@ -43,6 +43,9 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 		id := r.Byte()
 		body := r.sized()
 		err := r.Err
+		if err == nil && id == secTag {
+			return nil, ErrExceptions
+		}
 		if at, known := order[id]; err == nil && id != secCustom {
 			if !known || at <= last {
 				err = errOrder
@@ -147,6 +150,8 @@ func (r *reader) imported() {
 	case 3:
 		r.types(1)
 		r.Byte()
+	case 4:
+		r.Fail(ErrExceptions)
 	default:
 		r.Fail(fmt.Errorf("import kind %d is not part of WebAssembly 2.0", kind))
 	}

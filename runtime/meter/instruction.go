@@ -14,6 +14,8 @@ const (
 	opLoop         = 0x03
 	opIf           = 0x04
 	opElse         = 0x05
+	opTry          = 0x06
+	opThrowRef     = 0x0a
 	opEnd          = 0x0b
 	opBr           = 0x0c
 	opBrIf         = 0x0d
@@ -21,6 +23,7 @@ const (
 	opReturn       = 0x0f
 	opCall         = 0x10
 	opCallIndirect = 0x11
+	opTryTable     = 0x1f
 	opLocalGet     = 0x20
 	opLocalSet     = 0x21
 	opLocalTee     = 0x22
@@ -123,6 +126,8 @@ func (r *reader) next(i *instruction) error {
 		i.sub = r.vector()
 		r.vectorArguments(i.sub)
 	case plain(op):
+	case op >= opTry && op <= opThrowRef, op == opTryTable:
+		return ErrExceptions
 	default:
 		return fmt.Errorf("instruction %#x is not part of WebAssembly 2.0", op)
 	}

@@ -83,6 +83,8 @@ var (
 	errEncoding = errors.New("it is not part of WebAssembly 2.0, or has an overlong encoding")
 	errText     = errors.New("a name is not UTF-8")
 	errOrder    = errors.New("it is unknown or out of order")
+	// ErrExceptions means that a module has a tag or an instruction for exceptions.
+	ErrExceptions = errors.New("exceptions are not part of WebAssembly 2.0")
 )
 
 // header is the start of every module.
@@ -103,6 +105,7 @@ const (
 	secCode     = 10
 	secData     = 11
 	secCount    = 12 // the number of data segments; it comes before the code
+	secTag      = 13 // only for exceptions
 )
 
 // order is the position of each section in a module.

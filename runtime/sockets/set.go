@@ -54,6 +54,13 @@ type Lookup struct {
 // Done reports whether the lookup has ended.
 func (l *Lookup) Done() bool { return wake.Closed(l.done) }
 
+// Found returns a lookup that has ended with some addresses.
+func Found(addrs ...netip.Addr) *Lookup {
+	l := &Lookup{Addrs: addrs, done: make(chan struct{})}
+	close(l.done)
+	return l
+}
+
 // Lookup begins to look up a host. Another goroutine calls notify when that is done.
 func (all *Set) Lookup(ctx context.Context, via *capability.Session, capabilityID, host string, notify func()) *Lookup {
 	l := &Lookup{done: make(chan struct{})}

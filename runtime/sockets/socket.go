@@ -204,7 +204,13 @@ func (s *Socket) Writable() bool {
 	return n > 0 || err != nil
 }
 
-// Room returns how many bytes Write would accept. That is [BufferSize] if all have been sent.
+// Sent reports whether all bytes have been sent, and returns an error if they never will be.
+func (s *Socket) Sent() (bool, error) {
+	n, err := s.Room()
+	return n == BufferSize, err
+}
+
+// Room returns how many bytes Write would accept.
 func (s *Socket) Room() (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

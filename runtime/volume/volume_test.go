@@ -29,7 +29,8 @@ type rig struct {
 	memory *ram.Budget // may be nil
 	mounts []files.Mount
 	// writable is the setting writable-files.
-	writable bool
+	writable  bool
+	ownSQLite bool
 }
 
 func newRig(t *testing.T) *rig {
@@ -83,7 +84,7 @@ func (r *rig) mount() mounted {
 	r.must(err, unread)
 	fs := files.New(files.Config{
 		Mounts: r.mounts, Limit: 1 << 30,
-		Disk: files.Disk{Volume: v, Path: "/data", Writable: r.writable, Databases: catalog, Explain: r.Logf},
+		Disk: files.Disk{Volume: v, Path: "/data", Writable: r.writable, OwnSQLite: r.ownSQLite, Databases: catalog, Explain: r.Logf},
 	})
 	r.Cleanup(func() { r.must(fs.Close()) })
 	return mounted{r, fs.Root(), v, fs}

@@ -674,9 +674,14 @@ type InstanceSpec struct {
 	// The process can change the mounted files that lie in its volume, and the volume keeps the changes.
 	WritableFiles bool `protobuf:"varint,64,opt,name=writable_files,json=writableFiles,proto3" json:"writable_files,omitempty"`
 	// A release step succeeds without running its program if this path in its volume exists.
-	UnlessExists  string `protobuf:"bytes,65,opt,name=unless_exists,json=unlessExists,proto3" json:"unless_exists,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	UnlessExists string `protobuf:"bytes,65,opt,name=unless_exists,json=unlessExists,proto3" json:"unless_exists,omitempty"`
+	// These two describe the module, so that only nodes that can run it get the instance. The process is
+	// a component that uses the standard interfaces of WASI.
+	WasiProcess bool `protobuf:"varint,66,opt,name=wasi_process,json=wasiProcess,proto3" json:"wasi_process,omitempty"`
+	// The module contains the components on which it depends.
+	HasDependencies bool `protobuf:"varint,67,opt,name=has_dependencies,json=hasDependencies,proto3" json:"has_dependencies,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -1099,6 +1104,20 @@ func (x *InstanceSpec) GetUnlessExists() string {
 		return x.UnlessExists
 	}
 	return ""
+}
+
+func (x *InstanceSpec) GetWasiProcess() bool {
+	if x != nil {
+		return x.WasiProcess
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetHasDependencies() bool {
+	if x != nil {
+		return x.HasDependencies
+	}
+	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3671,7 +3690,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xae\x13\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfc\x13\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3737,7 +3756,9 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\rstart_timeout\x18> \x01(\v2\x19.google.protobuf.DurationR\fstartTimeout\x12-\n" +
 	"\x13http_max_body_bytes\x18? \x01(\x04R\x10httpMaxBodyBytes\x12%\n" +
 	"\x0ewritable_files\x18@ \x01(\bR\rwritableFiles\x12#\n" +
-	"\runless_exists\x18A \x01(\tR\funlessExists\x1a6\n" +
+	"\runless_exists\x18A \x01(\tR\funlessExists\x12!\n" +
+	"\fwasi_process\x18B \x01(\bR\vwasiProcess\x12)\n" +
+	"\x10has_dependencies\x18C \x01(\bR\x0fhasDependencies\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

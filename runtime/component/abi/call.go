@@ -70,6 +70,8 @@ type HostFunc func(ctx context.Context, c *Call)
 // Call is a call of a component to the host or to another component.
 type Call struct {
 	Guest *Guest
+	// Restricted is set while a function of the host runs for a caller with fewer rights.
+	Restricted bool
 
 	from, to end
 	params   Value

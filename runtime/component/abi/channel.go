@@ -1,6 +1,9 @@
 package abi
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // note is the value of a future in the form that the host understands.
 type note struct{ value any }
@@ -45,6 +48,18 @@ func (c *Channel) wait(ready func() bool) {
 	}
 	c.host = c.guest.thread
 	c.guest.suspend(ready, nil, false)
+	c.host = nil
+}
+
+// Await is like [Call.Wait], but also returns as soon as the other end is dropped.
+func (c *Channel) Await(h *Call, remaining func() time.Duration) {
+	c.host = c.guest.thread
+	h.Wait(func() time.Duration {
+		if c.closed {
+			return 0
+		}
+		return remaining()
+	})
 	c.host = nil
 }
 
@@ -117,8 +132,8 @@ func (c *Channel) Wrote(n int) {
 // Close closes the stream or future.
 func (c *Channel) Close() { c.drop(c.guest) }
 
-// Closed reports whether the other end has been dropped.
-func (c *Channel) Closed() bool { return c.closed }
+// IsOffered reports whether the component waits to write more.
+func (c *Channel) IsOffered() bool { return c.pending != nil && c.pending.buffer.remain() > 0 }
 
 // SendLater is like Send, but doesn't wait until the value is wanted.
 func (c *Channel) SendLater(ctx context.Context, value any, write func(Slot)) {

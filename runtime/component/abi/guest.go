@@ -75,6 +75,8 @@ type Guest struct {
 	// Hold is called when asynchronous calls take more memory of the host, in bytes, or less. In the
 	// first case, it may end the guest with a panic. It may be nil.
 	Hold func(bytes int)
+	// MoreHandles raises the limit for open handles.
+	MoreHandles int
 
 	parts     []part
 	functions []function

@@ -75,6 +75,9 @@ type part struct {
 	exclusive    *thread // the thread of the task that keeps others out, or nil
 }
 
+// MaxHandles returns how many handles the guest may have.
+func (g *Guest) MaxHandles() int { return maxHandles + g.MoreHandles }
+
 func (g *Guest) open(p *part, h handle) uint32 {
 	if p.free != 0 {
 		i := p.free
@@ -85,8 +88,8 @@ func (g *Guest) open(p *part, h handle) uint32 {
 	if len(p.handles) == 0 { // 0 is no handle
 		p.handles = append(slices.Grow(p.handles, 16), handle{})
 	}
-	if g.handles >= maxHandles {
-		trap("the component has more than %d open resources", maxHandles)
+	if g.handles >= g.MaxHandles() {
+		trap("the component has more than %d open resources", g.MaxHandles())
 	}
 	g.handles++
 	p.handles = append(p.handles, h)

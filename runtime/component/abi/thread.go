@@ -88,7 +88,10 @@ func (g *Guest) stop(t *thread) {
 }
 
 func (g *Guest) unqueue(t *thread) {
-	i := slices.Index(g.waiting, t)
+	i := len(g.waiting) - 1
+	for g.waiting[i] != t { // those of a process that have waited for long are many
+		i--
+	}
 	g.waiting = slices.Delete(g.waiting, i, i+1)
 	t.ready, t.wakes = nil, false
 }
@@ -165,7 +168,7 @@ func (g *Guest) Finish(ctx context.Context, done func() bool) (err error) {
 // Close ends all threads. The guest can't be used afterwards.
 func (g *Guest) Close() {
 	for len(g.waiting) > 0 { // ending one may make others ready
-		g.stop(g.waiting[0])
+		g.stop(g.waiting[len(g.waiting)-1])
 	}
 }
 

@@ -122,6 +122,12 @@ func (i Items) Len() int { return i.at.length / int(i.t.size) }
 // At returns an item.
 func (i Items) At(n int) Value { return Value{i.t, i.at.from(n * int(i.t.size)), i.of} }
 
+// Peek returns the host's object that an item refers to, in a list of borrowed handles. It is
+// faster than [Value.Object], but the guest could drop the handle if its other tasks ran.
+func (i Items) Peek(n int) any {
+	return i.of.part.lookup(binary.LittleEndian.Uint32(i.at.bytes()[4*n:]), i.t.Resource).content.object
+}
+
 // Object returns the host's object that a handle refers to. An owned handle is removed from the
 // component. A borrowed one can't be dropped until the call ends.
 func (v Value) Object() any { return v.take().object }

@@ -85,7 +85,7 @@ func newTransfer(c world.Call) transfer {
 
 // wait lets other guests compute during a call of the table.
 func (t *transfer) wait(call func() error) (err error) {
-	if t.guest.Session != t.session {
+	if t.guest.Granted.Session != t.session {
 		return capability.Errorf(capability.InvalidRequest, "the value belongs to an earlier request")
 	}
 	t.guest.Block(t.ctx, func() { err = call() })

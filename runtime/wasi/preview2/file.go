@@ -18,7 +18,7 @@ var fileStreamFunctions = world.Functions{
 		world.SetFileError(c.Result().SetCase(abi.Some), err)
 	},
 	"wasi:filesystem/types#[method]descriptor.read-via-stream": func(c world.Call) {
-		from := descriptorOf(c).Input(c.Arg(1).Uint())
+		from := descriptorOf(c).Input(c.Guest, c.Arg(1).Uint())
 		c.Return(from.Err, world.SetFileError, func(to abi.Slot) { to.SetObject(from) })
 	},
 	"wasi:filesystem/types#[method]descriptor.write-via-stream": func(c world.Call) {

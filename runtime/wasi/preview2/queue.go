@@ -28,6 +28,9 @@ func sendJob(c world.Call) {
 	}
 	var id string
 	err := c.Ask(func(s *capability.Session) (err error) {
+		if err := c.AwaitFiles(c.Context); err != nil {
+			return err
+		}
 		send := s.SendJob
 		if inTransaction {
 			send = s.SendJobInTransaction

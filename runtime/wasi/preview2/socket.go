@@ -24,6 +24,21 @@ var socketFunctions = world.Functions{
 			streams.Field(1).SetObject(s.Output())
 		})
 	},
+	tcpMethod + "start-bind": func(c world.Call) {
+		s, _ := socketOf(c), c.Arg(1).Object()
+		c.Return(s.StartBind(c, c.Arg(2)), world.SetSocketError, nil)
+	},
+	tcpMethod + "finish-bind":   func(c world.Call) { c.Return(socketOf(c).FinishBind(), world.SetSocketError, nil) },
+	tcpMethod + "start-listen":  func(c world.Call) { c.Return(socketOf(c).StartListen(c), world.SetSocketError, nil) },
+	tcpMethod + "finish-listen": func(c world.Call) { c.Return(socketOf(c).FinishListen(), world.SetSocketError, nil) },
+	tcpMethod + "accept": func(c world.Call) {
+		s, err := socketOf(c).Accept()
+		c.Return(err, world.SetSocketError, func(all abi.Slot) {
+			all.Field(0).SetObject(s)
+			all.Field(1).SetObject(s.Input())
+			all.Field(2).SetObject(s.Output())
+		})
+	},
 	tcpMethod + "subscribe": func(c world.Call) { c.Result().SetObject(&pollable{ready: socketOf(c).Ready}) },
 	tcpMethod + "shutdown": func(c world.Call) {
 		const receiving, sending = 0, 1 // or both

@@ -88,7 +88,12 @@ func skip(blocking bool) func(world.Call) {
 type stream interface{ Ready() bool }
 
 func subscribe(c world.Call) {
-	c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(stream).Ready})
+	s := c.Arg(0).Object().(stream)
+	p := &pollable{ready: s.Ready}
+	if input, ok := s.(*world.Input); ok {
+		p.silent = input.Silence()
+	}
+	c.Result().SetObject(p)
 }
 
 func wrote(c world.Call, err error) {

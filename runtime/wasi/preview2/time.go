@@ -21,8 +21,9 @@ var timeFunctions = world.Functions{
 
 // pollable is an event that a guest can wait for: a time of the monotonic clock, or a condition.
 type pollable struct {
-	at    world.Instant
-	ready func() bool // may be nil
+	silent *bool // see [world.Input.Silence]; may be nil
+	at     world.Instant
+	ready  func() bool // may be nil
 }
 
 func (p *pollable) remaining() time.Duration {
@@ -35,8 +36,9 @@ func (p *pollable) remaining() time.Duration {
 	return abi.Forever
 }
 
-// maxPollables limits one call of poll. It is how many handles a guest can have.
-const maxPollables = 20_000
+// polled has the memory for the list of a poll. A server polls all of its connections for each
+// request.
+type polled struct{ list []*pollable }
 
 var pollFunctions = world.Functions{
 	"wasi:io/poll#[method]pollable.ready": func(c world.Call) {
@@ -46,15 +48,16 @@ var pollFunctions = world.Functions{
 		wait(c, []*pollable{c.Arg(0).Object().(*pollable)})
 	},
 	"wasi:io/poll#poll": func(c world.Call) {
-		in := c.Arg(0).Items()
-		if in.Len() == 0 || in.Len() > maxPollables {
-			abi.Fail("poll with %d pollables: at least 1 and at most %d are possible", in.Len(), maxPollables)
+		in, all := c.Arg(0).Items(), world.State[polled](c.Guest)
+		if most := c.Call.Guest.MaxHandles(); in.Len() == 0 || in.Len() > most {
+			abi.Fail("poll with %d pollables: at least 1 and at most %d are possible", in.Len(), most)
 		}
-		all := make([]*pollable, in.Len())
-		for i := range all {
-			all[i] = in.At(i).Object().(*pollable)
+		all.list = all.list[:0]
+		for i := range in.Len() {
+			all.list = append(all.list, in.Peek(i).(*pollable))
 		}
-		ready := wait(c, all)
+		ready := wait(c, all.list)
+		clear(all.list)
 		out := c.Result().SetLen(len(ready))
 		for i, n := range ready {
 			out.At(i).SetUint(uint64(n))
@@ -66,7 +69,11 @@ var pollFunctions = world.Functions{
 func wait(c world.Call, all []*pollable) (ready []int) {
 	for len(ready) == 0 {
 		most := abi.Forever
+		c.TakeEvents()
 		for i, p := range all {
+			if p.silent != nil && *p.silent {
+				continue
+			}
 			remaining := p.remaining()
 			if remaining == 0 {
 				ready = append(ready, i)

@@ -10,7 +10,7 @@ import (
 // cliFunctions are the functions for standard streams and clocks.
 var cliFunctions = world.Functions{
 	"wasi:cli/stdin#read-via-stream":   func(c world.Call) { provide(c, c.StandardInput(), setIOError) },
-	"wasi:cli/stdout#write-via-stream": func(c world.Call) { accept(c, 0, world.OutputTo(&c.Stdout), setIOError) },
+	"wasi:cli/stdout#write-via-stream": func(c world.Call) { accept(c, 0, c.StandardOutput(), setIOError) },
 	"wasi:cli/stderr#write-via-stream": func(c world.Call) { accept(c, 0, world.OutputTo(&c.Stderr), setIOError) },
 
 	"wasi:clocks/monotonic-clock#get-resolution": func(c world.Call) { c.Result().SetUint(1) },

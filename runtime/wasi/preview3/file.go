@@ -9,7 +9,7 @@ import (
 // fileFunctions are the functions for files that differ from WASI 0.2.
 var fileFunctions = world.Functions{
 	"wasi:filesystem/types@0.3#[method]descriptor.read-via-stream": func(c world.Call) {
-		provide(c, descriptorOf(c).Input(c.Arg(1).Uint()), world.SetFileError)
+		provide(c, descriptorOf(c).Input(c.Guest, c.Arg(1).Uint()), world.SetFileError)
 	},
 	"wasi:filesystem/types@0.3#[method]descriptor.write-via-stream": func(c world.Call) {
 		accept(c, 1, descriptorOf(c).Output(c.Arg(2).Uint()), world.SetFileError)

@@ -2,7 +2,6 @@ package preview3
 
 import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
-	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -19,6 +18,15 @@ var socketFunctions = world.Functions{
 		}
 		world.SetEnd(c.Result(), err, world.SetSocketError)
 	},
+	tcpMethod + "bind": func(c world.Call) {
+		s := socketOf(c)
+		err := s.StartBind(c, c.Arg(1))
+		if err == nil {
+			err = s.FinishBind()
+		}
+		world.SetEnd(c.Result(), err, world.SetSocketError)
+	},
+	tcpMethod + "listen":  listen,
 	tcpMethod + "receive": func(c world.Call) { provide(c, socketOf(c).Input(), world.SetSocketError) },
 	tcpMethod + "send":    sendToSocket,
 	"wasi:sockets/ip-name-lookup@0.3#resolve-addresses": func(c world.Call) {
@@ -39,6 +47,30 @@ var socketFunctions = world.Functions{
 
 func socketOf(c world.Call) *world.Socket { return c.Arg(0).Object().(*world.Socket) }
 
+// listen returns a stream of the connections that a socket accepts.
+func listen(c world.Call) {
+	l, err := socketOf(c).Listen(c)
+	if err != nil {
+		c.Return(err, world.SetSocketError, nil)
+		return
+	}
+	accepted := c.Result().SetCase(abi.OK).SetChannel()
+	c.Go(func(h *abi.Call) {
+		defer l.Drop(c.Context)
+		for {
+			accepted.Await(h, world.Until(l.Ready))
+			room, open := accepted.Room()
+			if !open {
+				return
+			}
+			if s, err := l.Accept(); err == nil { // another listener may get the requests by now
+				room.At(0).SetObject(s)
+				accepted.Wrote(1)
+			}
+		}
+	})
+}
+
 // sendToSocket sends a stream, and then closes the connection for writing.
 func sendToSocket(c world.Call) {
 	s := socketOf(c)
@@ -54,9 +86,9 @@ func sendToSocket(c world.Call) {
 		data.Close()
 		if err == nil {
 			h.Wait(world.Until(func() bool {
-				var room int
-				room, err = s.Room()
-				return room == sockets.BufferSize || err != nil
+				var sent bool
+				sent, err = s.Sent()
+				return sent || err != nil
 			}))
 		}
 		s.CloseWrite()

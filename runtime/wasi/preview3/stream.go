@@ -8,8 +8,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
-// copyBytes is how much the host takes at once from a stream.
-const copyBytes = 16 << 10
+// copyBytes is how much the host takes at once from a stream. A process may have thousands of idle
+// sockets, so each of them waits with fewBytes.
+const copyBytes, fewBytes = 16 << 10, 1 << 10
 
 // provide returns a stream with the bytes of an input, and a future that tells why it ended.
 func provide(c world.Call, from *world.Input, setError func(abi.Slot, error)) {
@@ -24,14 +25,15 @@ func provide(c world.Call, from *world.Input, setError func(abi.Slot, error)) {
 
 // copyTo passes on all bytes of an input, until its end or until nobody reads them.
 func copyTo(h *abi.Call, i *world.Input, to *abi.Channel) error {
-	ready := world.Until(func() bool { return i.Ready() || to.Closed() })
+	ready := world.Until(i.Ready)
 	for {
 		if i.Err != nil {
 			return i.Err
 		}
-		h.Wait(ready)
+		to.Await(h, ready)
 		room, open := to.Room()
 		if !open {
+			i.CloseRead()
 			return nil
 		}
 		b := room.Bytes()
@@ -66,10 +68,20 @@ func copyFrom(g *world.Guest, h *abi.Call, from *abi.Channel, to *world.Output) 
 	if to.Err != nil {
 		return to.Err
 	}
-	g.Hold(copyBytes)
-	defer g.Hold(-copyBytes)
-	b := make([]byte, copyBytes)
+	var b []byte
+	resize := func(size int) {
+		if change := size - len(b); change != 0 {
+			b = make([]byte, size)
+			g.HoldBuffer(change)
+		}
+	}
+	defer resize(0)
 	for {
+		if g.Process != nil && to.IsSocket() && (!from.IsOffered() || g.Process.IsShort()) {
+			resize(fewBytes)
+		} else {
+			resize(copyBytes)
+		}
 		n := from.Read(b)
 		if n == 0 {
 			return nil

@@ -38,7 +38,7 @@ type database struct {
 
 // Drop implements [abi.Dropper].
 func (d *database) Drop(ctx context.Context) {
-	d.guest.Block(ctx, func() { d.guest.Session.Disconnect(d.Number) })
+	d.guest.Block(ctx, func() { d.guest.Granted.Session.Disconnect(d.Number) })
 }
 
 // openDatabase returns a connection, or an error unless the instance may read the database and the
@@ -170,9 +170,24 @@ func execute(c world.Call, run runner) (capability.Result, error) {
 
 // runNow runs a statement while the whole guest waits.
 func runNow(c world.Call, d *database, st capability.Statement) (r capability.Result, err error) {
-	c.Block(c.Context, func() { r, err = c.Session.Run(c.Context, d.Connection, st) })
+	c.Block(c.Context, func() { r, err = runAfterFiles(c.Context, c.Guest, c.Session, d.Connection, st) })
 	d.inTransaction = r.InTransaction
 	return r, err
+}
+
+// runAfterFiles runs a statement. One that may commit waits for the files that its rows may name.
+func runAfterFiles(
+	ctx context.Context, g *world.Guest, s *capability.Session, conn capability.Connection, st capability.Statement,
+) (capability.Result, error) {
+	if s == nil { // a dependency was handed the connection
+		return capability.Result{}, world.ErrNoGrants
+	}
+	if g.Process != nil && capability.MayCommit(st.Text) {
+		if err := g.AwaitFiles(ctx); err != nil {
+			return capability.Result{}, err
+		}
+	}
+	return s.Run(ctx, conn, st)
 }
 
 // runBeside runs a statement while other tasks of the guest go on. If the guest cancels the call or
@@ -197,17 +212,17 @@ func runBeside(c world.Call, d *database, st capability.Statement) (r capability
 
 	ctx, cancel := context.WithCancel(c.Context)
 	var done atomic.Bool
-	ended, session := make(chan struct{}), c.Session
+	ended, session, end := make(chan struct{}), c.Session, c.BeginCall()
 	go func() {
 		defer close(ended)
-		defer c.Notify()
+		defer end()
 		defer done.Store(true)
 		defer func() {
 			if p := recover(); p != nil { // it must end only this statement, not the node
 				err = capability.Errorf(capability.Internal, "internal error in a statement: %v", p)
 			}
 		}()
-		r, err = session.Run(ctx, d.Connection, st)
+		r, err = runAfterFiles(ctx, c.Guest, session, d.Connection, st)
 	}()
 	defer func() {
 		cancel()

@@ -25,7 +25,7 @@ var types []byte
 // Interfaces returns the interface for WebSockets, for [world.NewHost].
 func Interfaces() world.Interfaces {
 	const server = "wasmatrix:websocket/server#"
-	return world.Interfaces{Types: types, Functions: []world.Functions{{
+	functions := world.Functions{
 		server + "accept":    func(c world.Call) { done(c, accept(c)) },
 		server + "subscribe": func(c world.Call) { done(c, subscribe(c)) },
 		server + "receive":   receive,
@@ -34,7 +34,17 @@ func Interfaces() world.Interfaces {
 		},
 		server + "send-binary": func(c world.Call) { done(c, connOf(c).send(c, websocket.OpBinary, c.Arg(0).Bytes())) },
 		server + "close":       func(c world.Call) { done(c, closeConn(c)) },
-	}}}
+	}
+	for name, f := range functions { // they need no handle, so any part of the guest could call them
+		functions[name] = func(c world.Call) {
+			if c.IsRestricted() {
+				done(c, world.ErrNoGrants)
+				return
+			}
+			f(c)
+		}
+	}
+	return world.Interfaces{Types: types, Functions: []world.Functions{functions}}
 }
 
 const (

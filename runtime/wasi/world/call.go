@@ -13,24 +13,37 @@ import (
 type Call struct {
 	*abi.Call
 	*Guest
+	*Access
 
 	Context context.Context //nolint:containedctx // of this call only
 }
 
+// IsRestricted reports whether the caller is a dependency that doesn't inherit the interface.
+func (c Call) IsRestricted() bool { return c.Access != &c.Granted }
+
 // Go runs a function beside the guest's own tasks. They take turns, so it needs no locks.
 func (c Call) Go(run func(*abi.Call)) { c.Call.Guest.Go(c.Context, run) }
 
-// errNoGrants is the answer to guests without a session.
-var errNoGrants = capability.Errorf(capability.UnknownGrant, "this instance has no grants")
+// ErrNoGrants is the answer to guests without a session.
+var ErrNoGrants = capability.Errorf(capability.UnknownGrant, "this instance has no grants")
 
 // Ask calls a provider. Others may compute meanwhile.
 func (c Call) Ask(do func(*capability.Session) error) error {
 	if c.Session == nil {
-		return errNoGrants
+		return ErrNoGrants
 	}
 	var err error
 	c.Block(c.Context, func() { err = do(c.Session) })
 	return err
+}
+
+// AwaitFiles waits until the files that a process has closed are stored, because a row or a job may
+// name them. The caller must let other guests compute. Any goroutine may call it.
+func (g *Guest) AwaitFiles(ctx context.Context) error {
+	if g.Process == nil {
+		return nil
+	}
+	return g.Process.AwaitFiles(ctx)
 }
 
 // Return writes the result of a function that may fail. setError writes err, unless it is nil.
@@ -58,7 +71,7 @@ type Interfaces struct {
 // and 0.3 share, so both must be among them.
 func NewHost(provided ...Interfaces) (*component.Host, error) {
 	tables := []Functions{
-		cliFunctions, clockFunctions, randomFunctions, fileFunctions, socketCreators, closedSocketFunctions(),
+		cliFunctions, clockFunctions, randomFunctions, fileFunctions, socketCreators, udpFunctions(),
 		socketProperties(tcpMethod2, ""), socketProperties(tcpMethod3, "get-"), fieldFunctions, optionFunctions(),
 		candidateFunctions,
 		partFunctions(httpTypes+"[method]outgoing-request.", ""), partFunctions(httpTypes+"[method]request.", "get-"),
@@ -79,7 +92,11 @@ func NewHost(provided ...Interfaces) (*component.Host, error) {
 				if guest.Starting != nil {
 					guest.Starting(name, nil)
 				}
-				f(Call{c, guest, ctx})
+				access := &guest.Granted
+				if c.Restricted {
+					access = &Access{}
+				}
+				f(Call{c, guest, access, ctx})
 			}
 		}
 	}

@@ -47,11 +47,11 @@ type Descriptor struct {
 
 // Input returns a stream that reads from a position. Its Err is set unless the file is open for
 // reading.
-func (d *Descriptor) Input(at uint64) *Input {
+func (d *Descriptor) Input(g *Guest, at uint64) *Input {
 	if err := d.allows(canRead); err != nil {
 		return &Input{Err: err}
 	}
-	return &Input{file: d.use(), at: int64(at)}
+	return &Input{file: d.use(), at: int64(at), reader: g}
 }
 
 // Output returns a stream that writes from a position. Its Err is set unless the file is open for
@@ -171,8 +171,8 @@ var fileFunctions = Functions{
 		}
 		c.done(err, nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.sync-data": nothing,
-	"wasi:filesystem/types#[method]descriptor.sync":      nothing,
+	"wasi:filesystem/types#[method]descriptor.sync-data": syncFile,
+	"wasi:filesystem/types#[method]descriptor.sync":      syncFile,
 	"wasi:filesystem/types#[method]descriptor.get-flags": func(c Call) {
 		d := c.self()
 		c.done(nil, func(to abi.Slot) { to.SetUint(d.flags) })
@@ -264,11 +264,7 @@ func (d *Descriptor) allows(what uint64) error {
 	return nil
 }
 
-// nothing implements functions that make files durable: guests' files are not.
-func nothing(c Call) {
-	c.Arg(0).Object()
-	c.Result().SetCase(abi.OK)
-}
+func syncFile(c Call) { c.done(c.self().Sync(c.Context), nil) }
 
 func openFile(c Call) {
 	d, open, flags := c.self(), c.Arg(3).Uint(), c.Arg(4).Uint()

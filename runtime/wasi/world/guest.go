@@ -7,22 +7,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
-	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 // Config configures a guest.
 type Config struct {
-	Args []string
-	Env  [][2]string // names and values
-	// App is the Spin app of which the guest is a component, or nil.
-	App App
-	// Files is the guest's file system. It may be nil.
-	Files *files.FS
+	// Granted is not embedded, so that functions use the one of their [Call].
+	Granted Access
 	// Stdin is the guest's input. It may be nil. Its Read may block: if the guest ends meanwhile, it
 	// continues, and its result is lost.
 	Stdin io.Reader
@@ -36,10 +30,12 @@ type Config struct {
 	// Charge counts time that a provider has computed against the guest's share. It may wait like
 	// Yield.
 	Charge func(context.Context, time.Duration)
-	// Session provides the guest's capabilities. It may be nil.
-	Session *capability.Session
 	// Sockets holds the guest's TCP connections. Its owner closes it.
 	Sockets *sockets.Set
+	// Process is nil unless the guest runs as one.
+	Process *Process
+	// Remark tells the guest's owner what an error code doesn't say. It may be nil.
+	Remark func(format string, args ...any)
 	// Blobs holds the blobs that the guest reads and writes. Its owner closes them.
 	Blobs *stream.Table
 	// Request is the HTTP request that the guest answers, and Response receives the answer. Both are
@@ -51,7 +47,7 @@ type Config struct {
 	// Upgrade answers the request with status 101, and returns its WebSocket. Other goroutines call
 	// notify when that has changed.
 	Upgrade func(notify func()) (*sockets.Socket, error)
-	// Holding is told how many bytes of headers and messages the guest holds. It may be nil.
+	// Holding is told how many bytes of headers, messages and buffers the guest holds. It may be nil.
 	Holding func(bytes int)
 	// Starting is called for each function that the guest calls, without its arguments. It may be nil.
 	Starting func(function string, args []uint64)
@@ -66,14 +62,13 @@ type Guest struct {
 	typed  *Pipe         // what has arrived from Stdin; nil until the guest reads it
 	seed   *[2]uint64    // for hash maps; nil until it is needed
 
-	variables [][2]string // of App; nil until they are needed
-
 	bodies    int                    // of requests and responses that have not been sent
 	exchanges map[*Exchange]struct{} // requests whose response has not been received
 	slots     chan struct{}          // holds a value for each request that is being made; nil before the first
 	received  int                    // bytes of received responses that the guest has not released
 	running   sync.WaitGroup         // their goroutines
 	held      int                    // bytes of headers and messages
+	buffers   int                    // bytes of the sockets and the waiting calls of a process
 	answer    *Answer                // nil for commands
 
 	states []any // of other packages; see State
@@ -81,7 +76,11 @@ type Guest struct {
 
 // New returns the state of a new guest.
 func New(cfg Config) *Guest {
-	return &Guest{Config: cfg, wake: make(chan struct{}, 1), exchanges: map[*Exchange]struct{}{}, answer: newAnswer(cfg)}
+	g := &Guest{Config: cfg, wake: make(chan struct{}, 1), exchanges: map[*Exchange]struct{}{}, answer: newAnswer(cfg)}
+	if g.Process != nil {
+		g.Process.begin(g)
+	}
+	return g
 }
 
 // State returns what another package keeps for a guest. T is a type of that package. The value is
@@ -122,7 +121,7 @@ func (g *Guest) Reusable() bool { return g.bodies == 0 && g.held <= maxHeld/2 }
 
 // Reuse prepares the guest for another request. It can no longer read earlier ones.
 func (g *Guest) Reuse(cfg Config) {
-	g.Config, g.answer, g.received, g.variables = cfg, newAnswer(cfg), 0, nil
+	g.Config, g.answer, g.received = cfg, newAnswer(cfg), 0
 	clear(g.exchanges)
 }
 
@@ -135,8 +134,12 @@ func (g *Guest) Hold(bytes int) {
 	if g.held += bytes; g.held > maxHeld {
 		abi.Fail("the HTTP headers and messages of the guest have more than %d bytes", maxHeld)
 	}
+	g.noteHeld()
+}
+
+func (g *Guest) noteHeld() {
 	if g.Holding != nil {
-		g.Holding(g.held)
+		g.Holding(g.held + g.buffers)
 	}
 }
 
@@ -144,4 +147,9 @@ func (g *Guest) Hold(bytes int) {
 func (g *Guest) Notify() { wake.Up(g.wake) }
 
 // Idle suspends a guest whose functions all wait.
-func (g *Guest) Idle(ctx context.Context, most time.Duration) { g.Sleep(ctx, most, g.wake) }
+func (g *Guest) Idle(ctx context.Context, most time.Duration) {
+	if g.Process != nil {
+		most = g.Process.beforeSleep(most)
+	}
+	g.Sleep(ctx, most, g.wake)
+}

@@ -31,8 +31,9 @@ func (c Call) start(r *capability.HTTPRequest, sent *Pipe) *Exchange {
 	if c.slots == nil {
 		c.slots = make(chan struct{}, maxExchanges)
 	}
-	session, slots := c.Session, c.slots
+	session, slots, end := c.Session, c.slots, c.BeginCall()
 	c.running.Go(func() {
+		defer end()
 		defer cancel()
 		// The end of the request also ends goroutines that wait for the guest.
 		stop := context.AfterFunc(ctx, func() {

@@ -27,7 +27,7 @@ var socketOptions = [...]struct {
 // prefix of their names.
 func socketProperties(method, get string) Functions {
 	all := Functions{
-		method + get + "is-listening":      func(c Call) { c.socket(); c.Result().SetBool(false) },
+		method + get + "is-listening":      func(c Call) { c.Result().SetBool(c.socket().state == listening) },
 		method + get + "address-family":    func(c Call) { c.Result().SetCase(c.socket().family) },
 		method + get + "local-address":     socketAddress(func(local, _ netip.AddrPort) netip.AddrPort { return local }),
 		method + get + "remote-address":    socketAddress(func(_, remote netip.AddrPort) netip.AddrPort { return remote }),
@@ -46,11 +46,14 @@ func socketProperties(method, get string) Functions {
 func socketAddress(choose func(local, remote netip.AddrPort) netip.AddrPort) func(Call) {
 	return func(c Call) {
 		s := c.socket()
-		if s.state != connected {
+		at := choose(s.local, netip.AddrPort{})
+		if s.state == connected {
+			at = choose(s.Addrs())
+		}
+		if !at.IsValid() {
 			c.socketFailed(errInvalidState)
 			return
 		}
-		at := choose(s.Addrs())
 		setSocketAddress(c.Result().SetCase(abi.OK), at)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 type Input struct {
 	file   *shared
 	at     int64 // in the file
+	reader *Guest
+	loaded *atomic.Bool // nil unless the next bytes of the file had to be fetched
 	body   *Pipe
 	socket *Socket
 	source Source
@@ -50,7 +53,7 @@ func (i *Input) Read(b []byte) (n int, err error) {
 		return 0, io.EOF
 	default:
 		n, err = i.file.Read(b, i.at)
-		i.at += int64(n)
+		i.at, i.loaded = i.at+int64(n), nil
 		if n == 0 && err == nil && len(b) > 0 {
 			return 0, io.EOF // the file may grow
 		}
@@ -63,12 +66,53 @@ func (i *Input) Read(b []byte) (n int, err error) {
 
 // Ready reports whether Read would return bytes or an error.
 func (i *Input) Ready() bool {
-	return i.Err != nil || (i.body == nil || i.body.readable()) && (i.socket == nil || i.socket.Readable())
+	switch {
+	case i.Err != nil:
+		return true
+	case i.socket != nil:
+		return i.socket.Readable()
+	case i.body != nil:
+		return i.body.readable()
+	}
+	return i.file == nil || i.reader.Process == nil || i.load()
+}
+
+// Silence returns a flag that is set while a client of a process has sent nothing, as of
+// [Guest.TakeEvents]. It is nil for other streams. Thousands of idle clients are polled that way.
+func (i *Input) Silence() *bool {
+	if i.socket != nil {
+		if c, ok := i.socket.transport.(*client); ok {
+			return &c.silent
+		}
+	}
+	return nil
+}
+
+// load fetches the next bytes of a file in a volume, and reports whether that has ended. Read
+// reports a failure.
+func (i *Input) load() bool {
+	if i.loaded == nil {
+		loaded, end := new(atomic.Bool), i.reader.BeginCall()
+		if !i.file.Load(i.at, Piece, func(error) { loaded.Store(true); end() }) {
+			loaded.Store(true)
+			end()
+		}
+		i.loaded = loaded
+	}
+	return i.loaded.Load()
+}
+
+// CloseRead tells the other end of a socket that the guest reads no more.
+func (i *Input) CloseRead() {
+	if i.socket != nil {
+		i.socket.CloseRead()
+	}
 }
 
 // Drop closes the stream.
 func (i *Input) Drop(ctx context.Context) {
 	i.file.release()
+	i.file = nil // for pollables that remain
 	if i.source != nil {
 		i.source.Drop(ctx)
 	}
@@ -105,6 +149,9 @@ func (o *Output) Drop(context.Context) {
 	}
 }
 
+// IsSocket reports whether the stream sends to a socket.
+func (o *Output) IsSocket() bool { return o.socket != nil }
+
 // Room returns how much the guest may write now.
 func (o *Output) Room() (int, error) {
 	switch {
@@ -134,10 +181,11 @@ func (o *Output) WritePart(b []byte) (n int, err error) {
 	case o.socket != nil:
 		n, err = o.socket.Write(b)
 	case o.file != nil:
+		write := o.file.Write
 		if o.append {
-			o.at = o.file.Info().Size
+			o.at, write = o.file.Info().Size, o.file.Append
 		}
-		n, err = o.file.Write(b, o.at)
+		n, err = write(b, o.at)
 		o.at += int64(n)
 	case o.to != nil && *o.to != nil:
 		n, err = (*o.to).Write(b)

@@ -3,8 +3,9 @@ package world
 import "io"
 
 // StandardInput returns a stream of the guest's input. What one stream has read, others don't get.
-func (g *Guest) StandardInput() *Input {
-	if g.Stdin == nil {
+func (c Call) StandardInput() *Input {
+	g := c.Guest
+	if g.Stdin == nil || c.IsRestricted() {
 		return &Input{}
 	}
 	if g.typed == nil {
@@ -19,4 +20,13 @@ func (g *Guest) StandardInput() *Input {
 		}()
 	}
 	return &Input{body: g.typed, common: true}
+}
+
+// StandardOutput returns a stream for the guest's output. That may be the response to a request, so
+// a dependency writes to the errors instead.
+func (c Call) StandardOutput() *Output {
+	if c.IsRestricted() {
+		return OutputTo(&c.Stderr)
+	}
+	return OutputTo(&c.Stdout)
 }

@@ -1,18 +1,9 @@
 package world
 
-// closedSocketFunctions returns the functions for listening and for UDP, which all fail.
-func closedSocketFunctions() Functions {
-	all := Functions{}
-	for name, err := range map[string]error{
-		"wasi:sockets/udp-create-socket#create-udp-socket": errAccessDenied,
-		"wasi:sockets/types#[static]udp-socket.create":     errAccessDenied,
-
-		tcpMethod2 + "start-bind": errAccessDenied, tcpMethod2 + "finish-bind": errNotInProgress,
-		tcpMethod2 + "start-listen": errAccessDenied, tcpMethod2 + "finish-listen": errNotInProgress,
-		tcpMethod2 + "accept": errInvalidState, tcpMethod3 + "bind": errAccessDenied, tcpMethod3 + "listen": errAccessDenied,
-	} {
-		all[name] = func(c Call) { c.socketFailed(err) }
-	}
+// udpFunctions returns the functions for UDP, which all fail.
+func udpFunctions() Functions {
+	deny := func(c Call) { c.socketFailed(errAccessDenied) }
+	all := Functions{"wasi:sockets/udp-create-socket#create-udp-socket": deny, "wasi:sockets/types#[static]udp-socket.create": deny}
 	for resource, methods := range map[string][]string{
 		"udp#[method]udp-socket": {
 			"start-bind", "finish-bind", "stream", "local-address", "remote-address", "address-family", "unicast-hop-limit",

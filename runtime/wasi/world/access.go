@@ -3,7 +3,24 @@ package world
 import (
 	"maps"
 	"slices"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
+
+// Access holds what a guest was given. Its dependencies call most functions with the zero value.
+type Access struct {
+	Args []string
+	Env  [][2]string // names and values
+	// App is the Spin app of which the guest is a component, or nil.
+	App App
+	// Files is the guest's file system. It may be nil.
+	Files *files.FS
+	// Session provides the guest's capabilities. It may be nil.
+	Session *capability.Session
+
+	variables [][2]string // of App; nil until they are needed
+}
 
 // App is the Spin app of which a guest is a component.
 type App interface {
@@ -18,10 +35,10 @@ type App interface {
 const KeyValueCapability = "kv"
 
 // Bucket returns the bucket for the label of a store. It is empty for the instance's own.
-func (g *Guest) Bucket(label string) string {
+func (a *Access) Bucket(label string) string {
 	switch {
-	case g.App != nil:
-		return g.App.Bucket(label)
+	case a.App != nil:
+		return a.App.Bucket(label)
 	case label == "default":
 		return ""
 	}
@@ -30,14 +47,14 @@ func (g *Guest) Bucket(label string) string {
 
 // Variables returns the names and values of the guest's configuration. Outside of a Spin app, that
 // is its environment.
-func (g *Guest) Variables() [][2]string {
-	if g.App == nil {
-		return g.Env
+func (a *Access) Variables() [][2]string {
+	if a.App == nil {
+		return a.Env
 	}
-	if g.variables == nil {
-		g.variables = SortedPairs(g.App.Variables())
+	if a.variables == nil {
+		a.variables = SortedPairs(a.App.Variables())
 	}
-	return g.variables
+	return a.variables
 }
 
 // SortedPairs returns names and values in the order of the names.
