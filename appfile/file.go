@@ -21,6 +21,8 @@ type Component struct {
 	Name   string
 	Place  Place
 	Values []Value
+
+	Dependencies []Dependency
 }
 
 // Value is what a file says for one setting.

@@ -131,12 +131,23 @@ func (p *parser) component(named entry) Component {
 	for _, s := range p.Settings {
 		names = append(names, s.Name)
 	}
+	var dependencies *entry
+	var inheritAll bool
 	for _, e := range p.entries(named.value, 0) {
-		if n := slices.Index(names, e.key.Value); n >= 0 {
+		switch n := slices.Index(names, e.key.Value); {
+		case n >= 0:
 			c.Values = append(c.Values, Value{Setting: names[n], Words: p.words(p.Settings[n], e), Place: p.place(e.value)})
-		} else {
-			p.unknown(e.key, names, "a component has "+strings.Join(names, ", "))
+		case e.key.Value == DependenciesKey:
+			dependencies = &e
+		case spinKey(e.key.Value) == InheritAllKey:
+			inheritAll = slices.Contains(p.words(Setting{Name: e.key.Value, Read: p.Boolean}, e), "true")
+		default:
+			known := append(slices.Clip(names), DependenciesKey)
+			p.unknown(e.key, known, "a component has "+strings.Join(known, ", "))
 		}
+	}
+	if dependencies != nil {
+		c.Dependencies = p.dependencies(*dependencies, inheritAll)
 	}
 	return c
 }

@@ -2,6 +2,7 @@ package appfile
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 )
@@ -26,6 +27,15 @@ func Schema(settings []Setting) ([]byte, error) {
 			property["examples"] = s.Choices
 		}
 		properties[s.Name] = property
+	}
+	properties[DependenciesKey] = object{
+		"description": "other components that satisfy the module's imports, by the name of the import or its package",
+		"type":        "object", "additionalProperties": object{"type": []string{"string", "object"}},
+	}
+	for _, key := range []string{InheritAllKey, strings.ReplaceAll(InheritAllKey, "_", "-")} {
+		properties[key] = object{
+			"description": "true gives the dependencies the component's grants, variables and files", "allOf": []object{ref("value")},
+		}
 	}
 	schema, err := json.MarshalIndent(object{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "wasmatrix app file",

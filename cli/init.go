@@ -36,15 +36,17 @@ func initCommand() *cli.Command {
 			"that runs the program as a process. It takes the build, arguments, variables,\n" +
 			"files and volume from the Dockerfile and the Compose file. A Makefile and the\n" +
 			"scripts of package.json fill in what is missing, and the variables in .env\n" +
-			"become secrets. Other projects get a template only with --template.",
+			"become secrets. In a Cargo project, init writes the build for WASI, and names\n" +
+			"the crates and the code that won't work. Other projects get a template only\n" +
+			"with --template.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
-				Usage: "the `TEMPLATE` of the app: go, js, rust, python, static or pocketbase",
+				Usage: "the `TEMPLATE` of the app: go, js, rust, axum, python, static or pocketbase",
 			},
 			&cli.StringFlag{
 				Name: "program", EnvVars: flags.Env("program"),
-				Usage: "in a Go project, the `DIR` of the program to run, relative to the project",
+				Usage: "in a Go project, the `DIR` of the program to run, relative to the project; in a Cargo project, its name",
 			},
 			&cli.StringFlag{
 				Name: "dockerfile", EnvVars: flags.Env("dockerfile"),
@@ -65,10 +67,10 @@ func initApp(c *cli.Context) error {
 		return err
 	}
 	dir := filepath.Clean(c.Args().First())
-	if c.String("program") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir)) {
-		return usage.Errorf(c, "--program needs a directory with a go.mod, and no --template")
+	if c.String("program") != "" && (c.IsSet("template") || !scaffold.IsGoProject(dir) && !scaffold.IsRustProject(dir)) {
+		return usage.Errorf(c, "--program needs a directory with a go.mod or a Cargo.toml, and no --template")
 	}
-	if c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsProject(dir)) {
+	if c.String("dockerfile") != "" && (c.IsSet("template") || !scaffold.IsProject(dir) || scaffold.IsRustProject(dir)) {
 		return usage.Errorf(c, "--dockerfile needs a directory with a go.mod or a package.json, and no --template")
 	}
 	if !c.IsSet("template") {
@@ -105,6 +107,10 @@ func adoptProject(c *cli.Context, dir string) error {
 	if user.Interactive() {
 		choices.Ask = func(programs []string) string { return askForProgram(user, programs) }
 	}
+	isRust := scaffold.IsRustProject(dir)
+	if isRust {
+		choices.RustVersion = toolchain.RustVersion(c.Context, dir)
+	}
 	app, err := scaffold.Adopt(dir, choices)
 	if err != nil {
 		return err
@@ -130,6 +136,9 @@ func adoptProject(c *cli.Context, dir string) error {
 	}
 	if app.HasDatabases {
 		fmt.Fprint(c.App.Writer, "\n`volume put` asks before it replaces the database that the app has created. Scripts need --yes.\n")
+	}
+	if isRust {
+		app.Notes = append(app.Notes, toolchain.Missing(c.Context, dir, strings.Join(app.Builds, "\n")+"\n"+app.Needs)...)
 	}
 	for _, note := range app.Notes {
 		user.Note("%s", note)
@@ -166,7 +175,7 @@ func chosenTemplate(c *cli.Context) (scaffold.Template, error) {
 	if ok {
 		return template, nil
 	}
-	return template, usage.Errorf(c, "--template %q: must be go, js, rust, python, static or pocketbase", c.String("template"))
+	return template, usage.Errorf(c, "--template %q: must be go, js, rust, axum, python, static or pocketbase", c.String("template"))
 }
 
 func printNextSteps(w io.Writer, t scaffold.Template, app, dir string) {

@@ -63,6 +63,15 @@ type Component struct {
 	Databases   []Text // labels of SQLite databases
 	Build       Build
 	Tool        Tool
+
+	Dependencies []appfile.Dependency
+	// EarlierBuilds are those of the components on which it depends.
+	EarlierBuilds []Build
+}
+
+// Builds returns what builds the component, in order.
+func (c Component) Builds() []Build {
+	return slices.DeleteFunc(append(slices.Clone(c.EarlierBuilds), c.Build), func(b Build) bool { return len(b.Commands) == 0 })
 }
 
 // settingsSize returns about how many bytes the component adds to the settings of an app.

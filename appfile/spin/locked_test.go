@@ -201,7 +201,7 @@ func FuzzLockedApp(f *testing.F) {
 		}
 		for _, c := range result.File.Components {
 			origin := result.Origins[c.Name]
-			if !digestPattern.MatchString(c.Text("module")) || c.Text("build") != "" || len(origin.Files.Mounts) > 0 {
+			if !appfile.DigestPattern.MatchString(c.Text("module")) || c.Text("build") != "" || len(origin.Files.Mounts) > 0 {
 				t.Fatalf("%+v names something outside of the image", origin)
 			}
 			if err := errors.Join(fact.ValidateAppName(result.File.App), fact.ValidateAppName(c.Name)); err != nil {
@@ -209,7 +209,7 @@ func FuzzLockedApp(f *testing.F) {
 			}
 			checkOwnData(t, result.File.App, c.Get("capability").Words)
 			for _, file := range app.Files[origin.ID.Value] {
-				if !filepath.IsLocal(file.Path) || !digestPattern.MatchString(file.Digest) {
+				if !filepath.IsLocal(file.Path) || !appfile.DigestPattern.MatchString(file.Digest) {
 					t.Fatalf("the file %+v leaves its directory", file)
 				}
 			}

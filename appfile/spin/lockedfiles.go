@@ -40,7 +40,7 @@ func (r *lockedReader) checkDigest(c lockedContent, what string, at appfile.Plac
 	switch {
 	case c.Source != "":
 		r.Reject(at, "%s is at %.80q, but an image may only name its own content; %s", what, c.Source, pushAgain)
-	case !digestPattern.MatchString(c.Digest):
+	case !appfile.DigestPattern.MatchString(c.Digest):
 		r.Reject(at, "%s has the digest %.80q, not sha256: and 64 hex digits; %s", what, c.Digest, pushAgain)
 	}
 }

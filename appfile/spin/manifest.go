@@ -3,7 +3,7 @@ package spin
 import (
 	"cmp"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
@@ -145,15 +145,14 @@ func (r *reader) wagi(executor *tree.Node) bool {
 func (r *reader) component(id string, n *tree.Node) Component {
 	r.table(n, "source", "description", "variables", "environment", "files", "exclude_files", "allowed_outbound_hosts",
 		"allowed_http_hosts", "key_value_stores", "sqlite_databases", "ai_models", "build", "targets", "tool", "profile",
-		"dependencies", "dependencies_inherit_configuration")
-	r.unsupported(n.Get("dependencies"), "dependencies of components", composeAdvice)
+		appfile.DependenciesKey, appfile.InheritAllKey)
 	r.unsupported(n.Get("ai_models"), "ai_models", modelAdvice)
 	c := Component{
 		ID: Text{id, n.Place}, Source: r.source(r.need(n, "source", `"FILE.wasm"`)),
 		Environment: r.pairs(n.Get("environment")), Variables: r.pairs(n.Get("variables")),
 		Files: Files{Exclude: r.texts(n.Get("exclude_files"))}, Hosts: r.texts(n.Get("allowed_outbound_hosts")),
 		Stores: r.texts(n.Get("key_value_stores")), Databases: r.texts(n.Get("sqlite_databases")),
-		Build: r.build(n.Get("build")), Tool: r.tool(n),
+		Build: r.build(n.Get("build")), Tool: r.tool(n), Dependencies: r.dependencies(n),
 	}
 	c.Hosts = append(c.Hosts, fromHTTPHosts(r.texts(n.Get("allowed_http_hosts")))...)
 	for _, item := range r.list(n.Get("files")) {
@@ -174,11 +173,6 @@ func fromHTTPHosts(all []Text) (hosts []Text) {
 	return hosts
 }
 
-var (
-	packageName  = regexp.MustCompile(`^[a-z0-9-]+:[a-z0-9-]+$`)
-	exactVersion = regexp.MustCompile(`^\d+\.\d+\.\d+([-+][\w.+-]+)?$`)
-)
-
 func (r *reader) source(n *tree.Node) Source {
 	switch {
 	case !n.Is(tree.Table):
@@ -191,15 +185,11 @@ func (r *reader) source(n *tree.Node) Source {
 	r.table(n, "registry", "package", "version", "url")
 	registry := r.text(r.need(n, "registry", `"HOST"`))
 	name, version := r.text(r.need(n, "package", `"NAMESPACE:NAME"`)), r.text(r.need(n, "version", `"1.0.0"`))
-	if name != (Text{}) && !packageName.MatchString(name.Value) {
-		r.Reject(name.Place, "package %.80q: write NAMESPACE:NAME, in lower case", name.Value)
+	image, err := appfile.PackageImage(registry.Value, name.Value, version.Value)
+	if err != nil && !slices.Contains([]Text{registry, name, version}, Text{}) {
+		r.Reject(n.Place, "%s", err)
 	}
-	tag := strings.TrimPrefix(version.Value, "=")
-	if version != (Text{}) && !exactVersion.MatchString(tag) {
-		r.Reject(version.Place, "version %.40q: write one exact version, such as 1.2.0", version.Value)
-	}
-	repository, tag := strings.Replace(name.Value, ":", "/", 1), strings.ReplaceAll(tag, "+", "_") // as wkg names its images
-	return Source{Module: "oci://" + registry.Value + "/" + repository + ":" + tag, Place: n.Place}
+	return Source{Module: image, Place: n.Place}
 }
 
 func (r *reader) mount(n *tree.Node) Mount {

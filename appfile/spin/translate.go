@@ -3,7 +3,6 @@ package spin
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -68,7 +67,7 @@ func Translate(app *App, opts Options) (*Translation, error) {
 	t.resolveVariables()
 	triggers := t.triggers()
 	for _, c := range app.Components {
-		t.component(c, triggers[c.ID.Value])
+		t.component(t.withDependencies(c), triggers[c.ID.Value])
 	}
 	if len(t.Problems) == 0 && len(t.File.Components) == 0 {
 		t.Reject(app.Triggers[0].Type.Place, "all routes are private, so nothing would run; give a trigger a route such as \"/...\"")
@@ -122,7 +121,7 @@ func (t *translator) suggest(name string, known []string, format string) string 
 // component adds one component for all routes of Spin's component, and one for each schedule.
 func (t *translator) component(from Component, triggers []Trigger) {
 	routes := slices.DeleteFunc(slices.Clone(triggers), func(tr Trigger) bool { return tr.Type.Value != HTTP })
-	if len(triggers) == 0 {
+	if len(triggers) == 0 && !t.isDependency(from.ID.Value) {
 		t.note(from.ID.Place, "component %.40s is not deployed, because nothing triggers it", from.ID.Value)
 	}
 	if len(routes) > 0 {
@@ -165,7 +164,10 @@ func (t *translator) complete(c *appfile.Component, from Component) {
 	}
 	from.Source.Digest = strings.ToLower(from.Source.Digest)
 	t.source(c, from.Source)
-	t.build(c, from.Build)
+	for _, b := range from.Builds() {
+		t.build(c, b)
+	}
+	c.Dependencies = from.Dependencies
 	c.AddDefault("memory", c.Place, memory)
 	c.Add("env", c.Place, fact.SpinApp+"="+t.File.App)
 	t.environment(c, from.Environment)
@@ -178,17 +180,13 @@ func (t *translator) complete(c *appfile.Component, from Component) {
 	t.File.Components, t.Origins[c.Name] = append(t.File.Components, *c), from
 }
 
-var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-
 func (t *translator) source(c *appfile.Component, s Source) {
-	switch u, err := url.Parse(s.URL); {
+	switch err := appfile.CheckDownload(s.URL, s.Digest); {
 	case s.URL == "" && s.Module == "":
 		t.Reject(s.Place, "source is empty; name a .wasm file")
 	case s.URL == "":
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
-		t.Reject(s.Place, "source: the url must begin with https:// or http://; for a file, write `source = \"FILE.wasm\"`")
-	case !digestPattern.MatchString(s.Digest):
-		t.Reject(s.Place, "source: the digest must be sha256: and 64 hex digits; `sha256sum FILE` prints them")
+	case err != nil:
+		t.Reject(s.Place, "source: %s; for a file, write `source = \"FILE.wasm\"`", err)
 	}
 	c.Add("module", s.Place, cmp.Or(s.Module, s.Digest))
 }
@@ -196,10 +194,10 @@ func (t *translator) source(c *appfile.Component, s Source) {
 // build sets the text that names a build, and what it watches. That is the directory in front of
 // each pattern, so a few more files than in Spin.
 func (t *translator) build(c *appfile.Component, b Build) {
-	if len(b.Commands) == 0 {
-		return
-	}
 	text := strings.Join(b.Commands, "; ")
+	if c.Text("build") != "" {
+		text = "and " + text
+	}
 	if dir := path.Clean(b.Dir); dir != "." {
 		text += " (in " + dir + ")"
 	}

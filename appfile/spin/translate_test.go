@@ -154,7 +154,9 @@ var mistakes = []struct{ manifest, want string }{
 		"7:29: wasmatrix doesn't support the argv"},
 	{start + "[[trigger.redis]]\nchannel = 'a'\ncomponent = 'web'", "9:3: wasmatrix doesn't support redis triggers"},
 	{start + "[[trigger.mqtt]]", "9:3: wasmatrix doesn't support mqtt triggers"},
-	{start + "[component.web.dependencies]\n'a:b' = '1.0.0'", "9:16: wasmatrix doesn't support dependencies"},
+	{start + "[component.web.dependencies]\n'a:b' = '1.0.0'", "10:1: dependency a:b: add `registry`"},
+	{start + "dependencies = { a = { component = 'b' } }", `there is no component "b"; add [component.b]`},
+	{start + "dependencies = { a = { component = 'web' } }", "component web has dependencies itself"},
 	{start + "ai_models = ['llama']", "9:1: wasmatrix doesn't support ai_models"},
 	{start + "key_value_store = ['default']", `9:1: unknown key "key_value_store"; did you mean "key_value_stores"?`},
 	{start + "key_value_stores = 'default'", "9:1: key_value_stores: must be a list in [ ], not text in quotes"},
@@ -354,5 +356,28 @@ func checkOwnData(t *testing.T, app string, grants []string) {
 				t.Fatalf("%s is not data of %s", p, app)
 			}
 		}
+	}
+}
+
+func TestDependenciesKeepTheirMeaning(t *testing.T) {
+	result := mustTranslate(t, start+`dependencies_inherit_configuration = true
+build.command = "make web"
+[component.web.dependencies]
+"a:all" = { path = "a.wasm" }
+"a:none" = { version = "1.0.0", registry = "example.com", inherit_configuration = false }
+"a:some" = { component = "lib", inherit_configuration = ["files"] }
+"a:empty" = { path = "a.wasm", inherit_configuration = [] }
+[component.lib]
+source = "lib.wasm"
+build.command = "make lib"`, nil)
+	var got []string
+	for _, d := range result.File.Components[0].Dependencies {
+		got = append(got, d.Module+" "+strings.Join(d.Inherits, ","))
+	}
+	if want := "a.wasm all; oci://example.com/a/none:1.0.0 ; lib.wasm files; a.wasm "; strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := settings(result, "build"); got != "web: make lib and make web" || len(result.Notes) > 0 {
+		t.Errorf("builds %q, with the notes %v", got, result.Notes)
 	}
 }

@@ -3,12 +3,14 @@ package database
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -44,10 +46,28 @@ func LookUp(ctx context.Context, c *client.Client) (d *pb.Database, missing stri
 		}
 	}
 	missing = fmt.Sprintf("there is no database %q", name)
-	if best := usage.Similar(name, names); best != "" {
+	if server := wasiServerOf(ctx, c, name); server != "" {
+		missing += fmt.Sprintf(" (%s is a WASI server, whose own SQLite keeps plain files in its volume: "+
+			"copy one with `wasmatrix volume get %[1]s FILE COPY`)", server)
+	} else if best := usage.Similar(name, names); best != "" {
 		missing += fmt.Sprintf(" (did you mean %q?)", best)
 	}
 	return nil, missing, CheckReplicated(ctx, c)
+}
+
+// wasiServerOf returns the WASI process with a volume that has a name, or whose app has it, or "".
+func wasiServerOf(ctx context.Context, c *client.Client, name string) string {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	resp, _ := c.Apps.ListApps(ctx, &pb.ListAppsRequest{}) // only a hint depends on it
+	for _, app := range resp.GetApps() {
+		for _, spec := range fact.SpecsOf(app.GetComponents()) {
+			if spec.GetWasiProcess() && fact.OwnVolume(spec) != "" && (app.GetName() == name || spec.GetName() == name) {
+				return spec.GetName()
+			}
+		}
+	}
+	return ""
 }
 
 // Existing returns the replicated database of the command line, or an error.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"os/exec"
 	"slices"
@@ -37,14 +38,7 @@ func (a *Source) Builders() (all []appfile.Component) {
 // Spin's or wrangler's file names.
 func (a *Source) Build(ctx context.Context, c appfile.Component, out io.Writer) error {
 	fmt.Fprintf(out, "building %s: %s\n", c.Name, output.Clean(c.Text("build")))
-	dir, scripts := a.dir, []string{c.Text("build")}
-	if b := a.origin(c.Name).Build; len(b.Commands) > 0 {
-		dir, scripts = a.Local(b.Dir), b.Commands
-	}
-	if a.worker != nil && a.worker.BuildDir != "" {
-		dir = a.Local(a.worker.BuildDir)
-	}
-	for _, script := range scripts {
+	for dir, script := range a.scripts(c) {
 		if err := a.runScript(ctx, dir, script, out); err != nil {
 			// The cause isn't wrapped, because its exit code must not become the command's.
 			causes := append([]string{err.Error()}, toolchain.Missing(ctx, dir, script)...)
@@ -54,6 +48,27 @@ func (a *Source) Build(ctx context.Context, c appfile.Component, out io.Writer) 
 	}
 	a.markBuilt(c)
 	return nil
+}
+
+// scripts returns the directory and the text of each command that builds a component.
+func (a *Source) scripts(c appfile.Component) iter.Seq2[string, string] {
+	return func(yield func(dir, script string) bool) {
+		builds := a.origin(c.Name).Builds()
+		for _, b := range builds {
+			for _, script := range b.Commands {
+				if !yield(a.Local(b.Dir), script) {
+					return
+				}
+			}
+		}
+		switch {
+		case len(builds) > 0:
+		case a.worker != nil && a.worker.BuildDir != "":
+			yield(a.Local(a.worker.BuildDir), c.Text("build"))
+		default:
+			yield(a.dir, c.Text("build"))
+		}
+	}
 }
 
 func (a *Source) runScript(ctx context.Context, dir, script string, out io.Writer) error {

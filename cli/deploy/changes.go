@@ -44,7 +44,7 @@ func changeLines(out output.Screen, r *pb.Release) string {
 			fmt.Fprintf(&b, "\n    count: %d → %d", c.CountBefore, c.Count)
 		}
 		for _, path := range c.Fields {
-			if path == "origin.module_hash" { // the line of the module says it
+			if path == "origin.module_hash" || path == "wasi_process" || path == "has_dependencies" { // the line of the module says it
 				continue
 			}
 			b.WriteString("\n    " + output.Clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))

@@ -241,7 +241,7 @@ func (r *Resolved) unnamedDatabase() []caution {
 	shared := migrated || slices.ContainsFunc(specs, fact.WritesDatabaseByName)
 	named := slices.ContainsFunc(specs, func(s *pb.InstanceSpec) bool { return s.GetDatabaseFile() != "" })
 	n := slices.IndexFunc(r.Components, func(c *pb.Component) bool {
-		return c.GetSpec().GetProcess() && slices.Contains(permissionsOf([]*pb.Component{c}), "sql:write")
+		return hasReplicatedFiles(c.GetSpec()) && slices.Contains(permissionsOf([]*pb.Component{c}), "sql:write")
 	})
 	if n < 0 || !shared || named {
 		return nil

@@ -37,6 +37,8 @@ type Resolved struct {
 	exported map[string]bool // the classes of objects that a component with routes may export
 	deleting []fact.Class    // their objects are deleted after the release
 
+	withOwnSQLite []*pb.Component // WASI processes that import no interface for replicated databases
+
 	workdirs   map[string]string // those of [upload.Program], by component
 	provenance *pb.Provenance
 	apps       []*pb.App                      // all that the cluster has
@@ -173,6 +175,10 @@ func (r *Resolved) explain(err error) error {
 // add reads the module and files of a component.
 func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) (err error) {
 	switch req := one.request; {
+	case len(one.Dependencies) > 0:
+		if err := r.addBundle(ctx, c, one); err != nil {
+			return err
+		}
 	case req.Module == "":
 	case upload.IsHash(req.Module), upload.IsHashBeginning(req.Module):
 		if req.Spec.ModuleHash, err = upload.WholeHash(ctx, c, req.Module); err != nil {
@@ -218,6 +224,9 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			r.modules[req.Module] = file
 		}
 		req.Spec.ModuleHash = r.modules[req.Module].Hash
+	}
+	if err := r.inspect(ctx, c, one); err != nil {
+		return err
 	}
 	r.noteExports(ctx, c, one)
 	one.request.Owner, one.request.Migrated = r.ownerOf(one), len(r.source.Migrations.Words) > 0

@@ -225,6 +225,11 @@ func (a *Source) Artifacts() (paths []string) {
 			paths = slices.Concat(paths, c.Get("module").Words)
 		}
 		paths = slices.Concat(paths, c.Get("static").Words)
+		for _, d := range c.Dependencies {
+			if d.Module != "" {
+				paths = append(paths, d.Module)
+			}
+		}
 		for _, given := range c.Get("files").Words {
 			paths = append(paths, spec.ParseDirectory(given).Dir)
 		}

@@ -106,8 +106,10 @@ func (a *Source) noteSpin(c *client.Client) {
 // addSpin is like add for a component of a Spin app.
 func (r *Resolved) addSpin(ctx context.Context, c *client.Client, one appComponent) error {
 	origin := r.source.origin(one.Name)
-	if err := r.download(ctx, c, origin.Source, one.request); err != nil {
-		return err
+	if len(one.Dependencies) == 0 {
+		if err := r.download(ctx, c, origin.Source, one.request); err != nil {
+			return err
+		}
 	}
 	if len(origin.Files.Mounts) == 0 {
 		return r.add(ctx, c, one)

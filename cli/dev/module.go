@@ -214,6 +214,9 @@ func (d *devModule) replace(ctx context.Context) error {
 	if content == d.content {
 		return nil
 	}
+	if err := upload.InspectRequest(ctx, d.client, req.Spec, req.Spec, module); err != nil {
+		return err
+	}
 	holders, err := upload.EnsureAll(ctx, d.client, append(packed, module...))
 	if err != nil {
 		return err

@@ -147,7 +147,7 @@ func (p *project) findData() (unsure []string, _ error) {
 		switch uploads := uploadsName.MatchString(base) || slices.Contains(p.mounted, name) && !logName.MatchString(base); {
 		case err != nil:
 			p.notef("can't look for data: %s", err)
-		case entry.IsDir() && withoutData.MatchString(base):
+		case entry.IsDir() && (withoutData.MatchString(base) || p.isWASI && base == "target"):
 			return fs.SkipDir
 		case entry.Type().IsRegular() && isSQLite(p.local(name)):
 			p.Data = append(p.Data, name)

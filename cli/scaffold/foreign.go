@@ -32,8 +32,9 @@ func CheckUnused(dir string) error {
 		}
 		for _, name := range names {
 			if projectFile.MatchString(path.Base(name)) {
-				return invalid("found %s, but no go.mod (Go) or package.json (Node.js) at the top level, so nothing was created; "+
-					"create one with `go mod init NAME` or `npm init -y`, run init in the server's directory, "+
+				return invalid("found %s, but no go.mod (Go), package.json (Node.js) or Cargo.toml (Rust) at the top level, "+
+					"so nothing was created; create one with `go mod init NAME`, `npm init -y` or `cargo init`, "+
+					"run init in the server's directory, "+
 					"or write wasmatrix.yaml as docs/apps.md shows; for a new app, name a new directory or a --template", name)
 			}
 		}

@@ -57,7 +57,7 @@ func (g *goProject) complete(program string, image *goImage) error {
 	if err := g.takeVariables(only(names, readsEnv.MatchString)); err != nil {
 		return err
 	}
-	return g.takeData()
+	return g.takeData(g.embeds, func(dir string) bool { return g.packages[dir] != nil })
 }
 
 // followImage takes the settings of an image. If that only copies a finished binary, as with
@@ -187,12 +187,11 @@ func (g *goProject) takeVariables(readers []string) error {
 	return nil
 }
 
-// takeData finds the uploads and databases. A Go program gets only the listed files, so nothing
-// needs to be ignored.
-func (g *goProject) takeData() error {
-	p := &g.project
+// takeData finds the uploads and databases of a compiled program, which contains some files and has
+// its source in some directories. It gets only the listed files, so nothing needs to be ignored.
+func (p *project) takeData(embeds []string, isSource func(dir string) bool) error {
 	unsure, err := p.findData()
-	isEmbedded := func(name string) bool { return overlaps(g.embeds, name) }
+	isEmbedded := func(name string) bool { return overlaps(embeds, name) }
 	for _, rule := range p.ignored {
 		if dir, ok := strings.CutSuffix(rule, "/*"); ok && p.has(dir) {
 			p.mkdir = append(p.mkdir, p.guestPath(dir))
@@ -208,7 +207,7 @@ func (g *goProject) takeData() error {
 	}
 	for _, name := range unsure {
 		isMounted := slices.ContainsFunc(p.files, func(mount string) bool { return strings.HasPrefix(mount, name+":") })
-		if !isMounted && !isEmbedded(name) && g.packages[name] == nil {
+		if !isMounted && !isEmbedded(name) && !isSource(name) {
 			p.notef("the program doesn't get %s: add it to `files`, or copy it with `wasmatrix volume put` if it changes", name)
 		}
 	}

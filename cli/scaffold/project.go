@@ -18,11 +18,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// IsProject reports whether a directory has a module of Go, or a package for Node.js. A Dockerfile
-// may build the package of a subdirectory.
+// IsProject reports whether a directory has a module of Go, a package for Node.js, or a Cargo
+// project. A Dockerfile may build the package of a subdirectory.
 func IsProject(dir string) bool {
+	return IsGoProject(dir) || hasPackages(dir) || IsRustProject(dir)
+}
+
+// hasPackages reports whether a directory is a package of Node.js, or has some and a Dockerfile.
+func hasPackages(dir string) bool {
 	packages, _ := fs.Glob(os.DirFS(dir), "[^.]*/package.json") // the pattern is valid
-	return IsGoProject(dir) || isNodeProject(dir) || len(packages) > 0 && CheckUnused(dir) != nil && len(findDockerfiles(dir)) > 0
+	return isNodeProject(dir) || len(packages) > 0 && CheckUnused(dir) != nil && len(findDockerfiles(dir)) > 0
 }
 
 // IsGoProject reports whether a directory has a module of Go, at its top or beside a front end.
@@ -50,6 +55,9 @@ type project struct {
 	check   string   // the path of http-check
 	embeds  []string // the patterns of go:embed
 	imports string   // the quoted names of what the server imports
+
+	isWASI, isHandler bool     // the module is a finished component, and exports a handler of wasi:http
+	watched           []string // the sources of its build
 
 	deployed    string   // the directory that all components get, or ""
 	serverDir   string   // replaces it for the server
@@ -93,9 +101,11 @@ var servers = []struct {
 
 // Choices are what the user says about a project. All fields are optional.
 type Choices struct {
-	// Module is the directory of a Go program, and Dockerfile a file or "none". Both are relative to
-	// the project.
+	// Module is the directory of a Go program or the name of one in Rust, and Dockerfile a file or
+	// "none". Paths are relative to the project.
 	Module, Dockerfile string
+	// RustVersion is the minor version of the user's compiler.
+	RustVersion int
 	// Ask returns the one of several programs that the user chooses, or "".
 	Ask func(programs []string) string
 }
@@ -104,6 +114,7 @@ type Choices struct {
 type Adopted struct {
 	App, Module string
 	Dockerfile  string // "" if none was read
+	Needs       string // tools that the Builds run indirectly, for package toolchain
 	// Notes say what the user should check. The app file has them as comments.
 	Notes []string
 	// Builds are shell commands. EnvFiles have the values of the secrets, and Data are the uploads and
@@ -127,9 +138,12 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 		}
 	}
 	p := &project{dir: dir, Adopted: Adopted{App: appName(filepath.Base(dir))}}
-	if !IsGoProject(dir) && IsProject(dir) {
+	switch {
+	case IsRustProject(dir):
+		p, err = readRustProject(*p, choices)
+	case !IsGoProject(dir) && IsProject(dir):
 		p, err = readNodeProject(*p, choices)
-	} else {
+	default:
 		p, err = readGoProject(*p, choices)
 	}
 	if err != nil {
@@ -203,6 +217,7 @@ func (p *project) appFile() (text string) {
 	if len(p.Builds) > 0 {
 		text += fmt.Sprintf("    build: %q\n", strings.Join(p.Builds, " && "))
 	}
+	text += list("watch", p.watched)
 	role := "http: /"
 	if p.check != "" {
 		role += "\n    http-check: " + scalar(p.check)
@@ -265,12 +280,17 @@ func (p *project) settings(of program, role string) string {
 	for _, mount := range mounts {
 		text += "      - " + quoted(mount) + "\n"
 	}
+	if p.isHandler {
+		return text + "    " + role + "\n" + p.grants()
+	}
 	text += list("mkdir", p.mkdir) + "    process: true"
 	if isServer {
-		text += " # one long-running process handles all requests\n"
-		text += "    early-commits: true # it continues while commits are stored, and its responses wait for them"
+		text += " # one long-running process handles all requests"
 	}
 	text += "\n"
+	if isServer && !p.isWASI {
+		text += "    early-commits: true # it continues while commits are stored, and its responses wait for them\n"
+	}
 	if p.volume == "" {
 		text += "    volume: / # all files are persistent, except those in /tmp\n"
 	} else {
@@ -282,11 +302,16 @@ func (p *project) settings(of program, role string) string {
 	if isServer && p.database != "" {
 		text += "    database: " + scalar(p.database) + " # the file that gets the migrations\n"
 	}
-	text += "    " + role + `
-    capability:
-      sql: [sql:read, sql:write] # the program's SQLite files are replicated databases
-      http: [http:request] # to public hosts; add http:domain:HOST to allow only some
-`
+	return text + "    " + role + "\n" + p.grants()
+}
+
+// grants returns the setting capability.
+func (p *project) grants() string {
+	text := "    capability:\n"
+	if !p.isWASI {
+		text += "      sql: [sql:read, sql:write] # the program's SQLite files are replicated databases\n"
+	}
+	text += "      http: [http:request] # to public hosts; add http:domain:HOST to allow only some\n"
 	var connections []string
 	for _, s := range servers {
 		if s.imports.MatchString(p.imports) {

@@ -94,7 +94,8 @@ func TestTemplatesAgreeWithTheirFiles(t *testing.T) {
 		if builds := strings.Contains(app, "build:"); builds != strings.Contains(template.Deploy, "--build") {
 			t.Errorf("%s: has a build command: %t, but deploys with %q", template.Name, builds, template.Deploy)
 		}
-		for word := range strings.FieldsSeq(template.Needs) {
+		direct, _, _ := strings.Cut(template.Needs, ";") // the build runs the others
+		for word := range strings.FieldsSeq(direct) {
 			if strings.Contains(app, "build:") && !strings.Contains(app, word) {
 				t.Errorf("%s: the build command lacks %q", template.Name, word)
 			}

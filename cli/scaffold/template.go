@@ -3,10 +3,14 @@ package scaffold
 import (
 	"bytes"
 	"embed"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/toolchain"
+	"github.com/wasmatrix/wasmatrix/sdk"
 )
 
 //go:embed all:_templates
@@ -20,7 +24,8 @@ type Template struct {
 	// Test and Deploy are the commands that the user types for these steps.
 	Test, Deploy string
 
-	parts []string // directories in _templates
+	parts   []string // directories in _templates
+	hasShim bool
 }
 
 // Templates lists all templates. The first one is the default.
@@ -33,6 +38,10 @@ var Templates = []Template{
 	{
 		Name: "rust", parts: []string{"common", "notes", "rust"},
 		Needs: "cargo build --target wasm32-wasip2", Test: "cargo test", Deploy: "wasmatrix deploy --build",
+	},
+	{
+		Name: "axum", parts: []string{"common", "notes", "axum"}, hasShim: true,
+		Needs: "cargo build --target wasm32-wasip2; " + toolchain.CForWASI, Test: "cargo test", Deploy: "wasmatrix deploy --build",
 	},
 	{
 		Name: "python", parts: []string{"common", "notes", "python"},
@@ -54,20 +63,26 @@ func Find(name string) (Template, bool) {
 // files returns the contents of an app's files by their paths, which have slashes.
 func (t Template) files(app string) (map[string][]byte, error) {
 	all := map[string][]byte{}
-	for _, part := range t.parts {
-		root := "_templates/" + part
-		err := fs.WalkDir(embedded, root, func(path string, entry fs.DirEntry, err error) error {
+	add := func(from embed.FS, root, to string) error {
+		return fs.WalkDir(from, root, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
 				return err
 			}
-			content, err := embedded.ReadFile(path)
+			content, err := from.ReadFile(path)
 			name := strings.TrimSuffix(strings.TrimPrefix(path, root+"/"), ".embed")
-			all[name] = bytes.ReplaceAll(content, []byte("{{app}}"), []byte(app))
+			all[to+name] = bytes.ReplaceAll(content, []byte("{{app}}"), []byte(app))
 			return err
 		})
-		if err != nil {
-			return nil, fmt.Errorf("read the template %s: %w", t.Name, err)
-		}
+	}
+	var err error
+	for _, part := range t.parts {
+		err = errors.Join(err, add(embedded, "_templates/"+part, ""))
+	}
+	if t.hasShim {
+		err = errors.Join(err, add(sdk.RustShim, "rust/shim", "shim/"))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the template %s: %w", t.Name, err)
 	}
 	return all, nil
 }

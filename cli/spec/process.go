@@ -16,8 +16,8 @@ func processFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{
 			Name: "process", EnvVars: flags.Env("process"),
-			Usage: "run a Go or Node.js program as one long-running guest that handles all requests; " +
-				"its default memory limit is 512MiB",
+			Usage: "run a Go or Node.js program, or a WASI server, as one long-running guest " +
+				"that handles all requests; its default memory limit is 512MiB",
 		},
 		&cli.StringFlag{
 			Name: "project", EnvVars: flags.Env("project"),

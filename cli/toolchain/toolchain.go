@@ -20,6 +20,9 @@ var sources = map[string]string{
 	"npx":     "get Node.js from https://nodejs.org",
 }
 
+// CForWASI stands in a script for the C compiler that crates such as rusqlite run.
+const CForWASI = "clang --target=wasm32-wasip2"
+
 var (
 	separator  = regexp.MustCompile(`[\n;&|()]`)
 	assignment = regexp.MustCompile(`^\w+=`)
@@ -49,6 +52,8 @@ func lacks(ctx context.Context, dir, program, args string) []string {
 	switch target := rustTarget.FindStringSubmatch(args); {
 	case program == "cargo" && target != nil:
 		all = append(all, lacksTarget(ctx, dir, target[1]), lacksProgram("cc"))
+	case program+" "+args == CForWASI:
+		all = append(all, lacksCForWASI(ctx, dir))
 	case program == "python3" && strings.HasPrefix(args, "-m venv") && installed(program):
 		all = append(all, lacksVenv(ctx, dir))
 	}
@@ -73,6 +78,33 @@ func lacksTarget(ctx context.Context, dir, target string) string {
 		first = sources["cargo"] + ", and "
 	}
 	return fmt.Sprintf("Rust's target %s is not installed: %srun `rustup target add %[1]s`", target, first)
+}
+
+func lacksCForWASI(ctx context.Context, dir string) string {
+	for _, name := range []string{"CC_wasm32_wasip2", "CC_wasm32-wasip2", "TARGET_CC", "WASI_SYSROOT", "WASI_SDK_PATH"} {
+		if os.Getenv(name) != "" {
+			return ""
+		}
+	}
+	_, err := ask(ctx, dir, "clang", "--target=wasm32-wasip2", "-isystem", DebianHeaders,
+		"-include", "stdio.h", "-E", "-xc", os.DevNull)
+	if err == nil {
+		return ""
+	}
+	return "the build needs a C compiler for WASI: on Debian and Ubuntu, install the packages clang and wasi-libc; " +
+		"elsewhere, unpack https://github.com/WebAssembly/wasi-sdk, and set CC_wasm32_wasip2 to its bin/clang"
+}
+
+// DebianHeaders is the directory in which Debian and Ubuntu have the C headers for WASI.
+const DebianHeaders = "/usr/include/wasm32-wasi"
+
+// RustVersion returns the minor version of the compiler that a directory selects, such as 95, or 0
+// if there is none.
+func RustVersion(ctx context.Context, dir string) (minor int) {
+	if version, err := ask(ctx, dir, "rustc", "--version"); err == nil {
+		_, _ = fmt.Sscanf(version, "rustc 1.%d", &minor) // it stays 0
+	}
+	return minor
 }
 
 func lacksVenv(ctx context.Context, dir string) string {

@@ -121,25 +121,30 @@ func OpenModule(path string) (_ *File, err error) {
 
 // openStdin opens the module on standard input. It copies it to a temporary file first, because a
 // module is read more than once.
-func openStdin(in io.Reader) (_ *File, err error) {
+func openStdin(in io.Reader) (*File, error) {
 	if f, ok := in.(*os.File); ok && term.IsTerminal(f.Fd()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest,
 			"standard input is a terminal: pipe a module into the command, or give its file instead of -")
 	}
+	return OpenCopy(in, "the module on standard input")
+}
+
+// OpenCopy opens a temporary file with a module. what describes it in errors.
+func OpenCopy(in io.Reader, what string) (_ *File, err error) {
 	spool, err := os.CreateTemp("", "wasmatrix-module-")
 	if err != nil {
-		return nil, rpc.Errorf(rpc.Internal, "store the module from standard input: %w", err)
+		return nil, rpc.Errorf(rpc.Internal, "store %s: %w", what, err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(spool.Name())) }() // it stays readable while it is open
 	size, err := io.Copy(spool, io.LimitReader(in, MaxModule+1))
 	err = errors.Join(err, spool.Close())
 	switch {
 	case err != nil:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "read the module from standard input: %w", err)
+		return nil, rpc.Errorf(rpc.InvalidRequest, "read %s: %w", what, err)
 	case size == 0:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "standard input is empty, not a WebAssembly module")
 	case size > MaxModule:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "the module on standard input is larger than %s, the maximum size of a module",
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is larger than %s, the maximum size of a module", what,
 			output.Size(MaxModule))
 	}
 	file, err := OpenModule(spool.Name())

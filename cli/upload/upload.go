@@ -53,6 +53,9 @@ func Request(
 	}
 	uploads = slices.Concat(module, packed)
 	if err == nil {
+		err = InspectRequest(ctx, c, req.Spec, cmp.Or(req.Updated, req.Spec), module)
+	}
+	if err == nil {
 		holders, err = EnsureAll(ctx, c, uploads)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,8 +79,11 @@ func Get(ctx context.Context, c Cluster, name, from, to string, check func(path 
 	if info, err := os.Stat(to); err == nil && info.IsDir() {
 		to = filepath.Join(to, path.Base(from))
 	}
-	if _, err := os.Lstat(to); err == nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s exists; choose a new path", to)
+	endings := append(d.logsOf(from), "") // the file itself comes last, so it is never seen without its logs
+	for _, ending := range endings {
+		if _, err := os.Lstat(to + ending); err == nil {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "%s exists; choose a new path", to+ending)
+		}
 	}
 	if err := check(to); err != nil {
 		return nil, err
@@ -94,10 +98,32 @@ func Get(ctx context.Context, c Cluster, name, from, to string, check func(path 
 		return nil, err
 	}
 	g := getter{d, local, &Copied{progress: c.Progress}}
-	if err := cmp.Or(g.copy(from, "copy"), local.Close()); err != nil {
-		return nil, err
+	defer local.Close()
+	for _, ending := range endings {
+		if err := g.copy(from+ending, "copy"+ending); err != nil {
+			return nil, err
+		}
 	}
-	return g.copied, os.Rename(filepath.Join(dir, "copy"), to)
+	for _, ending := range endings {
+		if ending != "" {
+			c.Remark("%s belongs to the database; keep both together until SQLite has opened them", to+ending)
+		}
+		if err := os.Rename(filepath.Join(dir, "copy"+ending), to+ending); err != nil {
+			return nil, err
+		}
+	}
+	return g.copied, nil
+}
+
+// logsOf returns the endings of the files that a WASI server's own SQLite needs beside a file.
+func (d *disk) logsOf(name string) []string {
+	if info, err := d.root.Lookup(name, false); err != nil || info.Kind != files.Regular || !d.spec.GetWasiProcess() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(logs), func(ending string) bool {
+		info, err := d.root.Lookup(name+ending, false)
+		return err != nil || info.Kind != files.Regular || info.Size == 0
+	})
 }
 
 // Print writes a file of a process to a writer.
@@ -108,6 +134,9 @@ func Print(ctx context.Context, c Cluster, name, from string, to io.Writer) (err
 	}
 	defer func() { err = errors.Join(err, d.fs.Close()) }()
 	defer d.retain(ctx)()
+	if endings := d.logsOf(d.resolve(from)); len(endings) > 0 {
+		return rpc.Errorf(rpc.InvalidRequest, "%s is incomplete without %[1]s%s; give a path, to get both", from, endings[0])
+	}
 	source, err := d.root.Open(d.resolve(from), files.How{Follow: true})
 	if err == nil {
 		defer source.Close()

@@ -47,7 +47,11 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 	}
 	items, err := d.list(from, to)
 	if err == nil {
-		items = d.withDatabases(items)
+		if d.spec.GetWasiProcess() {
+			items = withJournals(items)
+		} else {
+			items = d.withDatabases(items)
+		}
 		err = d.check(items)
 	}
 	if err != nil {
@@ -155,12 +159,28 @@ func (it item) depth() int { return strings.Count(it.below, "/") }
 // journals are the endings of the files that belong to a file of SQLite.
 var journals = []string{"-wal", "-shm", "-journal"}
 
+// logs are the endings of those without which it may lack commits, or have half of one.
+var logs = []string{"-wal", "-journal"}
+
 // leavesJournal reports whether a file is copied alone, although its content depends on another.
 func (it item) leavesJournal() bool {
 	return it.below == "." && slices.ContainsFunc(journals, func(ending string) bool {
 		info, err := os.Stat(it.from + ending)
 		return err == nil && info.Size() > 0
 	})
+}
+
+// withJournals adds the journals of a SQLite file that is copied alone, and stays a plain file.
+func withJournals(all []item) []item {
+	if len(all) != 1 || !all[0].isSQLite {
+		return all
+	}
+	for _, ending := range logs {
+		if info, err := os.Stat(all[0].from + ending); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+			all = append(all, item{FileInfo: info, from: all[0].from + ending, to: all[0].to + ending, below: "."})
+		}
+	}
+	return all
 }
 
 // belongsTo reports whether a file is a database, or one of its journals. Loading includes those.
@@ -225,6 +245,9 @@ func (d *disk) checkName(it item) (replaced int64, _ error) {
 		return 0, fmt.Errorf("%s would be gone when the process starts; choose a path outside of /tmp", at)
 	case !it.isDatabase && !d.contains(at):
 		return 0, fmt.Errorf("%s is not in the volume, which is %s", at, d.spec.GetVolume())
+	case d.spec.GetWasiProcess() && known != "":
+		return 0, fmt.Errorf("%s is the replicated database %s, which a WASI server can't write; save it with `wasmatrix volume get`, "+
+			"and remove it with `wasmatrix sql --delete %[2]s` and `wasmatrix volume rm`", at, known)
 	case !it.isDatabase && known != "":
 		return 0, fmt.Errorf("%s is the database %s, so only an SQLite file can replace it", at, known)
 	case known != "":
