@@ -58,6 +58,8 @@ var figures = []figure{
 	{"streams", eventStreams},
 	{"websockets", webSockets},
 	{"process", processes},
+	{"wasi/speed", wasiServers},
+	{"wasi/power", wasiLosesPower},
 	{"process/poll", restartBesidePoll},
 	{"appends", appendToLogs},
 	{"pocketbase", pocketBase},

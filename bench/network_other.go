@@ -10,6 +10,8 @@ func rentedHosts(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func outages(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
+func wasiLosesPower(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
 func interruptions(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func oneConnection(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }

@@ -22,7 +22,7 @@ func outages(b *bench) {
 		{"the node of the leader and the app is killed", "kill", availability.Everything, 7 * time.Second, 3},
 		{"its host loses power", "power-loss", availability.Everything, 10 * time.Second, 3},
 	} {
-		seen := visitDuring(b, o.role, func(s *availability.Site) {
+		seen := visitDuring(b, "go", o.role, func(s *availability.Site) {
 			availability.Faults[o.fault].Apply(s)
 			settle(o.most + 2*time.Second)
 		})
@@ -39,7 +39,7 @@ func interruptions(b *bench) {
 
 // interruptThrice gives the app's host a fault for 3 s at a time. At first, that host also leads.
 func interruptThrice(b *bench, what string, repair func(*availability.Site), fault string, restarts int) {
-	seen := visitDuring(b, availability.Everything, func(s *availability.Site) {
+	seen := visitDuring(b, "go", availability.Everything, func(s *availability.Site) {
 		for range 3 {
 			availability.Faults[fault].Apply(s)
 			settle(3 * time.Second)
@@ -57,6 +57,17 @@ func interruptThrice(b *bench, what string, repair func(*availability.Site), fau
 	report(b, what+": failed requests", seen.failed, 0, "")
 }
 
+// wasiLosesPower compares the outage of a WASI server with that of a Go process.
+func wasiLosesPower(b *bench) {
+	for _, app := range []string{"wasi", "go"} {
+		seen := visitDuring(b, app, availability.Everything, func(s *availability.Site) {
+			availability.Faults["power-loss"].Apply(s)
+			settle(20 * time.Second)
+		})
+		report(b, "the host of the leader and the process "+app+" loses power, until it answers again", seen.gap, 10*time.Second, "")
+	}
+}
+
 // outage is what visitors have seen.
 type outage struct {
 	gap              time.Duration
@@ -64,7 +75,7 @@ type outage struct {
 }
 
 // visitDuring sends 5 GETs and 5 POSTs a second through a healthy host, until disturb returns.
-func visitDuring(b *bench, role availability.Role, disturb func(*availability.Site)) (seen outage) {
+func visitDuring(b *bench, app string, role availability.Role, disturb func(*availability.Site)) (seen outage) {
 	var scope rig.Scope
 	ok := scope.Do(func() {
 		network, err := rig.NewNetwork(&scope, 3)
@@ -74,12 +85,12 @@ func visitDuring(b *bench, role availability.Role, disturb func(*availability.Si
 		if err != nil {
 			scope.Fatalf("simulate rented hosts: %v", err)
 		}
-		site, err := availability.NewSite(&scope, b.product, network, role, "go")
+		site, err := availability.NewSite(&scope, b.product, network, role, app)
 		if err != nil {
 			scope.Fatal(err)
 		}
 		hostOfApp(b, site.Cluster)
-		visitors := site.Visit("go", site.Get("n3"), time.Second/5)
+		visitors := site.Visit(app, site.Get("n3"), time.Second/5)
 		settle(2 * time.Second)
 		began := time.Now()
 		disturb(site)

@@ -106,11 +106,17 @@ func besideStatement(b *bench, server string) float64 {
 }
 
 func idleSockets(b *bench, n *rig.Node, server string) {
-	const clients, each = 10, 1000 // a node limits the WebSockets of one address
-	var room chatRoom
-	defer room.close()
+	const sockets = 10_000
 	before := ownPSS(b, n)
-	for client := range byte(clients) {
+	defer openSockets(b, server, sockets).close()
+	report(b, "memory (PSS) of the node per idle WebSocket, with 10,000", float64(ownPSS(b, n)-before)/sockets/1024, 100, "KiB")
+}
+
+// openSockets opens some thousand WebSockets to a server.
+func openSockets(b *bench, server string, count int) *chatRoom {
+	const each = 1000 // a node limits the WebSockets of one address
+	room := &chatRoom{}
+	for client := range byte(count / each) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+client)}}
 		options := &websocket.DialOptions{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext}}}
 		for range each {
@@ -121,8 +127,7 @@ func idleSockets(b *bench, n *rig.Node, server string) {
 			room.conns = append(room.conns, c)
 		}
 	}
-	report(b, "memory (PSS) of the node per idle WebSocket, with 10,000",
-		float64(ownPSS(b, n)-before)/(clients*each)/1024, 100, "KiB")
+	return room
 }
 
 func replaceUnderLoad(b *bench, n *rig.Node, server string) {

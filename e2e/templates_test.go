@@ -60,6 +60,37 @@ func TestLargeRustTemplateWorks(t *testing.T) {
 }
 
 //test:large
+func TestLargeAxumTemplateWorks(t *testing.T) {
+	app := initLargeApp(t, "axum")
+	if shared := os.Getenv("CARGO_TARGET_DIR"); shared != "" {
+		app.run(`mkdir -p "$CARGO_TARGET_DIR" && ln -s "$CARGO_TARGET_DIR" target`)
+	}
+	app.run("cargo fmt --all --check && cargo clippy --locked --all-targets -- -D warnings && " + app.Test)
+	app.run("cargo clippy --workspace --release --target wasm32-wasip2 -- -D warnings")
+	app.dev(func(url string) {
+		checkNotes(t, url)
+		app.run("head -c 5000000 /dev/urandom >photo && curl -fT photo " + url + "/api/files/ && curl -f " + url +
+			"/api/files/photo | cmp - photo && sed -i.old 's/no such file/such file here/' src/files.rs")
+		rig.Wait(t, "dev to rebuild the app", buildPatience, func() error {
+			said := app.run("curl -s " + url + "/api/files/absent")
+			return rig.Want(said, strings.Contains(said, "such file here"), true)
+		})
+	})
+	app.deployAfterEdit("src/main.rs")
+}
+
+// The project has none of the flags and not the shim that it needs.
+//
+//test:large
+func TestLargeCargoProjectRunsAfterInit(t *testing.T) {
+	app := initLargeApp(t, "axum")
+	app.run("rm -r .cargo shim wasmatrix.yaml && sed -i.old /wasmatrix.shim/d Cargo.toml src/main.rs && wasmatrix init")
+	if said := app.run("curl -sf " + app.deploy() + "/api/notes"); said != "[]" {
+		t.Error(said)
+	}
+}
+
+//test:large
 func TestLargePythonTemplateWorks(t *testing.T) {
 	app := initLargeApp(t, "python")
 	app.dev(func(url string) { checkNotes(t, url) })

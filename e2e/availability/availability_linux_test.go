@@ -32,7 +32,7 @@ const (
 )
 
 var (
-	apps   = []string{"go", "node", "worker", "object"}
+	apps   = []string{"go", "node", "wasi", "worker", "object"}
 	sample = []string{"hanging-disk/everything", "broken-link/app-host"}
 )
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -93,7 +94,15 @@ func (s *Site) deploy(home *rig.Node, dir string, apps []string) {
 		home.JSON(new(any), "node", "drain", n.Name)
 	}
 	deploy := func(app string) {
-		home.JSON(new(any), "deploy", "--yes", "--timeout", setUpWithin.String(), filepath.Join(dir, app))
+		args := []string{"deploy", "--yes", "--timeout", setUpWithin.String()}
+		if app == "wasi" {
+			module, err := guest.BuildServer(context.Background(), true)
+			if err != nil {
+				s.t.Fatal(err)
+			}
+			args = append(args, "--set", "MODULE="+module)
+		}
+		home.JSON(new(any), append(args, filepath.Join(dir, app))...)
 	}
 	for _, app := range apps {
 		if app != "object" {

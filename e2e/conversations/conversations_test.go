@@ -22,10 +22,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 var (
-	count     = flag.Uint64("conversations.count", 240, "how many conversations to have; 240 include each kind with each server")
+	count     = flag.Uint64("conversations.count", 360, "how many conversations to have; 360 include each kind with each server")
 	firstSeed = flag.Uint64("conversations.seed", 0, "the seed of the first conversation")
 )
 
@@ -35,6 +36,7 @@ const (
 	mostReported = 30
 	// nodeOptions lets Node.js take the large cookies.
 	nodeOptions = "--max-http-header-size=65536"
+	nativePort  = "23000"
 )
 
 func TestProcessesConverseLikeNativeServers(t *testing.T) {
@@ -168,7 +170,7 @@ func ask(c *conversation, w way, id, until string, wait time.Duration) (saw seen
 
 const native, onItsNode, throughAnother = "native", "on its node", "through another node"
 
-// start starts both servers, natively and on one of two nodes. It returns the ways to each.
+// start starts the servers, natively and on one of two nodes. It returns the ways to each.
 func start(t *testing.T) (*rig.Cluster, map[string][]way) {
 	t.Helper()
 	product, err := rig.BuildWithShortPauses(t.TempDir(), maxPause)
@@ -178,11 +180,16 @@ func start(t *testing.T) (*rig.Cluster, map[string][]way) {
 	inGo, forNode := filepath.Join(source, "go"), filepath.Join(source, "node")
 	cluster := product.WithJavaScript(t).Precompiled(t, "run", "--process", "--http", "/", inGo).Form(t, 2)
 	cluster.OmitLogs()
+	relay := net.JoinHostPort(cluster.Address(3), nativePort)
 	app, err := json.Marshal(map[string]any{"app": "talk", "components": map[string]any{
 		"go": map[string]any{"module": inGo, "process": true, "http": "go.test/", "http-max-body": "2GiB"},
 		"node": map[string]any{
 			"module": filepath.Join(forNode, "server.js"), "project": forNode, "process": true, "http": "node.test/",
 			"http-max-body": "2GiB", "env": map[string]string{"NODE_OPTIONS": nodeOptions},
+		},
+		"wasi": map[string]any{
+			"module": guest.Server(t, false), "process": true, "http": "wasi.test/", "http-max-body": "2GiB",
+			"env": map[string]string{"RELAY": relay}, "capability": "tcp=tcp:connect:" + relay,
 		},
 	}})
 	must(t, err)
@@ -202,6 +209,7 @@ func start(t *testing.T) (*rig.Cluster, map[string][]way) {
 		"go":   {startNatively(t, cluster.Address(3), program)},
 		"node": {startNatively(t, cluster.Address(4), "node", filepath.Join(forNode, "server.js"))},
 	}
+	ways["wasi"] = slices.Clone(ways["go"])
 	for _, server := range servers {
 		home := cluster.Any().Inspect("talk." + server).NodeName
 		for _, n := range cluster.Nodes() {
@@ -223,12 +231,11 @@ func start(t *testing.T) (*rig.Cluster, map[string][]way) {
 
 func startNatively(t *testing.T, ip, program string, args ...string) way {
 	t.Helper()
-	const port = "23000"
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "HOST="+ip, "PORT="+port, "NODE_OPTIONS="+nodeOptions), t.Output()
+	cmd.Env, cmd.Stderr = append(os.Environ(), "HOST="+ip, "PORT="+nativePort, "NODE_OPTIONS="+nodeOptions), t.Output()
 	must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
-	return way{name: native, addr: net.JoinHostPort(ip, port)}
+	return way{name: native, addr: net.JoinHostPort(ip, nativePort)}
 }
 
 func must(t *testing.T, err error) {

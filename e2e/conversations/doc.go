@@ -8,6 +8,9 @@
 // the same source as a process: on its node and through another, in HTTP/1.1 and HTTP/2. What the
 // server saw and what the client got must be the same, except for the list in allowed_test.go.
 //
+// A third process is a WASI server in C, which passes the bytes of its sockets on to the native
+// server in Go.
+//
 // The nodes allow pauses of four seconds instead of a minute. Requests are well-formed, and use no
 // TLS. The generator avoids conversations whose outcome is a race even on a direct connection.
 package conversations

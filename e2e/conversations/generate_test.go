@@ -80,10 +80,10 @@ var kinds = []struct {
 	{"download", 30, (*conversation).download},
 }
 
-var servers = []string{"go", "node"}
+var servers = []string{"go", "node", "wasi"}
 
 func generate(seed uint64) *conversation {
-	c := &conversation{seed: seed, server: servers[seed%2], random: rand.New(rand.NewPCG(seed, 0))}
+	c := &conversation{seed: seed, server: servers[seed%3], random: rand.New(rand.NewPCG(seed, 0))}
 	c.method = pick(c, http.MethodGet, http.MethodGet, http.MethodDelete, http.MethodOptions, http.MethodPost)
 	c.window, c.resets = pick[uint32](c, 65_535, 1<<20, 16<<20), c.oneIn(2)
 	c.drawTarget()
@@ -96,7 +96,7 @@ func generate(seed uint64) *conversation {
 			}
 		}
 	}
-	kind := kinds[plots[seed/2%allKinds]]
+	kind := kinds[plots[seed/3%allKinds]]
 	c.kind = kind.name
 	kind.plot(c)
 	return c
@@ -305,7 +305,7 @@ func (c *conversation) leaveAfterRequest() {
 	c.leaves = afterRequest
 	if !c.oneIn(4) {
 		c.drawBody()
-		if c.server == "go" { // Node.js discards what it has not read when its client leaves
+		if c.server != "node" { // Node.js discards what it has not read when its client leaves
 			c.step("pause:%d", pick(c, 0, 0, 50, 1500))
 		}
 		c.step("read")
