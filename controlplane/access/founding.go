@@ -152,14 +152,33 @@ func (f *founding) serve(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on the gossip port: %w", err)
 	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(identity.NewKeeper(temporary).Server("h2"))))
+	serving, hangUp := context.WithCancel(ctx)
+	server := grpc.NewServer(grpc.Creds(abortable{credentials.NewTLS(identity.NewKeeper(temporary).Server("h2")), serving}))
 	pb.RegisterAccessServiceServer(server, f)
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
 		_ = server.Serve(ln) // ends with stop
 	}()
-	return func() { server.Stop(); <-served }, nil
+	return func() {
+		hangUp()
+		server.Stop()
+		<-served
+	}, nil
+}
+
+// abortable ends the handshakes of a server with a context. Stop waits for them, and the health
+// check of a scheduler may connect without sending anything.
+type abortable struct {
+	credentials.TransportCredentials
+
+	serving context.Context //nolint:containedctx // a handshake has none
+}
+
+// ServerHandshake implements [credentials.TransportCredentials].
+func (a abortable) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	defer context.AfterFunc(a.serving, func() { _ = conn.Close() })() // the handshake reports it
+	return a.TransportCredentials.ServerHandshake(conn)
 }
 
 // AdmitNode tells another node which nodes wait.

@@ -1,8 +1,11 @@
 package access
 
 import (
+	"crypto/tls"
 	"fmt"
+	"net"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -54,4 +57,38 @@ func TestOneNodeFoundsTheCluster(t *testing.T) {
 			t.Fatal("no node founds the cluster")
 		}
 	})
+}
+
+// Nomad's health check connects to the gossip port, and sends nothing.
+func TestSilentConnectionDoesNotDelayTheFounding(t *testing.T) {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := free.Addr().String()
+	if err := free.Close(); err != nil {
+		t.Fatal(err)
+	}
+	stop, err := newFounding(&Applicant{NodeID: "n1", Listen: addr}).serve(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	silent, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	if _, err := tls.Dial("tcp", addr, &tls.Config{}); err == nil { // the server has accepted both by then
+		t.Fatal("the temporary certificate is trusted")
+	}
+	stopped := make(chan struct{})
+	go func() {
+		stop()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+	case <-time.After(time.Minute): // gRPC waits twice as long
+		t.Error("the server waits for the connection")
+	}
 }
