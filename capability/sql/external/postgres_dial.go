@@ -65,7 +65,7 @@ func postgresConfig(s capability.Settings) (*pgconn.Config, error) {
 func dialPostgres(ctx context.Context, config *pgconn.Config, database string) (*link, error) {
 	config = config.Copy()
 	config.Database = cmp.Or(database, "postgres")
-	c, err := pgconn.ConnectConfig(ctx, config)
+	c, err := connectPostgres(ctx, config)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +79,18 @@ func dialPostgres(ctx context.Context, config *pgconn.Config, database string) (
 		return nil, err
 	}
 	return l, nil
+}
+
+// connectPostgres leaves search_path out if PgBouncer refuses it. Behind a pooler, [postgres.claim]
+// sets it anyway.
+func connectPostgres(ctx context.Context, config *pgconn.Config) (*pgconn.PgConn, error) {
+	c, err := pgconn.ConnectConfig(ctx, config)
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); !ok || refusal.Message != "unsupported startup parameter: search_path" {
+		return c, err
+	}
+	config = config.Copy()
+	delete(config.RuntimeParams, "search_path")
+	return pgconn.ConnectConfig(ctx, config)
 }
 
 // setUp prepares a new session. A pooler gives itself away with a process id of its own invention.

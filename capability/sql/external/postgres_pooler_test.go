@@ -87,3 +87,14 @@ func TestAPoolerThatKeepsSessionsChangesNothing(t *testing.T) {
 	g.must("DISCARD ALL")
 	g.gets("''", tenant)
 }
+
+// Prisma writes schema=public into its URLs.
+func TestSchemaAppliesBehindAPooler(t *testing.T) {
+	r := newRig(t, capability.Postgres)
+	for _, mode := range []string{"transaction", "session"} {
+		g := r.guest(r.open(r.PgBouncer(t, mode).URL(sqlserver.Database) + "?pgbouncer=true&schema=pg_catalog"))
+		for range 2 {
+			g.gets("'pg_catalog'", "SELECT current_setting('search_path')")
+		}
+	}
+}
