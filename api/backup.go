@@ -26,8 +26,8 @@ type Backup struct {
 	Unneeded bool `json:"unneeded,omitempty"`
 	// The periods that can't be restored.
 	Losses []BackupLoss `json:"losses,omitempty"`
-	// What became of a test object that the cluster tried to destroy: "protected", "locked",
-	// "deletable" or "unversioned". Both fields are missing if that is unknown.
+	// What became of a test object that the cluster tried to destroy: "protected", "changeable",
+	// "locked", "deletable" or "unversioned". Both fields are missing if that is unknown.
 	Protection          string     `json:"protection,omitempty"`
 	ProtectionCheckedAt *time.Time `json:"protection_checked_at,omitempty"`
 }

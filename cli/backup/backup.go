@@ -114,26 +114,37 @@ func show(c *client.Client, status *pb.BackupStatus, key string) error {
 	if b.SizeBytes > 0 {
 		size = output.Size(b.SizeBytes)
 	}
-	var lost []string
+	var lost, gaps []string
 	for _, l := range b.Losses {
 		period := output.ToSecond(&l.From) + " to " + output.ToSecond(&l.To)
 		if l.Unwritten {
-			period += " (never written)"
+			gaps = append(gaps, period)
+		} else {
+			lost = append(lost, period)
 		}
-		lost = append(lost, period)
 	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "url", Value: b.OwnURL}, {Name: "last good", Value: good},
 		{Name: "complete up to", Value: output.ToSecond(b.GoodAt)},
 		{Name: "reaches back to", Value: output.ToSecond(b.OldestAt)}, {Name: "has lost", Value: strings.Join(lost, ", ")},
-		{Name: "size", Value: size}, {Name: "protected", Value: protectionOf(b)},
+		{Name: "no restore points", Value: strings.Join(gaps, ", ")},
+		{Name: "size", Value: size}, {Name: "protected", Value: protectionOf(b)}, {Name: "deleted objects", Value: versionsOf(b)},
 		{Name: "recipient", Value: b.Recipient}, {Name: "error", Value: b.Error}, {Name: "key", Value: key},
 	})
+}
+
+// versionsOf returns advice for a bucket in which a deletion only hides an object.
+func versionsOf(b api.Backup) string {
+	if b.Protection == "" || b.Protection == store.Unversioned {
+		return ""
+	}
+	return "stay in the bucket, also erased data, unless a lifecycle rule expires noncurrent versions; see docs/break-in.md"
 }
 
 func protectionOf(b api.Backup) string {
 	text, known := map[string]string{
 		store.Protected:   "yes, the cluster's credentials can't delete versions",
+		store.Changeable:  "no, the cluster's credentials can change the bucket's policy; see docs/break-in.md",
 		store.Locked:      "only until the lock of each object expires, because the cluster's credentials can delete versions",
 		store.Deletable:   "no, the cluster's credentials can delete versions",
 		store.Unversioned: "no, the storage keeps no versions, so each voter could destroy the backup",

@@ -141,5 +141,5 @@ func keepsVersions(ctx context.Context, at *pb.BackupStorage) (bool, error) {
 		return false, err
 	}
 	state, err := store.Protection(ctx, bucket.In("probe"))
-	return state == store.Protected || state == store.Locked, err
+	return state == store.Protected || state == store.Changeable || state == store.Locked, err
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 
 	"github.com/minio/minio-go/v7"
@@ -15,6 +16,7 @@ const (
 	Unversioned = "unversioned" // it is gone
 	Deletable   = "deletable"   // it has versions, but the writer can delete them
 	Locked      = "locked"      // the writer can delete its versions once their Object Lock has expired
+	Changeable  = "changeable"  // a policy keeps its versions, but the writer can change that policy
 	Protected   = "protected"   // its versions stay
 )
 
@@ -30,7 +32,7 @@ func Protection(ctx context.Context, of Store) (string, error) {
 	}
 	state, err := b.destroy(ctx, b.key(name))
 	if err != nil {
-		return "", b.explain("test the protection of", name, err)
+		return "", errors.Join(b.explain("test the protection of", name, err), b.Delete(ctx, name))
 	}
 	if state == Deletable {
 		return state, nil
@@ -68,11 +70,24 @@ func (b bucket) destroy(ctx context.Context, key string) (state string, _ error)
 	err = remove(key+"-absent", false)
 	switch status := minio.ToErrorResponse(err).StatusCode; {
 	case status == http.StatusForbidden:
-		return Protected, nil
+		return b.tryPolicy(ctx)
 	case err != nil && status/100 != 4:
 		return "", err
 	case o.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date") != "":
 		return Locked, nil
 	}
 	return Unversioned, nil // the service names versions, but doesn't take their ids
+}
+
+// tryPolicy finds out whether the writer may change the bucket's policy, which Ceph allows to each
+// key of the owner. Servers check that before they reject this policy, so nothing changes.
+func (b bucket) tryPolicy(ctx context.Context) (state string, _ error) {
+	err := b.client.SetBucketPolicy(ctx, b.name, "not JSON")
+	switch status := minio.ToErrorResponse(err).StatusCode; {
+	case status == http.StatusForbidden, s3client.Unsupported(err):
+		return Protected, nil
+	case err == nil, status == http.StatusBadRequest:
+		return Changeable, nil
+	}
+	return "", err
 }

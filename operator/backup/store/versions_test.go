@@ -46,6 +46,17 @@ func TestProtectionIsWhatATestObjectShows(t *testing.T) {
 			server.ServeHTTP(w, r)
 		}
 	})
+	policy := func(status int) *storetest.Server {
+		s := writer(t)
+		s.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+			if r.URL.Query().Has("policy") {
+				w.WriteHeader(status)
+			} else {
+				server.ServeHTTP(w, r)
+			}
+		})
+		return s
+	}
 	for n, c := range []struct {
 		server *storetest.Server
 		want   string
@@ -53,6 +64,7 @@ func TestProtectionIsWhatATestObjectShows(t *testing.T) {
 		{storetest.Start(t), Unversioned}, {storetest.StartVersioned(t), Deletable}, {writer(t), Protected}, {forced, Deletable},
 		{answering(http.StatusForbidden, exists), Locked}, {answering(http.StatusForbidden, obeys), Deletable},
 		{answering(http.StatusNotImplemented, exists), Unversioned}, {answering(http.StatusInternalServerError, exists), ""},
+		{policy(http.StatusBadRequest), Changeable}, {policy(http.StatusNotImplemented), Protected}, {policy(http.StatusConflict), ""},
 	} {
 		s, err := Open(c.server.Storage)
 		if err != nil {

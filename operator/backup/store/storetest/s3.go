@@ -84,7 +84,8 @@ func backend(t testing.TB) http.Handler {
 	}
 	server := gofakes3.New(memory).Server()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("versionId") && strings.Contains(r.Header.Get("Authorization"), "="+WriterKey+"/") {
+		if query := r.URL.Query(); (query.Has("versionId") || query.Has("policy")) &&
+			strings.Contains(r.Header.Get("Authorization"), "="+WriterKey+"/") {
 			Refuse(w, r, server)
 		} else {
 			server.ServeHTTP(w, r)
