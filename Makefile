@@ -188,7 +188,7 @@ setup-and-compile:
 GO_TEST := go test
 ifdef TEST_TIMES
 GO_TEST := bin/.testtimes '$(TEST_TIMES)'
-test setup setup-and-compile: bin/.testtimes
+test test-dist setup setup-and-compile: bin/.testtimes
 endif
 
 bin/.testtimes: scripts/testtimes/main.go
@@ -400,13 +400,13 @@ RELEASER  := CGO_ENABLED=0 go tool -modfile=$(CURDIR)/tools/release/go.mod gorel
 package: dist ## build a release without publishing it, and test its archive, packages and image
 	$(MAKE) test-dist
 
-dist: setup
+dist:
 	$(RELEASER) check
 	@# goreleaser requires a remote, which a clone may not have.
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=remote.origin.url GIT_CONFIG_VALUE_0=https://github.com/wasmatrix/wasmatrix \
 	PLATFORMS=$(PLATFORMS) $(RELEASER) release --snapshot --clean
 
-test-dist: setup
+test-dist:
 	$(TESTS_PLAIN) -count=1 ./deploy -dist $(CURDIR)/dist
 
 demo: build ## deploy an app on three local nodes, kill the leader, and undo a DELETE

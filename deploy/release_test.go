@@ -5,7 +5,9 @@ package deploy
 import (
 	"bytes"
 	"debug/buildinfo"
+	"errors"
 	"flag"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +17,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
 var dist = flag.String("dist", "", "`DIR` of the release to test; set by make package")
@@ -190,6 +195,47 @@ func TestDebianPackageInstallsUpgradesAndKeepsDataUntilPurged(t *testing.T) {
 	do("--purge", "wasmatrix")
 	if got := installed(); len(got) > 0 {
 		t.Errorf("files after the purge:\n%s", strings.Join(got, "\n"))
+	}
+}
+
+func TestDebianPackageUpgradesVersion6AndRunsTheFirstApp(t *testing.T) {
+	root, deb := t.TempDir(), released(t, "wasmatrix_*_amd64.deb")
+	if said, err := exec.Command(program(t, "dpkg-deb"), "--extract", deb, root).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	old, err := rig.BuildRevision("9a529c85", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir()) // the package must not need the source
+	n := old.Form(t, 1).Any()
+	n.JSON(new(any), "sql", "--timeout", "1m", "shop", "CREATE TABLE t AS SELECT 'stored by 0.6' AS text")
+	if code := n.Leave(time.Minute); code != 0 {
+		t.Errorf("0.6 exited with code %d", code)
+	}
+	binary := filepath.Join(root, "usr/bin/wasmatrix")
+	n.Install(rig.Product{Node: binary, Client: binary})
+	n.Restart()
+	if r := n.CLI("sql", "--timeout", "1m", "shop", "SELECT * FROM t"); !strings.Contains(r.Stdout, "stored by 0.6") {
+		t.Errorf("%+v", r)
+	}
+	if said, err := exec.Command(binary, "init", "notes").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	app, err := filepath.Abs("notes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.JSON(new(any), "deploy", "--timeout", "10m", app)
+	for _, path := range []string{"/", "/api/notes"} {
+		resp, err := http.Get("http://" + n.Ingress() + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		if err = errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode != http.StatusOK {
+			t.Errorf("%s: %s %s, %v", path, resp.Status, body, err)
+		}
 	}
 }
 

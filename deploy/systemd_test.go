@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
 const unitFile = "systemd/wasmatrix.service"
@@ -99,7 +101,7 @@ func files(t *testing.T) []string {
 // program returns the path of a program. It skips the test if the program is not installed.
 func program(t *testing.T, name string) string {
 	t.Helper()
-	path, err := exec.LookPath(name)
+	path, err := rig.Program(name)
 	if err != nil {
 		t.Skipf("%s is not installed", name)
 	}

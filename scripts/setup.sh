@@ -20,6 +20,7 @@
 #   python3 with venv                     checks the template for Python
 #   a C compiler                          for the race detector
 #   iproute2, strace                      simulate network partitions and hanging disks (Linux, root only)
+#   Ansible, Nomad                        test the playbook and the job; Nomad only if there is micromamba
 #   sshd, sudo                            test `cluster up` (Debian and Ubuntu, root only)
 set -euo pipefail
 
@@ -117,7 +118,23 @@ wasm_tools() {
 	from_npm 'wasm-tools' internal/guest/testdata/wasmtools
 }
 
+# tools installs programs into bin/.tools, where the tests look for them.
+tools() {
+	local dir
+	dir=$(cd "$(dirname "$0")/.." && pwd)/bin/.tools
+	if ! command -v ansible >/dev/null && [[ ! -x $dir/ansible/bin/ansible ]]; then
+		echo 'setup: installing Ansible into bin/.tools'
+		python3 -m venv "$dir/ansible"
+		"$dir/ansible/bin/pip" install --quiet 'ansible-core>=2.16,<2.20'
+	fi
+	if ! command -v nomad >/dev/null && [[ ! -x $dir/nomad/bin/nomad ]] && command -v micromamba >/dev/null; then
+		echo 'setup: installing Nomad into bin/.tools'
+		micromamba create --yes --quiet --prefix "$dir/nomad" --channel conda-forge 'nomad=1.11'
+	fi
+}
+
 packages() {
+	tools
 	from_npm 'the AssemblyScript compiler' sdk/as
 	from_npm axe-core web/testdata/axe
 	wasm_tools

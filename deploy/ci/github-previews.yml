@@ -43,12 +43,17 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: stable
+      - uses: actions/setup-node@v6
+        with:
+          node-version: lts/*
+          package-manager-cache: false
       - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
       - name: Install the project's packages
         if: github.event.action != 'closed'
         run: |
-          if [ -f pnpm-lock.yaml ]; then npx --yes corepack pnpm install --frozen-lockfile
-          elif [ -f yarn.lock ]; then npx --yes corepack yarn install
+          if [ -f pnpm-lock.yaml ] || [ -f yarn.lock ]; then npm install --global --force corepack && corepack enable; fi
+          if [ -f pnpm-lock.yaml ]; then pnpm install --frozen-lockfile
+          elif [ -f yarn.lock ]; then yarn install
           elif [ -f package-lock.json ]; then npm ci
           elif [ -f package.json ]; then npm install
           fi

@@ -14,10 +14,16 @@ default:
   image: golang:1
   before_script:
     - go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
-    - if [ -f package.json ] && ! command -v npm; then apt-get update && apt-get install -y npm; fi
+    - | # Debian's Node.js is too old for some frameworks
+      if [ -f package.json ] && ! command -v npm; then
+        releases=https://nodejs.org/dist/latest-v24.x
+        archive=$(curl -fsSL $releases/SHASUMS256.txt | grep -o "node-.*-linux-$(dpkg --print-architecture | sed s/amd64/x64/).tar.gz")
+        curl -fsSL "$releases/$archive" | tar -xz -C /usr/local --strip-components 1
+      fi
     - |
-      if [ -f pnpm-lock.yaml ]; then npx --yes corepack pnpm install --frozen-lockfile
-      elif [ -f yarn.lock ]; then npx --yes corepack yarn install
+      if [ -f pnpm-lock.yaml ] || [ -f yarn.lock ]; then npm install --global --force corepack && corepack enable; fi
+      if [ -f pnpm-lock.yaml ]; then pnpm install --frozen-lockfile
+      elif [ -f yarn.lock ]; then yarn install
       elif [ -f package-lock.json ]; then npm ci
       elif [ -f package.json ]; then npm install
       fi

@@ -31,6 +31,24 @@ variable "memory" {
   default     = 900
 }
 
+variable "port" {
+  description = "Port on which each node serves the apps, unless acme_email is set."
+  type        = number
+  default     = 8080
+}
+
+variable "acme_email" {
+  description = "Turns on HTTPS for apps on the ports 443 and 80, with this contact for the certificate authority."
+  type        = string
+  default     = ""
+}
+
+variable "args" {
+  description = "Further flags of `wasmatrix agent`."
+  type        = list(string)
+  default     = []
+}
+
 variable "datacenters" {
   description = "Datacenters in which to run nodes."
   type        = list(string)
@@ -63,6 +81,8 @@ job "wasmatrix" {
       port "rpc" { static = 7401 }
       port "http" { static = 7402 }
       port "routes" { static = 7404 }
+      port "apps" { static = var.acme_email == "" ? var.port : 443 }
+      port "redirect" { static = var.acme_email == "" ? 0 : 80 } # 0 reserves any free port
     }
 
     # Restart before the cluster moves the node's instances, and never give up: the cause is often
@@ -102,6 +122,22 @@ job "wasmatrix" {
       }
     }
 
+    # For a load balancer. Any node that is ready passes requests on to the apps.
+    service {
+      name     = "wasmatrix-apps"
+      provider = "nomad"
+      port     = "apps"
+
+      check {
+        name     = "is ready"
+        type     = "http"
+        port     = "http"
+        path     = "/readyz"
+        interval = "5s"
+        timeout  = "2s"
+      }
+    }
+
     task "agent" {
       driver = "raw_exec"
 
@@ -112,7 +148,7 @@ job "wasmatrix" {
 
       config {
         command = var.binary
-        args = [
+        args = concat([
           "agent",
           "--name", "${node.unique.name}",
           "--bind", "${NOMAD_IP_rpc}",
@@ -121,7 +157,8 @@ job "wasmatrix" {
           "--drain-timeout", "25s",
           # The usual share. Not every client enforces the limit below in a cgroup that the node can see.
           "--max-memory", "${floor(var.memory * 0.8)}MiB",
-        ]
+          "--ingress-port", "${NOMAD_PORT_apps}",
+        ], var.acme_email == "" ? [] : ["--ingress-acme", var.acme_email], var.args)
       }
 
       # Changes to this list don't require a restart: a node can join through any member, and then

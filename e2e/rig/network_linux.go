@@ -81,6 +81,19 @@ func (h Host) Start(cmd *exec.Cmd) error {
 	return inNamespace(h.namespace(), cmd.Start)
 }
 
+// KillAll kills all processes on a host of a network, and returns how many there were.
+func (h Host) KillAll() (int, error) {
+	listed, err := exec.Command("ip", "netns", "pids", h.namespace()).Output()
+	pids := strings.Fields(string(listed))
+	pids = slices.DeleteFunc(pids, func(pid string) bool { return pid == strconv.Itoa(os.Getpid()) }) // while it dials
+	for _, word := range pids {
+		if pid, _ := strconv.Atoi(word); pid > 0 {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+		}
+	}
+	return len(pids), err
+}
+
 func (h Host) namespace() string { return h.enter[len(h.enter)-1] }
 
 // AddAddr gives a host another IPv4 address, which all hosts can reach.
