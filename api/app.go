@@ -59,6 +59,8 @@ type Release struct {
 	EndedAt    *time.Time `json:"ended_at"`
 	// The number of the release that a rollback returns to, or 0.
 	RollbackTo uint32 `json:"rollback_to"`
+	// Scaled is the component whose count is all that the release has changed, or empty.
+	Scaled string `json:"scaled,omitempty"`
 	// "pause", "resume", "repair" or "restart" if it only stops or starts that release's instances.
 	Cause   string   `json:"cause,omitempty"`
 	Removal bool     `json:"removal"`
@@ -119,7 +121,7 @@ func FromRelease(r *pb.Release) Release {
 		App: r.GetApp(), Number: r.GetNumber(), ReleaseID: r.GetReleaseId(),
 		State:      strings.ToLower(strings.TrimPrefix(r.GetState().String(), "UPDATE_STATE_")),
 		DeployedBy: r.GetDeployedBy(), StartedAt: timeOf(r.GetStartedAt()), EndedAt: timeOf(r.GetEndedAt()),
-		RollbackTo: r.GetRollbackTo(), Removal: r.GetRemoval(), Changes: []Change{},
+		RollbackTo: r.GetRollbackTo(), Scaled: r.GetScaled(), Removal: r.GetRemoval(), Changes: []Change{},
 		Cause:     strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(r.GetCause().String(), "RELEASE_CAUSE_"), "UNSPECIFIED")),
 		ErrorCode: r.GetFailure().GetErrorCode(), Error: r.GetFailure().GetMessage(), FailedComponent: r.GetFailedComponent(),
 		FailedInstanceID: r.GetFailure().GetInstanceId(), NotUndone: append([]string{}, r.GetNotUndone()...),

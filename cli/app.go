@@ -22,7 +22,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func appCommand() *cli.Command {
@@ -53,6 +52,7 @@ func appCommand() *cli.Command {
 				Name: "releases", Usage: "list the last 20 releases of an app", ArgsUsage: "APP",
 				Flags: client.Flags(), Action: client.Action(client.Query(listReleases)),
 			},
+			renamed(logsCommand(), "logs", "APP", "show the output of an app, like `wasmatrix logs`"),
 			previewsCommand(),
 			{
 				Name: "rollback", Usage: "deploy an earlier release again", ArgsUsage: "APP [RELEASE]",
@@ -67,6 +67,13 @@ func appCommand() *cli.Command {
 					"crashed start, too. Migrations, steps and tasks don't run. The exit codes are those of\n" +
 					"`wasmatrix deploy`.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(restartApp)),
+			},
+			{
+				Name: "scale", Usage: "change the number of a component's instances", ArgsUsage: "APP.COMPONENT COUNT",
+				Description: "Deploys the current release again, with another count. Like any deploy, that reverts manual changes, and\n" +
+					"repeats failed tasks. Migrations and steps don't run. The next deploy sets the count of the app file again.\n" +
+					"APP is enough if it has one component. The exit codes are those of `wasmatrix deploy`.",
+				Flags: client.Flags(), Action: client.Action(client.Interruptible(scaleApp)),
 			},
 			{
 				Name: "cancel", Usage: "cancel and undo the release or restore in progress", ArgsUsage: "APP",
@@ -137,7 +144,7 @@ func findApp(
 		return app, err
 	}
 	if len(apps) == 0 {
-		return app, rpc.Errorf(rpc.AppNotFound, "no app has the name %q; list apps with `wasmatrix app ls`", name)
+		return app, noApp(ctx, c, name)
 	}
 	return apps[0], nil
 }
@@ -287,6 +294,26 @@ func restartApp(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app, Restart: &component})
+}
+
+func scaleApp(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "COUNT")
+	if err != nil {
+		return err
+	}
+	count, err := strconv.ParseUint(strings.TrimSpace(args[1]), 10, 32)
+	if err != nil {
+		return usage.Errorf(c.Context, "COUNT %q: must be 0 or a larger whole number", args[1])
+	}
+	name, err := componentName(ctx, c, args[0])
+	if err != nil {
+		return err
+	}
+	if err := c.Require(ctx, feature.Scale); err != nil {
+		return err
+	}
+	app, component, _ := strings.Cut(name, ".")
+	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app, Scale: &pb.Component{Name: component, Count: uint32(count)}})
 }
 
 func removeApp(ctx context.Context, c *client.Client) error {

@@ -36,7 +36,7 @@ func capabilityCommand() *cli.Command {
 					"Existing permissions stay. " + permissionHelp() + "\n\nExample:\n\n" +
 					"    wasmatrix capability grant web kv=kv:read,kv:write http=http:request,http:domain:api.example.com",
 				Flags:  client.Flags(),
-				Action: client.Action(grantCapability),
+				Action: client.Action(forInstances("", grantCapability)),
 			},
 			{
 				Name:      "revoke",
@@ -49,7 +49,7 @@ func capabilityCommand() *cli.Command {
 					"    wasmatrix capability revoke web kv=kv:write\n" +
 					"    wasmatrix capability revoke web http",
 				Flags:  client.Flags(),
-				Action: client.Action(revokeCapability),
+				Action: client.Action(forInstances("", revokeCapability)),
 			},
 			{
 				Name:        "ls",
@@ -57,7 +57,7 @@ func capabilityCommand() *cli.Command {
 				ArgsUsage:   "REF",
 				Description: refHelp + " The name must belong to only one instance.",
 				Flags:       client.Flags(),
-				Action:      client.Action(listCapabilities),
+				Action:      client.Action(forInstances("", listCapabilities)),
 			},
 		},
 	}

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -90,7 +92,11 @@ func atRoot(build Build) cli.ActionFunc {
 		switch {
 		case c.Args().Present():
 			message := fmt.Sprintf("unknown command %q", c.Args().First())
-			if best := usage.Similar(c.Args().First(), commandNames(c.App.Commands)); best != "" {
+			given, best := c.Args().First(), usage.Similar(c.Args().First(), commandNames(c.App.Commands))
+			if !slices.Contains(genericNames, given) {
+				best = cmp.Or(elsewhere(c.App, given), best)
+			}
+			if best != "" {
 				message += fmt.Sprintf("; did you mean %q?", best)
 			}
 			return &usage.Error{Command: c.App.Name, Message: message}
@@ -107,6 +113,9 @@ func atGroup(c *cli.Context) error {
 	names := commandNames(c.Command.Subcommands)
 	given := c.Args().First()
 	best := usage.Similar(given, names)
+	if other := elsewhere(c.App, given); best == "" && other != "" && !slices.Contains(genericNames, given) {
+		best = c.App.Name + " " + other
+	}
 	switch {
 	case given == "":
 		return usage.Errorf(c, "%s needs a command: %s", c.Command.Name, strings.Join(names, ", "))
@@ -114,6 +123,28 @@ func atGroup(c *cli.Context) error {
 		return usage.Errorf(c, "%s has no command %q; did you mean %q?", c.Command.Name, given, best)
 	}
 	return usage.Errorf(c, "%s has no command %q; choose one of %s", c.Command.Name, given, strings.Join(names, ", "))
+}
+
+// genericNames are commands of several groups, so they don't show which group a user means.
+var genericNames = []string{"ls", "rm", "get", "put", "set", "add", "remove", "start"}
+
+// elsewhere returns the command that has a name at the top level, or else in a group, or "".
+func elsewhere(app *cli.App, name string) string {
+	if slices.Contains(commandNames(app.Commands), name) {
+		return name
+	}
+	for _, group := range app.Commands {
+		if usage.Documented(group) && slices.Contains(commandNames(group.Subcommands), name) {
+			return group.Name + " " + name
+		}
+	}
+	return ""
+}
+
+// renamed returns a command under another name, for the place where users look for it.
+func renamed(c *cli.Command, name, args, does string) *cli.Command {
+	c.Name, c.ArgsUsage, c.Usage, c.Description = name, args, does, ""
+	return c
 }
 
 // commandNames returns the names of the commands that users should know.

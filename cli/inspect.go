@@ -13,6 +13,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+const inspectOfApps = "for the app, run `wasmatrix app inspect APP`"
+
 func inspectCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "inspect",
@@ -20,7 +22,7 @@ func inspectCommand() *cli.Command {
 		ArgsUsage:   "REF",
 		Description: refHelp + " The name must belong to only one instance.",
 		Flags:       client.Flags(),
-		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
+		Action: client.Action(forInstances(inspectOfApps, client.Query(func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
@@ -39,6 +41,6 @@ func inspectCommand() *cli.Command {
 				return output.JSON(c.IO.Out, instance)
 			}
 			return view.InstanceFields(c.IO.Out, instance)
-		})),
+		}))),
 	}
 }

@@ -20,9 +20,10 @@ import (
 func nodeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "node",
-		Usage:     "drain, resume, rebalance, remove or revoke nodes",
+		Usage:     "list, drain, resume, rebalance, remove or revoke nodes",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
+			renamed(membersCommand(), "ls", " ", "list the nodes of the cluster, like `wasmatrix members`"),
 			{
 				Name:      "drain",
 				Usage:     "move all instances off a node and stop placing new ones there",

@@ -62,6 +62,9 @@ func psCommand() *cli.Command {
 			if rest := list.Total - len(list.Instances); rest > 0 {
 				c.IO.Note("%d more instances are not shown (--limit %d)", rest, req.GetLimit())
 			}
+			if list.Total == 0 {
+				noteApp(ctx, c, req.GetName())
+			}
 			instances := api.FromInstances(list.Instances)
 			if c.OnlyIDs() {
 				return output.IDs(c.IO.Out, instances, func(i api.Instance) string { return i.InstanceID }, output.ShortestID)

@@ -32,7 +32,7 @@ func flagOnly(command, flag string) bool {
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
 		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin run-timeout", "dns set": "adopt",
 		"app previews": "domain ttl public basic-auth secret plain allow provider schedules old-jobs old-alarms",
-	}[command]), flag) {
+	}[strings.Replace(command, "app logs", "logs", 1)]), flag) {
 		return true
 	}
 	if strings.HasPrefix(command, "cluster ") { // they change hosts, and WASMATRIX_TIMEOUT is for one call

@@ -11,6 +11,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+const rollbackOfApps = "for the app, run `wasmatrix app rollback APP`"
+
 func rollbackCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "rollback",
@@ -20,12 +22,12 @@ func rollbackCommand() *cli.Command {
 			"revoked since the update stay revoked.\n\n" +
 			howUpdatesWork,
 		Flags: client.Flags(),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
+		Action: client.Action(forInstances(rollbackOfApps, func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "NAME")
 			if err != nil {
 				return err
 			}
 			return launch.CarryOutUpdate(ctx, c, &pb.Update{Name: args[0], Rollback: true})
-		}),
+		})),
 	}
 }

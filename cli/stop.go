@@ -12,6 +12,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+const stopOfApps = "`wasmatrix app maintenance APP on` takes the app offline, and `wasmatrix app rm APP` removes it"
+
 func stopCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "stop",
@@ -21,7 +23,7 @@ func stopCommand() *cli.Command {
 			"An instance that has ended keeps its status. The exception is a crashed instance while a node is\n" +
 			"unreachable: the instance is marked as stopped, because that node may be running a copy of it.",
 		Flags: client.Flags(),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
+		Action: client.Action(forInstances(stopOfApps, func(ctx context.Context, c *client.Client) error {
 			refs := c.Args().Slice()
 			if len(refs) == 0 {
 				return usage.Errorf(c.Context, "REF is missing")
@@ -34,6 +36,6 @@ func stopCommand() *cli.Command {
 				c.IO.Note("%s", note)
 			}
 			return view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(resp.GetInstances()))
-		}),
+		})),
 	}
 }

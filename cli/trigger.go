@@ -24,7 +24,7 @@ func triggerCommand() *cli.Command {
 			"schedule stay as they are.\n\n" +
 			"    wasmatrix trigger shop.report",
 		Flags: client.Flags(),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
+		Action: client.Action(forInstances("", func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
@@ -39,6 +39,6 @@ func triggerCommand() *cli.Command {
 			}
 			_, err = fmt.Fprintf(c.IO.Out, "%s has started a run. Its output: wasmatrix logs --run last %[1]s\n", output.Clean(i.Name))
 			return err
-		}),
+		})),
 	}
 }

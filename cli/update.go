@@ -21,6 +21,8 @@ const howUpdatesWork = "A new instance starts for each old one, and takes over t
 	"Instances with --on-partition stop must not overlap, so they can be updated only if they are processes\n" +
 	"or have a schedule. Such a process stops before its new version starts."
 
+const updateOfApps = "change the app with `wasmatrix deploy`, or with `wasmatrix app scale`"
+
 func updateCommand() *cli.Command {
 	own := slices.DeleteFunc(spec.Flags(), func(f cli.Flag) bool {
 		return slices.Contains([]string{"name", "count", "process", "project", "omit-dev"}, f.Names()[0])
@@ -42,7 +44,7 @@ func updateCommand() *cli.Command {
 			"    wasmatrix update --static ./public site\n" +
 			"    wasmatrix update --count 5 web",
 		Flags: client.Flags(own...),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
+		Action: client.Action(forInstances(updateOfApps, func(ctx context.Context, c *client.Client) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
 				return usage.Errorf(c.Context, "NAME is missing")
@@ -51,6 +53,6 @@ func updateCommand() *cli.Command {
 				return usage.Errorf(c.Context, "flag %q must come before NAME", words[1])
 			}
 			return launch.Update(ctx, c, words[0], words[1:])
-		}),
+		})),
 	}
 }

@@ -26,13 +26,13 @@ func volumeCommand() *cli.Command {
 			{
 				Name: "ls", Usage: "list a directory of a volume", ArgsUsage: "APP.COMPONENT [PATH]",
 				Description: "PATH is the path that the process sees. A relative PATH starts at the root of the volume.",
-				Flags:       client.Flags(), Action: client.Action(listVolume),
+				Flags:       client.Flags(), Action: client.Action(forInstances("", listVolume)),
 			},
 			{
 				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH FILE",
 				Description: "The process keeps running. Databases are exported as SQLite files. FILE is a new path, an existing\n" +
 					"directory to copy into, or - for standard output. Nothing is overwritten.",
-				Flags: client.Flags(), Action: client.Action(client.Interruptible(getVolume)),
+				Flags: client.Flags(), Action: client.Action(forInstances("", client.Interruptible(getVolume))),
 			},
 			{
 				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT FILE PATH",
@@ -41,7 +41,7 @@ func volumeCommand() *cli.Command {
 					"The process is stopped during the copy.\n\n" +
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
 				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
-				Action: client.Action(putVolume),
+				Action: client.Action(forInstances("", putVolume)),
 			},
 			{
 				Name: "rm", Usage: "delete a file or a directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
@@ -50,7 +50,7 @@ func volumeCommand() *cli.Command {
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "delete a directory with all that it contains"},
 				),
-				Action: client.Action(removeFromVolume),
+				Action: client.Action(forInstances("", removeFromVolume)),
 			},
 		},
 	}

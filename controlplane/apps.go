@@ -89,7 +89,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if other := h.Active(); other != nil {
 		// A request that can't succeed must not end a release. It gets its error when that has ended.
 		switch next, err := a.requested(ctx, h, req); {
-		case err != nil, next.GetCause() != 0:
+		case err != nil, next.GetCause() != 0, next.GetScaled() != "":
 		case l.rollouts.controlOf(other).cramped.Load():
 			if err := a.displace(l, h, next); err != nil {
 				return nil, err
@@ -170,7 +170,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 	next := &pb.Release{
 		ReleaseId: req.GetReleaseId(), App: req.GetApp(), Components: req.GetComponents(), Removal: req.GetRemoval(),
 		DeployedBy: userOf(ctx, req.GetDeployedBy()), StartedAt: timestamppb.Now(), State: pb.UpdateState_UPDATE_STATE_RUNNING,
-		MigratedAfter: req.GetMigratedAfter(), Provenance: req.GetProvenance(),
+		MigratedAfter: req.GetMigratedAfter(), RetriedAt: req.GetRetriedAt(), Provenance: req.GetProvenance(),
 		ModuleNodeIds: slices.DeleteFunc(uniqueStrings(req.GetModuleNodeIds()), func(id string) bool {
 			return !a.server.orderable(id)
 		}),
@@ -182,6 +182,13 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		return nil, rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to and removal")
 	case proto.Size(req.GetProvenance()) > maxProvenance:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the bindings, routes and the name of the project exceed %d KiB", maxProvenance>>10)
+	case req.GetScale() != nil:
+		if rollback || deploy || req.GetRemoval() || req.GetPause() || req.GetResume() != "" || req.Restart != nil {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "set scale without another kind of release")
+		}
+		if err := scale(h, next, req.GetScale()); err != nil {
+			return nil, err
+		}
 	case req.GetPause() || req.GetResume() != "" || req.Restart != nil:
 		return next, setCause(h, req, next)
 	case req.GetRemoval():
@@ -201,6 +208,20 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		next.Components, next.RollbackTo, next.Provenance = target.GetComponents(), target.GetNumber(), target.GetProvenance()
 	}
 	return next, a.complete(ctx, h, next)
+}
+
+// scale makes the next release a copy of the current one, in which a component has another count.
+func scale(h release.History, next *pb.Release, to *pb.Component) error {
+	switch {
+	case h.Current() == nil:
+		return rpc.Errorf(rpc.AppNotFound, "no release of %q has succeeded; list apps with `wasmatrix app ls`", next.GetApp())
+	case h.Paused():
+		return rpc.Errorf(rpc.InvalidRequest, "%s", pausedAdvice(h[0]))
+	}
+	if err := h.Scale(next, to.GetName(), to.GetCount()); err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return nil
 }
 
 // userOf returns the name of the caller's token, or else the name that the caller has given.

@@ -146,9 +146,12 @@ func ReleaseSummary(r api.Release) string {
 		parts := []string{r.RestoreSummary(), r.FailedComponent, r.Error}
 		return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ": ")
 	}
-	if r.Cause != "" {
+	switch {
+	case r.Cause != "":
 		words = append(words, r.Cause+":")
-	} else if r.RollbackTo > 0 {
+	case r.Scaled != "":
+		words = append(words, "scale:")
+	case r.RollbackTo > 0:
 		words = append(words, fmt.Sprintf("rollback to %d:", r.RollbackTo))
 	}
 	if len(r.NotUndone) > 0 {

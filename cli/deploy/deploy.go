@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/moment"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -43,7 +45,7 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		return o, err
 	}
 	o.Cautions = append(o.Cautions, announce(c, hiddenShippedFiles(ctx, c, r.source.App, r.Components))...)
-	o.Ran, err = r.migrate(ctx, c, work)
+	o.Ran, req.RetriedAt, err = r.migrate(ctx, c, work)
 	req.MigratedAfter, o.Undo = undoOf(work)
 	if o.preview != nil { // a new copy undoes them
 		o.Undo = nil
@@ -75,8 +77,12 @@ func (r *Resolved) noteUndoWithCode(c *client.Client, o Outcome, work []*migrati
 	if !o.Changed || len(o.Undo) == 0 || r.deployed().GetCurrent() == 0 || r.source.isDev() || slices.ContainsFunc(work, foreign) {
 		return
 	}
-	c.IO.Remark("to undo the new code too, and all of the app's writes since: "+
-		`wasmatrix app restore %s --to "before release %d" --with-release`, r.source.App, o.Release.GetNumber())
+	before := fmt.Sprintf(`"before release %d"`, o.Release.GetNumber())
+	if o.Release.GetRetriedAt() != nil { // the old code may not work with what the first try has migrated
+		before = moment.Exactly(o.Release.GetMigratedAfter().AsTime())
+	}
+	c.IO.Remark("to undo the new code too, and all of the app's writes since: wasmatrix app restore %s --to %s --with-release",
+		r.source.App, before)
 }
 
 // checkFit returns an error if the cluster would refuse the release.

@@ -123,31 +123,37 @@ func (r *Resolved) planDatabase(
 }
 
 // migrate applies the migrations that the app's databases lack. It changes nothing for a release
-// that the cluster would refuse.
-func (r *Resolved) migrate(ctx context.Context, c *client.Client, all []*migrations.Work) (ran []string, err error) {
+// that the cluster would refuse. retried is the time before that, if it continues a failed deploy.
+func (r *Resolved) migrate(
+	ctx context.Context, c *client.Client, all []*migrations.Work,
+) (ran []string, retried *timestamppb.Timestamp, err error) {
 	due := slices.ContainsFunc(all, func(w *migrations.Work) bool { return !w.IsEmpty() })
 	if due {
 		if err := r.checkFit(ctx, c); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	for _, w := range all {
 		if err := r.prepare(ctx, c, w); err != nil {
-			return nil, fmt.Errorf("prepare database %s for migrations: %w", w.Database, err)
+			return nil, nil, fmt.Errorf("prepare database %s for migrations: %w", w.Database, err)
 		}
 	}
-	if !due {
-		return nil, nil
+	continues := slices.ContainsFunc(all, func(w *migrations.Work) bool { return w.Began != nil })
+	if !due && !continues {
+		return nil, nil, nil
 	}
 	now, err := all[0].Now(ctx, c)
+	if continues {
+		retried = now
+	}
 	for _, w := range all {
-		if err == nil {
+		if err == nil && due {
 			var more []string
 			more, err = w.Apply(ctx, c, now, r.source.Drafts)
 			ran = append(ran, more...)
 		}
 	}
-	return ran, err
+	return ran, retried, err
 }
 
 // retryTime is how long after its first migration a deploy can be tried again as the same deploy.

@@ -93,6 +93,8 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 			names = append(names, fact.ComponentName(r.GetApp(), change.GetComponent()))
 		}
 		result = fmt.Sprintf("Restarted %s (release %d).", strings.Join(names, ", "), r.GetNumber())
+	case r.GetScaled() != "":
+		result += " The next deploy sets the count of the app file again."
 	case r.GetRollbackTo() > 0:
 		result += fmt.Sprintf(" It is a copy of release %d.", r.GetRollbackTo())
 	}

@@ -47,6 +47,7 @@ var (
 	WritableFiles   = declare("writable-files", "the setting writable-files")
 	WASIProcesses   = declare("wasi-processes", "components as processes")
 	Dependencies    = declare("dependencies", "the setting dependencies")
+	Scale           = declare("scale", "app scale")
 	UnlessExists    = declare("unless-exists", "the setting unless-exists")
 )
 

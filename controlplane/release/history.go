@@ -15,7 +15,8 @@ const (
 	Kept = 20
 	// KeptModules is for how many successful releases the modules and files are kept.
 	KeptModules = 5
-	// keptRestarts is how many restarts are kept in addition, so that they push out no other release.
+	// keptRestarts is how many restarts and scales are kept in addition, so that they push out no
+	// other release.
 	keptRestarts = 5
 	// keptRestores is the same for restores, each with a pause and a resume.
 	keptRestores = 10
@@ -60,8 +61,11 @@ func (h History) Has(component string) bool {
 }
 
 // Target returns the release with a number for a rollback. For 0, that is the last one that
-// succeeded with other components than the current one.
+// succeeded with other components than the current one, apart from what has been scaled since.
 func (h History) Target(number uint32) (*pb.Release, error) {
+	if number == 0 {
+		h = h.beforeScaling()
+	}
 	r := h.first(func(r *pb.Release) bool {
 		return r.GetNumber() == number || number == 0 && succeeded(r) && !alike(r, h.Current())
 	})
@@ -84,7 +88,7 @@ func (h History) Expired() (all []*pb.Release) {
 	restarts, restores, others := keptRestarts, 2*keptRestores, Kept
 	for _, r := range h {
 		room := &others
-		if r.GetCause() == Restart {
+		if r.GetCause() == Restart || r.GetScaled() != "" {
 			room = &restarts
 		} else if r.GetCause() == Pause || r.GetCause() == Resume && !setsCode(r) {
 			room = &restores
@@ -102,7 +106,7 @@ func (h History) Stored() map[string]uint32 {
 	stored, left := map[string]uint32{}, KeptModules
 	for _, r := range h {
 		if succeeded(r) && left > 0 {
-			if r.GetCause() == 0 { // the others repeat one
+			if r.GetCause() == 0 && r.GetScaled() == "" { // the others repeat one
 				left--
 			}
 		} else if !InProgress(r) {

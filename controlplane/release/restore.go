@@ -27,7 +27,7 @@ func (h History) Before(app string, number uint32) (time.Time, error) {
 	case Pauses(r) && r.GetPausedAt() != nil: // the app may write until it has stopped
 		return r.GetPausedAt().AsTime(), nil
 	}
-	return cmp.Or(r.GetMigratedAfter(), r.GetStartedAt()).AsTime(), nil
+	return cmp.Or(r.GetRetriedAt(), r.GetMigratedAfter(), r.GetStartedAt()).AsTime(), nil
 }
 
 // PauseAt returns the pause during which the app's data may have been mixed at a time, or nil.

@@ -47,9 +47,11 @@ func TestUndoReachesBackBeforeAllTriesOfADeploy(t *testing.T) {
 	undo := p.types("wasmatrix deploy", 1, undoCommand)
 	p.types("wasmatrix deploy -o json", 1, undo)
 	p.has("sql/4.sql", "DELETE FROM items;")
-	p.types("wasmatrix deploy", 0, undo+` … app restore shop --to "before release 2" --with-release … Release 2`)
+	_, moment, _ := strings.Cut(undo, "--to ")
+	p.types("wasmatrix deploy", 0, undo+` … app restore shop --to `+moment+` --with-release … Release 2`)
 	p.types("wasmatrix deploy", 0, "^shop runs like this already")
-	p.types("wasmatrix sql --restore shop --to 'before release 2' --yes && "+prices, 0, "price\n5\n$")
+	p.types("wasmatrix sql --restore shop --to 'before release 2' --yes && "+prices, 0, "price\n6\n$")
+	p.types(undo+" --yes && "+prices, 0, "price\n5\n$")
 	p.types(first+" --yes && "+prices, 1, "no such table")
 }
 

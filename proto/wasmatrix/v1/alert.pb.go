@@ -39,7 +39,9 @@ type Problem struct {
 	Link  string                 `protobuf:"bytes,6,opt,name=link,proto3" json:"link,omitempty"`
 	Since *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
 	// How long it must last before people are told, if that is longer than for others of its kind.
-	Grace         *durationpb.Duration `protobuf:"bytes,8,opt,name=grace,proto3" json:"grace,omitempty"`
+	Grace *durationpb.Duration `protobuf:"bytes,8,opt,name=grace,proto3" json:"grace,omitempty"`
+	// If another problem has caused it: that one's kind and subject, with a space between them.
+	Cause         string `protobuf:"bytes,9,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,13 @@ func (x *Problem) GetGrace() *durationpb.Duration {
 		return x.Grace
 	}
 	return nil
+}
+
+func (x *Problem) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
 }
 
 // Problems holds the open problems, the worst first.
@@ -904,7 +913,7 @@ var File_wasmatrix_v1_alert_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	"\x18wasmatrix/v1/alert.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\xea\x01\n" +
+	"\x18wasmatrix/v1/alert.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\x80\x02\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +
@@ -913,7 +922,8 @@ const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\x03app\x18\x05 \x01(\tR\x03app\x12\x12\n" +
 	"\x04link\x18\x06 \x01(\tR\x04link\x120\n" +
 	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12/\n" +
-	"\x05grace\x18\b \x01(\v2\x19.google.protobuf.DurationR\x05grace\"3\n" +
+	"\x05grace\x18\b \x01(\v2\x19.google.protobuf.DurationR\x05grace\x12\x14\n" +
+	"\x05cause\x18\t \x01(\tR\x05cause\"3\n" +
 	"\bProblems\x12'\n" +
 	"\x03all\x18\x01 \x03(\v2\x15.wasmatrix.v1.ProblemR\x03all\"\xab\x01\n" +
 	"\x05Alert\x12\x12\n" +

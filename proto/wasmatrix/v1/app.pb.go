@@ -270,6 +270,10 @@ type Release struct {
 	RestoredFrom string `protobuf:"bytes,21,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
 	// A time just before the first of its migrations, which run before it starts. Not set if it has none.
 	MigratedAfter *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=migrated_after,json=migratedAfter,proto3" json:"migrated_after,omitempty"`
+	// If migrated_after is from an earlier deploy that has failed: the same time for this deploy alone.
+	RetriedAt *timestamppb.Timestamp `protobuf:"bytes,43,opt,name=retried_at,json=retriedAt,proto3" json:"retried_at,omitempty"`
+	// It is a copy of the release before it, rollback_to, with another count for this component.
+	Scaled string `protobuf:"bytes,44,opt,name=scaled,proto3" json:"scaled,omitempty"`
 	// Not set by the command lines of version 0.3 and before. Only brief lists have it.
 	Provenance *Provenance  `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	Cause      ReleaseCause `protobuf:"varint,24,opt,name=cause,proto3,enum=wasmatrix.v1.ReleaseCause" json:"cause,omitempty"`
@@ -472,6 +476,20 @@ func (x *Release) GetMigratedAfter() *timestamppb.Timestamp {
 		return x.MigratedAfter
 	}
 	return nil
+}
+
+func (x *Release) GetRetriedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RetriedAt
+	}
+	return nil
+}
+
+func (x *Release) GetScaled() string {
+	if x != nil {
+		return x.Scaled
+	}
+	return ""
 }
 
 func (x *Release) GetProvenance() *Provenance {
@@ -1292,7 +1310,11 @@ type StartReleaseRequest struct {
 	Pause  bool   `protobuf:"varint,11,opt,name=pause,proto3" json:"pause,omitempty"`
 	Resume string `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Instead of the other kinds: replace the instances of this component, or of all if it is empty.
-	Restart       *string `protobuf:"bytes,13,opt,name=restart,proto3,oneof" json:"restart,omitempty"`
+	Restart *string `protobuf:"bytes,13,opt,name=restart,proto3,oneof" json:"restart,omitempty"`
+	// See Release.retried_at.
+	RetriedAt *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=retried_at,json=retriedAt,proto3" json:"retried_at,omitempty"`
+	// Instead of the other kinds: give the component with this name this count. It needs no spec.
+	Scale         *Component `protobuf:"bytes,15,opt,name=scale,proto3" json:"scale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1416,6 +1438,20 @@ func (x *StartReleaseRequest) GetRestart() string {
 		return *x.Restart
 	}
 	return ""
+}
+
+func (x *StartReleaseRequest) GetRetriedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RetriedAt
+	}
+	return nil
+}
+
+func (x *StartReleaseRequest) GetScale() *Component {
+	if x != nil {
+		return x.Scale
+	}
+	return nil
 }
 
 // StartReleaseResponse describes a release that has begun.
@@ -2259,8 +2295,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
 	"\tcompleted\x18\x05 \x01(\bR\tcompleted\x12(\n" +
 	"\rmemory_stated\x18\x06 \x01(\bH\x00R\fmemoryStated\x88\x01\x01B\x10\n" +
-	"\x0e_memory_stated\"\xb8\n" +
-	"\n" +
+	"\x0e_memory_stated\"\x8b\v\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2292,7 +2327,10 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\rsuperseded_by\x18\x13 \x01(\tR\fsupersededBy\x12(\n" +
 	"\x05tasks\x18\x14 \x03(\v2\x12.wasmatrix.v1.TaskR\x05tasks\x12#\n" +
 	"\rrestored_from\x18\x15 \x01(\tR\frestoredFrom\x12A\n" +
-	"\x0emigrated_after\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\x128\n" +
+	"\x0emigrated_after\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\x129\n" +
+	"\n" +
+	"retried_at\x18+ \x01(\v2\x1a.google.protobuf.TimestampR\tretriedAt\x12\x16\n" +
+	"\x06scaled\x18, \x01(\tR\x06scaled\x128\n" +
 	"\n" +
 	"provenance\x18\x17 \x01(\v2\x18.wasmatrix.v1.ProvenanceR\n" +
 	"provenance\x120\n" +
@@ -2383,7 +2421,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
 	"\x06misfit\x18\x02 \x01(\tR\x06misfit\x12)\n" +
-	"\x10failover_warning\x18\x03 \x01(\tR\x0ffailoverWarning\"\xa8\x04\n" +
+	"\x10failover_warning\x18\x03 \x01(\tR\x0ffailoverWarning\"\x92\x05\n" +
 	"\x13StartReleaseRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2405,7 +2443,10 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	" \x03(\v2\x1e.wasmatrix.v1.SetSecretRequestR\asecrets\x12\x14\n" +
 	"\x05pause\x18\v \x01(\bR\x05pause\x12\x16\n" +
 	"\x06resume\x18\f \x01(\tR\x06resume\x12\x1d\n" +
-	"\arestart\x18\r \x01(\tH\x01R\arestart\x88\x01\x01B\x0e\n" +
+	"\arestart\x18\r \x01(\tH\x01R\arestart\x88\x01\x01\x129\n" +
+	"\n" +
+	"retried_at\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\tretriedAt\x12-\n" +
+	"\x05scale\x18\x0f \x01(\v2\x17.wasmatrix.v1.ComponentR\x05scaleB\x0e\n" +
 	"\f_rollback_toB\n" +
 	"\n" +
 	"\b_restart\"y\n" +
@@ -2559,69 +2600,72 @@ var file_wasmatrix_v1_app_proto_depIdxs = []int32{
 	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
 	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
 	35, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
-	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
-	35, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
-	29, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	35, // 14: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
-	30, // 15: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	31, // 16: wasmatrix.v1.Provenance.workdirs:type_name -> wasmatrix.v1.Provenance.WorkdirsEntry
-	38, // 17: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	35, // 18: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	1,  // 19: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	34, // 20: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	2,  // 21: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	3,  // 22: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	39, // 23: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
-	10, // 24: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
-	11, // 25: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 26: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 27: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
-	35, // 28: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
-	2,  // 29: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 30: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 31: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	35, // 32: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 33: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	40, // 34: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	3,  // 35: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 36: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 37: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	41, // 38: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	42, // 39: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 40: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 41: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	43, // 42: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	32, // 43: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	26, // 44: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	35, // 45: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	33, // 46: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	35, // 47: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
-	12, // 48: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	14, // 49: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	16, // 50: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	18, // 51: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	20, // 52: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	22, // 53: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	44, // 54: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	45, // 55: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	24, // 56: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	26, // 57: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	13, // 58: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	15, // 59: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	17, // 60: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	19, // 61: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	21, // 62: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	23, // 63: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	46, // 64: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	47, // 65: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	25, // 66: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	27, // 67: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	58, // [58:68] is the sub-list for method output_type
-	48, // [48:58] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	35, // 10: wasmatrix.v1.Release.retried_at:type_name -> google.protobuf.Timestamp
+	4,  // 11: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
+	0,  // 12: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
+	35, // 13: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	29, // 14: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
+	35, // 15: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	30, // 16: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
+	31, // 17: wasmatrix.v1.Provenance.workdirs:type_name -> wasmatrix.v1.Provenance.WorkdirsEntry
+	38, // 18: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	35, // 19: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	1,  // 20: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	34, // 21: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 22: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	3,  // 23: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	39, // 24: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	10, // 25: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
+	11, // 26: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 27: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 28: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
+	35, // 29: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
+	2,  // 30: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 31: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 32: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	35, // 33: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 34: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	40, // 35: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	35, // 36: wasmatrix.v1.StartReleaseRequest.retried_at:type_name -> google.protobuf.Timestamp
+	2,  // 37: wasmatrix.v1.StartReleaseRequest.scale:type_name -> wasmatrix.v1.Component
+	3,  // 38: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 39: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 40: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	41, // 41: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	42, // 42: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 43: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 44: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	43, // 45: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	32, // 46: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	26, // 47: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	35, // 48: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	33, // 49: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	35, // 50: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
+	12, // 51: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	14, // 52: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	16, // 53: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	18, // 54: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	20, // 55: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	22, // 56: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	44, // 57: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	45, // 58: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	24, // 59: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	26, // 60: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	13, // 61: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	15, // 62: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	17, // 63: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	19, // 64: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	21, // 65: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	23, // 66: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	46, // 67: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	47, // 68: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	25, // 69: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	27, // 70: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	61, // [61:71] is the sub-list for method output_type
+	51, // [51:61] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
