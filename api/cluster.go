@@ -31,6 +31,8 @@ type Member struct {
 	Vitals *Vitals `json:"vitals"`
 	// Null if the node hasn't reported it.
 	Disk *Disk `json:"disk"`
+	// Where it receives the requests of visitors.
+	Ingress Ingress `json:"ingress"`
 }
 
 // FromMember converts a member.
@@ -53,6 +55,7 @@ func FromMember(m *pb.Member) Member {
 		MaxCPUMillicores:       m.GetLimits().GetMaxCpuMillicores(),
 		Vitals:                 fromVitals(m.GetVitals()),
 		Disk:                   fromDisk(m.GetName(), m.GetVitals().GetDisk()),
+		Ingress:                IngressOf(m),
 	}
 }
 

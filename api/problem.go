@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -19,6 +20,28 @@ type Problem struct {
 	// The path of the status page that says more; may be empty.
 	Link  string     `json:"link"`
 	Since *time.Time `json:"since"`
+	// The kind and the subject of the problem that has caused it, with a space between them.
+	Cause string `json:"cause,omitempty"`
+}
+
+// Cause is a problem with those that follow from it.
+type Cause struct {
+	Problem
+
+	Consequences []Problem
+}
+
+// ByCause groups problems. One whose cause is not in the list stands by itself.
+func ByCause(problems []Problem) (all []Cause) {
+	key := func(p Problem) string { return p.Kind + " " + p.Subject }
+	for _, p := range problems {
+		if slices.ContainsFunc(problems, func(cause Problem) bool { return key(cause) == p.Cause }) {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(problems), func(other Problem) bool { return other.Cause != key(p) })
+		all = append(all, Cause{p, others})
+	}
+	return all
 }
 
 // FromProblems converts problems. The result is never nil.
@@ -26,7 +49,7 @@ func FromProblems(problems []*pb.Problem) []Problem {
 	all := make([]Problem, 0, len(problems))
 	for _, p := range problems {
 		all = append(all, Problem{
-			p.GetKind(), p.GetSubject(), p.GetLevel(), p.GetText(), p.GetApp(), p.GetLink(), timeOf(p.GetSince()),
+			p.GetKind(), p.GetSubject(), p.GetLevel(), p.GetText(), p.GetApp(), p.GetLink(), timeOf(p.GetSince()), p.GetCause(),
 		})
 	}
 	return all

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -70,9 +71,14 @@ func printProblems(c *client.Client, all []api.Problem) (err error) {
 	case len(all) == 0 && output.ScreenOf(c.IO.Out).Terminal:
 		_, err = fmt.Fprintln(c.IO.Out, "no problems")
 	default:
-		for _, p := range all {
-			_, err = fmt.Fprintf(c.IO.Out, "%-8s  %s\n", p.Level, output.Clean(p.Text))
+		var lines strings.Builder
+		for _, p := range api.ByCause(all) {
+			fmt.Fprintf(&lines, "%-8s  %s\n", p.Level, output.Clean(p.Text))
+			for _, next := range p.Consequences {
+				fmt.Fprintf(&lines, "%-8s  - %s\n", "", output.Clean(next.Text))
+			}
 		}
+		_, err = fmt.Fprint(c.IO.Out, lines.String())
 	}
 	if err == nil && len(all) > 0 {
 		return &exit.Error{Code: 1}

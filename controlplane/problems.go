@@ -108,6 +108,7 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 		return s.fsm.Setting(raftfsm.SettingRemoved(m.GetNodeId())) == raftfsm.Removed
 	}))
 	all = all.After(s.problems.recent(), time.Now())
+	all.NoteCauses(expected, s.ledger.All(), from.lead != nil, s.problems.recent(), time.Now())
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
 	s.problems.all, s.problems.at = all, time.Now()

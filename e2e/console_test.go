@@ -247,7 +247,7 @@ func (p operatorPage) manage() {
 	p.click("Set", "Back", "Roll back", "Yes", "Back")
 	waitServes(p.t, p.node, "/version", "1 @sesame-2")
 	p.undoRelease()
-	p.click("Turn on", "Yes")
+	p.click("Start maintenance", "Yes")
 	rig.Wait(p.t, "maintenance", time.Minute, func() error { return answerHas(p.node, "/", "503") })
 }
 

@@ -164,6 +164,9 @@ func showReleases(a app) g.Node {
 
 // releaseCause says why a release was made. It returns nil for a deploy.
 func releaseCause(r api.Release) g.Node {
+	if r.Scaled != "" {
+		return mix("new count of ", foreign(r.Scaled))
+	}
 	if r.Cause == "" {
 		return g.If(r.RollbackTo > 0, mix("rollback to ", r.RollbackTo))
 	}

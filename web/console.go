@@ -74,7 +74,7 @@ var consolePages = map[string]struct {
 	"trigger": {"jobs", showWork, triggerRun},
 	"manage":  {"manage", showManage, manage},
 	"restore": {"manage", showRestore, changeRestore},
-	"release": {"manage", showRollback, nil},
+	"release": {"manage", showRelease, nil},
 	"secret":  {"manage", showSecret, nil},
 }
 
@@ -101,8 +101,12 @@ func (s *Server) console(w http.ResponseWriter, r *http.Request) {
 		handle = page.act
 	}
 	f := s.frame(question{path: r.URL.Path, ref: app, view: &view{name: "console", title: "App"}})
-	if app == "" {
+	switch app {
+	case "":
 		f.Title = "Console"
+	case consoleOfNodes:
+		f.Title, f.view.name = "Node "+plain(parts[2]), "node-console"
+		handle = func(v *visit) (g.Node, error) { return drain(v, parts[2]) }
 	}
 	body, err := v.serve(app, handle)
 	if body == nil && err == nil {
@@ -136,6 +140,9 @@ func (v *visit) serve(app string, handle consoleHandler) (g.Node, error) {
 		if err := v.r.ParseForm(); err != nil {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "read the form, which may have %s: %w", size(maxForm), err)
 		}
+	}
+	if app == consoleOfNodes {
+		return handle(v)
 	}
 	found, err := ask(v, v.s.cfg.Apps.ListApps, &pb.ListAppsRequest{Name: app})
 	switch {

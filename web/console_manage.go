@@ -37,9 +37,10 @@ func showManage(v *visit) (g.Node, error) {
 					form("", hidden("release", fmt.Sprint(r.Number)), button("rollback", "Roll back")))))
 	}
 	return g.Group{
+		componentsCard(a),
 		card("maintenance", "Maintenance", form("", either(a.Maintenance,
-			mix("Its routes answer with status 503.", button("off", "Turn off")),
-			mix("The app gets its requests.", button("on", "Turn on"))))),
+			mix("Its routes answer with status 503.", button("off", "End maintenance")),
+			mix("The app gets its requests.", button("on", "Start maintenance"))))),
 		restoreCard(v),
 		card("secrets", "Secrets", g.If(len(secrets) > 0, h.Table(rows(secrets, secretRow, "name", "changed", "used by"))),
 			form("", textField("name", "Name", a.Name+".", h.Required()), textArea("value", "Value", "", 2, h.Required()),
@@ -59,6 +60,10 @@ func manage(v *visit) (g.Node, error) {
 		return v.done(err, v.at("manage"))
 	case "rollback":
 		return rollBack(v)
+	case "restart":
+		return restart(v)
+	case "scale":
+		return scale(v)
 	case "secret":
 		return setSecret(v)
 	}
@@ -81,6 +86,11 @@ func rollBack(v *visit) (g.Node, error) {
 	}
 	req := &pb.StartReleaseRequest{App: v.app.GetName(), ReleaseId: v.callID(), RollbackTo: new(uint32(number))}
 	question := v.unconfirmed(fmt.Sprintf("Deploy release %d again?", number), "./manage", empty("The data stays as it is."))
+	return startRelease(v, question, req)
+}
+
+// startRelease leads to the page of a new release, unless there is a question to ask first.
+func startRelease(v *visit, question g.Node, req *pb.StartReleaseRequest) (g.Node, error) {
 	if question != nil {
 		return question, nil
 	}
@@ -98,8 +108,8 @@ func errBusy(why string) error {
 	return rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has ended", why)
 }
 
-// showRollback shows how far a release is.
-func showRollback(v *visit) (g.Node, error) {
+// showRelease shows how far a release is.
+func showRelease(v *visit) (g.Node, error) {
 	found, err := ask(v, v.s.cfg.Apps.WaitRelease, &pb.WaitReleaseRequest{App: v.app.GetName(), ReleaseId: v.query.Get("id")})
 	if found.GetRelease() == nil {
 		return nil, cmp.Or[error](err, rpc.Errorf(rpc.AppNotFound, "the app has no such release"))
@@ -110,10 +120,14 @@ func showRollback(v *visit) (g.Node, error) {
 		return v.underway(fmt.Sprint("Release ", r.Number), state(r.Word()), " for ", ago(r.StartedAt),
 			g.If(len(found.GetAwaited()) > 0, mix(", waiting for ", commas(found.GetAwaited(), foreign), " to finish"))), nil
 	case r.State == "failed":
-		return outcome("The rollback has failed", releaseError(r), empty(either(len(r.NotUndone) == 0,
+		return outcome(fmt.Sprint("Release ", r.Number, " has failed"), releaseError(r), empty(either(len(r.NotUndone) == 0,
 			"It was undone.", mix("It could not be undone for ", commas(r.NotUndone, foreign), ".")))), nil
 	}
-	return outcome("Done.", h.P(mix("Release ", r.Number, " is a copy of release ", r.RollbackTo, ".")),
+	result := mix("Release ", r.Number, " is a copy of release ", r.RollbackTo, ".")
+	if r.Scaled != "" || r.Cause != "" {
+		result = mix("Release ", r.Number, " is running: ", releaseCause(r), ".")
+	}
+	return outcome("Done.", h.P(result),
 		g.If(len(revoked) > 0, said("warn", "These permissions stay revoked until a deploy grants them: ", commas(revoked, foreign))),
 	), nil
 }

@@ -49,6 +49,7 @@ type frame struct {
 	Components           []api.Component // only in the view of an app
 	SignIn               *signIn         // only in the view that asks for a token
 	Tabs                 g.Node          // only in the views of an app
+	Actions              g.Node          // only in the views of an app and of a node
 	Body                 g.Node          // only in the console, whose pages have no pieces
 }
 

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"strings"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
@@ -23,18 +24,27 @@ func showEvents(l eventList) g.Node {
 
 func showHappenings(all []happening) g.Node {
 	return timeline(all, func(e happening) g.Node {
-		return mix(either(e.InstanceID != "", linkToInstance(e.InstanceID, e.Name, e.InstanceID), foreign(e.Name)),
-			g.If(e.Node != "" && e.Node != e.Name, mix(" ", whereItWas(e))))
+		switch {
+		case e.InstanceID != "":
+			return mix(linkToInstance(e.InstanceID, e.Name, e.InstanceID), whereItWas(e))
+		case strings.HasPrefix(e.Type, "problem."), e.Name == "" && e.Node == "":
+			return g.Text("The cluster")
+		case e.Name == "":
+			return foreign(e.Node)
+		}
+		return mix(foreign(e.Name), g.If(strings.HasPrefix(e.Type, "provider."), whereItWas(e)))
 	})
 }
 
 // timeline shows events, each with its subject.
 func timeline(all []happening, subject func(happening) g.Node) g.Node {
 	return h.Ol(h.Class("happenings"), g.Map(all, func(e happening) g.Node {
-		details := g.Map(pairs(e.Details), func(text string) g.Node { return mix(" ", classed("detail", foreign(text))) })
-		return h.Li(key(e.EventID), mix(
-			classed("when", ago(e.Time)), " ", classed("kind", h.Data("kind", e.Type), e.Type), " ", classed("what", subject(e), details)))
+		return h.Li(key(e.EventID), mix(classed("when", ago(e.Time)), " ", classed("what", subject(e), " ", sentenceOf(e)), " ",
+			classed("kind", h.Data("kind", e.Type), e.Type)))
 	}))
 }
 
-func whereItWas(e happening) g.Node { return mix(classed("muted", "on"), " ", foreign(e.Node)) }
+func whereItWas(e happening) g.Node {
+	isNews := e.Node != "" && e.Node != e.Name && e.Details["to"] != e.Node
+	return g.If(isNews, mix(" ", classed("muted", "on"), " ", foreign(e.Node)))
+}

@@ -144,7 +144,8 @@ func showLife(l lifeStory) g.Node {
 			h.P(h.Class("ends"), h.Span(at(&l.Strip.From)), h.Span(either(l.Strip.Now, "now", at(&l.Strip.To)))),
 		}),
 		either(len(l.Events) == 0, empty("No events: the cluster keeps only the latest 10,000."),
-			g.Group{timeline(l.Events, whereItWas), g.If(l.More, h.P(link(l.Link, "Older events")))}))
+			g.Group{timeline(l.Events, func(e happening) g.Node { return mix("The instance", whereItWas(e)) }),
+				g.If(l.More, h.P(link(l.Link, "Older events")))}))
 }
 
 func showLog(l *logShown) g.Node {

@@ -15,7 +15,7 @@ import (
 const (
 	// beatEvery is the heartbeat interval of open pages. A page reconnects after three missed
 	// beats.
-	beatEvery = 5 * time.Second
+	beatEvery = 2 * time.Second
 	// maxDraws limits how many views are rendered at once for open pages, so that they don't slow
 	// down a busy node. Other pages wait, and then get the newest state.
 	maxDraws = 2

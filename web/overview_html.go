@@ -68,10 +68,14 @@ func worstOf(all []api.Problem) string {
 func problemList(all []api.Problem, headline string) g.Node {
 	return section("attend", h.Class("attend"), h.Data("level", worstOf(all)),
 		h.H2(h.ID("attend"), g.Attr("data-spoken"), g.Text(headline)),
-		g.If(len(all) > 0, h.Ul(g.Map(all, func(p api.Problem) g.Node {
-			text := withCode(p.Text)
-			return h.Li(either(strings.HasPrefix(p.Link, "/"), link(p.Link, text), text))
+		g.If(len(all) > 0, h.Ul(g.Map(api.ByCause(all), func(p api.Cause) g.Node {
+			return h.Li(problemText(p.Problem), g.If(len(p.Consequences) > 0, h.Ul(h.Class("results"), h.Aria("label", "As a result"),
+				g.Map(p.Consequences, func(next api.Problem) g.Node { return h.Li(problemText(next)) }))))
 		}))))
+}
+
+func problemText(p api.Problem) g.Node {
+	return either(strings.HasPrefix(p.Link, "/"), link(p.Link, withCode(p.Text)), withCode(p.Text))
 }
 
 func showFigures(all []figure) g.Node {

@@ -35,6 +35,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 		one, _ := m.App(q.ref) // the pieces show the error
 		f.Components = one.Components
 	}
+	f.Actions = actionsOf(f, visitorOf(r))
 	code := http.StatusOK
 	for _, p := range f.Pieces {
 		if p.problem != nil {

@@ -54,7 +54,7 @@ func showTabs(current string) g.Node {
 		tab("/", "Overview", "overview"),
 		tab("/apps", "Apps", "apps", "app", "logs", "request", "console"),
 		tab("/instances", "Instances", "instances", "instance"),
-		tab("/nodes", "Nodes", "nodes", "node"),
+		tab("/nodes", "Nodes", "nodes", "node", "node-console"),
 		tab("/providers", "Providers", "providers"),
 		tab("/databases", "Databases", "databases"),
 		tab("/blobs", "Blobs", "blobs"),
@@ -79,7 +79,7 @@ func showMain(f *frame) g.Node {
 	case "events":
 		form = findEvents(f.question)
 	}
-	return h.Main(h.ID("main"), h.TabIndex("-1"), h.H1(title), f.Tabs, form, f.Body,
+	return h.Main(h.ID("main"), h.TabIndex("-1"), h.H1(title), f.Tabs, f.Actions, form, f.Body,
 		g.Map(f.Pieces, func(p piece) g.Node {
 			if p.Name == "app-log" {
 				return card("loghead", "Output", findOutput(f), showPiece(p))

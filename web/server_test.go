@@ -51,7 +51,7 @@ func TestEveryViewWorksWithoutJavaScript(t *testing.T) {
 		"/routes":                          {"*.example.com/api", `href="/instances?name=web"`, "12.5/s", "30/min", "20 ms", ">11/s<"},
 		"/routes?route=*.example.com/api":  {"GET /api/users", "the guest failed: exit code 1", ">502<"},
 		"/routes?route=/none":              {"No running instance serves this route.", "No requests have failed lately."},
-		"/events":                          {"instance.crashed", "error=exit code 3"},
+		"/events":                          {"instance.crashed", "crashed: <bdi>exit code 3"},
 		"/events?type=node":                {"No matching events."},
 	} {
 		resp, body := get(t, base+path)

@@ -1,13 +1,11 @@
 package launch
 
 import (
-	"cmp"
 	"context"
-	"net"
-	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -52,11 +50,7 @@ func URLsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeI
 	node := slices.MinFunc(receives, func(a, b *pb.Member) int { return near(a) - near(b) })
 	var urls []string
 	for _, r := range routes {
-		at := node.GetIngressUrl()
-		if !fact.GetsCertificate(r.GetHost()) {
-			at = cmp.Or(node.GetPlainUrl(), at)
-		}
-		urls = append(urls, urlsAt(c, forVisitors(node, at), []*pb.HTTPRoute{r})...)
+		urls = append(urls, api.IngressOf(node).URLOf(r))
 	}
 	nameless := slices.IndexFunc(routes, func(r *pb.HTTPRoute) bool { return r.GetHost() == "" })
 	if nameless >= 0 && strings.HasPrefix(node.GetIngressUrl(), "https:") {
@@ -66,45 +60,9 @@ func URLsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeI
 	return urls
 }
 
-// forVisitors returns a URL of a node, with its public address if a label names one.
-func forVisitors(node *pb.Member, own string) string {
-	at, err := url.Parse(own)
-	for _, label := range []string{"public-ipv4", "public-ipv6"} {
-		if ip := node.GetLabels()[label]; err == nil && net.ParseIP(ip) != nil {
-			at.Host = net.JoinHostPort(ip, at.Port())
-			return at.String()
-		}
-	}
-	return own
-}
-
 // NoteRoutes prints the URLs of routes on a node that receives requests at a URL.
 func NoteRoutes(c *client.Client, ingress string, routes []*pb.HTTPRoute) {
-	for _, u := range urlsAt(c, ingress, routes) {
-		c.IO.Note("serving %s", u)
-	}
-}
-
-func urlsAt(c *client.Client, ingress string, routes []*pb.HTTPRoute) (urls []string) {
-	at, err := url.Parse(ingress)
-	if err != nil {
-		c.IO.Note("the node has an invalid URL for HTTP requests: %s", err)
-		return nil
-	}
-	host, port := at.Hostname(), at.Port()
 	for _, r := range routes {
-		if fact.IsInternal(r) {
-			urls = append(urls, "http://"+fact.URLHost(r)+fact.RoutePath(r))
-			continue
-		}
-		at.Host = net.JoinHostPort(host, port)
-		if r.GetHost() != "" {
-			at.Host = net.JoinHostPort(r.GetHost(), port)
-		}
-		if at.Scheme == "http" && port == "80" || at.Scheme == "https" && port == "443" {
-			at.Host = at.Host[:len(at.Host)-len(port)-1]
-		}
-		urls = append(urls, at.Scheme+"://"+at.Host+fact.RoutePath(r))
+		c.IO.Note("serving %s", api.Ingress{URL: ingress}.URLOf(r))
 	}
-	return urls
 }

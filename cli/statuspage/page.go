@@ -48,9 +48,9 @@ func Open(c *client.Client, page string) error {
 }
 
 // Offer listens on a port of 127.0.0.1 for the status page, and opens it. The returned function
-// serves it until ctx ends.
+// serves it until ctx ends, from the node at addr or else from another one.
 func Offer(ctx context.Context, c *client.Client, addr string, token *identity.UserToken) (serve func() error, err error) {
-	transport, err := transportFor(ctx, c, token.Authority)
+	transport, err := transportFor(ctx, c, addr, token.Authority)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func uiHandler(transport http.RoundTripper, addr string, token *identity.UserTok
 		},
 		FlushInterval: -1, // for live updates
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			http.Error(w, fmt.Sprintf("the node at %s can't be reached: %s", addr, rpc.FromError(err).Message), http.StatusBadGateway)
+			http.Error(w, fmt.Sprintf("no node of the cluster can be reached: %s", rpc.FromError(err).Message), http.StatusBadGateway)
 		},
 	}
 	session, key := rand.Text(), rand.Text()

@@ -100,11 +100,16 @@ func StatusFields(w io.Writer, s api.Status) error {
 		{Name: "version", Value: s.Version},
 	}
 	for _, text := range s.Warnings {
-		all = append(all, output.Field{Name: "warning", Value: text})
+		if !slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return p.Text == text && p.Cause != "" }) {
+			all = append(all, output.Field{Name: "warning", Value: text})
+		}
 	}
-	for _, p := range s.Problems {
+	for _, p := range api.ByCause(s.Problems) {
 		if p.Level != problem.Note && !slices.Contains(s.Warnings, p.Text) {
 			all = append(all, output.Field{Name: "problem", Value: p.Text})
+		}
+		for _, next := range p.Consequences {
+			all = append(all, output.Field{Name: "  result", Value: next.Text})
 		}
 	}
 	return output.Fields(w, all)

@@ -114,8 +114,11 @@ func (s *Service) messageOf(to *pb.Alert, news []*pb.Notice) message {
 			ends = append(ends, line{text: fmt.Sprintf("RESOLVED: %s (since %s UTC)", what, p.GetSince().AsTime().Format("Jan 2 15:04"))})
 			m.Ended = append(m.Ended, one)
 		} else {
-			m.lines = append(m.lines, line{strings.ToUpper(p.GetLevel()) + ": " + oneLine(p.GetText()), one.URL})
 			m.Began = append(m.Began, one)
+			isCause := func(n *pb.Notice) bool { return !n.GetEnded() && problem.Key(n.GetProblem()) == p.GetCause() }
+			if !slices.ContainsFunc(news, isCause) {
+				m.lines = append(m.lines, line{strings.ToUpper(p.GetLevel()) + ": " + oneLine(p.GetText()) + s.consequences(p), one.URL})
+			}
 		}
 	}
 	if m.lines = append(m.lines, ends...); len(m.lines) == 0 {
@@ -124,12 +127,26 @@ func (s *Service) messageOf(to *pb.Alert, news []*pb.Notice) message {
 	if len(m.Began) == 0 {
 		m.lines[len(m.lines)-1].url = m.URL
 	}
-	m.Title = fmt.Sprintf("[%s] %.100s", m.Cluster, strings.Join(strings.SplitN(m.lines[0].text, ": ", 3)[:2], ": "))
+	first, _, _ := strings.Cut(m.lines[0].text, "\n")
+	m.Title = fmt.Sprintf("[%s] %.100s", m.Cluster, strings.Join(strings.SplitN(first, ": ", 3)[:2], ": "))
 	if len(m.lines) > 1 {
 		m.Title += fmt.Sprintf(", and %d more", len(m.lines)-1)
 	}
 	m.Text = m.within(math.MaxInt, unescaped)
 	return m
+}
+
+// consequences returns a line for each open problem that follows from one.
+func (s *Service) consequences(cause *pb.Problem) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var lines strings.Builder
+	for _, p := range s.open {
+		if p.GetCause() == problem.Key(cause) {
+			lines.WriteString("\n- " + oneLine(p.GetText()))
+		}
+	}
+	return lines.String()
 }
 
 // oneLine keeps the error of a guest from passing for another problem.

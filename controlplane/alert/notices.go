@@ -24,21 +24,6 @@ const (
 	keepEnded = calendar.Day
 )
 
-// beginsAfter returns how long a problem must last. Some are a normal part of deploys and restarts.
-func beginsAfter(p *pb.Problem) time.Duration {
-	switch p.GetKind() {
-	case problem.Job, problem.Schedule, problem.Alarm:
-		return 0
-	case problem.Quorum, problem.Disk, problem.Quota:
-		return checkEvery / 2
-	case problem.Node, problem.Link, problem.Route, problem.Backup:
-		return 15 * time.Second
-	case problem.Version:
-		return time.Hour
-	}
-	return time.Minute
-}
-
 type noticeKey struct{ receiver, problem string }
 
 // notices holds what the events and the receivers have heard. It has no clock and does no I/O.
@@ -65,7 +50,7 @@ func (ns *notices) list() []*pb.Notice {
 	return slices.SortedFunc(maps.Values(ns.all), func(x, y *pb.Notice) int {
 		p, q := x.GetProblem(), y.GetProblem()
 		return cmp.Or(strings.Compare(p.GetLevel(), q.GetLevel()),
-			slices.Index(problem.Kinds, p.GetKind())-slices.Index(problem.Kinds, q.GetKind()), strings.Compare(p.GetText(), q.GetText()))
+			problem.Rank(p.GetKind())-problem.Rank(q.GetKind()), strings.Compare(p.GetText(), q.GetText()))
 	})
 }
 
@@ -83,8 +68,9 @@ func (ns *notices) observe(open problem.List, now time.Time) (news []*pb.Notice)
 		present[key] = true
 		last := ns.all[noticeKey{problem: key}]
 		worse := p.GetLevel() == problem.Critical && last.GetProblem().GetLevel() != problem.Critical
-		lasting := now.Sub(p.GetSince().AsTime()) >= max(beginsAfter(p), p.GetGrace().AsDuration())
-		if (last == nil || last.GetEnded() || worse) && lasting {
+		orphaned := p.GetCause() == "" && isMinor(last) // people have heard of it only with its cause
+		lasting := now.Sub(p.GetSince().AsTime()) >= max(problem.ToldAfter(p.GetKind()), p.GetGrace().AsDuration())
+		if (last == nil || last.GetEnded() || worse || orphaned) && lasting {
 			again := last.GetEnded() && now.Sub(last.GetAt().AsTime()) < repeatedWithin
 			news = append(news, &pb.Notice{Problem: p, At: after(last), Repeated: again})
 		}
@@ -102,6 +88,12 @@ func (ns *notices) observe(open problem.List, now time.Time) (news []*pb.Notice)
 	ns.goneAt = goneAt
 	ns.merge(news...)
 	return news
+}
+
+// isMinor reports whether a notice is about the copy of a dead node. Other consequences may begin
+// after the message about their cause.
+func isMinor(n *pb.Notice) bool {
+	return n.GetProblem().GetCause() != "" && n.GetProblem().GetKind() == problem.Copy
 }
 
 // receiverOf identifies a receiver, or one of its recipients. A receiver that is added again hears
@@ -123,7 +115,8 @@ func (ns *notices) unheard(a *pb.Alert, recipient string) (all []*pb.Notice) {
 		}
 		past := n.GetEnded() && heard == nil && at.Before(a.GetAddedAt().AsTime())
 		own := n.GetProblem().GetKind() == problem.Alert && n.GetProblem().GetSubject() == a.GetName()
-		if at.After(heard.GetAt().AsTime()) && !past && !own {
+		told := isMinor(n) && a.GetFormat() != webhook // with its cause
+		if at.After(heard.GetAt().AsTime()) && !past && !own && !told {
 			all = append(all, n)
 		}
 	}

@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -89,5 +90,28 @@ func TestProblemIsToldOnlyAfterItsGrace(t *testing.T) {
 	open := problem.List{{Kind: problem.Job, Grace: durationpb.New(time.Hour)}}.After(nil, now)
 	if ns.observe(open, now.Add(time.Hour-1)) != nil || ns.observe(open, now.Add(time.Hour)) == nil {
 		t.Error(ns.list())
+	}
+}
+
+func TestPeopleHearOfConsequencesWithTheirCause(t *testing.T) {
+	s, since := newService(""), timestamppb.New(time.Now().Add(-time.Hour))
+	s.open = problem.List{
+		{Level: problem.Critical, Kind: problem.Node, Subject: "c", Text: "c is dead", Since: since},
+		{Level: problem.Critical, Kind: problem.App, Cause: "node c", Text: "shop is down", Since: since},
+		{Level: problem.Warning, Kind: problem.Copy, Cause: "node c", Text: "a copy is missing", Since: since},
+	}
+	s.notices.observe(s.open, time.Now())
+	chat, program := &pb.Alert{Format: slack}, &pb.Alert{Name: "program", Format: webhook}
+	for to, began := range map[*pb.Alert]int{chat: 2, program: 3} {
+		m := s.messageOf(to, s.notices.unheard(to, ""))
+		if len(m.lines) != 1 || m.lines[0].text != "CRITICAL: c is dead\n- shop is down\n- a copy is missing" ||
+			len(m.Began) != began || !strings.HasSuffix(m.Title, "] CRITICAL: c is dead") {
+			t.Errorf("%+v", m)
+		}
+	}
+	s.notices.hear(receiverOf(chat, ""), s.notices.unheard(chat, ""))
+	s.notices.observe(problem.List{{Level: problem.Warning, Kind: problem.Copy, Since: since}}, time.Now())
+	if told := words(s.notices.unheard(chat, "")); told != "+copy" {
+		t.Errorf("after the end of its cause: %q", told)
 	}
 }

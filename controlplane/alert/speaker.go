@@ -224,7 +224,7 @@ func (s *Service) Collect(to chan<- prometheus.Metric) {
 	s.mu.Unlock()
 	for _, kind := range problem.Kinds {
 		for _, level := range []string{problem.Critical, problem.Warning} {
-			to <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, counts[[2]string{kind, level}], kind, level)
+			to <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, counts[[2]string{kind.Name, level}], kind.Name, level)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 // WasmatrixRequestsFail uses the same.
 const manyFail = 0.05
 
-// fewInstances marks the text about a component that runs, but lacks instances.
-const fewInstances = " has only "
+// These mark the texts about a component that has no instance, and about one that has too few.
+const noInstances, fewInstances = "No instance of ", " has only "
 
 // appOf returns the app after which a component, a database, a bucket or a queue would be named.
 func appOf(name string) string { return name[:strings.IndexAny(name+".", "./")] }
@@ -94,7 +94,7 @@ func OfApps(apps []api.App) (all List) {
 				add(Warning, c.InstanceName, "The task %s has failed (%.200s): "+advice, c.InstanceName, why)
 			case a.Release == 0, c.Running >= c.Count, c.Completed:
 			case c.Running == 0:
-				add(Critical, c.InstanceName, "No instance of %s runs: "+advice, c.InstanceName)
+				add(Critical, c.InstanceName, noInstances+"%s runs: "+advice, c.InstanceName)
 			default:
 				add(Warning, c.InstanceName, "%s"+fewInstances+"%d of %d instances: "+advice, c.InstanceName, c.Running, c.Count)
 			}

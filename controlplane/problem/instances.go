@@ -118,6 +118,8 @@ func isSettled(i, newest *pb.Instance, apps []api.App) bool {
 		return true
 	case i.GetRestartAt() != nil && i.GetNodeId() != "" && i.ExitCode != nil && i.GetExitCode() == 0 && len(spec.GetHttp()) == 0:
 		return true // a command that repeats
+	case spec.GetApp() == "" && i.GetStartError() != "" && i.GetStartedAt() == nil: // `run` or `update` was refused
+		return true
 	case spec.GetApp() == "":
 		return ended && newest.GetCreatedAt().AsTime().After(end)
 	case n < 0: // the app was removed

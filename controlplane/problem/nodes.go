@@ -35,7 +35,7 @@ func OfNodes(status api.Status, members []api.Member) (all List) {
 		case "dead":
 			_, gossip, _ := net.SplitHostPort(n.GossipAddr)
 			_, calls, _ := net.SplitHostPort(n.RPCAddr)
-			all.Add(Critical, Node, n.Name, link, "Node %s is dead: start it again. If it runs, allow the ports %s (TCP and UDP) "+
+			all.Add(Critical, Node, n.Name, link, "Node %s"+isDead+"start it again. If it runs, allow the ports %s (TCP and UDP) "+
 				"and %s (TCP) between the hosts. If its host is gone, run `wasmatrix node remove %[1]s`", n.Name, gossip, calls)
 			if n.Role != "agent" {
 				dead++

@@ -21,38 +21,6 @@ const (
 	Note     = "note"
 )
 
-// Kinds of problems.
-const (
-	Quorum      = "quorum"
-	Link        = "link"
-	Clock       = "clock"
-	Node        = "node"
-	Version     = "version"
-	Cluster     = "cluster"
-	Copy        = "copy"
-	Disk        = "disk"
-	Quota       = "quota"
-	Backup      = "backup"
-	Certificate = "certificate"
-	DNS         = "dns"
-	Provider    = "provider"
-	App         = "app"
-	Route       = "route"
-	Instance    = "instance"
-	Job         = "job"
-	Schedule    = "schedule"
-	Alarm       = "alarm"
-	History     = "history"
-	Alert       = "alert"
-	Unchecked   = "unchecked"
-)
-
-// Kinds has all kinds, the more fundamental ones first.
-var Kinds = []string{
-	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, History, DNS, Certificate, Provider, App, Route,
-	Instance, Job, Schedule, Alarm, Alert, Unchecked,
-}
-
 // mostOfKind limits the problems of one kind and level. One more stands for the rest.
 const mostOfKind = 20
 
@@ -130,7 +98,7 @@ func (l List) After(earlier List, now time.Time) (all List) {
 		since[key(p)] = p.GetSince()
 	}
 	rank := func(p *pb.Problem) int {
-		return slices.Index([]string{Critical, Warning, Note}, p.GetLevel())*len(Kinds) + slices.Index(Kinds, p.GetKind())
+		return slices.Index([]string{Critical, Warning, Note}, p.GetLevel())*len(Kinds) + Rank(p.GetKind())
 	}
 	slices.SortStableFunc(l, func(x, y *pb.Problem) int { return rank(x) - rank(y) })
 	total, seen := map[int]int{}, map[int]int{}

@@ -2,7 +2,7 @@
 // changed. They are merged into the document so that focus, scroll position, selection and input are kept.
 "use strict";
 
-const quiet = 16_000; // ms without a message after which the connection is considered lost: three heartbeats
+const quiet = 6500; // ms without a message after which the connection is considered lost: three heartbeats
 const hiddenFor = 30_000; // ms after which a hidden page disconnects
 const mostLines = 2000; // lines of output to keep
 
@@ -51,7 +51,7 @@ function lose() {
 	link.source?.close();
 	link.since ??= new Date();
 	const at = link.since.toLocaleTimeString([], { hourCycle: "h23", timeZone: shownZone() });
-	const words = `Disconnected since ${at}. Reconnecting; data may be out of date.`;
+	const words = `Disconnected since ${at}. What you see is from before then, and may be wrong. Reconnecting.`;
 	if ($("lost").textContent !== words) $("lost").textContent = words;
 	$("pulse").hidden = false;
 	$("pulse").setAttribute("data-lost", "");
@@ -313,6 +313,7 @@ function useKey() {
 	}
 	const keyed = (path) => path.replace(/^\/console\/[^/]*/, "/console/" + (localStorage.getItem("key") ?? "-"));
 	for (const a of document.querySelectorAll('a[href^="/console/-/"]')) a.pathname = keyed(a.pathname);
+	for (const form of document.querySelectorAll('form[action^="/console/-/"]')) form.action = keyed(form.getAttribute("action"));
 	if ($("token") && keyed(location.pathname) !== location.pathname) location.replace(keyed(location.pathname) + location.search);
 }
 
@@ -366,7 +367,7 @@ document.addEventListener("visibilitychange", () => {
 });
 setInterval(() => {
 	count();
-	if (!document.hidden && link.source?.readyState === EventSource.OPEN && Date.now() - link.heard > quiet) lose();
+	if (!document.hidden && link.source?.readyState < EventSource.CLOSED && Date.now() - link.heard > quiet) lose();
 }, 1000);
 
 document.documentElement.classList.add("scripted");
