@@ -48,7 +48,7 @@ func noteApp(ctx context.Context, c *client.Client, name string) {
 
 // appNamed returns an app, or nil.
 func appNamed(ctx context.Context, c *client.Client, name string) (*api.App, error) {
-	if fact.ValidateAppName(name) != nil {
+	if name == "" || strings.Contains(name, ".") { // an empty name would list all apps
 		return nil, nil
 	}
 	apps, err := c.FetchApps(ctx, name)

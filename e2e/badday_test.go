@@ -88,7 +88,7 @@ func openThroughUI(t *testing.T, n *rig.Node) (p operatorPage, home string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := strings.TrimSpace(line[strings.Index(line, "http:"):])
+	address := strings.TrimSpace(strings.TrimPrefix(line, "The status page is at"))
 	home, _, _ = strings.Cut(address, "/?")
 	b := browser.Start(t)
 	return operatorPage{b.Open(address, 1200, 600), t, b, n}, home

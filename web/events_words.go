@@ -9,7 +9,7 @@ import (
 
 // sentences has what follows the name in each type of event. A bar separates clauses, and a clause
 // is left out if the event lacks its {detail}.
-var sentences = map[string]string{
+var sentences = map[string]string{ //nolint:gosec // it names tokens and secrets, but has none
 	"instance.started":         "started",
 	"instance.stopped":         "stopped| with exit code {exit_code}| (reason: {reason})",
 	"instance.crashed":         "crashed| with code {exit_code}| after {restarts} restarts|, and restarts in {backoff}|: {error}",
