@@ -1,17 +1,20 @@
 package rig
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/charmbracelet/x/vt"
-	"github.com/creack/pty"
+	"golang.org/x/sys/unix"
 )
 
 // screenDeadline limits how long to wait for the screen to change. It allows for a busy machine.
@@ -36,7 +39,7 @@ func OnTerminal(t T, columns, rows int, cmd *exec.Cmd) *Terminal {
 		cmd.Env = os.Environ()
 	}
 	cmd.Env = append(cmd.Env, "TERM=xterm-256color", "NO_COLOR=", "CLICOLOR_FORCE=")
-	keys, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: uint16(rows), Cols: uint16(columns)})
+	keys, err := startOnTerminal(cmd, &unix.Winsize{Row: uint16(rows), Col: uint16(columns)})
 	if err != nil {
 		t.Fatalf("start %s on a terminal: %v", cmd.Path, err)
 	}
@@ -62,6 +65,26 @@ func OnTerminal(t T, columns, rows int, cmd *exec.Cmd) *Terminal {
 		_ = keys.Close()
 	})
 	return x
+}
+
+// startOnTerminal starts a command in a session of its own, and returns the terminal's other end.
+func startOnTerminal(cmd *exec.Cmd, size *unix.Winsize) (*os.File, error) {
+	keys, line, err := openTerminal()
+	if err != nil {
+		return nil, err
+	}
+	defer line.Close()
+	cmd.Stdin = cmp.Or[io.Reader](cmd.Stdin, line)
+	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](cmd.Stdout, line), cmp.Or[io.Writer](cmd.Stderr, line)
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setsid, cmd.SysProcAttr.Setctty = true, true
+	if err = unix.IoctlSetWinsize(int(line.Fd()), unix.TIOCSWINSZ, size); err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return nil, errors.Join(err, keys.Close())
+	}
+	return keys, nil
 }
 
 // Write processes output of the program.
