@@ -131,6 +131,9 @@ class Pipeline {
       }
     } finally {
       for (const stop of stops) stop();
+      // The older engine leaves a loop before its generator has cleaned up. A second return waits for that.
+      const isGenerator = Object(values)[Symbol.toStringTag] === 'AsyncGenerator';
+      if (isGenerator && this.#error) await (values as AsyncGenerator).return(undefined);
     }
     if (end && !this.#error) target.end?.();
   }
