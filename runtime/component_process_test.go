@@ -236,7 +236,7 @@ func TestTenThousandWebSocketsStayOpen(t *testing.T) {
 func TestServerOfWASI3GetsRequests(t *testing.T) {
 	e := newEngine(t)
 	s := startServer(t, e, compile(t, e, guest.ComponentC(t, "testdata/components/server3.c")), Spec{MemoryLimit: 96 * mib})
-	const many = 3000 // a guest that is no process has room for fewer than 1,000
+	const many = 3000 // other guests have room for fewer than 1,000
 	if open, err := s.openSockets(many); err != nil {
 		t.Fatalf("after %d: %v\n%s", len(open), err, &s.said)
 	}

@@ -157,8 +157,11 @@ job "wasmatrix" {
           "--drain-timeout", "25s",
           # The usual share. Not every client enforces the limit below in a cgroup that the node can see.
           "--max-memory", "${floor(var.memory * 0.8)}MiB",
-          "--ingress-port", "${NOMAD_PORT_apps}",
-        ], var.acme_email == "" ? [] : ["--ingress-acme", var.acme_email], var.args)
+          ],
+          # No flag for the default, because it would override the host's configuration file.
+          var.acme_email == "" && var.port != 8080 ? ["--ingress-port", "${var.port}"] : [],
+          var.acme_email == "" ? [] : ["--ingress-acme", var.acme_email],
+        var.args)
       }
 
       # Changes to this list don't require a restart: a node can join through any member, and then

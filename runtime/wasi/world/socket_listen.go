@@ -260,7 +260,7 @@ func (s *Socket) startServing() {
 	}
 }
 
-// explainChoice says which server gets the requests, if a new one has another port than an old one.
+// explainChoice logs which server gets the requests when servers listen on different ports.
 func (p *Process) explainChoice(added *Socket) {
 	first := p.servers[0]
 	if added == first && len(p.servers) > 1 {
