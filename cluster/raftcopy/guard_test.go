@@ -83,3 +83,18 @@ func TestChangedMarkDoesNotLetAnEmptyCopyVote(t *testing.T) {
 		t.Errorf("the mark is %+v", g.Mark())
 	}
 }
+
+// The mark named only the founder for up to five seconds after others had become voters. If the
+// founder lost its copy then, it advised `operator recover`, which gives up the others' writes.
+func TestFounderThatLosesItsCopyKnowsOfANewVoter(t *testing.T) {
+	a, b := pair(t, stateless{})
+	a.record(t.Context())
+	promote(t, a, b)
+
+	restarted := guardIn(t, filepath.Dir(a.guard.cfg.MarkPath))
+	restarted.cfg.NodeID = "a"
+	must(t, restarted.compare(raftlink.Founding{}, "log", raft.NewInmemStore(), raft.NewInmemSnapshotStore()))
+	if found := restarted.Damage.Open(); len(found) != 1 || found[0].State != damage.Found {
+		t.Errorf("the damage is %+v, and the mark is %+v", found, restarted.Mark())
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,8 +46,11 @@ func (w watched) isOldestAndApplied(index uint64) bool {
 
 func (w watched) StoreLogs(entries []*raft.Log) error {
 	err := w.check(w.Store.StoreLogs(entries))
-	if slices.ContainsFunc(entries, isConfiguration) {
-		w.seat.configured.Store(new(time.Now()))
+	for _, l := range entries {
+		if isConfiguration(l) {
+			w.seat.configured.Store(new(time.Now()))
+			w.seat.recordOtherVoters(l)
+		}
 	}
 	return err
 }

@@ -59,6 +59,21 @@ func (s *Seat) record(ctx context.Context) {
 	}
 }
 
+// recordOtherVoters updates a mark that names this node as the only voter, before a configuration
+// with other voters takes effect. If such a mark lagged behind, a node that loses its copy would
+// report that nobody else has one.
+func (s *Seat) recordOtherVoters(configuration *raft.Log) {
+	if !slices.Equal(s.guard.Mark().Voters, []string{s.guard.cfg.NodeID}) {
+		return
+	}
+	voters := raftlink.VotersIn(raft.DecodeConfiguration(configuration.Data))
+	slices.Sort(voters)
+	err := s.guard.change(s.Founding, func(m *Mark) { m.Voters = voters })
+	if err != nil {
+		s.guard.cfg.Log.Debug("could not write the mark of a copy; retrying", "err", err)
+	}
+}
+
 // observe returns a channel that has a value after Raft has made such an observation. The observer
 // ends with its Raft.
 func (s *Seat) observe(wanted func(data any) bool) <-chan raft.Observation {

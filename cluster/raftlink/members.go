@@ -12,12 +12,19 @@ func Voters(r *raft.Raft) []string { return members(r, raft.Voter) }
 // Standbys returns the ids of the members without a vote in the newest configuration.
 func Standbys(r *raft.Raft) []string { return members(r, raft.Nonvoter) }
 
-func members(r *raft.Raft, suffrage raft.ServerSuffrage) (ids []string) {
+// VotersIn returns the ids of the voters in a configuration.
+func VotersIn(c raft.Configuration) []string { return membersIn(c, raft.Voter) }
+
+func members(r *raft.Raft, suffrage raft.ServerSuffrage) []string {
 	f := r.GetConfiguration()
 	if f.Error() != nil {
 		return nil
 	}
-	for _, s := range f.Configuration().Servers {
+	return membersIn(f.Configuration(), suffrage)
+}
+
+func membersIn(c raft.Configuration, suffrage raft.ServerSuffrage) (ids []string) {
+	for _, s := range c.Servers {
 		if s.Suffrage == suffrage {
 			ids = append(ids, string(s.ID))
 		}
