@@ -203,7 +203,7 @@ type scriptRun struct {
 
 // scriptStackMargin lets the largest of a script's call stacks reach the limit. Endless recursion
 // then throws a RangeError first.
-const scriptStackMargin = 1 << 20
+const scriptStackMargin = maxIdleScriptStack + 512<<10
 
 // stockScriptStack replaces mostStack without our patch, because frames are much larger then.
 const stockScriptStack = 48 << 20

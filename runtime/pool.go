@@ -14,9 +14,9 @@ import (
 // idleTime is how long a guest waits for another request before it is closed.
 const idleTime = 10 * time.Second
 
-// maxIdleStack is the largest size of an idle guest's call stacks in bytes. QuickJS needs 70 KiB
-// for each, and scripts have several.
-const maxIdleStack = 512 << 10
+// maxIdleStack is the largest size of an idle guest's call stacks in bytes. A script has several,
+// and each call of its functions takes 3 KiB. React nests hundreds for each page.
+const maxIdleStack, maxIdleScriptStack = 512 << 10, 2 << 20
 
 // Pool provides the guests that answer the HTTP requests of one instance, or run its jobs. Each
 // request gets a fresh guest: either a new one, or one that was restored to its state before the
@@ -169,7 +169,8 @@ func (p *Pool) take() *sandbox {
 func (p *Pool) recycle(i *Instance) bool {
 	s := i.sandbox
 	stack := i.host.work.stack.size()
-	if s.stacks = i.host.work.stack.stacks; i.unwound || stack > maxIdleStack {
+	s.stacks = i.host.work.stack.stacks
+	if i.unwound || stack > maxIdleScriptStack || stack > maxIdleStack && s.script == nil {
 		s.forgetFunctions()
 		stack = 0
 	}

@@ -185,7 +185,7 @@ func (l *loop) loadLibrary() error {
 		return l.caughtInLibrary()
 	}
 	if e.SetRoot(exports); slices.Contains(l.run.Settings.Modules, script.AsyncHooks) {
-		e.Carry(e.Get(exports, "carry"))
+		e.Carry(e.Get(exports, "carryReaction"))
 	}
 	if l.app.readsLastMatch() {
 		array := l.ask("offerLastMatch")

@@ -4,7 +4,7 @@ import { describe } from './errors';
 import { host } from './host';
 import { app, missingHandler, type Trigger } from './run';
 
-export { carry } from './context';
+export { carryReaction } from './context';
 export { describe, report, unhandled } from './errors';
 export { offerLastMatch } from './lastmatch';
 export { withoutSets } from './regexp';

@@ -38,9 +38,9 @@ interface CallSite {
 }
 
 /** The older engine knows no place in a function that only returns a property. It then gives column 1 of its line. */
-function columnOf(site: CallSite): number {
-  const [column, f] = [site.getColumnNumber(), site.getFunction()];
-  return column === 1 && f?.lineNumber === site.getLineNumber() ? f.columnNumber || 1 : column;
+function columnOfFunction(site: CallSite): number {
+  const f = site.getFunction();
+  return f?.lineNumber === site.getLineNumber() ? f.columnNumber || 1 : 1;
 }
 
 // The engine's own stacks lack the message, and many apps log only the stack. The library's frames
@@ -53,7 +53,8 @@ Object.assign(Error, {
     for (const site of sites) {
       const file = site.getFileName();
       if (!file || file === 'wasmatrix.js') continue;
-      const place = `${file}:${site.getLineNumber()}:${columnOf(site)}`;
+      const column = site.getColumnNumber();
+      const place = `${file}:${site.getLineNumber()}:${column === 1 ? columnOfFunction(site) : column}`;
       const name = site.getFunctionName();
       stack += name ? `\n    at ${name} (${place})` : `\n    at ${place}`;
     }

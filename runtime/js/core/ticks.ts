@@ -2,7 +2,7 @@
 // microtask adds waits for all other microtasks. Streams rely on that: they begin to flow only when
 // the code that connects them has run. In Workers, the callbacks are microtasks.
 
-import { carry } from './context';
+import { type Context, carry, current, within } from './context';
 import { report } from './errors';
 import { host } from './host';
 
@@ -12,8 +12,11 @@ const enqueue = queueMicrotask;
 
 interface Tick {
   callback: () => void;
+  context: Context;
   next: Tick | undefined;
 }
+
+const noArguments: unknown[] = [];
 
 let first: Tick | undefined;
 let last: Tick | undefined;
@@ -27,7 +30,7 @@ export function nextTick(f: () => void): void {
     enqueue(carry(f));
     return;
   }
-  const tick: Tick = { callback: carry(f), next: undefined };
+  const tick: Tick = { callback: f, context: current, next: undefined };
   if (last) last.next = tick;
   else first = tick;
   last = tick;
@@ -49,11 +52,12 @@ export function runTicks(): void {
   }
   try {
     while (first) {
-      const { callback, next } = first;
+      const { callback, context, next } = first;
       first = next;
       if (!next) last = undefined;
       try {
-        callback();
+        if (context === undefined) callback();
+        else within(context, callback, undefined, noArguments);
       } catch (error) {
         report(error);
       }

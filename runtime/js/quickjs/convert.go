@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -150,19 +151,31 @@ func (r *Reader) text(at uint32) (string, error) {
 func (r *Reader) fromLatin1(b []byte) string {
 	var text strings.Builder
 	text.Grow(len(b))
-	copied := 0
-	for n, c := range b {
-		if c >= utf8.RuneSelf {
-			text.Write(b[copied:n])
-			text.WriteRune(rune(c))
-			copied = n + 1
-		}
-		if n%charactersBetweenYielding == charactersBetweenYielding-1 {
+	for piece := range slices.Chunk(b, charactersBetweenYielding) {
+		if text.Len() > 0 {
 			r.Engine.host.Yield()
 		}
+		for n := leadingASCII(piece); ; n = leadingASCII(piece) {
+			text.Write(piece[:n])
+			if n == len(piece) {
+				break
+			}
+			text.WriteRune(rune(piece[n]))
+			piece = piece[n+1:]
+		}
 	}
-	text.Write(b[copied:])
 	return text.String()
+}
+
+// leadingASCII returns how many bytes at the start are ASCII.
+func leadingASCII(b []byte) (n int) {
+	for len(b)-n >= 8 && le.Uint64(b[n:])&0x8080808080808080 == 0 {
+		n += 8
+	}
+	for n < len(b) && b[n] < utf8.RuneSelf {
+		n++
+	}
+	return n
 }
 
 func (r *Reader) fromUTF16(b []byte) string {
