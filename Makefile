@@ -69,7 +69,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-paths test262 test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -303,6 +303,18 @@ test-stock: setup ## test the sandbox with the compiler that `go install` uses
 
 test-engines: setup ## test JavaScript with the engine that `go install` uses, and with very frequent collections
 	$(TESTS_PLAIN) -exec "'$(CURDIR)/scripts/with-other-engines.sh'" ./runtime/js/...
+
+# `make test-paths PROGRAMS=1 PROGRAMS_SEED=4711` repeats one program.
+PROGRAMS      ?= 50000
+PROGRAMS_SEED ?= $(shell date +%s)00000
+
+TEST_PATHS = $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./scripts/engine -paths.sanitize
+
+test-paths: setup ## run drawn programs in the JavaScript engine with and without our short paths, also under sanitizers
+	$(TEST_PATHS) -run DrawnPrograms -paths.programs $(PROGRAMS) -paths.seed $(PROGRAMS_SEED)
+
+test262: setup ## do the same with the tests of the language in TEST262_CHECKOUT
+	TEST262_CHECKOUT=$${TEST262_CHECKOUT:?name a clone of github.com/tc39/test262} $(TEST_PATHS) -run Test262
 
 large: test-large test-s3 ## run the next two targets, and a few large storms
 	$(call pick,large && storm,./e2e/chaos) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 1 -v $$tests -chaos.rounds 4

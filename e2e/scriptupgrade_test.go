@@ -38,3 +38,32 @@ func TestScriptsRunOnTheUpgradedNodesOfAnOlderCluster(t *testing.T) {
 		"--capability", "sql=sql:read,sql:write", "--capability", "kv=kv:read,kv:write", source)
 	blobClient{t, old}.wantBody([]byte(`[true,1,1,[{"word":"hello"}],2097152,"kept"]`), http.StatusOK, "/")
 }
+
+// A module has the script's source, and each node makes its own snapshot with its own engine.
+func TestScriptOfVersion06AnswersAlikeDuringTheUpgrade(t *testing.T) {
+	t.Parallel()
+	released, _ := buildReleased(t, releasedWithEarlyCommits)
+	c := released.Form(t, 1, "--label", "version=old")
+	old, upgraded := c.Any(), c.Node("upgraded")
+	upgraded.Install(product.WithJavaScript(t))
+	upgraded.Start("--join", old.IP, "--label", "version=new")
+	c.WaitFormed(2)
+	source := newScriptProject(t).write("app.js", `import { AsyncLocalStorage } from 'node:async_hooks';
+const storage = new AsyncLocalStorage(), rows = JSON.parse('[{"name":"a<b","price":1.255}]');
+export default {
+  fetch: () => storage.run('kept', async () => {
+    await null;
+    const shown = rows.map((row) => ({ ...row, name: row.name.replace(/(<)/g, '&lt;'), price: row.price.toFixed(2) }));
+    return Response.json([shown, RegExp.$1, storage.getStore()]);
+  }),
+};`)
+	want := `[[{"name":"a&lt;b","price":"1.25"}],"<","kept"]`
+	for _, version := range []string{"old", "new"} {
+		old.Run("--name", version, "--http", "/"+version, "--constraint", "version="+version, "--timeout", "3m", source)
+		waitHostServes(t, upgraded, old.IP, "/"+version, want)
+	}
+	old.Install(product.WithJavaScript(t))
+	old.Kill()
+	old.Restart()
+	waitHostServes(t, old, old.IP, "/old", want)
+}

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(vuln race portable engines sim fuzz arm64 wazero availability faults strain conversations soak undo large s3 systemd)
+all=(vuln race portable engines paths test262 sim fuzz arm64 wazero availability faults strain conversations soak undo large s3 systemd)
 # Together, the storms take hours.
 for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\([A-Za-z0-9]*\).*/\1/p'); do
 	all+=("storms/$storm")
@@ -24,9 +24,14 @@ run() {
 		curl --fail --silent --show-error --max-time 30 --output /dev/null "${GOVULNDB:-https://vuln.go.dev}/index/db.json" || return "$cannot_run"
 		make vuln
 		;;
+	test262)
+		export TEST262_CHECKOUT=${TEST262_CHECKOUT:-$PWD/bin/nightly/test262}
+		[[ -d $TEST262_CHECKOUT ]] || git clone --quiet --depth 1 https://github.com/tc39/test262 "$TEST262_CHECKOUT" || return "$cannot_run"
+		make test262
+		;;
 	race) make -k test-all RACE=1 ;;
 	portable) make demo test PORTABLE=1 ;;
-	engines | arm64 | wazero | large | s3 | systemd) make "test-$1" ;;
+	engines | paths | arm64 | wazero | large | s3 | systemd) make "test-$1" ;;
 	storms/*) make storms CHAOS_FLAGS="-run '^Test${1#*/}\\b'" ;;
 	*) make "$1" ;;
 	esac

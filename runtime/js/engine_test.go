@@ -38,6 +38,10 @@ func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
 			return all.toSorted((a, b) => (a % 7 > b % 7 ? 1 : -1)).join() === all.reverse().sort((a, b) => a % 7 - b % 7).join()`,
 			"true", "false"},
 		{`return ['0000-00-00 00:00:00', '2024-00-10', '2024-02-32 10:00'].every((text) => isNaN(new Date(text)))`, "true", "false"},
+		{`const texts = Array(100).fill('');
+			const fill = () => { for (let last = {}; ; ) last = last.next = { last, text: 'a'.repeat(3000) } };
+			try { fill() } catch { try { for (let n = 0; n < 100; n++) texts[n] = 'b'.repeat(3000) } catch {} }
+			return texts[99] ? 'room' : 'full'`, "room", "full"},
 		{`return /a/v.flags`, "v", "uv"},
 		{`return ['X-a', 'a::b', 'a&&b', 'a/b'].every((text) => RegExp(text, 'v').test(text))`, "true", "true"},
 		{`return ['[a::b]', '[(]', ']'].filter((text) => { try { return RegExp(text, 'v') } catch {} }).length`, "0", "0"},

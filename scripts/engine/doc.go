@@ -6,5 +6,7 @@
 // and every machine gets the same bytes. Checksums pin both packages and the result, which is kept
 // in the user's cache.
 //
+// edits.go corrects the engine's source, and hooks.go connects it to the short paths in c/short.
+//
 // With -optional, a failure is only a note, because the binary also has an older engine.
 package main

@@ -24,6 +24,11 @@ var edits = []edit{
 	// Scripts can catch "out of memory". The engine would skip their finally blocks, and never
 	// settle the promise of an async function.
 	{"quickjs.c", 1, `(is_uncatchable_error =) flag`, "$1 false"},
+	// An array's length can fail to be added. The engine would write to address 0.
+	{"quickjs.c", 1, `JS_PROP_WRITABLE \| JS_PROP_LENGTH\);`,
+		"$0 if (!pr) { sh = p->shape; js_free(ctx, p->prop); js_free(ctx, p); goto fail; }"},
+	// A string would never be freed if its conversion to UTF-8 fails.
+	{"quickjs.c", 1, `return \(const char \*\)str8\(str_new\);\s+fail:`, "$0 JS_FreeValue(ctx, val);"},
 	// A class can have private members although its base class freezes the object.
 	{"quickjs.c", 2, `!p1?->extensible(\W+(JS_FreeAtom.*\s+)?JS_ThrowTypeError\(ctx, "object is not ext)`, "false$1"},
 	// take and drop accept limits above 2^53.
@@ -38,6 +43,13 @@ var edits = []edit{
 	{"quickjs.c", 1, `ar->n_used_blocks == 0`, "$0 && ar->free_link.next != ar->free_link.prev"},
 	// See c/engine.c.
 	{"quickjs.c", 1, `str = js_malloc_rt(\(.*max_len.*\));`, "$0 if (unlikely(!str)) str = retry_string$1;"},
+	{"quickjs.c", 1, `(abuf->data =) js_mallocz(\(ctx, max_int\(len, 1\)\))`, "$1 allocate_buffer$2"},
+	{"quickjs.c", 1, `pc = b->byte_code_buf \+ pos;\s+goto restart;`, "exception_caught(); $0"},
+	// See c/lastmatch.c.
+	{"quickjs.c", 1, `(ret = obj;)(\s+obj = JS_UNDEFINED;\s+fail:\s+JS_FreeAtom\(ctx, group_name)`,
+		"$1 record_match(ctx, this_val, ret);$2"},
+	// See c/short.h.
+	{"quickjs.c", 1, `JSRuntimeFinalizerState \*finalizers;`, "$0 Caches caches;"},
 	// See c/await.c.
 	{"quickjs.c", 1, `emit_op\(s, OP_for_await_of_start\);`, "emit_await_loop_start(s);"},
 	{"quickjs.c", 1, `(?s)/. call the next method .{1,400}OP_iterator_get_value_done\);`,

@@ -21,9 +21,15 @@ const (
 var Stress bool
 
 // triggerCollections lets the engine collect before it creates an object, if that is due.
+//
+// It also collects when a script catches an exception after a failed allocation, since the handler
+// may need a string before any object. The next collection stays due, for what the handler drops.
 func triggerCollections(m *editor) {
 	due := apply(opAbove, field(load(runtimeAt), allocatedAt), load(dueAt))
 	m.prepend("JS_NewObjectFromShape", when(due, collection(m)))
+	if Used != Older {
+		m.prepend("exception_caught", when(not(load(dueAt)), collection(m), store(dueAt, constant(1))))
+	}
 }
 
 // collection returns code that calls [Engine.collect]. It does nothing while the engine creates the
@@ -39,11 +45,14 @@ func collection(m *editor) code {
 // large buffer, array or string. During other allocations, the collector could meet half-built
 // objects. Their failure only makes a collection due.
 func retryAllocations(m *editor) {
-	inAllVersions := []string{"js_array_buffer_constructor3", "expand_fast_array", "string_buffer_realloc", "string_buffer_widen"}
+	inAllVersions := []string{"expand_fast_array", "string_buffer_realloc", "string_buffer_widen"}
 	for _, name := range slices.Concat(inAllVersions, Used.allocators) {
 		m.wrap(name, func(original code, outer byte) []code {
 			return []code{setLocal(outer, load(mayRetryAt)), store(mayRetryAt, constant(1)), original, store(mayRetryAt, local(outer))}
 		})
+	}
+	if Used == Older { // whose allocators can call the script
+		m.prepend("JS_CallInternal", store(mayRetryAt, constant(0)))
 	}
 	retry := func(name string, size code) {
 		allowed := []code{load(mayRetryAt), apply(opAbove, size, constant(smallBytes))}

@@ -51,11 +51,11 @@ var adapted = sync.OnceValue(func() (a adaptation) {
 	m.export(compiler, m.wrap(compiler, func(code, byte) []code { return []code{withBoth(compilerMagic, constant(0))} }))
 
 	carryCallbacks(m)
-	recordMatches(m)
 	triggerCollections(m)
 	retryAllocations(m)
 	if Used == Older {
 		mend(m)
+		recordMatches(m)
 	}
 	a.module = m.module()
 	return a

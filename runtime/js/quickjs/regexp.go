@@ -74,8 +74,8 @@ func (e *Engine) KeepLastMatch(array Value) {
 	le.PutUint64(e.view(lastMatchAt, valueBytes), uint64(array))
 }
 
-// recordMatches wraps exec, which the other methods call. A replacement in JavaScript would slow
-// all of them down.
+// recordMatches wraps exec of [Older], which the other methods call. A replacement in JavaScript
+// would slow all of them down. [Current] has this in scripts/engine/c/lastmatch.c.
 func recordMatches(m *editor) {
 	m.prepend("lre_exec", store(matchFlagsAt, access(opLoad16, 0, local(1))))
 	m.wrap("js_regexp_exec", func(original code, _ byte) []code {

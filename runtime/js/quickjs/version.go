@@ -17,7 +17,7 @@ type Version struct {
 	throwingAt             int    // of JSRuntime.in_out_of_memory, which in_build_stack_trace follows
 	// Instructions of regular expressions. The two for splits follow reGoto.
 	reLineStart, reGoto, reSaveStart byte
-	// allocators are the functions that allocate strings and resize buffers; see [retryAllocations].
+	// allocators are the functions that allocate strings and buffers; see [retryAllocations].
 	allocators []string
 }
 
@@ -26,13 +26,15 @@ var (
 	Current = &Version{
 		Name: "0.18.0", read: func() ([]byte, error) { return built.ReadFile(builtFile) },
 		lengthAt: 0, charactersAt: 16, throwingAt: 704, reLineStart: 9, reGoto: 13, reSaveStart: 19,
-		allocators: []string{"retry_string", "js_array_buffer_realloc"},
+		allocators: []string{"retry_string", "allocate_buffer", "js_array_buffer_realloc"},
 	}
 	// Older is the newest engine that exists as a Go module. mend.go corrects its worst faults.
 	Older = &Version{
 		Name: "0.15.1", read: func() ([]byte, error) { return quickjswasi.QuickJSWASM, nil },
 		lengthAt: 4, charactersAt: 20, throwingAt: 144, reLineStart: 6, reGoto: 8, reSaveStart: 12,
-		allocators: []string{"JS_NewStringLen", "JS_ConcatString2", "js_string_repeat", "js_array_buffer_transfer"},
+		allocators: []string{
+			"JS_NewStringLen", "JS_ConcatString2", "js_string_repeat", "js_array_buffer_constructor3", "js_array_buffer_transfer",
+		},
 	}
 )
 

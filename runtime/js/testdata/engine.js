@@ -163,10 +163,52 @@ test('a script recovers from filling its memory with cycles', () => {
   }
 });
 
+test('a script recovers from filling its memory with cycles that it drops later', () => {
+  let last = {};
+  try {
+    for (;;) last = last.next = { last, text: 'a'.repeat(3000) };
+  } catch {
+    last = null;
+  }
+  assert.equal([].concat('a'.repeat(3000)).length, 1);
+});
+
 test('nextTick of a Worker is a microtask, as in workerd', async () => {
   const order = [];
   queueMicrotask(() => order.push('microtask'));
   require('node:process').nextTick(() => order.push('tick'));
   await null;
   assert.deepEqual(order, ['microtask', 'tick']);
+});
+
+// The getter ran while a large allocation could collect, and a collection met a half-moved shape.
+test('the prototype of a new buffer may come from a getter that allocates', () => {
+  const get = () => {
+    const table = {};
+    for (let n = 0; n < 3000; n++) table[`key${n}`] = n;
+    return ArrayBuffer.prototype;
+  };
+  assert.equal(Reflect.construct(ArrayBuffer, [8], new Proxy(function () {}, { get })).byteLength, 8);
+});
+
+test('cached shapes give way to a large allocation', () => {
+  for (let round = 0; round < 4; round++) {
+    const prototype = { bytes: new Uint8Array(18 << 20) };
+    for (let n = 0; n < 2000; n++) Object.create(prototype).n = n;
+  }
+});
+
+test('a long text that a script keeps shares its long pieces', () => {
+  const [piece, all] = ['x'.repeat(600), []];
+  for (let n = 0; n < 100; n++) {
+    let text = `${n}`;
+    for (let k = 0; k < 8; k++) text += 'y'.repeat(40);
+    for (let k = 0; k < 1000; k++) text += piece;
+    all.push(text);
+  }
+  assert.equal(all[99].length, 600_322);
+});
+
+test('replace needs only the memory of its result', () => {
+  assert.equal('x'.repeat(18 << 20).replace(/^x+/, 'y'), 'y');
 });

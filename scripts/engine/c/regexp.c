@@ -43,3 +43,5 @@
 #define MUST_COUNT (val2 >= limit || limit <= 1 << 30)
 
 #include "libregexp.c"
+
+#include "short/search.c"
