@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -62,7 +61,7 @@ func report[V int | float64 | time.Duration](b *bench, what string, result, most
 // reportLeast adds a rate with its minimum.
 func (b *bench) reportLeast(what string, result, least float64) {
 	format := "%.0f"
-	if least < 10 && (least != math.Trunc(least) || least == 1) { // a ratio
+	if 0 < least && least < 10 { // a ratio
 		format = "%.2f times"
 	}
 	b.add(row{what: what, result: fmt.Sprintf(format, result), target: fmt.Sprintf("≥ "+format, least), missed: result < least})

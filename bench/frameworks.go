@@ -28,9 +28,9 @@ func (s observed) used(b *bench) time.Duration {
 }
 
 // turn returns the CPU time and the duration of a request, for one client.
-func (s observed) turn(b *bench, path string) (cpu, took time.Duration) {
+func (s observed) turn(b *bench, path string, length time.Duration) (cpu, took time.Duration) {
 	before, began, count := s.used(b), time.Now(), time.Duration(0)
-	for ; time.Since(began) < time.Second; count++ {
+	for ; time.Since(began) < length; count++ {
 		if err := getOK(s.url + path); err != nil {
 			b.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func compareCPU(b *bench, what string, most float64, path string, ours, peer obs
 	var cpu, took [2][]time.Duration
 	for round := range 7 {
 		for n, s := range []observed{ours, peer} {
-			if c, t := s.turn(b, path); round >= 2 {
+			if c, t := s.turn(b, path, time.Second); round >= 2 {
 				cpu[n], took[n] = append(cpu[n], c), append(took[n], t)
 			}
 		}
@@ -56,25 +56,55 @@ func compareCPU(b *bench, what string, most float64, path string, ours, peer obs
 // deployBeside runs an app on a new node, and with a script of Node.js.
 func deployBeside(b *bench, f rig.Frameworks, app, script string) (n *rig.Node, ours, peer observed) {
 	dir := f.Build(b, app)
-	n = b.formed(1).Any()
 	address, pid := f.Serve(b, app, script)
 	if script == rig.InWorkerd || script == counterPeer {
 		pid, _ = strconv.Atoi(strings.TrimSpace(runIn(b, dir, "pgrep", "-P", fmt.Sprint(pid), "workerd"))) // 0 has no threads
+		n = deployFramework(b, b.product, dir)
 	} else {
-		runIn(b, dir, "sh", "-c", `rm -f wasmatrix.yaml && "$0" init`, b.product.Client)
+		n = deployServer(b, b.product, dir)
 	}
-	n.JSON(new(any), "deploy", "--timeout", "5m", dir)
-	return n, observed{"http://" + n.IP + ":8080", n.PID()}, observed{"http://" + address, pid}
+	return n, observe(n), observed{"http://" + address, pid}
 }
+
+func observe(n *rig.Node) observed { return observed{"http://" + n.IP + ":8080", n.PID()} }
+
+// deployFramework deploys a directory to a new node.
+func deployFramework(b *bench, product rig.Product, dir string) *rig.Node {
+	n := product.Form(b, 1).Any()
+	n.JSON(new(any), "deploy", "--timeout", "5m", dir)
+	return n
+}
+
+// deployServer does that for a server for Node.js, with the app file that init writes.
+func deployServer(b *bench, product rig.Product, dir string) *rig.Node {
+	runIn(b, dir, "sh", "-c", `rm -f wasmatrix.yaml && "$0" init`, product.Client)
+	return deployFramework(b, product, dir)
+}
+
+func reuseGuests(n *rig.Node) {
+	n.JSON(new(any), "update", "--http-reuse", "--timeout", "5m", n.PS()[0].Name)
+}
+
+var (
+	workerFrameworks = strings.Fields("sveltekit next astro nuxt react-router tanstack")
+	nodeServers      = []struct {
+		dir, what string
+		leastGain float64 // compared to version 0.6
+	}{
+		{"ejs", "a page of Express with EJS", 2},
+		{"express", "a page of Express with middleware and SQLite", notSlower},
+		{"orm", "50 rows from Fastify with Prisma", notSlower},
+	}
+)
 
 func renderPages(b *bench) {
 	f := rig.InstallFrameworks(b)
-	for _, app := range strings.Fields("sveltekit next astro nuxt react-router tanstack") {
+	for _, app := range workerFrameworks {
 		n, ours, peer := deployBeside(b, f, app, rig.InWorkerd)
-		ours.turn(b, "/")
-		fresh, _ := ours.turn(b, "/")
+		ours.turn(b, "/", time.Second)
+		fresh, _ := ours.turn(b, "/", time.Second)
 		report(b, "CPU for a page of "+app+" in a fresh guest", fresh, 0, "")
-		n.JSON(new(any), "update", "--http-reuse", "--timeout", "5m", n.PS()[0].Name)
+		reuseGuests(n)
 		compareCPU(b, "a page of "+app+" with http-reuse", map[string]float64{"sveltekit": 2.5, "next": 4}[app], "/", ours, peer)
 		n.Kill()
 	}
@@ -86,10 +116,16 @@ func useLibraries(b *bench) {
 	compareCPU(b, "a picture from resvg", 0, "/picture", ours, peer)
 }
 
-func serveExpress(b *bench) {
-	n, ours, peer := deployBeside(b, rig.InstallFrameworks(b), "express", "server.js")
-	compareCPU(b, "a page of Express with SQLite", 0, "/", ours, peer)
-	idleSockets(b, n, ours.url)
+func serveBesideNode(b *bench) {
+	f := rig.InstallFrameworks(b)
+	for _, app := range nodeServers {
+		n, ours, peer := deployBeside(b, f, app.dir, "server.js")
+		compareCPU(b, app.what, 0, "/", ours, peer)
+		if app.dir == "express" { // it has WebSockets
+			idleSockets(b, n, ours.url)
+		}
+		n.Kill()
+	}
 }
 
 // deployLargeBundle deploys many copies of React's renderer.

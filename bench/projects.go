@@ -44,9 +44,7 @@ func (p nodeProject) copyPackage(b *bench, name, as string) (files int) {
 	return files
 }
 
-func (p nodeProject) server() observed {
-	return observed{"http://" + p.node.IP + ":8080", p.node.PID()}
-}
+func (p nodeProject) server() observed { return observe(p.node) }
 
 // timed runs a command, and returns the time until the server answers with a version.
 func (p nodeProject) timed(b *bench, version string, args ...string) time.Duration {

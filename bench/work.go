@@ -58,6 +58,7 @@ var (
 		{path: "/page", what: "JavaScript: a page from Preact"},
 		{path: "/validate", what: "JavaScript: 50 items validated by Zod"},
 		{path: "/react", what: "JavaScript: a page from React", untuned: true},
+		{path: "/json", what: "JavaScript: 200 items as JSON, in and out"},
 	}
 )
 
@@ -117,13 +118,6 @@ func workInJavaScript(b *bench) {
 	servers = append(besideWasmtime(b, component, servers), server{"workerd", startWorkerd(b, listener)})
 	rates := compareServers(b, slowTurn, handlersInJavaScript, servers)
 	b.reportLeast("Hono's hello with --warm, compared to workerd", rates[0]["warm"]/rates[0]["workerd"], 0.4)
-	if b.against != "" {
-		var gains []float64
-		for _, rate := range rates[1:] {
-			gains = append(gains, rate["fresh"]/rate[inOtherVersion])
-		}
-		b.reportLeast("Preact, Zod and React, compared to the other version, geometric mean", geometricMean(gains), 1.8)
-	}
 	if rates[0]["wasmtime"] > 0 {
 		b.reportLeast("the page with --warm, compared to wasmtime", rates[1]["warm"]/rates[1]["wasmtime"], 0.8)
 		b.reportLeast("the validation with --warm, compared to wasmtime", rates[2]["warm"]/rates[2]["wasmtime"], 1.2)

@@ -82,7 +82,7 @@ func pythonInEngines(b *bench) {
 func javaScriptInEngines(b *bench) {
 	dir := javaScriptDir(b)
 	markdown := []handler{{path: "/markdown", what: "JavaScript: Markdown with Marked", untuned: true}}
-	c := timedCommand{module: filepath.Join(b.TempDir(), "qjs.wasm"), handlers: slices.Concat(handlersInJavaScript[1:], markdown)}
+	c := timedCommand{module: filepath.Join(b.TempDir(), "qjs.wasm"), handlers: slices.Concat(handlersInJavaScript[1:4], markdown)}
 	c.stdin = fmt.Sprintf("scriptArgs = %q.split(' ');", strings.Join(c.arguments(), " ")) +
 		runIn(b, dir, filepath.Join(dir, "node_modules", ".bin", "esbuild"), "--bundle", "--minify", "timed.js")
 	if err := os.WriteFile(c.module, quickJSCommand(), 0o600); err != nil {

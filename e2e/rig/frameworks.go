@@ -22,6 +22,7 @@ var builds = map[string]string{
 	"next": "opennextjs-cloudflare build", "astro": "astro build", "sveltekit": "vite build", "nuxt": "nuxt build",
 	"react-router": "react-router build", "tanstack": "vite build",
 	"prisma": "PRISMA_SCHEMA_ENGINE_BINARY=/bin/true prisma generate",
+	"orm":    "npm install --no-audit --no-fund --ignore-scripts && PRISMA_SCHEMA_ENGINE_BINARY=/bin/true npx prisma generate",
 }
 
 // InstallFrameworks takes minutes. If $WASMATRIX_FRAMEWORKS names a directory, the packages and the

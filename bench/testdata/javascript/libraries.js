@@ -18,6 +18,10 @@ const body = JSON.stringify({ items: items(50) });
 
 export const validate = () => ({ items: order.parse(JSON.parse(body)).items.length });
 
+// A service reads JSON, changes each record, and writes JSON.
+const records = JSON.stringify(items(200));
+export const convert = () => JSON.stringify(JSON.parse(records).map((item) => ({ ...item, total: item.price * 2 })));
+
 // h is the function of Preact or React that creates an element.
 const Row = ({ h, item }) =>
   h(
