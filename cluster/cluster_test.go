@@ -95,11 +95,12 @@ func returnWithoutVote(t *testing.T, ahead uint64) {
 		if l := back.Leadership(); l.NodeID != leader.cfg.NodeID {
 			return fmt.Sprintf("%+v", l)
 		}
+		// Raft retries its last heartbeat after a backoff. If that arrives, the node waits for more.
+		if back.Votes() {
+			return "it trusts its old log, in which it is a voter"
+		}
 		return ""
 	})
-	if back.Votes() {
-		t.Error("it trusts its old log, in which it is a voter")
-	}
 	time.Sleep(4 * back.cfg.timing().Election) // long enough for it to call several elections
 	if now := leader.Leadership(); !now.Self || now.Term != term {
 		t.Fatalf("the leader was disturbed: %+v, it led in term %d", now, term)
