@@ -69,7 +69,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-paths test262 test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr node-exports fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-paths test262 test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -113,6 +113,10 @@ check-generated: ## fail if the generated code is out of date
 cldr: ## select the data of Intl from Unicode's CLDR again; needs npm, and installs 280 MB
 	npm install --prefix bin/.cldr --ignore-scripts cldr-{core,bcp47,dates-full,misc-full,numbers-full,units-full}@48.2.0
 	go run ./runtime/js/intl/cldr/generate bin/.cldr/node_modules runtime/js/intl/cldr/cldr.zip
+
+node-exports: ## record the modules of Node.js and their exports again; needs Node.js 22 on Linux
+	@[[ $$(node -p 'process.platform + parseInt(process.versions.node)') == linux22 ]] || { echo 'this needs Node.js 22 on Linux' >&2; exit 1; }
+	exports=$$(node runtime/js/names/testdata/exports.js) && echo "$$exports" >runtime/js/script/node-exports.txt
 
 fmt: ## format the code and sort imports
 	$(GOLANGCI) fmt

@@ -26,11 +26,7 @@ const (
 )
 
 // bareModules are the modules of Node.js that can be imported without the prefix node:.
-const bareModules = `assert|assert/strict|async_hooks|buffer|child_process|cluster|console|constants|crypto|dgram|` +
-	`diagnostics_channel|dns|dns/promises|domain|events|fs|fs/promises|http|http2|https|inspector|inspector/promises|module|` +
-	`net|os|path|path/posix|path/win32|perf_hooks|process|punycode|querystring|readline|readline/promises|repl|stream|` +
-	`stream/consumers|stream/promises|stream/web|string_decoder|sys|timers|timers/promises|tls|trace_events|tty|url|` +
-	`util|util/types|v8|vm|wasi|worker_threads|zlib`
+var bareModules = strings.Join(slices.DeleteFunc(script.ModulesOfNode(), func(name string) bool { return name == "sqlite" }), "|")
 
 var builtInName = regexp.MustCompile(`^(node:.*|cloudflare:.*|wasmatrix:.*|` + bareModules + `)$`)
 
@@ -220,7 +216,7 @@ func needsGlobals(out bundle, used []string) bool {
 	})
 }
 
-var unenvFile = regexp.MustCompile(`(?:^|/)unenv/dist/runtime/node/(` + bareModules + `|sqlite)\.mjs$`)
+var unenvFile = regexp.MustCompile(`(?:^|/)unenv/dist/runtime/node/(` + strings.Join(script.ModulesOfNode(), "|") + `)\.mjs$`)
 
 // substitutes returns notes on the modules that a bundle uses although nodes lack them.
 func (b *bundler) substitutes(out bundle) (notes []string) {

@@ -1,7 +1,7 @@
 // Completes each module of Node.js when the process first asks for it.
 
 import { extendModule, loadModule, offeredModules, offerModule } from '../core/modules';
-import standIn, { lacks } from '../node/lacking';
+import standIn, { lacks, standIns } from '../node/lacking';
 import { additions, type Exports } from './additions';
 import { throwing, unset } from './gaps';
 import './weakref';
@@ -26,9 +26,7 @@ function complete(name: string, module: Exports): Exports {
   return module;
 }
 
-for (const name of 'child_process cluster dgram domain http2 inspector v8 vm worker_threads'.split(' ')) {
-  offerModule(`node:${name}`, () => standIn(name));
-}
+for (const name of standIns) offerModule(`node:${name}`, () => standIn(name));
 for (const name of ['repl', 'trace_events', 'wasi']) offerModule(`node:${name}`, () => ({}));
 offerModule('node:path/win32', () => require('./win32').default);
 offerModule('node:constants', () => require('./constants').all);

@@ -33,7 +33,7 @@ func TestLargeRecordedFilesAgreeWithNode(t *testing.T) {
 	for module, names := range byModule(node("testdata/exports.js")) {
 		for _, name := range names {
 			if !slices.Contains(recorded[module], name) {
-				t.Errorf("%s lacks %s of %s: record it with testdata/exports.js in Node.js 22", exportsOfNode, name, module)
+				t.Errorf("%s lacks %s of %s: run `make node-exports`", exportsOfNode, name, module)
 			}
 		}
 	}

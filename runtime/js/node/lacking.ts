@@ -27,6 +27,8 @@ const functions: Record<string, string | undefined> = {
   worker_threads: 'Worker',
 };
 
+export const standIns = Object.keys(functions);
+
 const facts: Record<string, object | undefined> = {
   cluster: Object.assign(new EventEmitter(), { isMaster: true, isPrimary: true, isWorker: false, workers: {} }),
   http2: { constants: {} },

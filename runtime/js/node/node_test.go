@@ -41,6 +41,16 @@ func TestModulesHaveTheExportsThatTheBundlerAccepts(t *testing.T) {
 	jstest.Start(t, jstest.App{Source: source.String(), Settings: script.Settings{Modules: script.Modules()}})
 }
 
+// The library has the loaders, and the bundler can't run the library to ask for them.
+func TestLibraryHasNoModuleThatTheBundlerLacks(t *testing.T) {
+	t.Parallel()
+	jstest.Start(t, jstest.App{Settings: script.Settings{Modules: script.Modules()}, Source: fmt.Sprintf(`
+		const listed = %q.split(' ');
+		const unknown = require('node:module').builtinModules.filter((name) => !listed.includes('node:' + name));
+		if (unknown.length > 0) throw new Error('script/modules.go lacks ' + unknown.join(', '));
+		export default {}`, strings.Join(script.Modules(), " "))})
+}
+
 func TestOtherAppsHaveNoGlobalsOfNode(t *testing.T) {
 	t.Parallel()
 	jstest.Start(t, jstest.App{Source: `

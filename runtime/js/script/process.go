@@ -6,10 +6,20 @@ import (
 	"strings"
 )
 
-// nodeExports is what ../names/testdata/exports.js prints in Node.js 22.
+// nodeExports has a line for each module of Node.js 22, with its exports. `make node-exports`
+// records it.
 //
 //go:embed node-exports.txt
 var nodeExports string
+
+// ModulesOfNode returns the names of all modules that Node.js has, without the prefix node:.
+func ModulesOfNode() (names []string) {
+	for line := range strings.Lines(nodeExports) {
+		module, _, _ := strings.Cut(line, " ")
+		names = append(names, strings.TrimPrefix(module, "node:"))
+	}
+	return names
+}
 
 // ProcessExports is like [Exports] for a process, whose modules have all names of Node.js.
 func ProcessExports(module string) ([]string, bool) {
