@@ -1,5 +1,3 @@
-//test:core
-
 // Package agent runs WebAssembly instances on one node. It supervises them, applies their restart
 // policies and reports every change to the voters.
 //
@@ -19,4 +17,6 @@
 // are only in memory and are lost when the agent ends.
 //
 // The agent decides nothing about other nodes: it doesn't place, move or recover instances.
+//
+//test:core
 package agent

@@ -1,5 +1,3 @@
-//test:core
-
 // Package capability checks what a guest may do outside its own memory, and calls the provider that
 // does it.
 //
@@ -19,4 +17,6 @@
 //
 // The package doesn't access guest memory (package runtime does), and knows nothing about nodes,
 // gossip or Raft.
+//
+//test:core
 package capability

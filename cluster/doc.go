@@ -1,5 +1,3 @@
-//test:core
-
 // Package cluster tracks which nodes exist, which are alive, and which one leads.
 //
 // Gossip (memberlist) finds nodes and detects dead ones. Raft elects the leader among a few voters
@@ -11,4 +9,6 @@
 // after a partition. Two clusters never merge.
 //
 // The package doesn't know what runs on the nodes and makes no decisions about it.
+//
+//test:core
 package cluster

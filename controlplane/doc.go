@@ -1,5 +1,3 @@
-//test:core
-
 // Package controlplane does the leader's work: it places, stops, recovers and relocates instances.
 //
 // Every node runs a [Server]. On voters it collects the reports of all agents in a ledger (package
@@ -13,4 +11,6 @@
 // nodes. The metadata, such as which nodes exist, is in the Raft log; instances never are.
 //
 // Server passes its work on to parts, which DESIGN.md lists. lead.go creates those of a leader.
+//
+//test:core
 package controlplane

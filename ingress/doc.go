@@ -1,5 +1,3 @@
-//test:core
-
 // Package ingress receives HTTP requests for guests.
 //
 // Every node has the routes of the whole cluster, so any node can take a request. It passes the
@@ -7,4 +5,6 @@
 // routes, but is not involved in requests. Without a leader, nodes keep the routes that they have.
 //
 // A request is passed on again only if no guest can have seen it.
+//
+//test:core
 package ingress

@@ -1,5 +1,3 @@
-//test:core
-
 // Package rpc connects nodes and clients. It has gRPC servers and clients, a TCP port that gRPC
 // shares with Raft, forwarding to the leader, and errors with codes.
 //
@@ -53,4 +51,6 @@
 // accepts that: see [AcceptCopy].
 //
 // This package knows nothing about instances, nodes or the Raft log.
+//
+//test:core
 package rpc

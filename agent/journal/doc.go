@@ -1,5 +1,3 @@
-//test:core
-
 // Package journal keeps an agent's instance records on disk. It writes them with group commit, and
 // it recovers everything intact from a damaged file.
 //
@@ -17,4 +15,6 @@
 // The journal doesn't decide what to keep, has no history, and stores neither guest memory nor
 // output. Only one process at a time may open it; the lock on the node's data directory ensures
 // that.
+//
+//test:core
 package journal

@@ -1,5 +1,3 @@
-//test:core
-
 // Package provider runs capability providers on a node, and calls those on other nodes.
 //
 // The leader sends each node the table of providers: their configuration, and which nodes run them
@@ -16,4 +14,6 @@
 // serves its calls between nodes.
 //
 // Grants are checked by package capability, and data is stored by its engines.
+//
+//test:core
 package provider

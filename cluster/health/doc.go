@@ -1,5 +1,3 @@
-//test:core
-
 // Package health finds a sick host by its symptoms.
 //
 // A [Score] is a bucket that bad moments fill quickly, and that leaks slowly. So a fault counts
@@ -13,4 +11,6 @@
 //
 // All functions are pure, and time passes only in ticks. The package measures nothing and moves
 // nothing: cluster/DESIGN.md lists who does. No lease or fence depends on it.
+//
+//test:core
 package health

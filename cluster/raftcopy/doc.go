@@ -1,5 +1,3 @@
-//test:core
-
 // Package raftcopy runs Raft on one node's copy of a group. The metadata, the keys and the
 // databases each have one, so they all behave alike towards operators.
 //
@@ -12,4 +10,6 @@
 // over, and decides when a damaged copy can be replaced without costing the quorum.
 //
 // The package doesn't open the stores, and doesn't choose the members.
+//
+//test:core
 package raftcopy

@@ -1,5 +1,3 @@
-//test:core
-
 // Package raftgroup runs a Raft group for the data of guests, beside that of the cluster's
 // metadata.
 //
@@ -9,4 +7,6 @@
 // replicates.
 //
 // The package knows nothing about keys, databases, gossip or gRPC. DESIGN.md explains how it works.
+//
+//test:core
 package raftgroup

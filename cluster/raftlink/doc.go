@@ -1,5 +1,3 @@
-//test:core
-
 // Package raftlink guards the connections between the members of a Raft group.
 //
 // A [Gate] accepts connections only from nodes of the same [Founding] of the group. It also answers
@@ -15,4 +13,6 @@
 //
 // The package knows nothing about what the group replicates. The cluster's metadata, the keys and
 // the databases all use it.
+//
+//test:core
 package raftlink

@@ -1,5 +1,3 @@
-//test:core
-
 // Package raftlog stores Raft's log in files to which entries are only appended.
 //
 // A write takes one sync. In bbolt, it takes two syncs and about ten pages. The log consists of
@@ -10,4 +8,6 @@
 // [Log.Verify] checks all.
 //
 // The package doesn't store Raft's term and vote, and doesn't repeat writes that fail.
+//
+//test:core
 package raftlog

@@ -1,5 +1,3 @@
-//test:alone
-
 // Package availability checks that apps answer while a fault lasts. The storms in package chaos
 // check the data after a repair instead.
 //
@@ -19,4 +17,6 @@
 // with a random text that it chose when it started.
 //
 // The package needs Linux and root.
+//
+//test:alone
 package availability

@@ -1,5 +1,3 @@
-//test:long
-
 // Package conversations compares the ingress with a direct connection.
 //
 // A seed gives a conversation: a request, the way its client behaves, and a script for the server.
@@ -13,4 +11,6 @@
 //
 // The nodes allow pauses of four seconds instead of a minute. Requests are well-formed, and use no
 // TLS. The generator avoids conversations whose outcome is a race even on a direct connection.
+//
+//test:long
 package conversations

@@ -1,5 +1,3 @@
-//test:long
-
 // Package pages runs the commands in the documentation and compares their output.
 //
 // The console blocks of a page form a session. A prompt may name the host for the following
@@ -13,4 +11,6 @@
 //
 // Each host is a set of Linux namespaces with its own address, name, processes and empty /var/lib,
 // like a fresh machine with only Go and the binary. This needs root.
+//
+//test:long
 package pages

@@ -1,5 +1,3 @@
-//test:norace
-
 // Package sim simulates whole clusters in one process, and injects faults.
 //
 // Each seed produces a schedule: a number of nodes, clients that start and stop instances and drain
@@ -27,4 +25,6 @@
 // simulated, it says nothing about Raft's files, about healing them, or about how package cluster
 // chooses voters. It has no keys, databases or tokens, and all nodes share one store of modules.
 // Package [github.com/wasmatrix/wasmatrix/e2e/sim/data] simulates the keys and databases.
+//
+//test:norace
 package sim

@@ -1,5 +1,3 @@
-//test:core
-
 // Package live connects a node with a guest that runs all the time, and never blocks on the node.
 //
 // The node tells the guest what has happened through one queue of events: a new connection, bytes
@@ -9,4 +7,6 @@
 //
 // The package knows no WebAssembly. Package runtime offers it to guests, and package agent decides
 // when they start and stop.
+//
+//test:core
 package live

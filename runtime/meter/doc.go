@@ -1,5 +1,3 @@
-//test:norace
-
 // Package meter rewrites modules so that they account for what they compute and can be stopped at
 // any time.
 //
@@ -24,4 +22,6 @@
 // have are errors, even if the rewritten module has them.
 //
 // The package knows nothing about time and runs nothing. That is up to the host (package runtime).
+//
+//test:norace
 package meter

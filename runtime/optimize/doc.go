@@ -1,5 +1,3 @@
-//test:norace
-
 // Package optimize rewrites the code of a function so that wazero compiles it to faster machine
 // code.
 //
@@ -18,4 +16,6 @@
 //
 // The package works on lists of instructions. Package meter reads and writes them, and adds
 // metering afterwards, so a mistake here can't let a guest run without it.
+//
+//test:norace
 package optimize

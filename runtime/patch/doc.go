@@ -1,5 +1,3 @@
-//test:norace
-
 // Package patch holds our changes to wazero's compiler, and tells whether a binary has them.
 //
 // `make` applies the files in wazero/ to a copy of wazero's module, and builds with that copy.
@@ -7,4 +5,6 @@
 // compilers, but run faster with the patches. docs/decisions/019-patched-compiler.md explains them.
 //
 // The tests compare either compiler with wazero's interpreter, in FuzzSandbox.
+//
+//test:norace
 package patch

@@ -1,5 +1,3 @@
-//test:core
-
 // Package volume stores the files of a process in a replicated database and a bucket of blobs. So
 // they are copied, healed and backed up like all other data.
 //
@@ -14,4 +12,6 @@
 // SQLite's files are not in the volume. Each is a database of its own, which a [Catalog] finds.
 // A note in the volume keeps both in step during a rename: see rename.go.
 // Package files decides what paths mean.
+//
+//test:core
 package volume

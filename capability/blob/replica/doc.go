@@ -1,5 +1,3 @@
-//test:core
-
 // Package replica stores blobs on the voters: the backend raft:.
 //
 // The name of a blob is a key in the replicated keys, which says what the blob's hash, size and
@@ -14,4 +12,6 @@
 // cache, and a catalog in the keys maps each content to its S3 object.
 //
 // The package checks no grants, so only nodes that may vote can use it.
+//
+//test:core
 package replica

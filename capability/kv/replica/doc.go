@@ -1,5 +1,3 @@
-//test:core
-
 // Package replica replicates keys and values across several nodes, with a Raft group of their own.
 //
 // A [Group] is this node's membership in that group. Only Raft's log and snapshots are durable. The
@@ -11,4 +9,6 @@
 // [Store.Own] lets a follower read its own copy under a lease.
 //
 // The package knows nothing about gossip, gRPC or grants. DESIGN.md explains how it works.
+//
+//test:core
 package replica

@@ -1,5 +1,3 @@
-//test:core
-
 // Package replica replicates SQLite databases across the voters, with a Raft group of their own.
 //
 // A [Group] is this node's membership in that group. Statements run on its leader, through a
@@ -15,4 +13,6 @@
 // blocks from the other replicas.
 //
 // The package knows nothing about gossip, gRPC or grants. DESIGN.md explains how it works.
+//
+//test:core
 package replica

@@ -1,5 +1,3 @@
-//test:norace
-
 // Package data runs the real Raft groups of the keys and the databases on three hosts in one
 // process, and injects two overlapping faults at a time.
 //
@@ -32,4 +30,6 @@
 // package provider. A killed host closes its files, so there are no torn writes, and a missing
 // fsync goes unnoticed. A host whose files are damaged while it is down has written its mark last.
 // Disks never hang or fill up, and all hosts share one clock.
+//
+//test:norace
 package data
