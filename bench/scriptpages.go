@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
@@ -50,7 +51,7 @@ func reportGain(b *bench, what string, least float64, path string, ours, other o
 func speedOfScripts(b *bench) {
 	other := otherVersion(b)
 	for _, v := range []variant{{name: "fresh"}, reused} {
-		args := append(v.flags, "--memory", "128MiB", filepath.Join(javaScriptDir(b), "all.js"))
+		args := slices.Concat(v.flags, []string{"--memory", "128MiB", filepath.Join(javaScriptDir(b), "all.js")})
 		ours, theirs := observeInNode(b, b.product, args...), observeInNode(b, other, args...)
 		for _, h := range handlersInJavaScript {
 			sameAnswers(b, h, []server{{v.name, ours.url}, {"the other version", theirs.url}})
