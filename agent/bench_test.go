@@ -38,18 +38,3 @@ func BenchmarkStart(b *testing.B) {
 		})
 	}
 }
-
-// BenchmarkRequest measures an HTTP request to an idle instance, without the network.
-func BenchmarkRequest(b *testing.B) {
-	h := newHost(b, "n1", nil, nil)
-	s := answering(spec(h.push(actor(b)), "print", hello))
-	id := newID()
-	h.mustStart(s, id)
-	b.ReportAllocs()
-	for b.Loop() {
-		w, err := h.get(id)
-		if err != nil || w.Body.String() != "hello\n" {
-			b.Fatalf("the request gets %q, %v", w.Body, err)
-		}
-	}
-}

@@ -258,29 +258,3 @@ func put(t *testing.T, store *modulestore.Store, module []byte) {
 		t.Fatal(err)
 	}
 }
-
-// BenchmarkIdleInstance measures the memory that a sleeping instance takes.
-func BenchmarkIdleInstance(b *testing.B) {
-	h := newHost(b, "n1", nil, func(c *Config) { c.MaxInstances = 1 << 20 })
-	hash := h.push(actor(b))
-	before := taken()
-	for n := 0; n < b.N; n += maxOrders {
-		req := &pb.NodeAgentServiceStartInstanceRequest{Fence: fence, Spec: spec(hash, "sleep", "1000000")}
-		for range min(maxOrders, b.N-n) {
-			req.Orders = append(req.Orders, &pb.StartOrder{InstanceId: newID(), Generation: 1})
-		}
-		if resp, err := h.client.StartInstance(b.Context(), req); err != nil || len(resp.GetFailures()) > 0 {
-			b.Fatal(err, resp.GetFailures())
-		}
-	}
-	b.StopTimer()
-	b.ReportMetric(float64(taken()-before)/float64(b.N), "heap+stack-B/instance")
-}
-
-func taken() uint64 {
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapInuse + m.StackInuse
-}

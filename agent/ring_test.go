@@ -2,7 +2,6 @@ package agent
 
 import (
 	"bytes"
-	"fmt"
 	"testing"
 	"time"
 
@@ -108,14 +107,4 @@ func TestRingOfTheDefaultSizeIsHalfFullWithTheLongestLines(t *testing.T) {
 
 func equalLines(a, b logLine) bool {
 	return a.seq == b.seq && a.time.Equal(b.time) && a.stream == b.stream && bytes.Equal(a.line, b.line)
-}
-
-func BenchmarkRingFlood(b *testing.B) {
-	r := ring{limit: 1 << 20}
-	line := fmt.Appendf(nil, "%0100d", 1)
-	now := time.Now()
-	b.ReportAllocs()
-	for b.Loop() {
-		r.append(now, streamStdout, line)
-	}
 }

@@ -77,23 +77,3 @@ func TestLongHeartbeatsAreSplit(t *testing.T) {
 		t.Errorf("%d messages of nothing", len(msgs))
 	}
 }
-
-// BenchmarkUsageNews measures what a heartbeat costs with 10,000 live instances that all compute.
-func BenchmarkUsageNews(b *testing.B) {
-	live := make([]*instance, 10_000)
-	for n := range live {
-		live[n] = newInstance(b.Context(), &pb.Instance{InstanceId: fmt.Sprint(n)}, &order{}, nil)
-	}
-	sent, cpu := sentUsages{}, time.Duration(0)
-	for b.Loop() {
-		b.StopTimer()
-		cpu += time.Second
-		for _, i := range live {
-			i.uses(cpu, 1, 1)
-		}
-		b.StartTimer()
-		if len(sent.news(live)) != len(live) {
-			b.Fatal("not all were sent")
-		}
-	}
-}

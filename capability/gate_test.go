@@ -32,16 +32,6 @@ func TestGateClosesByTheClockAndEndsItsWaits(t *testing.T) {
 	})
 }
 
-func BenchmarkOpenGate(b *testing.B) {
-	g, ctx := NewGate(b.Context()), b.Context()
-	b.ReportAllocs()
-	for b.Loop() {
-		if err := g.PassAfter(ctx, g.Mark(false)); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 // endedSession returns a session whose calls fail at once when its gate is closed.
 func endedSession(t *testing.T, d Directory, grants ...*Grant) *Session {
 	t.Helper()

@@ -1,8 +1,6 @@
 package controlplane
 
 import (
-	"fmt"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,33 +140,6 @@ func TestUsageCanBeReadWhileForgettingWaitsForTheLedger(t *testing.T) {
 		}
 		u.mu.Unlock()
 		return true
-	})
-}
-
-// BenchmarkUsages measures memory and time for the usage of 100,000 instances.
-func BenchmarkUsages(b *testing.B) {
-	const many = 100_000
-	all := make([]*pb.InstanceUsage, many)
-	for n := range all {
-		all[n] = told(fmt.Sprintf("0190a000-0000-7000-8000-%012d", n), 1, time.Duration(n), uint64(n))
-	}
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
-	u := newUsages()
-	u.hear(all, time.Now())
-	runtime.GC()
-	runtime.ReadMemStats(&after)
-	b.Run("hear", func(b *testing.B) {
-		for b.Loop() {
-			u.hear(all, time.Now())
-		}
-		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/many, "B/instance")
-	})
-	b.Run("forget", func(b *testing.B) {
-		for b.Loop() {
-			u.keep(func(id string) bool { return id != "" })
-		}
 	})
 }
 

@@ -7,9 +7,7 @@ package runtime
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -205,39 +203,5 @@ func TestModuleRunsIfItsRewrittenVersionCannotBeCached(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*.tmp")); len(left) > 0 {
 		t.Errorf("temporary files left: %v", left)
-	}
-}
-
-// BenchmarkCompileFromDisk measures how long a restarted node takes for a module with compiled code
-// on disk, with and without its rewritten version.
-func BenchmarkCompileFromDisk(b *testing.B) {
-	module, err := os.ReadFile(guest.Go(b, "../examples/hello"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	dir := b.TempDir()
-	compile := func(b *testing.B, hash string) {
-		b.Helper()
-		e, err := New(b.Context(), Config{CacheDir: dir})
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.StartTimer()
-		m, err := e.Compile(b.Context(), hash, func(context.Context) ([]byte, error) { return module, nil })
-		b.StopTimer()
-		if err != nil {
-			b.Fatal(err)
-		}
-		m.Release()
-		_ = e.Close(context.Background())
-	}
-	for name, hash := range map[string]string{"Kept": fmt.Sprintf("sha256:%x", sha256.Sum256(module)), "Rewritten": "not kept"} {
-		b.Run(name, func(b *testing.B) {
-			b.StopTimer()
-			compile(b, hash)
-			for b.Loop() {
-				compile(b, hash)
-			}
-		})
 	}
 }

@@ -126,26 +126,6 @@ func TestWaitingRequestsHoldNoGuests(t *testing.T) {
 	answered.Wait()
 }
 
-func BenchmarkRequest(b *testing.B) {
-	e := newEngine(b)
-	for name, path := range map[string]string{
-		"module": guest.C(b, "../e2e/testdata/cgi.c"), "component": guest.ComponentC(b, "testdata/components/handler.c"),
-	} {
-		b.Run(name, func(b *testing.B) {
-			spec := Spec{MemoryLimit: 16 * mib}
-			p := newPool(b, e, compile(b, e, path), spec)
-			if p.WhyNew() != "" {
-				b.Fatal(p.WhyNew())
-			}
-			for b.Loop() {
-				if exit, _, err := request(b.Context(), p, spec, "/"); err != nil || exit != (Exit{HasCode: true}) {
-					b.Fatalf("%+v, %v", exit, err)
-				}
-			}
-		})
-	}
-}
-
 func TestUnsafeModulesAreNotRestored(t *testing.T) {
 	e := newEngine(t)
 	for name, why := range map[string]string{

@@ -187,21 +187,3 @@ func TestManyInstancesLeakNoGoroutines(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
-
-func BenchmarkInstantiateAndRun(b *testing.B) {
-	e := newEngine(b)
-	for name, path := range map[string]string{"C": guest.Actor(b), "Go": guest.Go(b, "../examples/hello")} {
-		m := compile(b, e, path)
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				i, err := e.Instantiate(b.Context(), m, Spec{Args: []string{"guest"}, MemoryLimit: 64 * mib})
-				if err != nil {
-					b.Fatal(err)
-				}
-				if exit := i.Run(b.Context()); exit != (Exit{HasCode: true}) {
-					b.Fatalf("%+v", exit)
-				}
-			}
-		})
-	}
-}

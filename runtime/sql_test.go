@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -277,18 +276,6 @@ func testGuestbook(t *testing.T, e *Engine, m *Module) {
 		if status != c.status || c.want != "" && sorted([]byte(got)) != sorted([]byte(c.want)) {
 			t.Errorf("%s %s: status %d, %s", c.method, c.body, status, got)
 		}
-	}
-}
-
-// BenchmarkSQL measures statements of a guest in Go, from database/sql to the database and back.
-func BenchmarkSQL(b *testing.B) {
-	s := newScenarios(b, sqltest.Open(b), false)
-	s.want("guest", mayWrite, "/insert?1000", "")
-	for _, name := range []string{"select", "insert"} {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			s.want("guest", mayWrite, "/"+name+"?"+strconv.Itoa(b.N), "")
-		})
 	}
 }
 

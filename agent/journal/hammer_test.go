@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // promises has the revisions that Wait has confirmed to be on disk.
@@ -102,75 +100,6 @@ func checkCopy(t *testing.T, cfg Config, promised map[string]uint64) {
 	for id, revision := range promised {
 		if got := c.records[id].GetRevision(); got < revision {
 			t.Errorf("%s has revision %d in the copy, and %d was promised", id, got, revision)
-		}
-	}
-}
-
-func benchJournal(b *testing.B, instances int) (*Journal, []*pb.Instance) {
-	b.Helper()
-	records := make([]*pb.Instance, instances)
-	j, _, _ := start(b, Config{Dir: b.TempDir()})
-	for n := range records {
-		records[n] = record(fmt.Sprintf("0f5cbd6e-94a5-4cf4-9ad5-%012d", n), 0, 1)
-		j.Put(records[n])
-	}
-	wait(b, j.SetMeta("epoch", []byte{1}))
-	return j, records
-}
-
-func BenchmarkEncode(b *testing.B) {
-	rec := record("0f5cbd6e-94a5-4cf4-9ad5-000000000000", 0, 1)
-	for b.Loop() {
-		if _, err := instanceFrame(rec); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkPut(b *testing.B) {
-	j, records := benchJournal(b, 10_000)
-	n := 0
-	b.ReportAllocs()
-	for b.Loop() {
-		j.Put(records[n%len(records)])
-		n++
-	}
-}
-
-func BenchmarkPutWait(b *testing.B) {
-	for _, waiters := range []int{1, 16, 256} {
-		b.Run(fmt.Sprint("waiters=", waiters), func(b *testing.B) {
-			j, records := benchJournal(b, waiters)
-			b.ResetTimer()
-			var all sync.WaitGroup
-			for n := range waiters {
-				all.Go(func() {
-					for range b.N / waiters {
-						if err := j.Put(records[n]).Wait(b.Context()); err != nil {
-							b.Error(err)
-						}
-					}
-				})
-			}
-			all.Wait()
-		})
-	}
-}
-
-func BenchmarkOpen10000(b *testing.B) {
-	data := header()
-	for n := range 10_000 {
-		frame, err := instanceFrame(record(fmt.Sprintf("0f5cbd6e-94a5-4cf4-9ad5-%012d", n), 0, 1))
-		if err != nil {
-			b.Fatal(err)
-		}
-		data = append(data, frame...)
-	}
-	cfg := written(b, data)
-	b.SetBytes(int64(len(data)))
-	for b.Loop() {
-		if _, found := open(b, cfg); len(found.Records) != 10_000 {
-			b.Fatalf("%d records", len(found.Records))
 		}
 	}
 }

@@ -196,17 +196,3 @@ func TestCompactionIsNotTakenForDamage(t *testing.T) {
 		must(t, errors.Join(b.StoreLog(entryAt(index, 700)), b.DeleteRange(0, max(index, 20)-20)))
 	}
 }
-
-func BenchmarkGetLog(b *testing.B) {
-	store, err := Open(raftboltdb.Options{Path: filepath.Join(b.TempDir(), "raft.db"), NoSync: true})
-	must(b, err)
-	defer store.Close()
-	entries := make([]*raft.Log, 50000)
-	for at := range entries {
-		entries[at] = entryAt(uint64(at+1), 200)
-	}
-	must(b, store.StoreLogs(entries))
-	for at := 0; b.Loop(); at++ {
-		must(b, store.GetLog(entries[at%len(entries)].Index, new(raft.Log)))
-	}
-}

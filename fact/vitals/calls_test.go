@@ -72,13 +72,6 @@ func TestEachReturnsCumulativeBuckets(t *testing.T) {
 	})
 }
 
-func BenchmarkAdd(b *testing.B) {
-	var c Calls
-	for b.Loop() {
-		c.Add("kv", 3*time.Microsecond, false)
-	}
-}
-
 func total(counts []uint64) (n uint64) {
 	for _, some := range counts {
 		n += some

@@ -40,9 +40,3 @@ func TestOnlyErrorsOfTheDiskCount(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkOperation(b *testing.B) {
-	for b.Loop() {
-		Begin().End(nil)
-	}
-}

@@ -3,8 +3,6 @@ package crypto_test
 import (
 	"bytes"
 	"context"
-	"crypto/pbkdf2"
-	"crypto/sha256"
 	"strings"
 	"testing"
 	"time"
@@ -125,29 +123,4 @@ func timeToStop(t *testing.T, guests *jstest.Guests) time.Duration {
 		t.Fatalf("the guest ended by itself: %+v", exit)
 	}
 	return time.Since(<-canceled)
-}
-
-// BenchmarkPBKDF2 runs a whole guest and Go's library in turns, and reports the ratio of their best
-// times, which a busy machine hardly changes.
-func BenchmarkPBKDF2(b *testing.B) {
-	guests := jstest.Start(b, jstest.App{Source: `export default {
-		async scheduled() {
-			const key = await crypto.subtle.importKey('raw', new Uint8Array(8), 'PBKDF2', false, ['deriveBits']);
-			await crypto.subtle.deriveBits({name: 'PBKDF2', hash: 'SHA-256', salt: new Uint8Array(16), iterations: 1e5}, key, 256);
-		},
-	}`})
-	guest, library := time.Hour, time.Hour
-	for b.Loop() {
-		began := time.Now()
-		if exit := guests.Run(b.Context(), nil); exit != (runtime.Exit{HasCode: true}) {
-			b.Fatalf("%+v", exit)
-		}
-		guest, began = min(guest, time.Since(began)), time.Now()
-		if _, err := pbkdf2.Key(sha256.New, "password", make([]byte, 16), 100_000, 32); err != nil {
-			b.Fatal(err)
-		}
-		library = min(library, time.Since(began))
-	}
-	b.ReportMetric(guest.Seconds()*1000, "guest-ms")
-	b.ReportMetric(float64(guest)/float64(library), "guest/go")
 }

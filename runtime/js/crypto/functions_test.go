@@ -8,7 +8,6 @@ import (
 	"crypto/hkdf"
 	"crypto/hmac"
 	gopbkdf2 "crypto/pbkdf2"
-	"crypto/sha256"
 	"errors"
 	"maps"
 	"slices"
@@ -236,22 +235,4 @@ func FuzzImport(f *testing.F) {
 			t.Errorf("the public key %x has become %x", key[1], again[1])
 		}
 	})
-}
-
-// BenchmarkRSA shows what it costs to read the key for each signature.
-func BenchmarkRSA(b *testing.B) {
-	key, sum := call[[]any](b, "cryptoGenerateRSA", 2048, 65537), make([]byte, sha256.Size)
-	signature := call[[]byte](b, "cryptoSignRSA", key[2], "SHA-256", sum)
-	for name, work := range map[string]func(){
-		"read private": func() { _, _ = parseKey("pkcs8", key[2].([]byte)) },
-		"read public":  func() { _, _ = parseKey("spki", key[1].([]byte)) },
-		"sign":         func() { call[any](b, "cryptoSignRSA", key[2], "SHA-256", sum) },
-		"verify":       func() { call[any](b, "cryptoVerifyRSA", key[1], "SHA-256", sum, nil, signature) },
-	} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				work()
-			}
-		})
-	}
 }
