@@ -1,5 +1,5 @@
 # Builds releases: archives, packages, SBOMs and checksums. `make package` builds a release from the
-# working tree without publishing it. docs/decisions/009-releases.md explains the choices.
+# working tree without publishing it. docs/internals/decisions/009-releases.md explains the choices.
 version: 2
 project_name: wasmatrix
 
@@ -47,6 +47,8 @@ archives:
         strip_parent: true
         info: *file
       - src: "docs/*.md"
+        info: *file
+      - src: "docs/{guide,reference}/*.md"
         info: *file
       - src: "deploy/{ci,systemd,nomad,container,cloud-init,prometheus,grafana,ansible}/*"
         info: *file

@@ -20,7 +20,7 @@ TAGS    := $(TAGS),portable
 endif
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-# Builds and tests use wazero with our patches: see docs/decisions/019-patched-compiler.md.
+# Builds and tests use wazero with our patches: see docs/internals/decisions/019-patched-compiler.md.
 PATCHED := bin/.patched/go.mod
 
 # e2e/rig builds with the same flags, to share the build cache.
@@ -79,7 +79,7 @@ build engine check lint-go test setup setup-and-compile availability faults stra
 $(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
 
-# It runs on this machine, also in a build for another one. See docs/decisions/026-javascript.md.
+# It runs on this machine, also in a build for another one. See docs/internals/decisions/026-javascript.md.
 ENGINE := CGO_ENABLED=0 GOOS= GOARCH= go run $(BUILD) ./scripts/engine
 
 engine: ## build the current engine for JavaScript, or fail; needs cargo and npm

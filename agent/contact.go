@@ -16,8 +16,8 @@ import (
 
 // Instances that must never run twice (on_partition stop) run only while the node has contact with
 // the leader. The node renews contact regularly, and each grant of the leader is valid for a
-// limited time after the request. docs/decisions/006-on-partition.md explains why no other copy can
-// run during that time.
+// limited time after the request. docs/internals/decisions/006-on-partition.md explains why no
+// other copy can run during that time.
 
 var (
 	// errNoContact ends a run when the node has lost contact with the leader.

@@ -11,7 +11,7 @@ import (
 )
 
 // This file limits the harm of a guest that ends its node. See
-// docs/decisions/027-guests-that-end-nodes.md.
+// docs/internals/decisions/027-guests-that-end-nodes.md.
 
 // votersPatience is how long the instance of a lost node waits for the voters before it runs
 // anyway.

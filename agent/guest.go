@@ -151,7 +151,7 @@ func (i *instance) losesFile(name string) {
 func (i *instance) losesDatabase(name string) {
 	if !i.lostRows.Swap(true) {
 		i.out.remark("the program has written to the SQLite file %q, whose changes are lost when its guest ends, "+
-			"as it may after each request; use the cluster's database, as docs/sql-guests.md shows", i.shown(name))
+			"as it may after each request; use the cluster's database, as docs/reference/sql-drivers.md shows", i.shown(name))
 	}
 }
 

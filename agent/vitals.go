@@ -25,7 +25,7 @@ type Process struct {
 // counts holds how often things have happened since the agent started.
 type counts struct {
 	began           time.Time
-	cores           int // before docs/decisions/005-spare-processors.md adds any
+	cores           int // before docs/internals/decisions/005-spare-processors.md adds any
 	starts, crashes atomic.Uint64
 }
 

@@ -2,5 +2,5 @@
 // targets.
 //
 // It runs bin/wasmatrix, which `make bench` builds first. The targets stand only here;
-// docs/benchmarks.md has the results.
+// docs/internals/benchmarks.md has the results.
 package main

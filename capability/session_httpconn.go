@@ -17,8 +17,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
-// The steps with which a process opens a connection for its requests; see docs/guest-abi.md. They
-// aren't valid in HTTP, so older nodes refuse them, and the same module still runs there.
+// The steps with which a process opens a connection for its requests; see
+// docs/reference/guest-abi.md. They aren't valid in HTTP, so older nodes refuse them, and the same
+// module still runs there.
 const (
 	stepPlan, stepDial, stepHandshake = "(plan)", "(dial)", "(handshake)"
 	connField                         = "(connection)"

@@ -8,7 +8,7 @@ import (
 )
 
 // Values is a list of SQL values. Guests, nodes and the log of the databases all use this encoding
-// (docs/guest-abi.md), so rows aren't converted on their way.
+// (docs/reference/guest-abi.md), so rows aren't converted on their way.
 //
 // A value is one byte for its kind and then its content: nothing for null, 8 bytes for numbers and
 // booleans, and otherwise a length of 4 bytes and that many bytes. Numbers are little-endian.

@@ -8,7 +8,7 @@ import (
 )
 
 // Status is the outcome of a call as the guest gets it. The numbers are part of the guest ABI
-// (docs/guest-abi.md) and never change.
+// (docs/reference/guest-abi.md) and never change.
 type Status int32
 
 // The statuses.

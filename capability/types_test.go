@@ -56,7 +56,7 @@ func TestPermissionsDoNotOverlap(t *testing.T) {
 }
 
 func TestEveryDeclarationIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/capabilities.md")
+	page, err := os.ReadFile("../docs/reference/capabilities.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestEveryDeclarationIsDocumented(t *testing.T) {
 		words := slices.Concat([]string{declared.name}, Permissions(declared.name), declared.backendNames(), keysOf(declared))
 		for _, word := range words {
 			if !strings.Contains(string(page), "`"+word) {
-				t.Errorf("docs/capabilities.md doesn't mention `%s` of type %s", word, declared.name)
+				t.Errorf("docs/reference/capabilities.md doesn't mention `%s` of type %s", word, declared.name)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 func TestConfigurationReferenceIsUpToDate(t *testing.T) {
-	clitest.Golden(t, filepath.Join("..", "docs", "configuration.md"), []byte(configuration()))
+	clitest.Golden(t, filepath.Join("..", "docs", "reference", "configuration.md"), []byte(configuration()))
 }
 
 func configuration() string {
@@ -35,7 +35,7 @@ func configuration() string {
 		"written as on the command line: `join: 10.0.0.5,10.0.0.6` or `label: zone=a`. Relative paths start at the\n" +
 		"node's working directory. Unknown keys, duplicate keys and invalid values are errors, reported with file,\n" +
 		"line and column.\n" +
-		"[deploy/wasmatrix.yaml](../deploy/wasmatrix.yaml) is a commented template.\n\n" +
+		"[deploy/wasmatrix.yaml](../../deploy/wasmatrix.yaml) is a commented template.\n\n" +
 		"## Check the configuration\n\n" +
 		"Run `wasmatrix agent --check-config` with the same flags and environment as the node. If the configuration is\n" +
 		"valid, it prints `ok` and every setting that differs from its default, with its source, and exits with 0.\n" +

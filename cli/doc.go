@@ -7,7 +7,8 @@
 // the packages client, flags, usage, output and view.
 //
 // [Main] prints errors and turns them into the codes of package exit. The command tree defines all
-// flags, their environment variables, defaults and help texts; docs/cli.md is generated from it.
+// flags, their environment variables, defaults and help texts; docs/reference/cli.md is generated
+// from it.
 //
 // Calls are retried within --timeout while the cluster has no leader. A retried start uses the same
 // instance ids, so nothing starts twice. The CLI only rejects what it can't parse; the cluster

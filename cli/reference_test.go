@@ -16,9 +16,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
-// docs/cli.md is generated from the command tree.
+// docs/reference/cli.md is generated from the command tree.
 func TestReferenceIsUpToDate(t *testing.T) {
-	clitest.Golden(t, filepath.Join("..", "docs", "cli.md"), []byte(reference()))
+	clitest.Golden(t, filepath.Join("..", "docs", "reference", "cli.md"), []byte(reference()))
 }
 
 // flagOnly reports whether a flag has no environment variable. A variable that is set for another
@@ -113,7 +113,7 @@ func reference() string {
 		"`-aojson` is short for `-a -o json`.\n" +
 		"Most flags can also be set with an environment variable; a flag overrides its variable.\n\n" +
 		"Results go to stdout and diagnostics to stderr. Exit codes: 0 for success, 1 if the operation failed, 2 for a usage error.\n" +
-		"`deploy` has [two more](apps.md#exit-codes).\n" +
+		"`deploy` has [two more](apps.md#output-and-exit-codes).\n" +
 		"Errors have the form `error: MESSAGE (ERROR_CODE)`, or are JSON with `-o json`.\n\n" +
 		"On a narrow terminal, tables shorten long cells and hide the least important columns; an … in the heading marks that.\n" +
 		"Pipes get complete tables. States and errors are colored on a terminal, unless `NO_COLOR` is set or `TERM` is `dumb`.\n" +

@@ -128,7 +128,7 @@ func (c Config) Validate() error {
 }
 
 // timing holds the durations that TimingMultiplier scales. The Raft timeouts were chosen by
-// measurement: docs/decisions/002-timeouts.md.
+// measurement: docs/internals/decisions/002-timeouts.md.
 type timing struct {
 	// A tenth to a fifth of LeaderPace must be longer than beat, and shorter than Heartbeat.
 	raftcopy.Timing

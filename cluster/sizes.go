@@ -7,7 +7,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// The reasons for these numbers are in docs/decisions/003-choosing-voters.md.
+// The reasons for these numbers are in docs/internals/decisions/003-choosing-voters.md.
 const (
 	// littleData is the size below which a vote moves at once, and to a disk of any size.
 	littleData = 32 << 20

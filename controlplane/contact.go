@@ -19,7 +19,7 @@ import (
 
 // An instance that must never run twice (on_partition stop) runs only while its node holds a lease
 // from the leader, called contact. The lease counts from when the node asked for it.
-// docs/decisions/006-on-partition.md explains why that is enough.
+// docs/internals/decisions/006-on-partition.md explains why that is enough.
 const (
 	// contactFor is the length of a lease: longer than a failover takes, but not much longer than
 	// it takes to notice a lost node. Never make it shorter than in an older version.

@@ -27,7 +27,7 @@ import (
 //
 // Older versions neither make nor keep proofs, so all records count as proven while one is in the
 // cluster. Then the leader adopts the instances that lack a proof, and asks for proofs from then
-// on. See docs/decisions/021-proofs-for-secrets.md.
+// on. See docs/internals/decisions/021-proofs-for-secrets.md.
 
 // adoptLook is how often the leader checks whether it can ask for proofs.
 const adoptLook = time.Second

@@ -64,7 +64,7 @@ func TestAnsibleTasksAreWellFormed(t *testing.T) {
 }
 
 func TestAnsibleUsesExistingCommands(t *testing.T) {
-	reference, tasks := read(t, "../docs/cli.md"), read(t, "ansible/roles/wasmatrix/tasks/restart.yml")
+	reference, tasks := read(t, "../docs/reference/cli.md"), read(t, "ansible/roles/wasmatrix/tasks/restart.yml")
 	commands := regexp.MustCompile(`argv: \[wasmatrix, (\w+), (\w+),(.*)\]`).FindAllStringSubmatch(tasks, -1)
 	if len(commands) != 2 {
 		t.Fatalf("%d commands found: does this test still read the role right?", len(commands))
@@ -73,7 +73,7 @@ func TestAnsibleUsesExistingCommands(t *testing.T) {
 		common, _, _ := strings.Cut(reference, "\n## wasmatrix ")
 		_, section, found := strings.Cut(reference, "wasmatrix "+m[1]+" "+m[2])
 		if !found {
-			t.Errorf("docs/cli.md has no wasmatrix %s %s", m[1], m[2])
+			t.Errorf("docs/reference/cli.md has no wasmatrix %s %s", m[1], m[2])
 		}
 		for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(m[3], -1) {
 			if !strings.Contains(common+section, flag) {

@@ -15,12 +15,13 @@ const (
 )
 
 func TestEveryAlertHasTestAndRunbook(t *testing.T) {
-	rules, tests, page := read(t, rulesFile), read(t, "prometheus/wasmatrix.rules.test.yml"), read(t, "../docs/alerts.md")
+	rules, tests := read(t, rulesFile), read(t, "prometheus/wasmatrix.rules.test.yml")
+	page := read(t, "../docs/reference/prometheus-alerts.md")
 	var names []string
 	for _, rule := range strings.Split(rules, "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
 		names = append(names, name)
-		want := "docs/alerts.md#" + strings.ToLower(name) + "\n"
+		want := "docs/reference/prometheus-alerts.md#" + strings.ToLower(name) + "\n"
 		if !strings.Contains(rule, "runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/"+want) {
 			t.Errorf("the runbook_url of %s doesn't point to %s", name, want)
 		}
@@ -28,12 +29,12 @@ func TestEveryAlertHasTestAndRunbook(t *testing.T) {
 			t.Errorf("%s has no test in which it fires", name)
 		}
 		if !strings.Contains(page, "\n## "+name+"\n") {
-			t.Errorf("docs/alerts.md has no section for %s", name)
+			t.Errorf("docs/reference/prometheus-alerts.md has no section for %s", name)
 		}
 	}
 	for _, m := range regexp.MustCompile(`(?m)^## (\w+)$`).FindAllStringSubmatch(page, -1) {
 		if !slices.Contains(names, m[1]) {
-			t.Errorf("docs/alerts.md has a section for %s, but there is no such alert", m[1])
+			t.Errorf("docs/reference/prometheus-alerts.md has a section for %s, but there is no such alert", m[1])
 		}
 	}
 	if len(names) < 20 {
@@ -41,7 +42,7 @@ func TestEveryAlertHasTestAndRunbook(t *testing.T) {
 	}
 }
 
-// Another test compares docs/metrics.md with the metrics of a real node.
+// Another test compares docs/reference/metrics.md with the metrics of a real node.
 func TestRulesAndDashboardUseExistingMetricsAndLabels(t *testing.T) {
 	known := documented(t)
 	asked := expressions(t)
@@ -66,7 +67,7 @@ func TestRulesAndDashboardUseExistingMetricsAndLabels(t *testing.T) {
 				}
 			}
 			if !ours && strings.HasPrefix(name, "wasmatrix_") {
-				t.Errorf("%s uses %s, which is not in docs/metrics.md: %s", where, name, expr)
+				t.Errorf("%s uses %s, which is not in docs/reference/metrics.md: %s", where, name, expr)
 			}
 			if !ours {
 				labels = []string{foreign[name]}
@@ -94,16 +95,16 @@ func TestRulesAndDashboardUseExistingMetricsAndLabels(t *testing.T) {
 	}
 }
 
-// documented returns the labels of each metric in docs/metrics.md.
+// documented returns the labels of each metric in docs/reference/metrics.md.
 func documented(t *testing.T) map[string][]string {
 	t.Helper()
 	known := map[string][]string{}
 	row := regexp.MustCompile("(?m)^\\| `(wasmatrix_\\w+)` \\| \\w+ \\| ([^|]*) \\|")
-	for _, m := range row.FindAllStringSubmatch(read(t, "../docs/metrics.md"), -1) {
+	for _, m := range row.FindAllStringSubmatch(read(t, "../docs/reference/metrics.md"), -1) {
 		known[m[1]] = strings.Fields(strings.NewReplacer("`", "", ",", "", "none", "").Replace(m[2]))
 	}
 	if len(known) < 50 {
-		t.Fatalf("only %d metrics found in docs/metrics.md: does this test still read it right?", len(known))
+		t.Fatalf("only %d metrics found in docs/reference/metrics.md: does this test still read it right?", len(known))
 	}
 	return known
 }

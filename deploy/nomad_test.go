@@ -130,14 +130,14 @@ func TestNomadJobAndItsNodeAgreeOnTheMemory(t *testing.T) {
 }
 
 func TestNomadJobUsesExistingFlags(t *testing.T) {
-	reference := read(t, "../docs/configuration.md")
+	reference := read(t, "../docs/reference/configuration.md")
 	used := regexp.MustCompile(`"(--[a-z-]+)"`).FindAllStringSubmatch(read(t, jobFile), -1)
 	if len(used) == 0 {
 		t.Fatal("no flag found: does this test still read the job right?")
 	}
 	for _, m := range used {
 		if !strings.Contains(reference, "`"+m[1]+"`") {
-			t.Errorf("the job uses %s, which is not in docs/configuration.md", m[1])
+			t.Errorf("the job uses %s, which is not in docs/reference/configuration.md", m[1])
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 const unitFile = "systemd/wasmatrix.service"
 
 // exposure is the maximum exposure level that `systemd-analyze security` may report for the unit,
-// on a scale from 0 to 10. docs/install.md explains the remaining exposure.
+// on a scale from 0 to 10. docs/reference/install.md explains the remaining exposure.
 const exposure = 1.6
 
 func TestSystemdAcceptsTheUnit(t *testing.T) {
@@ -56,13 +56,14 @@ func TestUnitExposureDoesNotGrow(t *testing.T) {
 	if level > exposure {
 		t.Errorf("the exposure level is %v, want at most %v:\n%s", level, exposure, said)
 	}
-	if want := "**" + strconv.FormatFloat(exposure, 'f', 1, 64) + "**"; !strings.Contains(read(t, "../docs/install.md"), want) {
-		t.Errorf("docs/install.md doesn't give the exposure level as %s", want)
+	want := "**" + strconv.FormatFloat(exposure, 'f', 1, 64) + "**"
+	if !strings.Contains(read(t, "../docs/reference/install.md"), want) {
+		t.Errorf("docs/reference/install.md doesn't give the exposure level as %s", want)
 	}
 }
 
 func TestDeploymentsUseExistingFlagsAndVariables(t *testing.T) {
-	reference := read(t, "../docs/cli.md") + read(t, "../docs/configuration.md")
+	reference := read(t, "../docs/reference/cli.md") + read(t, "../docs/reference/configuration.md")
 	variable := regexp.MustCompile(`WASMATRIX_[A-Z_]+`)
 	flag := regexp.MustCompile(`wasmatrix agent((?: --[a-z-]+(?:[= ][^-\s]\S*)?)+)`)
 	for _, file := range files(t) {

@@ -1,4 +1,4 @@
-# Configuration of a wasmatrix node. docs/configuration.md describes all settings.
+# Configuration of a wasmatrix node. docs/reference/configuration.md describes all settings.
 #
 # The commented-out lines show the defaults, or an example if there is no fixed default. Flags and
 # environment variables override this file.

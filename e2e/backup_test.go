@@ -50,10 +50,10 @@ func stores(t *testing.T, n *rig.Node, calls string, lines ...string) {
 	}
 }
 
-// nightly runs the script of docs/backups.md on the host of a node.
+// nightly runs the script of docs/reference/snapshots.md on the host of a node.
 func nightly(t *testing.T, n *rig.Node, dir string) error {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "docs", "backups.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "snapshots.md"))
 	script := regexp.MustCompile("(?s)## Every night.*?```sh\n(.*?)```").FindSubmatch(page)
 	bin := t.TempDir()
 	if err == nil {

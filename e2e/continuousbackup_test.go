@@ -133,7 +133,7 @@ func wantOrders(t *testing.T, n *rig.Node, all []order, before, after time.Time)
 // documentedRestore returns the flags of the commands in the manual that restore a backup.
 func documentedRestore(t *testing.T, placeholders ...string) (first, others []string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "docs", "continuous-backups.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "continuous-backups.md"))
 	commands := regexp.MustCompile(`(?m)^sudo .*wasmatrix agent --bind \S+ ([^#\n]*)`).FindAllStringSubmatch(string(page), -1)
 	if err != nil || len(commands) != 2 {
 		t.Fatalf("the manual has the commands %q: %v", commands, err)

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -110,23 +109,13 @@ func (r *reader) use(n *rig.Node) {
 	}
 }
 
-// follow runs the commands of a page. Each function in extra runs once, before the first command
-// that begins with its key, which is "SECTION: COMMAND".
+// follow runs the commands of a page, and the functions in extra as [pages.Follow] describes.
 func (r *reader) follow(page string, extra map[string]func()) {
 	r.t.Helper()
 	extra["Add a domain: curl"] = r.waitForCertificate
-	err := pages.Follow(filepath.Join("..", "docs", page), func(section, command string) string {
-		for key, do := range extra {
-			if strings.HasPrefix(section+": "+command, key) {
-				delete(extra, key)
-				do()
-			}
-		}
-		return r.types(r.bucket.Replace(command))
+	err := pages.Follow(filepath.Join("..", "docs", "guide", page), extra, func(c pages.Command) string {
+		return r.types(r.bucket.Replace(c.Text))
 	})
-	for key := range extra {
-		err = errors.Join(err, fmt.Errorf("%s has no command %q", page, key))
-	}
 	if err != nil {
 		r.t.Fatal(err)
 	}

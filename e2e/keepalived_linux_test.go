@@ -40,7 +40,7 @@ func TestLargeKeepalivedMovesTheAddressAsTheManualSays(t *testing.T) {
 	c.Any().Run("--name", "site", "--http", "/", "--count", "3", "--static", "../examples/site/files")
 	sh("ip netns add %s; ip -n %[1]s link add lan up type bridge; ip -n %[1]s addr add 192.0.2.1/24 dev lan", lan)
 	defer sh("ip netns del %s", lan)
-	recipe, pids := sh("sed -n '/^global_defs/,/^```/p' ../docs/traffic.md | grep -v '```'"), map[*rig.Node]int{}
+	recipe, pids := sh("sed -n '/^global_defs/,/^```/p' ../docs/reference/load-balancing.md | grep -v '```'"), map[*rig.Node]int{}
 	for i, n := range c.Nodes() {
 		sh("ip -n %s link add %s up master lan type veth peer name lan0 netns %d", lan, n.Name, n.PID())
 		sh("nsenter -n -t %d sh -ec 'ip addr add 192.0.2.1%d/24 dev lan0; ip link set lan0 up'", n.PID(), i)

@@ -67,8 +67,9 @@ func missingIn(some, all []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(some, one) }), " ")
 }
 
-// The libraries are those that the apps of docs/existing-apps.md require most often, and version 1
-// of the AWS SDK. They share one program, because a node compiles each for about a minute.
+// The libraries are those that the apps of docs/reference/existing-apps.md require most often, and
+// version 1 of the AWS SDK. They share one program, because a node compiles each for about a
+// minute.
 //
 //test:large
 func TestLargeLibrariesOfGoWork(t *testing.T) {

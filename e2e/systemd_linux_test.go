@@ -100,10 +100,10 @@ func bootSystemd(t *testing.T) systemdHost {
 		t.Fatal(err)
 	}
 	unit := readFile(t, filepath.Join(root, "deploy", "systemd", "wasmatrix.service"))
-	_, rest, _ := strings.Cut(string(readFile(t, filepath.Join(root, "docs", "install.md"))), "```\n[Service]\n")
+	_, rest, _ := strings.Cut(string(readFile(t, filepath.Join(root, "docs", "reference", "install.md"))), "```\n[Service]\n")
 	dropIn, _, found := strings.Cut(rest, "```")
 	if !found {
-		t.Fatal("docs/install.md doesn't show how to give the node a password file")
+		t.Fatal("docs/reference/install.md doesn't show how to give the node a password file")
 	}
 	for name, content := range map[string][]byte{
 		"wasmatrix": readFile(t, product.Client),

@@ -148,7 +148,7 @@ func (e *Engine) checkInterface(module []byte) error {
 		switch {
 		case ok && i.Kind == meter.KindFunction:
 			if wrong == nil && !sameType(offered, i) {
-				wrong = invalid("the module imports %s.%s as %s, but it is %s: declare it as docs/guest-abi.md does",
+				wrong = invalid("the module imports %s.%s as %s, but it is %s: declare it as docs/reference/guest-abi.md does",
 					i.Module, i.Name, typeText(i.Params, i.Results), typeText(offered.ParamTypes(), offered.ResultTypes()))
 			}
 		case len(missing) < shownImports:

@@ -61,7 +61,7 @@ var threadPanics = []string{"can't spawn worker thread", "Failed building the Ru
 
 const threadAdvice = "the program needs a thread, which WASI doesn't have. " +
 	"In Rust, use #[tokio::main(flavor = \"current_thread\")], and avoid " +
-	"spawn_blocking, tokio::fs, ServeDir, thread::spawn, and host names in tokio::net; see docs/rust.md"
+	"spawn_blocking, tokio::fs, ServeDir, thread::spawn, and host names in tokio::net; see docs/guide/rust.md"
 
 // Used implements [live.Memory].
 func (p *memoryPool) Used() (bytes, limit uint64) {

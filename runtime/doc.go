@@ -7,6 +7,6 @@
 //
 // A guest gets WASI preview 1 with arguments, environment, clocks, randomness, files, stdout and
 // stderr, but no network or input. Everything else goes through the imports of module wasmatrix
-// (docs/guest-abi.md), which a [capability.Session] answers. The package knows nothing about nodes,
-// policies or the names of modules. DESIGN.md explains its design.
+// (docs/reference/guest-abi.md), which a [capability.Session] answers. The package knows nothing
+// about nodes, policies or the names of modules. DESIGN.md explains its design.
 package runtime

@@ -17,12 +17,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
-// The commands in docs/building.md build the examples as components in each language.
+// The commands in docs/reference/building-guests.md build the examples as components in each
+// language.
 //
 //test:large
 func TestLargeComponentsAnswerRequests(t *testing.T) {
 	onlyLarge(t)
-	page, err := os.ReadFile("../docs/building.md")
+	page, err := os.ReadFile("../docs/reference/building-guests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +54,7 @@ func TestLargeComponentsAnswerRequests(t *testing.T) {
 //test:large
 func TestLargeEditedComponentsShareTheirCode(t *testing.T) {
 	onlyLarge(t)
-	page, err := os.ReadFile("../docs/building.md")
+	page, err := os.ReadFile("../docs/reference/building-guests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,9 +102,9 @@ func codeOf(t *testing.T, e *Engine, path string) (code [][]byte) {
 	return code
 }
 
-// The programs in docs/building.md are parts of the example.
+// The programs in docs/reference/building-guests.md are parts of the example.
 func TestDocumentedProgramsAreInTheExample(t *testing.T) {
-	page, err := os.ReadFile("../docs/building.md")
+	page, err := os.ReadFile("../docs/reference/building-guests.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,8 +31,8 @@ const (
 	i64 = api.ValueTypeI64
 )
 
-// hostFunction is a function that guests may import. docs/guest-abi.md describes them; a test
-// compares that page with them.
+// hostFunction is a function that guests may import. docs/reference/guest-abi.md describes them; a
+// test compares that page with them.
 type hostFunction struct {
 	name   string
 	params []api.ValueType

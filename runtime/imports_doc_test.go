@@ -15,7 +15,7 @@ import (
 // The documentation and the SDKs declare the functions as they are provided.
 func TestDeclarationsMatchHostFunctions(t *testing.T) {
 	for file, declaration := range map[string]string{
-		"../docs/guest-abi.md": `(?s)\n(?P<result>int\d+_t) (?P<name>\w+)\((?P<params>[^)]*)\);`,
+		"../docs/reference/guest-abi.md": `(?s)\n(?P<result>int\d+_t) (?P<name>\w+)\((?P<params>[^)]*)\);`,
 		"../sdk/c/wasmatrix.h": `(?s)\nWASMATRIX_IMPORT\(\w+\) ` +
 			`(?P<result>int\d+_t) wasmatrix_(?P<name>\w+)\((?P<params>[^)]*)\);`,
 		"../sdk/rust/src/imports.rs":    `(?s)\n    pub fn (?P<name>\w+)\((?P<params>[^)]*)\) -> (?P<result>\w+);`,
@@ -88,7 +88,7 @@ func signature(params, result string, grouped bool) string {
 }
 
 func TestStatusesAreDocumented(t *testing.T) {
-	page := readFile(t, "../docs/guest-abi.md")
+	page := readFile(t, "../docs/reference/guest-abi.md")
 	for s := capability.OK; s >= capability.Interrupted; s-- {
 		if row := fmt.Sprintf("| %d | `%s` |", s, s); !strings.Contains(page, row) {
 			t.Errorf("no row %q", row)

@@ -237,12 +237,12 @@ func TestLargeSDKsOfSpinUseDatabases(t *testing.T) {
 	})
 }
 
-// The commands in docs/sql-guests.md build the example.
+// The commands in docs/reference/sql-drivers.md build the example.
 //
 //test:large
 func TestLargeGuestbooksAsComponents(t *testing.T) {
 	onlyLarge(t)
-	root, e, page := t.TempDir(), newEngine(t), readFile(t, "../docs/sql-guests.md")
+	root, e, page := t.TempDir(), newEngine(t), readFile(t, "../docs/reference/sql-drivers.md")
 	shell(t, "..", `cp -r examples "$0"; cd "$0"`+"\n"+prepareComponents(t), root)
 	for _, title := range []string{"### JavaScript", "### Python"} {
 		t.Run(title, func(t *testing.T) {
@@ -256,6 +256,6 @@ func TestLargeGuestbooksAsComponents(t *testing.T) {
 // descriptions of WASI in examples/guestbook/wit.
 func prepareComponents(t *testing.T) string {
 	t.Helper()
-	commands := documentedCommands(t, readFile(t, "../docs/building.md"), "## Components for HTTP")
+	commands := documentedCommands(t, readFile(t, "../docs/reference/building-guests.md"), "## Components for HTTP")
 	return strings.ReplaceAll(commands, "chat", "guestbook")
 }

@@ -279,10 +279,10 @@ func testGuestbook(t *testing.T, e *Engine, m *Module) {
 	}
 }
 
-// The programs in JavaScript and Python in docs/sql-guests.md are parts of the example.
+// The programs in JavaScript and Python in docs/reference/sql-drivers.md are parts of the example.
 func TestDocumentedSQLIsInTheExample(t *testing.T) {
 	for language, file := range map[string]string{"js": "js/guestbook.js", "python": "py/app.py"} {
-		_, shown, found := strings.Cut(readFile(t, "../docs/sql-guests.md"), "```"+language+"\n")
+		_, shown, found := strings.Cut(readFile(t, "../docs/reference/sql-drivers.md"), "```"+language+"\n")
 		if shown, _, _ = strings.Cut(shown, "```"); !found || !strings.Contains(readFile(t, examples+"guestbook/"+file), shown) {
 			t.Errorf("%s doesn't contain this:\n%s", file, shown)
 		}

@@ -72,7 +72,7 @@ func refuseSpin1(face *meter.Interface) error {
 	}
 	return invalid("the module was built with an SDK for Spin 1, or with Spin's SDK for TinyGo, whose interface wasmatrix does " +
 		"not provide: build it with an SDK for Spin 3 or 4 that exports wasi:http, or deploy Go code as an ordinary server " +
-		"with net/http (docs/go.md)")
+		"with net/http (docs/reference/go.md)")
 }
 
 // isOfOldSpin reports whether only SDKs for Spin 1 and 2 import or export an interface.

@@ -15,7 +15,7 @@ cp -R "$(go list -m -f '{{.Dir}}' "$module")" "$dir/wazero"
 chmod -R u+w "$dir/wazero"
 for patch in runtime/patch/wazero/*.patch; do
 	if ! git apply --directory="$dir/wazero" "$patch"; then
-		echo "$patch doesn't fit this version of wazero; see docs/decisions/019-patched-compiler.md" >&2
+		echo "$patch doesn't fit this version of wazero; see docs/internals/decisions/019-patched-compiler.md" >&2
 		exit 1
 	fi
 done

@@ -21,6 +21,7 @@ export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath ${GOFLAGS:-}"
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 git archive "$2" | tar -x -C "$tree"
+[[ -d $tree/docs/reference ]] || ln -s . "$tree/docs/reference" # up to 0.6, all pages were in docs/
 go test -vet=off ./internal/conventions -run '^TestReleasedNamesStay$' -record.tree "$tree" -record.file "$tree/names"
 go tool -modfile=tools/go.mod buf build "$tree/proto" --exclude-source-info -o "$tree/api.binpb.gz"
 mv "$tree/names" "$names"

@@ -37,6 +37,6 @@ done
 put versioned ''
 put 'versioned?versioning=' '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 # The second identity gets the manual's policy for a protected backup.
-put 'versioned?policy=' "$(sed -n '/^{$/,/^}$/p' "$(dirname "$0")/../docs/break-in.md" |
+put 'versioned?policy=' "$(sed -n '/^{$/,/^}$/p' "$(dirname "$0")/../docs/reference/break-in.md" |
 	sed 's/BUCKET/versioned/g; s|{"Effect"|{"Principal": "arn:aws:iam::*:user/writer", "Effect"|')"
 "$@"

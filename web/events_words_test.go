@@ -10,7 +10,7 @@ import (
 )
 
 func TestEachEventOfTheManualHasASentence(t *testing.T) {
-	manual, err := os.ReadFile("../docs/events.md")
+	manual, err := os.ReadFile("../docs/reference/events.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 // welcome rejects requests that another website makes through a user's browser, by their Origin and
 // Sec-Fetch-Site headers. A node that listens on loopback also rejects domain names as Host: a
 // website can point its own domain to 127.0.0.1 to read from there (DNS rebinding). Other nodes
-// accept any name, see docs/decisions/010-status-page.md.
+// accept any name, see docs/internals/decisions/010-status-page.md.
 func (s *Server) welcome(r *http.Request) error {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != "http://"+r.Host && origin != "https://"+r.Host {
 		return rpc.Errorf(rpc.PermissionDenied, "requests from origin %q are not allowed", origin)

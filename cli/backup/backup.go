@@ -138,13 +138,14 @@ func versionsOf(b api.Backup) string {
 	if b.Protection == "" || b.Protection == store.Unversioned {
 		return ""
 	}
-	return "stay in the bucket, also erased data, unless a lifecycle rule expires noncurrent versions; see docs/break-in.md"
+	return "stay in the bucket, also erased data, unless a lifecycle rule expires noncurrent versions; " +
+		"see docs/reference/break-in.md"
 }
 
 func protectionOf(b api.Backup) string {
 	text, known := map[string]string{
 		store.Protected:   "yes, the cluster's credentials can't delete versions",
-		store.Changeable:  "no, the cluster's credentials can change the bucket's policy; see docs/break-in.md",
+		store.Changeable:  "no, the cluster's credentials can change the bucket's policy; see docs/reference/break-in.md",
 		store.Locked:      "only until the lock of each object expires, because the cluster's credentials can delete versions",
 		store.Deletable:   "no, the cluster's credentials can delete versions",
 		store.Unversioned: "no, the storage keeps no versions, so each voter could destroy the backup",

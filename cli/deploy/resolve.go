@@ -209,7 +209,8 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		}
 		if req.Spec.GetProcess() && req.Project == "" && jsbuild.Is(req.Module) {
 			c.IO.Remark("%s runs as a bundle, so it can't read its project or load code by a computed path. "+
-				"`project: .` deploys the whole project at /app; see docs/node.md before you add it to an app with data", one.Name)
+				"`project: .` deploys the whole project at /app; "+
+				"see docs/reference/nodejs.md before you add it to an app with data", one.Name)
 		}
 		if handler := r.handlerOf(one); handler != "" && r.builder.LacksHandler(ctx, c, program, handler) {
 			return rpc.Errorf(rpc.InvalidRequest, "%s has no handler %s, so each run would fail; add it to the default export: "+

@@ -12,5 +12,6 @@
 //   - Packages that don't compile for WASI get what other systems have: see port.go and stubs.go.
 //   - In a process, packages with a dummy for WASI get their files for Linux: see dummies.go.
 //
-// The package doesn't upload or start what it builds. docs/go.md describes the result for users.
+// The package doesn't upload or start what it builds. docs/reference/go.md describes the result for
+// users.
 package gobuild

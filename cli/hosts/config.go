@@ -14,7 +14,7 @@ const (
 	configFile = "/etc/wasmatrix/wasmatrix.yaml"
 	// signature begins the configuration files that `cluster up` has written.
 	signature = "# Written by `wasmatrix cluster up`."
-	heading   = signature + " You may edit it: see docs/configuration.md.\n"
+	heading   = signature + " You may edit it: see docs/reference/configuration.md.\n"
 )
 
 // config is the configuration file of a node.

@@ -237,7 +237,7 @@ func (s *setup) chooseSettings() error {
 	grows := find(s.hosts, (*host).empty) != nil
 	if grows && s.first.config.get("ingress-tls") != "" {
 		return fmt.Errorf("%s has ingress-tls, and new nodes would serve plain HTTP without its files; "+
-			"add the hosts by hand, as in docs/install.md", s.first.target)
+			"add the hosts by hand, as in docs/reference/install.md", s.first.target)
 	}
 	s.shared = settings{}
 	bind := ingressBind(s.first)

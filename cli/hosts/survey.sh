@@ -11,7 +11,7 @@ free() {
 }
 
 if [ ! -d /run/systemd/system ]; then
-	echo "it doesn't run Linux with systemd; docs/install.md has other ways to run a node" >&2
+	echo "it doesn't run Linux with systemd; docs/reference/install.md has other ways to run a node" >&2
 	exit 1
 fi
 for tool in awk base64 bash find gzip sha256sum timeout; do

@@ -145,7 +145,8 @@ func (u *upgrade) checkNodes(ctx context.Context) error {
 		err := h.ready(ctx)
 		if h.pid == "" {
 			if err == nil {
-				return fmt.Errorf("%s: its node doesn't run as the unit wasmatrix; docs/upgrading.md has the steps by hand", h.target)
+				return fmt.Errorf("%s: its node doesn't run as the unit wasmatrix; "+
+					"docs/reference/upgrading.md has the steps by hand", h.target)
 			}
 			err = errors.New("it doesn't run")
 		} else if err != nil {
@@ -257,7 +258,8 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 	}
 	h.installed = h.source.sum
 	if kept != "" {
-		u.say(h, "replaced only %s, since its unit is from a package or your own; docs/upgrading.md lists changes of the unit", path)
+		u.say(h, "replaced only %s, since its unit is from a package or your own; "+
+			"docs/reference/upgrading.md lists changes of the unit", path)
 	}
 	if err := h.await(ctx, u.c.Timeout, h.pid); err != nil {
 		if previous != "" && h != u.broken && errors.Is(err, errExits) { // a slow one may be converting data

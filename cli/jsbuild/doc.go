@@ -4,6 +4,6 @@
 // unchanged. The same files always give the same script, wherever the project is. Whatever a node
 // would lack, such as a module of Node.js, is reported here and not in a request.
 //
-// The package doesn't check types, install packages or run anything. docs/javascript.md describes
-// the result for users.
+// The package doesn't check types, install packages or run anything. docs/reference/javascript.md
+// describes the result for users.
 package jsbuild

@@ -57,7 +57,8 @@ func (b *bundler) explain(m api.Message) string {
 		return "the file seems to be in UTF-16; save it as UTF-8"
 	}
 	if match := noExport.FindStringSubmatch(m.Text); match != nil {
-		return fmt.Sprintf("wasmatrix's %s has no export %s; docs/javascript-apis.md lists what it has", match[1], match[2])
+		return fmt.Sprintf("wasmatrix's %s has no export %s; docs/reference/javascript-apis.md lists what it has",
+			match[1], match[2])
 	}
 	if match := noLoader.FindStringSubmatch(m.Text); match != nil {
 		return fmt.Sprintf("%s files can't be imported; name the file .txt for its text or .bin for its bytes, "+

@@ -62,7 +62,8 @@ func (p *project) noteExamples() {
 		}
 	}
 	if known != nil {
-		p.notef("everyone who has the project knows the value of %s: replace it with a secret (docs/secrets.md)", someOf(known))
+		p.notef("everyone who has the project knows the value of %s: replace it with a secret (docs/guide/secrets.md)",
+			someOf(known))
 	}
 	if local != nil {
 		p.notef("the value of %s names localhost: check it before the deploy", someOf(local))

@@ -28,14 +28,15 @@ func CheckUnused(dir string) error {
 			return invalid("found %s, but init can't take over a Python project, so nothing was created. "+
 				"A WSGI app, such as one with Flask, runs as a component: create one with `wasmatrix init --template python NEW`, "+
 				"and move your code there. Its files don't last, so it needs the cluster's database in place of sqlite3. "+
-				"Packages with native code don't work; see docs/building.md#python", names[at])
+				"Packages with native code don't work; see docs/reference/building-guests.md#python", names[at])
 		}
 		for _, name := range names {
 			if projectFile.MatchString(path.Base(name)) {
 				return invalid("found %s, but no go.mod (Go), package.json (Node.js) or Cargo.toml (Rust) at the top level, "+
 					"so nothing was created; create one with `go mod init NAME`, `npm init -y` or `cargo init`, "+
 					"run init in the server's directory, "+
-					"or write wasmatrix.yaml as docs/apps.md shows; for a new app, name a new directory or a --template", name)
+					"or write wasmatrix.yaml as docs/guide/first-app.md shows; "+
+					"for a new app, name a new directory or a --template", name)
 			}
 		}
 	}

@@ -90,7 +90,8 @@ func readNodeProject(base project, choices Choices) (*project, error) {
 	if r := n.findRecipe(); n.runs(r) {
 		if isBundle && r.project != "" {
 			return nil, invalid("%s is installed outside of this directory, but not in a workspace around it, so init can't follow "+
-				"a build of %s; write wasmatrix.yaml as docs/node.md shows. Nothing was created", n.outsidePackage(), r.uses)
+				"a build of %s; write wasmatrix.yaml as docs/guide/your-server.md shows. Nothing was created",
+				n.outsidePackage(), r.uses)
 		}
 		n.followRecipe(r)
 	}

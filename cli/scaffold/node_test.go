@@ -69,7 +69,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"sh start.sh x":                       `args: [x] env: A: "1"`,
 		"node bin/www & node web":             "`node bin/www` of the script start is left out",
 		"sequelize db:migrate && node web":    "install the project's packages first",
-		"next start":                          "docs/frameworks.md … Nothing was created",
+		"next start":                          "docs/reference/frameworks.md … Nothing was created",
 		"cd bin && node www":                  `module: "bin/www" … PWD: "/app/bin"`,
 		"node web | pino-pretty":              "`pino-pretty` of the script start is left out … web.js",
 		"npm start":                           "in an endless loop",
@@ -104,10 +104,10 @@ func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
 		{"next", "node .next/standalone/server.js", "", next},
 		{"next", "node web && next start", "", next + ` … module: "web.js" project: . # the process sees these files in /app process`},
 		{"next", "node web", "", `module: "web.js" build: "npm install && npm run build" project: . `},
-		{"next", "next start", "export default { output: 'export' }", "docs/sites.md"},
+		{"next", "next start", "export default { output: 'export' }", "docs/reference/sites.md"},
 		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: !build node_modules .nuxt`},
 		{"@astrojs/node", "astro dev", "", `allowedDomains … passthroughImageService … module: "dist/server/entry.mjs"`},
-		{"astro", "astro dev", "", "docs/sites.md"},
+		{"astro", "astro dev", "", "docs/reference/sites.md"},
 		{"@react-router/serve", "node web ./build/server/index.js", "", "ignored: !build"},
 	} {
 		wantInOrder(t, adoptFiles(t, map[string]string{

@@ -181,7 +181,8 @@ func (n *nodeProject) programOf(c dockerfile.Command) (p program, err error) {
 	case c.Beside || !dockerfile.Known(c.Args...) || !dockerfile.Known(c.Dir):
 		err = errors.New("it runs beside other commands, or depends on them, or they depend on its output")
 	case slices.Contains(frontEnds, name):
-		err = errors.New("this server doesn't run in a guest; docs/frameworks.md and docs/sites.md say how to deploy its build")
+		err = errors.New("this server doesn't run in a guest; " +
+			"docs/reference/frameworks.md and docs/reference/sites.md say how to deploy its build")
 	case slices.Contains(spawners, name):
 		err = errors.New("a guest can't start other programs; use `node FILE`, or run the command on your machine")
 	case name == "nest":

@@ -21,7 +21,7 @@ var serverScripts = strings.Fields("start:server server")
 
 var (
 	errNoStart = errors.New("found no server; add a script such as \"start\": \"node server.js\", " +
-		"or see docs/sites.md for a site without a server")
+		"or see docs/reference/sites.md for a site without a server")
 	errNotInstalled = errors.New("install the project's packages first, in its own directory")
 
 	developmentScript = regexp.MustCompile(`(^|:)(dev|develop|development|watch)($|:)`)

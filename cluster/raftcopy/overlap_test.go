@@ -258,6 +258,7 @@ func TestRaftCountsCopiesOnlyInKnownPlaces(t *testing.T) {
 		"s.commitment.match(s.peer.ID, last.Index)",            // in updateLastAppended
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the library has changed, so check the rules in docs/decisions/036-one-sync.md; it counts copies here: %q", got)
+		t.Errorf("the library has changed, so check the rules in docs/internals/decisions/036-one-sync.md; "+
+			"it counts copies here: %q", got)
 	}
 }

@@ -111,7 +111,7 @@ func (c Config) Validate() error {
 }
 
 // timing holds the durations that TimingMultiplier scales. They were chosen by measurement:
-// docs/decisions/007-replicated-keys.md.
+// docs/internals/decisions/007-replicated-keys.md.
 type timing struct {
 	raftcopy.Timing
 

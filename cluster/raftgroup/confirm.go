@@ -16,9 +16,9 @@ import (
 //
 // Raft's VerifyLeader is not enough: it counts answers to heartbeats that were sent earlier. After
 // a pause of the process, such an answer may be older than the election of another leader
-// (docs/decisions/006-on-partition.md). Instead, the confirmer asks the voters for their term. If a
-// majority is in no later term, no other leader was elected before the question. So this leader has
-// everything that had been acknowledged by then.
+// (docs/internals/decisions/006-on-partition.md). Instead, the confirmer asks the voters for their
+// term. If a majority is in no later term, no other leader was elected before the question. So this
+// leader has everything that had been acknowledged by then.
 type confirmer struct {
 	mu      sync.Mutex // guards the fields below
 	waiting *round     // the next round; nil if nobody waits

@@ -46,7 +46,8 @@ var onlyCritical, onlyWarning, bothLevels = []string{Critical}, []string{Warning
 // secondCheck lets a problem last until the next check, which comes after five seconds.
 const secondCheck = 2500 * time.Millisecond
 
-// Kinds has all kinds, the more fundamental ones first. A test compares it with docs/problems.md.
+// Kinds has all kinds, the more fundamental ones first. A test compares it with
+// docs/reference/built-in-alerts.md.
 var Kinds = []Kind{
 	{Quorum, onlyCritical, secondCheck},
 	{Link, bothLevels, 15 * time.Second},

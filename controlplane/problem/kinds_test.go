@@ -11,7 +11,7 @@ import (
 )
 
 func TestManualHasTheKindsAndTheirLevels(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/problems.md")
+	manual, err := os.ReadFile("../../docs/reference/built-in-alerts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

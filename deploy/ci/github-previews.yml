@@ -6,7 +6,7 @@
 #   variable CLUSTER_VERSION        the version of your cluster, such as v1.2.3
 #   secret CLUSTER_PREVIEW_TOKEN    from `wasmatrix token create --previews APP`
 #
-# If the nodes are on a private network, as after `cluster up`, also add these. docs/apps.md#deploy-from-ci has the steps.
+# If the nodes are on a private network, as after `cluster up`, also add these. docs/guide/ci.md has the steps.
 #   variable CLUSTER_SSH            USER@HOST for ssh, on that node's host
 #   variable CLUSTER_KNOWN_HOSTS    the line of known_hosts for that host
 #   secret CLUSTER_SSH_KEY          the private key of that user

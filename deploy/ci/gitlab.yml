@@ -6,7 +6,7 @@
 #   CLUSTER_PLAN_TOKEN      a token with the role viewer; masked
 #   CLUSTER_DEPLOY_TOKEN    a token with the role operator; masked and protected
 #
-# If the nodes are on a private network, as after `cluster up`, also add these. docs/apps.md#deploy-from-ci has the steps.
+# If the nodes are on a private network, as after `cluster up`, also add these. docs/guide/ci.md has the steps.
 #   CLUSTER_SSH             USER@HOST for ssh, on that node's host
 #   CLUSTER_KNOWN_HOSTS     the line of known_hosts for that host
 #   CLUSTER_SSH_KEY         the private key of that user, with the type File

@@ -668,7 +668,7 @@ tests:
             exp_annotations:
               summary: 'Cluster c gets no certificate for a.example: wrong_server'
               description: 'DNS points elsewhere: another server answers. `wasmatrix routes` has the details, and the time of the next attempt.'
-              runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixsitecertificatefails
+              runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/reference/prometheus-alerts.md#wasmatrixsitecertificatefails
   - name: backups are behind or missing
     interval: 15s
     input_series:
@@ -693,4 +693,4 @@ tests:
             exp_annotations:
               summary: Cluster c has no leader
               description: Instances keep running, but nothing can be started, stopped or moved. Check that more than half of the voters are up.
-              runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixnoleader
+              runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/reference/prometheus-alerts.md#wasmatrixnoleader

@@ -19,16 +19,19 @@ function address(page: string, link: string): string {
   return /\.md(#|$)/.test(path) ? asIndex(path) : `${repository}/blob/main${path}`;
 }
 
-// The navigation is the table of contents: its headings, and the links in the first column of its tables.
+// The navigation is the table of contents: its parts, their groups, and the links in the first column of its tables.
 function sidebar(): DefaultTheme.SidebarItem[] {
   const contents = 'docs/README.md';
-  const [, ...sections] = readFileSync(`pages/${contents}`, 'utf8').split(/^##+ /m);
-  return sections.map((section, n) => ({
-    text: section.split('\n')[0],
-    collapsed: n > 0,
-    items: [...section.matchAll(/^\| \[`?(.+?)`?\]\((.+?)\)/gm)].map(([, text, link]) => ({
-      text,
-      link: address(contents, link),
+  const below = (text: string, heading: RegExp): string[] => text.split(heading).slice(1);
+  return below(readFileSync(`pages/${contents}`, 'utf8'), /^## /m).map((part, n) => ({
+    text: part.split('\n')[0],
+    items: below(part, /^### /m).map((group) => ({
+      text: group.split('\n')[0],
+      collapsed: n > 0,
+      items: [...group.matchAll(/^\| \[`?(.+?)`?\]\((.+?)\)/gm)].map(([, text, link]) => ({
+        text,
+        link: address(contents, link),
+      })),
     })),
   }));
 }
@@ -48,9 +51,10 @@ function adapt(markdown: MarkdownRenderer): void {
   });
 }
 
-// The search leaves out the pages for contributors, which would crowd out the answers for users.
+// The search leaves out the pages for contributors, which would crowd out the answers for users, and docs/alerts.md,
+// which has only links.
 function searchable(source: string, env: MarkdownEnv, markdown: Pick<MarkdownRenderer, 'render'>): string {
-  return /decisions\/|DESIGN|CHANGELOG/.test(env.relativePath) ? '' : markdown.render(source, env);
+  return /decisions\/|DESIGN|CHANGELOG|^docs\/alerts/.test(env.relativePath) ? '' : markdown.render(source, env);
 }
 
 // The beginning of a page about a subject ranks above the sections that mention it.
@@ -70,7 +74,7 @@ export default defineConfig({
   markdown: { anchor: { slugify: slug }, attrs: { disable: true }, linkify: false, config: adapt },
   themeConfig: {
     nav: [
-      { text: 'Get started', link: '/docs/getting-started' },
+      { text: 'Get started', link: '/docs/guide/install' },
       { text: 'Contents', link: '/docs/' },
       { text: 'Source', link: repository },
     ],

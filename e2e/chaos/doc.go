@@ -5,7 +5,7 @@
 // while the nemesis injects faults: it kills, pauses and isolates nodes, and disturbs their links,
 // disks and clocks. Then all faults end. Once the cluster has recovered, every acknowledged
 // instance must run exactly once, and no stopped one. Updates must have ended with one version, and
-// schedules must have run as docs/guests.md promises ([Job]).
+// schedules must have run as docs/reference/guests.md promises ([Job]).
 //
 // Meanwhile, guests on all nodes transfer money in a replicated database. After each round, all
 // copies of it must be the same, and [CheckBooks] compares them with what the guests were told.

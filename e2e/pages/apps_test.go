@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-const firstAppPage = "docs/apps.md"
+const firstAppPage = "docs/reference/apps.md"
 
-// firstApp checks what the first section of docs/apps.md promises: it has at most ten commands, the
-// first answer comes within a minute, and no request fails from then on.
+// firstApp checks what the first section of docs/reference/apps.md promises: it has at most ten
+// commands, the first answer comes within a minute, and no request fails from then on.
 type firstApp struct {
 	client   *shell
 	began    time.Time
@@ -30,7 +30,7 @@ func (f *firstApp) followed(t *testing.T, s step) {
 		}
 		return output
 	}
-	switch first := s.section == "Your first app"; {
+	switch first := s.section == "An example"; {
 	case first && f.commands == 10:
 		t.Error("the first app takes more than ten commands")
 	case first && strings.HasPrefix(s.command, "curl "):

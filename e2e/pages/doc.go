@@ -7,7 +7,7 @@
 // agent of the host again.
 //
 // One cluster serves many pages. tours lists them in their order, and elsewhere the commands that
-// can't run here. The pages in guides need the network, so other tests run them with [Follow].
+// can't run here. Other tests run the pages of the guide, with [Follow].
 //
 // Each host is a set of Linux namespaces with its own address, name, processes and empty /var/lib,
 // like a fresh machine with only Go and the binary. This needs root.

@@ -3,8 +3,10 @@ package pages
 import (
 	"bufio"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -23,18 +25,44 @@ var (
 	fence = regexp.MustCompile("^( *)```(.*)$")
 )
 
-// Follow gives each command of a page to run, with the title of its section. It returns an error if
-// the output lacks a line that the page shows.
-func Follow(path string, run func(section, command string) (output string)) error {
+// Command is a command that a page shows.
+type Command struct {
+	Prompt string // the name before the $, if there is one
+	Text   string
+
+	step step
+}
+
+// Check returns an error if the output lacks a line that the page shows.
+func (c Command) Check(output string) error {
+	if missing := c.step.missing(output); missing != "" {
+		return fmt.Errorf("line %d: the output of %s lacks %q:\n%s", c.step.line, c.Text, missing, output)
+	}
+	return nil
+}
+
+// Follow gives each command of a page to run, and checks the output. Each function in before runs
+// once, before the first command that begins with its key, which is "SECTION: COMMAND".
+func Follow(path string, before map[string]func(), run func(Command) (output string)) error {
 	steps, err := read(path)
 	if err != nil {
 		return err
 	}
+	before = maps.Clone(before)
 	for _, s := range steps {
-		output := run(s.section, s.command)
-		if missing := s.missing(output); missing != "" {
-			return fmt.Errorf("%s:%d: the output of %s lacks %q:\n%s", path, s.line, s.command, missing, output)
+		for key, do := range before {
+			if strings.HasPrefix(s.section+": "+s.command, key) {
+				delete(before, key)
+				do()
+			}
 		}
+		c := Command{Prompt: s.host, Text: s.command, step: s}
+		if err := c.Check(run(c)); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	if len(before) > 0 {
+		return fmt.Errorf("%s lacks the commands %q", path, slices.Sorted(maps.Keys(before)))
 	}
 	return nil
 }

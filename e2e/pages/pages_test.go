@@ -104,8 +104,11 @@ func TestAllCommandsAreTested(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	touring := append(slices.Concat(tours...), guides...)
-	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*.md"} {
+	touring := slices.Concat(tours...)
+	for _, page := range slices.Concat(Guide, downloading) {
+		touring = append(touring, "docs/guide/"+page)
+	}
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md"} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("%s: %d pages, %v", pattern, len(paths), err)

@@ -14,7 +14,8 @@
 // wipe disks and damage files (disk.go), while clients store secrets and releases. A wiped host
 // returns as a new node, and takes over the vote of the old one (voters.go). A disk
 // is destroyed only when no report of its node is late, and damage to a journal doesn't begin in
-// the entries of the last second. docs/reliability.md states what these two cases can lose.
+// the entries of the last second. docs/reference/reliability.md states what these two cases can
+// lose.
 //
 // The seed determines the faults, the requests, and what happens to the n-th message of each kind
 // between two nodes. It doesn't determine the order of goroutines that are due at the same time, or

@@ -34,7 +34,7 @@ func TestReadersFindTheirWay(t *testing.T) {
 
 	p := b.Open(home, 1300, 900)
 	for words, page := range map[string]string{
-		"restore": "/docs/undo", "cron": "/docs/guests", "custom domain": "/docs/http",
+		"restore": "/docs/guide/undo", "cron": "/docs/reference/guests", "domain": "/docs/guide/domain",
 	} {
 		search(p, words)
 		result := fmt.Sprintf(`[...document.querySelectorAll("a.result")].slice(0, 5).find(a => a.pathname === %q)`, page)
@@ -51,7 +51,7 @@ func TestReadersFindTheirWay(t *testing.T) {
 	for _, view := range []struct {
 		scheme, path string
 		width        int
-	}{{"light", "/", 1300}, {"dark", "/docs/undo", 1300}, {"light", "/docs/cli", 380}, {"dark", "/", 380}} {
+	}{{"light", "/", 1300}, {"dark", "/docs/guide/undo", 1300}, {"light", "/docs/reference/cli", 380}, {"dark", "/", 380}} {
 		p := b.Tab(view.width, 900)
 		p.Prefer(view.scheme)
 		p.Go(home + view.path)

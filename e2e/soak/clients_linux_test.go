@@ -65,8 +65,9 @@ func (a *app) call(via int, method, path string, body io.Reader, read func(io.Re
 	return err
 }
 
-// interrupted reports whether a drain has ended a running call of an object, as docs/objects.md
-// allows. A call that has waited in vain for its object has the same error, but takes 20 seconds.
+// interrupted reports whether a drain has ended a running call of an object, as
+// docs/reference/objects.md allows. A call that has waited in vain for its object has the same
+// error, but takes 20 seconds.
 func (a *app) interrupted(err error, began time.Time) bool {
 	return err != nil && a.web.restarting.Load() && strings.Contains(err.Error(), "status 503: retryable") &&
 		time.Since(began) < 15*time.Second

@@ -15,7 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// This test shows the smallest host of docs/install.md.
+// This test shows the smallest host of docs/reference/install.md.
 //
 //test:large
 func TestLargeSixteenAppsFitOnRentedHosts(t *testing.T) {

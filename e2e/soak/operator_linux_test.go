@@ -65,7 +65,7 @@ func (m *month) deploy(a *app) {
 	}
 }
 
-// restartInTurn restarts the nodes as docs/upgrading.md says.
+// restartInTurn restarts the nodes as docs/reference/upgrading.md says.
 func (m *month) restartInTurn() {
 	m.web.restarting.Store(true)
 	defer m.web.restarting.Store(false)

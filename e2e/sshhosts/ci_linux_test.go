@@ -22,7 +22,7 @@ func (w *world) deployFromCI(m *machine) {
 		wasmatrix init; sed -i 's|http: /.*|http: notes.localhost/|' wasmatrix.yaml; wasmatrix deploy --env-file .env --timeout 5m
 		ssh-keygen -q -t ed25519 -N '' -f ~/ci`)
 	m.run("echo '" + w.laptop.run("cat ci.pub") + "' >ci.pub\n" +
-		strings.ReplaceAll(w.fromManual("apps.md", "Through SSH"), "10.0.0.5", m.private))
+		strings.ReplaceAll(w.fromManual("guide/ci.md", "Through SSH"), "10.0.0.11", m.private))
 	token := func(flags string) string { return w.laptop.run("wasmatrix token create " + flags + " 2>/dev/null") }
 	ci := runner{w, map[string]string{
 		"WASMATRIX_ADDR": m.private, "CLUSTER_VERSION": "dev", "CLUSTER_SSH": "ci@" + m.public,

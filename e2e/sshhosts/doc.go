@@ -1,5 +1,5 @@
-// Package sshhosts tests the commands of `cluster`, `dns set` and the workflows for CI as a user
-// meets them.
+// Package sshhosts tests the commands of `cluster`, `dns set`, the workflows for CI and the guide
+// as a user meets them.
 //
 // Each server has namespaces of its own, an overlay of this machine's files in memory, and
 // OpenSSH's sshd. The servers share a public and a private network. A laptop reaches only their

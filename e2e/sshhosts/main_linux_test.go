@@ -74,7 +74,7 @@ func share(t rig.T) string {
 	old, err := rig.BuildRevision(released, t.TempDir())
 	must(t, err)
 	shell(t, `CGO_ENABLED=0 go build -trimpath -o "$1" ./testdata/systemctl
-		cp "$2" "$1/wasmatrix"; cp "$3" "$1/wasmatrix-0.4"; cp -r testdata/shop testdata/site testdata/notes "$1"; mkdir "$1/nfs"
+		cp "$2" "$1/wasmatrix"; cp "$3" "$1/wasmatrix-0.4"; cp -r testdata/{shop,site,notes,guide} "$1"; mkdir "$1/nfs"
 		cp -r "${3%/*}/source/deploy" "$1/deploy-0.4"; cp "${3%/*}/source/scripts/install.sh" "$1/deploy-0.4"
 		chmod -R a+rX "$1"
 		for key in user host; do ssh-keygen -q -t ed25519 -N '' -f "$1/$key"; done`, dir, *binary, old.Node)

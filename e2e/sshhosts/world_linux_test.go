@@ -59,17 +59,22 @@ func newWorld(t testing.TB) *world {
 	must(t, err)
 	w.authority = pebble.Start(t, pebble.Config{Listener: ln, Resolver: w.dns.Addr, StandardPorts: true})
 
-	for i, name := range []string{"a", "b", "c", "d"} {
-		m := boot(t, name)
-		m.public, m.private = fmt.Sprint("203.0.113.", 11+i), fmt.Sprint("10.0.0.", 11+i)
-		m.plug("eth0", "public", m.public)
-		m.plug("eth1", "private", m.private)
-		m.run("ip route add default via " + gateway)
-		shell(t, `install -D -m 644 "$1" "$2"`, w.authority.OwnFile, m.path("/etc/ssl/certs/pebble.pem"))
-		w.servers = append(w.servers, m)
-	}
-	w.a, w.b, w.c, w.d = w.servers[0], w.servers[1], w.servers[2], w.servers[3]
+	w.a, w.b, w.c, w.d = w.rent("a"), w.rent("b"), w.rent("c"), w.rent("d")
 	return w
+}
+
+// rent adds an empty server, which the laptop's ssh knows by its name.
+func (w *world) rent(name string) *machine {
+	w.t.Helper()
+	m, number := boot(w.t, name), 11+len(w.servers)
+	m.public, m.private = fmt.Sprint("203.0.113.", number), fmt.Sprint("10.0.0.", number)
+	m.plug("eth0", "public", m.public)
+	m.plug("eth1", "private", m.private)
+	m.run("ip route add default via " + gateway)
+	shell(w.t, `install -D -m 644 "$1" "$2"`, w.authority.OwnFile, m.path("/etc/ssl/certs/pebble.pem"))
+	w.laptop.run(fmt.Sprintf(`printf 'Host %s\n  HostName %s\n' >>.ssh/config`, name, m.public))
+	w.servers = append(w.servers, m)
+	return m
 }
 
 // machine represents a server or the laptop.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os/exec"
 	"regexp"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -130,7 +129,7 @@ func (w *world) follow(out string) {
 
 func (w *world) startBackup(servers ...*machine) {
 	w.t.Helper()
-	const section = "docs/continuous-backups.md#a-directory"
+	const section = "docs/reference/continuous-backups.md#a-directory"
 	w.fails("backup start file:///var/tmp/backup", "end with the node's process", section)
 	w.fails("backup start file:///mnt/backup", "systemd unit", section)
 	for _, m := range servers {
@@ -142,7 +141,7 @@ func (w *world) startBackup(servers ...*machine) {
 
 func (w *world) allowBackups(m *machine) {
 	w.t.Helper()
-	m.run(w.fromManual("continuous-backups.md", "A directory"))
+	m.run(w.fromManual("reference/continuous-backups.md", "A directory"))
 	rig.Wait(w.t, m.name+" to be ready", patience, func() error {
 		_, err := m.try("exec 3<>/dev/tcp/" + m.private + `/7402; printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3; grep ' 200 ' <&3`)
 		return err
@@ -188,10 +187,9 @@ func (w *world) restoreOn(m *machine, orders int64) {
 	for _, lost := range w.servers[1:] {
 		lost.cutPower()
 	}
-	here := strings.NewReplacer("root@x root@y root@z", "root@"+m.name, "s3://BUCKET/PREFIX", "file:///mnt/backup")
-	up, restore, _ := strings.Cut(here.Replace(w.fromManual("continuous-backups.md", "Restore on new hosts")), "\n")
-	w.types(strings.TrimPrefix(up, "wasmatrix "), "ready with 1 node")
-	m.run("cat >backup.key <<'END'\n" + w.laptop.run("cat backup.key") + "\nEND\nsudo " + restore)
+	w.types("cluster up root@"+m.name+" --new", "ready with 1 node")
+	m.run("cat >backup.key <<'END'\n" + w.laptop.run("cat backup.key") + "\nEND\n" +
+		"sudo wasmatrix operator snapshot restore file:///mnt/backup --backup-key @backup.key --force")
 	w.types(fmt.Sprintf(`sql shop "SELECT iif(count(*) >= %d, 'kept', 'lost') AS orders FROM orders"`, orders), "kept")
 	w.opensPrintedURL("http://" + m.public + ":8080/")
 }

@@ -24,7 +24,7 @@ const npmInstall = "npm install --no-audit --no-fund --ignore-scripts --legacy-p
 func checkout(t *testing.T, path string) string {
 	t.Helper()
 	if os.Getenv("OBJECT_CHECKOUTS") == "" {
-		t.Skip("needs $OBJECT_CHECKOUTS; see docs/testing.md")
+		t.Skip("needs $OBJECT_CHECKOUTS; see docs/internals/testing.md")
 	}
 	return filepath.Join(os.Getenv("OBJECT_CHECKOUTS"), path)
 }

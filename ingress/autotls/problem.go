@@ -22,7 +22,7 @@ const (
 	byDNS  = acme.ChallengeTypeDNS01
 )
 
-// The values of [pb.HostCertificate.Reason]. docs/http.md explains them.
+// The values of [pb.HostCertificate.Reason]. docs/reference/http.md explains them.
 const (
 	reasonDNS         = "dns"
 	reasonDNSService  = "dns_service"

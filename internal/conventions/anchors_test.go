@@ -13,7 +13,7 @@ import (
 // TestLinksInDocsWork checks that linked files exist; this test checks the headings within them.
 func TestLinksLeadToHeadings(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^):\s]*\.md)?#([^)\s]+)\)`)
-	files := slices.Concat(glob(t, "*.md"), glob(t, "docs/*.md"), glob(t, "docs/*/*.md"))
+	files := documents(t)
 	anchors := map[string][]string{}
 	links := 0
 	for _, file := range files {

@@ -60,7 +60,7 @@ func TestPackageCommentsAreInDocGo(t *testing.T) {
 	}
 }
 
-// go install rejects modules that replace or exclude others. See docs/decisions/001.
+// go install rejects modules that replace or exclude others. See docs/internals/decisions/001.
 func TestNoModuleIsReplaced(t *testing.T) {
 	for _, file := range []string{"go.mod", "tools/go.mod", "tools/release/go.mod"} {
 		for line := range strings.Lines(read(t, file)) {
@@ -97,9 +97,7 @@ func TestServicesAndMessagesAreDocumented(t *testing.T) {
 
 func TestLinksInDocsWork(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#:\s]+)(#[^)]*)?\)`)
-	files := slices.Concat(glob(t, "*.md"), glob(t, "docs/*.md"), glob(t, "docs/*/*.md"),
-		glob(t, "*/DESIGN.md"), glob(t, "examples/*.md"), glob(t, "examples/*/*.md"))
-	for _, file := range files {
+	for _, file := range documents(t) {
 		for _, m := range link.FindAllStringSubmatch(read(t, file), -1) {
 			if _, err := os.Stat(filepath.Join(root(t), filepath.Dir(file), m[1])); err != nil {
 				t.Errorf("%s links to %s: %v", file, m[1], err)

@@ -15,7 +15,7 @@ import (
 // People and programs that search logs need the same key for the same thing in every message.
 func TestLogKeysAreDocumented(t *testing.T) {
 	listed := map[string]bool{} // whether the key is used
-	_, keys, _ := strings.Cut(read(t, "docs/logging.md"), "## Keys")
+	_, keys, _ := strings.Cut(read(t, "docs/reference/node-logs.md"), "## Keys")
 	row := regexp.MustCompile("(?m)^\\| `([a-z0-9_]+)` \\|")
 	for _, m := range row.FindAllStringSubmatch(keys, -1) {
 		listed[m[1]] = false
@@ -28,7 +28,8 @@ func TestLogKeysAreDocumented(t *testing.T) {
 			path := filepath.Join(p.Dir, name)
 			for _, k := range logKeys(parse(t, path, 0)) {
 				if _, ok := listed[k]; !ok {
-					t.Errorf("%s uses the log key %q, which docs/logging.md doesn't list: use a listed one, or add it", path, k)
+					t.Errorf("%s uses the log key %q, which docs/reference/node-logs.md doesn't list: use a listed one, or add it",
+						path, k)
 				}
 				listed[k] = true
 			}
@@ -36,7 +37,7 @@ func TestLogKeysAreDocumented(t *testing.T) {
 	}
 	for _, k := range slices.Sorted(maps.Keys(listed)) {
 		if !listed[k] {
-			t.Errorf("docs/logging.md lists the key %q, which is not used", k)
+			t.Errorf("docs/reference/node-logs.md lists the key %q, which is not used", k)
 		}
 	}
 	if len(listed) < 10 {

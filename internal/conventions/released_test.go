@@ -45,7 +45,7 @@ func TestReleasedNamesStay(t *testing.T) {
 }
 
 func TestLatestReleaseIsRecorded(t *testing.T) {
-	rows := matches(t, "docs/upgrading.md", "(?m)^\\| ([\\d.]+) \\| `(\\w+)` \\|")
+	rows := matches(t, "docs/reference/upgrading.md", "(?m)^\\| ([\\d.]+) \\| `(\\w+)` \\|")
 	if len(rows) == 0 {
 		return
 	}
@@ -61,24 +61,24 @@ func TestLatestReleaseIsRecorded(t *testing.T) {
 func published(t *testing.T) []string {
 	t.Helper()
 	names := slices.Concat(publishedCommands(t), publishedJSON(t), publishedKeys(t), publishedGo(t), publishedOtherSDKs(t))
-	for _, m := range matches(t, "docs/metrics.md", "(?m)^\\| `(wasmatrix_\\w+)` \\| (\\w+) \\| ([^|]*) \\|") {
+	for _, m := range matches(t, "docs/reference/metrics.md", "(?m)^\\| `(wasmatrix_\\w+)` \\| (\\w+) \\| ([^|]*) \\|") {
 		names = append(names, "metric "+m[1]+" "+m[2])
 		for label := range strings.FieldsSeq(strings.NewReplacer("`", "", ",", "", "none", "").Replace(m[3])) {
 			names = append(names, "metric "+m[1]+" label "+label)
 		}
 	}
-	for _, m := range matches(t, "docs/events.md", "(?m)^\\| (`\\w+\\.\\w+`(?:, `\\w+\\.\\w+`)*) \\|") {
+	for _, m := range matches(t, "docs/reference/events.md", "(?m)^\\| (`\\w+\\.\\w+`(?:, `\\w+\\.\\w+`)*) \\|") {
 		for event := range strings.SplitSeq(m[1], ", ") {
 			names = append(names, "event "+strings.Trim(event, "`"))
 		}
 	}
-	for _, m := range matches(t, "docs/http-api.md", "(?m)^\\| `(/[^`]*)` \\|") {
+	for _, m := range matches(t, "docs/reference/http-api.md", "(?m)^\\| `(/[^`]*)` \\|") {
 		names = append(names, "path "+m[1])
 	}
 	for _, m := range matches(t, "rpc/errors.go", `Code = "([A-Z_]+)"`) {
 		names = append(names, "error "+m[1])
 	}
-	for _, m := range matches(t, "docs/guest-abi.md", `(?m)^(?:int|void|u?int\d+_t) \w+\([^;]*;`) {
+	for _, m := range matches(t, "docs/reference/guest-abi.md", `(?m)^(?:int|void|u?int\d+_t) \w+\([^;]*;`) {
 		names = append(names, "guest "+strings.Join(strings.Fields(m[0]), " "))
 	}
 	for _, m := range matches(t, "deploy/ansible/roles/wasmatrix/defaults/main.yml", `(?m)^\w+:.*`) {
@@ -106,7 +106,7 @@ func publishedCommands(t *testing.T) (names []string) {
 	t.Helper()
 	placeholder := regexp.MustCompile(" [^ `,]+`")
 	line := regexp.MustCompile("(?m)^## (wasmatrix .*)$|^\\| (`-[^|]*) \\| ([^|]*) \\| .* \\| ([^|]*) \\|$")
-	page, command := withSharedFlags(read(t, "docs/cli.md")), ""
+	page, command := withSharedFlags(read(t, "docs/reference/cli.md")), ""
 	page = strings.Replace(page, "The [node configuration](configuration.md#settings) lists its flags.", flagsOfAgent(t), 1)
 	first := strings.Index(page, "\n## wasmatrix ")
 	page = strings.ReplaceAll(page[first:], "The [common flags](#common-flags) apply.", page[:first])
@@ -128,11 +128,12 @@ func publishedCommands(t *testing.T) (names []string) {
 	return names
 }
 
-// flagsOfAgent returns the settings of a node as rows of docs/cli.md.
+// flagsOfAgent returns the settings of a node as rows of docs/reference/cli.md.
 func flagsOfAgent(t *testing.T) string {
 	t.Helper()
 	var rows []string
-	for _, m := range matches(t, "docs/configuration.md", "(?m)^\\| [^|]* \\| (\\w+) \\| (.*) \\| `(--[\\w-]+)` \\| (`\\w+`) \\|") {
+	const row = "(?m)^\\| [^|]* \\| (\\w+) \\| (.*) \\| `(--[\\w-]+)` \\| (`\\w+`) \\|"
+	for _, m := range matches(t, "docs/reference/configuration.md", row) {
 		kind, defaultAndMeaning, name, variable := m[1], m[2], m[3], m[4]
 		if kind != "boolean" {
 			name += " VALUE"

@@ -17,7 +17,7 @@ var (
 // Users search the page for the exact message they got.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	source := productSource(t)
-	page, err := os.ReadFile(filepath.Join(root(t), "docs", "troubleshooting.md"))
+	page, err := os.ReadFile(filepath.Join(root(t), "docs", "reference", "troubleshooting.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 				}
 				quotes++
 				if !strings.Contains(source, part) {
-					t.Errorf("docs/troubleshooting.md quotes %q, which is not in the source code", part)
+					t.Errorf("docs/reference/troubleshooting.md quotes %q, which is not in the source code", part)
 				}
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // howToAllow ends the errors about directories that the node's systemd unit doesn't allow.
-const howToAllow = "use s3://, or allow a directory with the commands in docs/continuous-backups.md#a-directory"
+const howToAllow = "use s3://, or allow a directory with the commands in docs/reference/continuous-backups.md#a-directory"
 
 // checkLasting returns an error if the node's files in a store would vanish when the node stops.
 func (s Sources) checkLasting(top store.Store) error {

@@ -12,7 +12,7 @@ func TestEngineKeepsAndFreesTheRightValues(t *testing.T) {
 	jstest.Suite(t, "testdata/engine.js", jstest.App{Spec: runtime.Spec{MemoryLimit: 32 << 20}})
 }
 
-// docs/javascript.md lists these differences.
+// docs/reference/javascript.md lists these differences.
 func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
 	for _, c := range []struct{ body, current, older string }{
 		{`let state = 'open';

@@ -7,7 +7,7 @@
 //
 // A function that fails returns a negative status, and wm_error returns the message. Strings are
 // zero-terminated. The imported functions take lengths instead and are named wasmatrix_*; see
-// docs/guest-abi.md. The header needs clang, but no library functions other than memcpy and strlen.
+// docs/reference/guest-abi.md. The header needs clang, but no library functions other than memcpy and strlen.
 #ifndef WASMATRIX_H
 #define WASMATRIX_H
 

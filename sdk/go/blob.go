@@ -147,7 +147,7 @@ func blobFlags(ifAbsent bool) uint32 {
 	return 0
 }
 
-// readBlobInfo decodes a description of docs/guest-abi.md.
+// readBlobInfo decodes a description of docs/reference/guest-abi.md.
 func readBlobInfo(description []byte) BlobInfo {
 	items := abi.Items(description)
 	size, _ := strconv.ParseInt(string(items[1]), 10, 64) // the host writes valid numbers

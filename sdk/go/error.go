@@ -2,7 +2,7 @@ package wasmatrix
 
 import "github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 
-// Status is the kind of a failure. docs/guest-abi.md lists the numbers.
+// Status is the kind of a failure. docs/reference/guest-abi.md lists the numbers.
 type Status = abi.Status
 
 // Error is a failed call.

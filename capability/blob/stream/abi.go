@@ -8,7 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
-// The formats of docs/guest-abi.md, which nodes share with the unit tests of guests.
+// The formats of docs/reference/guest-abi.md, which nodes share with the unit tests of guests.
 
 // Describe returns the items of a blob's description.
 func Describe(b capability.BlobInfo) []string {

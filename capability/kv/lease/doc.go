@@ -10,7 +10,8 @@
 // itself as long as its term stays. No later leader can commit anything then, whatever its version.
 //
 // The grantor and the holder make all decisions, from plain values. A [Keeper] gives them clocks
-// and connections. docs/decisions/031-leases-for-keys.md lists the rules and their reasons.
+// and connections. docs/internals/decisions/031-leases-for-keys.md lists the rules and their
+// reasons.
 //
 // The package stores nothing, and knows neither Raft's types nor the values of keys.
 package lease

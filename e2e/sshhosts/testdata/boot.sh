@@ -32,7 +32,6 @@ if [ "$name" = laptop ]; then
 	mkdir -m 700 /root/.ssh
 	cp /rig/user /root/.ssh/id_ed25519
 	echo "203.0.113.* $(cat /rig/host.pub)" >/root/.ssh/known_hosts
-	printf 'Host %s\n  HostName 203.0.113.%s\n' a 11 b 12 c 13 d 14 >/root/.ssh/config
 	cp -r /rig/shop /root/shop
 	ln -s /rig/wasmatrix /usr/local/bin/wasmatrix
 	touch /run/booted

@@ -1,4 +1,7 @@
-"""Passes questions on to the API of a language model, and streams the answers. docs/building.md says how to build it."""
+"""Passes questions on to the API of a language model, and streams the answers.
+
+docs/reference/building-guests.md says how to build it.
+"""
 
 import os
 

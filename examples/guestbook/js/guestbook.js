@@ -1,4 +1,4 @@
-// Keeps entries in the cluster's SQL database. docs/sql-guests.md says how to build it.
+// Keeps entries in the cluster's SQL database. docs/reference/sql-drivers.md says how to build it.
 import { Connection } from 'spin:sqlite/sqlite@3.0.0';
 
 addEventListener('fetch', (event) => event.respondWith(answer(event.request).catch(failure)));

@@ -1,4 +1,4 @@
-"""Keeps entries in the cluster's SQL database. docs/sql-guests.md says how to build it."""
+"""Keeps entries in the cluster's SQL database. docs/reference/sql-drivers.md says how to build it."""
 
 from componentize_py_types import Err
 from flask import Flask, request

@@ -1,4 +1,4 @@
-// A JSON API that keeps notes in the cluster. docs/building.md says how to build it.
+// A JSON API that keeps notes in the cluster. docs/reference/building-guests.md says how to build it.
 import { open } from 'wasi:keyvalue/store@0.2.0-draft2';
 
 addEventListener('fetch', (event) => event.respondWith(answer(event.request)));

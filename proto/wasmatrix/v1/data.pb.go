@@ -460,7 +460,7 @@ type UseDatabaseResponse struct {
 	Dialect    string   `protobuf:"bytes,1,opt,name=dialect,proto3" json:"dialect,omitempty"`
 	Replicated bool     `protobuf:"varint,2,opt,name=replicated,proto3" json:"replicated,omitempty"`
 	Columns    []string `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"`
-	// Row after row, in the encoding of docs/guest-abi.md.
+	// Row after row, in the encoding of docs/reference/guest-abi.md.
 	Rows []byte `protobuf:"bytes,4,opt,name=rows,proto3" json:"rows,omitempty"`
 	// The number of inserted, updated or deleted rows.
 	Changes       int64 `protobuf:"varint,5,opt,name=changes,proto3" json:"changes,omitempty"`

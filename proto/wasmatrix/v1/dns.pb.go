@@ -129,7 +129,7 @@ func (x *DNSSettings) GetClusterId() string {
 	return ""
 }
 
-// DNSEntry describes a host name or a node. docs/dns.md lists the states.
+// DNSEntry describes a host name or a node. docs/reference/dns.md lists the states.
 type DNSEntry struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`

@@ -309,7 +309,7 @@ type SQLCall struct {
 	// Set in the first call; empty for the instance's own database.
 	Database string `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
 	Text     []byte `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	// Values as described in docs/guest-abi.md, and their names if any has one.
+	// Values as described in docs/reference/guest-abi.md, and their names if any has one.
 	Arguments []byte   `protobuf:"bytes,4,opt,name=arguments,proto3" json:"arguments,omitempty"`
 	Names     [][]byte `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
 	ReadOnly  bool     `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
@@ -937,7 +937,7 @@ func (x *SQLOutcome) GetLastInsertId() int64 {
 // SQLFailure is the error of a statement.
 type SQLFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As described in docs/guest-abi.md.
+	// As described in docs/reference/guest-abi.md.
 	Status  int32  `protobuf:"zigzag32,1,opt,name=status,proto3" json:"status,omitempty"`
 	Message []byte `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The database's own code.

@@ -5,6 +5,6 @@
 // session, which checks the grants, so they needn't trust the names that they get. Errors have the
 // texts of Workers where apps may match them.
 //
-// What KV, R2 and Queues store outlasts the node's version. docs/javascript-bindings.md describes
-// these formats, which can only grow.
+// What KV, R2 and Queues store outlasts the node's version. docs/reference/javascript-bindings.md
+// describes these formats, which can only grow.
 package bindings

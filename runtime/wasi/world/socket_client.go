@@ -112,7 +112,7 @@ func (c *client) Close() {
 	c.silent = false // for pollables that remain
 	if !p.hasRead {
 		p.guest.remark("the program has closed a connection without reading from it. tokio does that if it was built with " +
-			"Rust before 1.97: update Rust, or add the shim of docs/rust.md")
+			"Rust before 1.97: update Rust, or add the shim of docs/guide/rust.md")
 	}
 	c.conn.Shut(true)
 }

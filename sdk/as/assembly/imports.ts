@@ -1,4 +1,4 @@
-// The functions of docs/guest-abi.md. A string is passed as a pointer and a length.
+// The functions of docs/reference/guest-abi.md. A string is passed as a pointer and a length.
 
 @external("wasmatrix", "result_len") export declare function result_len(): i32;
 @external("wasmatrix", "result_read") export declare function result_read(to: usize, from: u32, len: u32): i32;

@@ -8,7 +8,7 @@
 //   else print(visits.error);
 //
 // AssemblyScript has no exceptions, so each call returns a Result. Check ok or status before you
-// use the value. A guest has a single thread, which calls block. docs/guests.md explains how to
+// use the value. A guest has a single thread, which calls block. docs/reference/guests.md explains how to
 // build and run a guest.
 export { Status, Result } from "./result";
 export { KV, Entry, Keys, ANY_REVISION, ABSENT } from "./kv";

@@ -1,6 +1,6 @@
 import { result_len, result_read, result_number } from "./imports";
 
-/** The outcome of a call. docs/guest-abi.md lists the numbers. */
+/** The outcome of a call. docs/reference/guest-abi.md lists the numbers. */
 export enum Status {
   OK = 0,
   InvalidRequest = -1, // invalid arguments

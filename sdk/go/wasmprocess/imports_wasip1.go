@@ -2,7 +2,7 @@ package wasmprocess
 
 import "unsafe"
 
-// The functions of docs/guest-abi.md that only processes import.
+// The functions of docs/reference/guest-abi.md that only processes import.
 
 //go:wasmimport wasmatrix process_open
 func processOpen(running, due unsafe.Pointer) int32

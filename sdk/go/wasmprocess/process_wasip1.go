@@ -23,7 +23,7 @@ type Config struct {
 	Terminate func()
 }
 
-// The events of docs/guest-abi.md.
+// The events of docs/reference/guest-abi.md.
 const (
 	connected = 1 + iota
 	ready

@@ -14,5 +14,5 @@
 // Failed statements return an [*Error]. Neither the driver nor database/sql repeats a statement.
 //
 // A guest has a single thread, so other goroutines don't run during a statement. The deadline of a
-// context ends it. docs/sql-guests.md describes types and transactions.
+// context ends it. docs/reference/sql-drivers.md describes types and transactions.
 package wasmsql

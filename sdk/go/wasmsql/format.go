@@ -29,8 +29,8 @@ var (
 	hasOffset = matches("????-??-?? ??:??:??*[+-]??:??")
 )
 
-// finding is the format of the times in an SQLite database. docs/decisions/020-times.md explains
-// how the driver finds it, and why.
+// finding is the format of the times in an SQLite database. docs/internals/decisions/020-times.md
+// explains how the driver finds it, and why.
 type finding struct {
 	format   *timeFormat
 	recorded bool // in the database

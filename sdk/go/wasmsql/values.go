@@ -10,7 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 )
 
-// The kinds of values in docs/guest-abi.md.
+// The kinds of values in docs/reference/guest-abi.md.
 const (
 	kindNull byte = iota
 	kindInteger

@@ -5,7 +5,7 @@ use crate::imports;
 /// The result of a call.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// The kind of a failure. docs/guest-abi.md lists the numbers.
+/// The kind of a failure. docs/reference/guest-abi.md lists the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {

@@ -1,4 +1,4 @@
-//! The functions of docs/guest-abi.md. A string is passed as a pointer and a length.
+//! The functions of docs/reference/guest-abi.md. A string is passed as a pointer and a length.
 
 use std::time::Duration;
 

@@ -26,7 +26,7 @@ var (
 	oldNode  atomic.Bool // it knows no steps
 )
 
-// The fields of docs/guest-abi.md that belong to no request or response.
+// The fields of docs/reference/guest-abi.md that belong to no request or response.
 const connField, statusField = "(connection)", "(status)"
 
 // whyShared has the reasons for which a program gets no connection of its own.

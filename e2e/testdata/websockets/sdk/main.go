@@ -27,7 +27,7 @@ func main() {}
 
 var bus = wasmatrix.Messaging("messaging")
 
-// chat is the example of docs/websockets.md.
+// chat is the example of docs/reference/websockets.md.
 func chat(w http.ResponseWriter, r *http.Request) {
 	room, err := bus.SubscribeEach("chat")
 	if err != nil {

@@ -1,4 +1,5 @@
-//! Passes questions on to the API of a language model, and streams the answers. docs/building.md says how to build it.
+//! Passes questions on to the API of a language model, and streams the answers.
+//! docs/reference/building-guests.md says how to build it.
 
 use std::env;
 

@@ -1,4 +1,4 @@
-//! A JSON API that keeps notes in the cluster. docs/building.md says how to build it.
+//! A JSON API that keeps notes in the cluster. docs/reference/building-guests.md says how to build it.
 
 use serde_json::{Value, json};
 use wasi::keyvalue::store::{self, Error};

@@ -1,3 +1,3 @@
-// Package abi declares the functions of docs/guest-abi.md and reads their results, for the packages
-// of the SDK.
+// Package abi declares the functions of docs/reference/guest-abi.md and reads their results, for
+// the packages of the SDK.
 package abi

@@ -6,7 +6,7 @@ import (
 	"unsafe"
 )
 
-// Status is the kind of a failure. docs/guest-abi.md lists the numbers.
+// Status is the kind of a failure. docs/reference/guest-abi.md lists the numbers.
 type Status int32
 
 // Error is a failed call.

@@ -4,8 +4,9 @@ package abi
 
 import "sync/atomic"
 
-// Host takes the place of a node in unit tests. Its methods are the functions of docs/guest-abi.md.
-// They may be called concurrently, and must not keep the bytes of their arguments.
+// Host takes the place of a node in unit tests. Its methods are the functions of
+// docs/reference/guest-abi.md. They may be called concurrently, and must not keep the bytes of
+// their arguments.
 type Host interface {
 	BlobHost
 

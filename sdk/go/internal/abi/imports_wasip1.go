@@ -2,7 +2,7 @@ package abi
 
 import "unsafe"
 
-// The functions of docs/guest-abi.md. A string is passed as a pointer and a length.
+// The functions of docs/reference/guest-abi.md. A string is passed as a pointer and a length.
 
 //go:wasmimport wasmatrix result_len
 func ResultLen() int32

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// The requests for the node; see docs/guest-abi.md.
+// The requests for the node; see docs/reference/guest-abi.md.
 const (
 	requestExtensions = 256 + iota
 	requestMode

@@ -10,7 +10,7 @@ wasmatrix_join_token: "{{ playbook_dir }}/join-token"
 wasmatrix_bootstrap_expect: 3
 # With an e-mail address, the nodes serve HTTPS on all their addresses, with certificates from Let's Encrypt.
 wasmatrix_acme_email: ""
-# Any other settings from docs/configuration.md.
+# Any other settings from docs/reference/configuration.md.
 wasmatrix_settings: {}
 # Maximum time to move instances to other nodes before a restart.
 wasmatrix_drain_timeout: 5m
