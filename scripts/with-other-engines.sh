@@ -6,7 +6,7 @@
 set -euo pipefail
 
 # Frequent collections would use up the fuel or the time of these tests.
-not_with_collections='TestInstancesUseTheFuelOfTheirScript|TestValuesCrossToTheHostAndBack/calls_leak'
+not_with_collections='TestInstancesUseTheFuelOfTheirScript|TestChildrenUseTheFuel|TestValuesCrossToTheHostAndBack/calls_leak'
 
 with() {
 	env "$@" && return
