@@ -65,7 +65,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 			"If one is a part of the program, list it in `files`", someOf(left))
 	}
 	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !hasVariables(name) }); len(names) > 0 {
-		fmt.Fprintf(c.IO.Err, "it has no content of these env files: %s\n", output.Clean(strings.Join(names, ", ")))
+		fmt.Fprintf(c.IO.Err, "these env files stay on your machine: %s\n", output.Clean(strings.Join(names, ", ")))
 	}
 	for n, part := range parts {
 		for _, where := range []string{jsbuild.ProjectPath, jsbuild.TranslationsPath} {

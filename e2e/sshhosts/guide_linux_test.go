@@ -34,6 +34,8 @@ func TestGuideWorksFromEmptyHostsToTheirLoss(t *testing.T) {
 			w.a.run("useradd --create-home --password '*' ada")
 			w.laptop.run("cp ada.token /home/ada")
 		}},
+		// Without other visitors, the one failed request would be a problem for a minute.
+		"logs.md": {"Follow an error: wasmatrix logs": laptop("curl 'https://notes.example.test/api/notes?[1-100]'")},
 		// The page's time has whole seconds, and must be later than the changes of the pages before.
 		"undo.md": {"Restore an app: ": laptop(`now=$(date +%s); while [ $(date +%s) = $now ]; do sleep 0.1; done`)},
 		"upgrade.md": {"Upgrade wasmatrix: ": laptop(
