@@ -86,8 +86,19 @@ engine: ## build the current engine for JavaScript, or fail; needs cargo and npm
 	@$(ENGINE)
 
 build: ## build bin/wasmatrix, with the current engine for JavaScript if cargo and npm are installed
-	@$(ENGINE) -optional
+	@CGO_ENABLED=0 GOOS= GOARCH= go build $(BUILD) -o bin/.engine ./scripts/engine
+	@$(MAKE) --no-print-directory -j2 optional-engine all-but-engine PACKAGES="$$($(WITHOUT_ENGINE))"
 	CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
+
+# Most of the engine's build uses one core. Meanwhile, Go compiles the packages that don't embed it.
+WITHOUT_ENGINE = CGO_ENABLED=0 go list $(BUILD) -deps -f '{{.ImportPath}} {{.Deps}}' . | awk '!/runtime\/js\/quickjs/ { printf "%s ", $$1 }'
+
+.PHONY: optional-engine all-but-engine
+optional-engine:
+	@bin/.engine -optional
+
+all-but-engine:
+	@CGO_ENABLED=0 go build $(BUILD) $(PACKAGES)
 
 # A binary for other hosts, such as bin/wasmatrix-linux-arm64. Go decides whether it is up to date.
 bin/wasmatrix-linux-%: $(PATCHED) FORCE
@@ -207,7 +218,7 @@ TESTS = $(GO_TEST) -vet=off -timeout 30m -toolexec '$(TOOL_ENV) GOGC=400' -tags 
 TOOL_ENV = env
 test test-unit test-stock: TOOL_ENV = $(NICE)
 
-# Tests with the tag all need more than Go, or much time. Only `make test` omits them.
+# Tests with the tag all need more than Go, or much time. Only `make test` omits them, and the group later.
 TEST_TAGS = $(TAGS),all
 test: TEST_TAGS = $(TAGS)
 
@@ -231,7 +242,7 @@ TESTS_RACE = GORACE='$(RACE_OPTIONS)' $(TESTS) -modfile=$(PATCHED) -race -gcflag
 pick = tests=$$(CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TEST_TAGS)' go run ./scripts/testgroups '$1' $2) &&
 
 # TESTED=1 says that `make test` runs, too. `make test-all RACE=1` then omits what it would run in the same way.
-UNTESTED = $(if $(TESTED),&& all)
+UNTESTED = $(if $(TESTED),&& (all || later))
 
 # SHORT=1 leaves two things to `make nightly`, so that CI takes less than 35 minutes: the group nightly, and the race
 # detector for unit tests outside of the group core.
@@ -252,6 +263,7 @@ SIMS := ./e2e/sim/...
 STORIES := ./e2e/stories ./e2e/rig
 
 # Many tests mostly wait, so more packages run in parallel than there are cores.
+FIRST_TESTS = $(call pick,!later,$(SLOWEST) $(UNITS)) $(TESTS_PLAIN) -p 6 $$tests
 ifdef RACE
 UNIT_TESTS = $(call pick,(!($(RACED)) || warmup) $(UNTESTED),$(SLOWEST) $(SIMS) $(UNITS)) $(TESTS_PLAIN) -p 4 $$tests && \
 	$(call pick,$(RACED),$(SLOWEST) $(UNITS)) $(TESTS_RACE) -p 5 $$tests
@@ -259,10 +271,10 @@ else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
 
-# The stories run last, with one cluster for each core. Go's cache can't tell whether the binary has changed.
+# The stories run last, with two clusters for each core. Go's cache can't tell whether the binary has changed.
 test: ## run the tests that need only Go, and a story with real nodes for each feature
-	$(UNIT_TESTS)
-	$(TESTS_PLAIN) -count=1 $(STORIES) ./e2e/chaos
+	@$(FIRST_TESTS)
+	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) $(STORIES) ./e2e/chaos
 
 # .ci/run names the same targets, to run some of them side by side.
 test-all: ## install compilers, servers and a browser, and run the next six targets; RACE=1 adds the race detector

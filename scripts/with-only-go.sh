@@ -7,8 +7,8 @@ set -euo pipefail
 
 dir=$(cd "$(dirname "$0")/.." && pwd)/bin/.only-go
 mkdir -p "$dir"
-for program in go git make bash sh env awk basename cat chmod cp cut date dirname echo false grep head ln ls mkdir mknod \
-	mktemp mv nice rm sed setpriv sleep sort tail touch tr true uname wc; do
+for program in go git make bash sh env awk basename cat chmod cp cut date dirname echo false getconf grep head ln ls \
+	mkdir mknod mktemp mv nice rm sed setpriv sleep sort tail touch tr true uname wc; do
 	ln -sf "$(type -P "$program")" "$dir/$program"
 done
 PATH=$dir exec "$@"

@@ -14,4 +14,6 @@
 //
 // The package doesn't upload or start what it builds. docs/reference/go.md describes the result for
 // users.
+//
+//test:later
 package gobuild

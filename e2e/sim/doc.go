@@ -28,4 +28,5 @@
 // Package [github.com/wasmatrix/wasmatrix/e2e/sim/data] simulates the keys and databases.
 //
 //test:norace
+//test:later
 package sim

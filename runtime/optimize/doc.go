@@ -18,4 +18,5 @@
 // metering afterwards, so a mistake here can't let a guest run without it.
 //
 //test:norace
+//test:later
 package optimize

@@ -8,4 +8,5 @@
 // The tests compare either compiler with wazero's interpreter, in FuzzSandbox.
 //
 //test:norace
+//test:later
 package patch

@@ -9,4 +9,6 @@
 // edits.go corrects the engine's source, and hooks.go connects it to the short paths in c/short.
 //
 // With -optional, a failure is only a note, because the binary also has an older engine.
+//
+//test:later
 package main

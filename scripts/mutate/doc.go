@@ -11,4 +11,6 @@
 //
 // General tools for mutation testing change operators, and build again for each change. They can't
 // drop a sync or the result of a check, and would need days for our packages.
+//
+//test:later
 package main

@@ -14,6 +14,7 @@ import (
 
 // declared lists the groups that comments can name.
 var declared = []string{
+	"later",     // needs only Go, but takes too long for `make test`
 	"alone",     // needs the machine for itself, because it asserts timing or that there is no election
 	"long",      // waits for a minute or more, or builds a released version
 	"nightly",   // is in e2e/, and too slow for CI

@@ -32,4 +32,5 @@
 // Disks never hang or fill up, and all hosts share one clock.
 //
 //test:norace
+//test:later
 package data
