@@ -26,7 +26,8 @@ const (
 // Problem is something that people should look after.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// docs/reference/built-in-alerts.md lists the kinds. With the subject, it identifies the problem while it lasts.
+	// docs/reference/built-in-alerts.md lists the kinds. With the subject, it identifies the problem
+	// while it lasts.
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
 	// "critical", "warning", or "note" for what needs no action.
