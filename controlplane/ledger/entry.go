@@ -152,6 +152,9 @@ func (e *entry) merge(i *pb.Instance) {
 	if e.hidden != nil && e.hidden.GetNodeId() == i.GetNodeId() {
 		if !wins { // its previous node keeps reporting it
 			e.hidden = fact.Merge(e.hidden, i)
+			if !fact.Live(e.hidden.GetStatus()) && (e.orphan != nil || isOrphan(last) && fact.Live(last.GetStatus())) {
+				e.hidden = nil // the orphan gets a node, whatever has become of this outdated copy
+			}
 			return
 		}
 		e.hidden = nil

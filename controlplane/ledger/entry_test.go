@@ -28,6 +28,26 @@ func TestDuplicateIsFoundInEitherOrder(t *testing.T) {
 	}
 }
 
+// An instance that waited for a node was shown as crashed, because an outdated copy had crashed.
+func TestEndOfAnOutdatedCopyDoesNotEndAnOrphan(t *testing.T) {
+	for name, next := range map[string][]*pb.Instance{"waiting": nil, "starting": {instance("a", "n3", 4, 1, startingStatus)}} {
+		t.Run(name, func(t *testing.T) {
+			g := New("me")
+			g.Heard(instance("a", "n2", 3, 1, running))
+			g.EpochsRaised([]*pb.Node{{NodeId: "n2", Epoch: 1}}, silent, now)
+			g.Heard(instance("a", "n1", 1, 1, running))
+			g.Heard(next...)
+			if shown := g.Shown("a"); shown.GetNodeId() != "n1" {
+				t.Fatalf("while the copy runs, the instance is shown as %v", shown)
+			}
+			g.Heard(instance("a", "n1", 1, 2, crashed))
+			if shown := g.Shown("a"); shown.GetGeneration() != 4 {
+				t.Fatalf("after the copy has crashed, the instance is shown as %v", shown)
+			}
+		})
+	}
+}
+
 // A leader that did not know of a move stopped the instance on its old node.
 func TestStoppedInstanceIsStoppedOnEveryNode(t *testing.T) {
 	ended, moved := instance("a", "n1", 1, 2, stopped), instance("a", "n2", 2, 1, running)
