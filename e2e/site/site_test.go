@@ -34,7 +34,7 @@ func TestReadersFindTheirWay(t *testing.T) {
 
 	p := b.Open(home, 1300, 900)
 	for words, page := range map[string]string{
-		"restore": "/docs/guide/undo", "cron": "/docs/reference/guests", "domain": "/docs/guide/domain",
+		"restore": "/docs/reference/restore", "cron": "/docs/reference/guests", "custom domain": "/docs/guide/domain",
 	} {
 		search(p, words)
 		result := fmt.Sprintf(`[...document.querySelectorAll("a.result")].slice(0, 5).find(a => a.pathname === %q)`, page)
