@@ -7,8 +7,8 @@ SHELL := /bin/bash
 export GOTOOLCHAIN := $(shell scripts/go-version.sh)
 
 # Without the path of this directory, the results of the compiler, the linter and the tests are also cached for other
-# clones.
-export GOFLAGS := -trimpath $(GOFLAGS)
+# clones. No binary keeps its DWARF data, and compiling is faster without it. internal/guest repeats these flags.
+export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
@@ -25,6 +25,9 @@ PATCHED := bin/.patched/go.mod
 
 # e2e/rig builds with the same flags, to share the build cache.
 BUILD   := -tags '$(TAGS)' -modfile=$(PATCHED)
+
+# Compilers are faster if they collect less garbage. The limit is for the few huge packages, such as SQLite.
+GO_BUILD := CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB go build $(BUILD)
 
 # Tools are pinned in a separate module, so that their dependencies don't affect ours. With the flags of `make
 # build`, they and the linter's analysis share its cache.
@@ -86,9 +89,9 @@ engine: ## build the current engine for JavaScript, or fail; needs cargo and npm
 	@$(ENGINE)
 
 build: ## build bin/wasmatrix, with the current engine for JavaScript if cargo and npm are installed
-	@CGO_ENABLED=0 GOOS= GOARCH= go build $(BUILD) -o bin/.engine ./scripts/engine
+	@GOOS= GOARCH= $(GO_BUILD) -o bin/.engine ./scripts/engine
 	@$(MAKE) --no-print-directory -j2 optional-engine all-but-engine PACKAGES="$$($(WITHOUT_ENGINE))"
-	CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
+	$(GO_BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
 
 # Most of the engine's build uses one core. Meanwhile, Go compiles the packages that don't embed it.
 WITHOUT_ENGINE = CGO_ENABLED=0 go list $(BUILD) -deps -f '{{.ImportPath}} {{.Deps}}' . | awk '!/runtime\/js\/quickjs/ { printf "%s ", $$1 }'
@@ -98,12 +101,12 @@ optional-engine:
 	@bin/.engine -optional
 
 all-but-engine:
-	@CGO_ENABLED=0 go build $(BUILD) $(PACKAGES)
+	@$(GO_BUILD) $(PACKAGES)
 
 # A binary for other hosts, such as bin/wasmatrix-linux-arm64. Go decides whether it is up to date.
 bin/wasmatrix-linux-%: $(PATCHED) FORCE
 	@$(ENGINE) -optional
-	CGO_ENABLED=0 GOOS=linux GOARCH=$* go build $(BUILD) -ldflags '$(LDFLAGS)' -o $@ .
+	GOOS=linux GOARCH=$* $(GO_BUILD) -ldflags '$(LDFLAGS)' -o $@ .
 
 FORCE:
 
@@ -228,12 +231,11 @@ TESTS_PLAIN = CGO_ENABLED=0 $(TESTS) -modfile=$(PATCHED)
 # With the race detector, wazero's compiler takes a minute for a Go module, so build the compiler without it. The
 # same goes for SQLite, which is generated code without goroutines. Don't exclude other packages: they could contain the
 # program's only copy of generic code from package sync.
-# Stack traces don't need DWARF, and compiling is faster without it.
 # Programs with the race detector sleep for a second before they exit. For each large allocation, the detector maps its
 # own memory anew, and the page faults take a third of the time of tests with databases. Clearing that memory is faster.
 RACE_OPTIONS := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216
 WAZEVO := github.com/tetratelabs/wazero/internal/engine/wazevo
-TESTS_RACE = GORACE='$(RACE_OPTIONS)' $(TESTS) -modfile=$(PATCHED) -race -gcflags=all=-dwarf=false \
+TESTS_RACE = GORACE='$(RACE_OPTIONS)' $(TESTS) -modfile=$(PATCHED) -race \
 	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false' \
 	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 

@@ -16,7 +16,7 @@ fi
 
 # These are the settings of the Makefile, so that both share the build cache.
 GOTOOLCHAIN=$(scripts/go-version.sh)
-export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath ${GOFLAGS:-}"
+export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false ${GOFLAGS:-}"
 
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT

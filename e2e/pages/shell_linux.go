@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 const (
@@ -47,7 +48,7 @@ func login(t *testing.T, namespace, host, dir, bin string) *shell {
 		"--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "--noprofile", "--norc")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+sh.scratch,
-		"GOFLAGS=-buildvcs=false -trimpath") // dir is not a git checkout; shares the build cache with other tests
+		"GOFLAGS=-buildvcs=false "+guest.GoFlags) // dir is not a git checkout
 	out, w := io.Pipe()
 	cmd.Stdout, cmd.Stderr = w, w
 	in, err := cmd.StdinPipe()

@@ -66,7 +66,7 @@ func Build(dir string) (Product, error) {
 // raceFlags are those of `make test`, so that both builds share the cache. The Makefile explains
 // them.
 var raceFlags = []string{
-	"-race", tags, "-gcflags=all=-dwarf=false",
+	"-race", tags,
 	"-gcflags=" + wazevo + "/ssa=-race=false -dwarf=false", "-gcflags=" + wazevo + "/backend/...=-race=false -dwarf=false",
 	"-gcflags=github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false",
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 func TestMakeKeepsALaterPatchReleaseOfGo(t *testing.T) {
@@ -23,5 +25,12 @@ func TestMakeKeepsALaterPatchReleaseOfGo(t *testing.T) {
 		if got, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(got)) != want {
 			t.Errorf("with %s: got %q, %v; want %s", installed, got, err, want)
 		}
+	}
+}
+
+// With other flags, Go would compile the standard library twice for the guests of tests.
+func TestGuestsAreBuiltWithTheFlagsOfMake(t *testing.T) {
+	if flags := matches(t, "Makefile", `(?m)^export GOFLAGS := (.*) \$\(GOFLAGS\)$`)[0][1]; flags != guest.GoFlags {
+		t.Errorf("the Makefile has %q, and guest.GoFlags is %q", flags, guest.GoFlags)
 	}
 }

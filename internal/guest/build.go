@@ -10,6 +10,9 @@ import (
 	"strings"
 )
 
+// GoFlags are the GOFLAGS of the Makefile. Builds that have them share Go's cache.
+const GoFlags = "-trimpath -gcflags=all=-dwarf=false"
+
 // BuildGo builds the Go package in dir with GOOS=wasip1.
 func BuildGo(ctx context.Context, dir string, flags ...string) (string, error) {
 	version, err := output(ctx, "go", "version")
@@ -17,10 +20,10 @@ func BuildGo(ctx context.Context, dir string, flags ...string) (string, error) {
 		return "", err
 	}
 	return cached(version+strings.Join(flags, " "), "go", dir, func(_, _, out string) error {
-		cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-trimpath", "-o", out}, flags...), ".")...)
+		cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", out}, flags...), ".")...)
 		cmd.Dir = dir
 		// The compiler is faster with more memory.
-		cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false", "GOGC=400")
+		cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false "+GoFlags, "GOGC=400")
 		return run(cmd)
 	})
 }
