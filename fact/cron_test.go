@@ -72,6 +72,8 @@ func daemonRuns(expression string, zone *time.Location, from, to time.Time) (run
 
 // Cairo, Santiago and Havana change their clocks at midnight. Lord Howe changes them by half an
 // hour.
+//
+//test:later
 func TestSchedulesRunWhenACronDaemonWould(t *testing.T) {
 	from, to := time.Date(2039, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2041, 2, 1, 0, 0, 0, 0, time.UTC)
 	for _, name := range []string{"Europe/Berlin", "Africa/Cairo", "America/Santiago", "America/Havana", "Australia/Lord_Howe"} {

@@ -179,6 +179,7 @@ func greedyModule() []byte {
 // isn't compiled again until the program changes.
 //
 //test:native
+//test:later
 func TestMemoryOfCompilerIsLimited(t *testing.T) {
 	dir := t.TempDir()
 	for _, want := range []string{"of memory: split", "of memory: split", "has failed 2 times on this node"} {

@@ -125,6 +125,7 @@ func TestSickHostIsSetAsideInTime(t *testing.T) {
 	}
 }
 
+//test:later
 func TestHealthyHostsStay(t *testing.T) {
 	everywhere := func(share float64) func(*world) {
 		return func(w *world) {

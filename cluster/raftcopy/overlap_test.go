@@ -195,6 +195,7 @@ func TestLogEndsWithACommandBeforeAndAfterItsSync(t *testing.T) {
 	})
 }
 
+//test:later
 func TestPowerFailuresLoseNoCommittedEntry(t *testing.T) {
 	for _, count := range []int{2, 3, 5} {
 		withHosts(t, count, func(g *hosts, leader *host) {

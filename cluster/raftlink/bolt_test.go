@@ -128,6 +128,7 @@ func TestFaultDuringACallEndsAllCallsAndFreesTheFile(t *testing.T) {
 	must(t, readAll(t, openBolt(t, path), 1, 5))
 }
 
+//test:later
 func TestIntactFileIsNeverReported(t *testing.T) {
 	dir, ctx := t.TempDir(), t.Context()
 	rapid.Check(t, func(t *rapid.T) {

@@ -88,6 +88,8 @@ var errDisk = errors.New("the disk failed")
 
 // Before each sync and after each call, a copy of the log loses its power. It must have all entries
 // that the call keeps, and none that an earlier call has deleted from the end.
+//
+//test:later
 func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
 	tempDir, left := t.TempDir, disktest.WithoutSyncs(t)
 	rapid.Check(t, func(t *rapid.T) {

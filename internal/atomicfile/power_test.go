@@ -50,6 +50,7 @@ func underPowerFailures(t *testing.T, begin func(dir string) func(n int) error, 
 // version returns the content for a change.
 func version(n int) []byte { return bytes.Repeat([]byte{byte(n)}, 50*n) }
 
+//test:later
 func TestReplacedFileIsOldOrNew(t *testing.T) {
 	underPowerFailures(t, func(dir string) func(int) error {
 		return func(n int) error {
@@ -65,6 +66,7 @@ func TestReplacedFileIsOldOrNew(t *testing.T) {
 	})
 }
 
+//test:later
 func TestPlacedContentsStayAndAreWhole(t *testing.T) {
 	in := func(dir string) *atomicfile.Contents { return &atomicfile.Contents{Dir: dir + "/store", Spread: true} }
 	hash := func(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }

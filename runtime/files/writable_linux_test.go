@@ -24,6 +24,8 @@ import (
 
 // Shipped files behave like those of Linux, also after restarts. A crash at any moment of an
 // operation leaves the files as they were before or after it.
+//
+//test:later
 func TestWritableFilesBehaveLikeLinuxAndSurviveCrashes(t *testing.T) {
 	sql, runs := sqltest.Open(t), 0
 	rapid.Check(t, func(rt *rapid.T) {

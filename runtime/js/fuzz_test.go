@@ -242,6 +242,8 @@ func inObject(t *testing.T, host *jstest.Objects, guests *jstest.Guests, calls m
 // Scripts can change the classes that call the host, so its functions can get any arguments. None
 // may panic, or go on after the run has ended. An input is some calls of one part, in a real guest
 // that has a request and all grants. Of the network, it reaches only the test's own server.
+//
+//test:later
 func FuzzHostFunctions(f *testing.F) {
 	all, words := declarations(f)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -57,6 +57,8 @@ func randomAppend(random *rand.Rand, size int64) func(*files.File) error {
 
 // After each batch, a reader looks at what a crash would leave. Batches fail before and after they
 // are stored, and the process is killed before, during and after them.
+//
+//test:later
 func TestLogSurvivesAKillBetweenAnyTwoSteps(t *testing.T) {
 	r := newRig(t)
 	random, plain := rand.New(rand.NewPCG(3, 4)), files.New(files.Config{Limit: 1 << 30})

@@ -334,6 +334,7 @@ func TestKeeperThinsBesideReaders(t *testing.T) {
 	}
 }
 
+//test:later
 func TestThinnedLogHasAllThatItClaims(t *testing.T) {
 	t.Parallel()
 	apps := []string{"quiet", "shop", "blog", "shop-1", "shop-2"}

@@ -7,4 +7,6 @@
 //
 // What KV, R2 and Queues store outlasts the node's version. docs/reference/javascript-bindings.md
 // describes these formats, which can only grow.
+//
+//test:later
 package bindings

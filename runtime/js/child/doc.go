@@ -7,4 +7,6 @@
 //
 // No function but childAwait waits. A guest that can't go on gets the event [live.Changed] when it
 // may, and then tries everything again. No other program can start, and no memory is shared.
+//
+//test:later
 package child

@@ -8,4 +8,6 @@
 // guest, with limits on its sizes and on how much of it runs at once: see compute.go.
 //
 // The rules of the Web Cryptography API, such as the usages of keys, are in the TypeScript files.
+//
+//test:later
 package crypto

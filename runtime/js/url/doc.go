@@ -4,4 +4,6 @@
 // keeps only the resulting text, and cuts the parts from it. URLPattern is all TypeScript, because
 // its patterns contain regular expressions of JavaScript. So no object depends on the host's state,
 // and those that a script creates while it loads work in all requests.
+//
+//test:later
 package url
