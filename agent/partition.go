@@ -6,6 +6,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
 // This file handles instances that must never run twice (on_partition stop) when a partition or a
@@ -23,12 +24,17 @@ func (s *supervisor) runThroughHolds() end {
 		}
 		switch {
 		case !e.began:
-		case e.why == errHeld.Error() && fact.TakesOver(s.rec.Load().GetSpec()):
+		case isPause(e.why, s.rec.Load().GetSpec()):
 			s.errorBeforePause = before
 		default:
 			s.restarts++
 		}
 	}
+}
+
+// isPause reports whether a process has ended for a reason that is no fault, and will run again.
+func isPause(why string, spec *pb.InstanceSpec) bool {
+	return why == errHeld.Error() && fact.TakesOver(spec) || why == volume.ErrReserved.Error()
 }
 
 // putOnHold records that the run has ended and that the instance waits for clearance. It reports

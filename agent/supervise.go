@@ -129,7 +129,7 @@ func (s *supervisor) attempt() end {
 
 // announce publishes the record of an instance that now runs.
 func (s *supervisor) announce(rec *pb.Instance) {
-	paused := rec.GetLastError() == errHeld.Error() && fact.TakesOver(rec.GetSpec())
+	paused := isPause(rec.GetLastError(), rec.GetSpec())
 	if paused {
 		rec.LastError = s.errorBeforePause
 	}

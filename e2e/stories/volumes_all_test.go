@@ -53,6 +53,7 @@ func TestVolumeSizeIsTheOnlyQuota(t *testing.T) {
 	serves(t, p.node, "/rm/1000000", "200 0 ok")
 	p.types(as+"volume put album.web large 1000000/0", 0, "copied 1 file")
 	serves(t, p.node, "/count/1000000", "200 1 ok")
+	p.types("wasmatrix ps", 0, `album.web .* running +0 [^\x60]*$`) // the pause is neither a restart nor an error
 	answers("/rm/1000000", "0 ok")
 
 	answers("/fill/20000", "314 ENOSPC")
