@@ -81,35 +81,34 @@ func (a *Source) givenSecrets() []appSecret {
 }
 
 // releaseWithSecrets carries out a release with the values of its secret variables. If it fails,
-// the secrets stay as they were.
-func (r *Resolved) releaseWithSecrets(
-	ctx context.Context, c *client.Client, req *pb.StartReleaseRequest,
-) (release *pb.Release, changed bool, err error) {
+// the secrets stay as they were. It adds what has happened to o.
+func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest, o *Outcome) error {
 	given := r.source.givenSecrets()
 	for _, s := range given {
 		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{Name: s.name, Value: s.value, Version: uuid.NewString()})
 	}
 	created, err := r.createSecrets(ctx, c, req.GetSecrets())
 	if err == nil {
-		release, changed, err = CarryOutRelease(ctx, c, req)
+		o.Release, o.Changed, err = CarryOutRelease(ctx, c, req)
 	}
 	if err != nil {
 		if rpc.FromError(err).Details[Unsettled] == "" {
 			removeSecrets(ctx, c, created)
 		}
-		return nil, false, err
+		return err
 	}
 	// The leader has stored them, unless no component has changed or it has an earlier version.
 	for n, s := range req.GetSecrets() {
 		resp, err := client.Ask(ctx, c, c.Secrets.SetSecret, s)
 		if err != nil {
-			return nil, false, rpc.Errorf(rpc.CodeOf(err), "set the secret %s: %w; deploy again", s.GetName(), err).With(Unsettled, "true")
+			return rpc.Errorf(rpc.CodeOf(err), "set the secret %s: %w; deploy again", s.GetName(), err).With(Unsettled, "true")
 		}
 		if resp.GetChanged() {
+			o.newSecrets = true
 			c.IO.Remark("stored the variable %s as the secret %s", given[n].variable, s.GetName())
 		}
 	}
-	return release, changed, nil
+	return nil
 }
 
 // createSecrets stores those secrets that the cluster lacks, which no instance can be using. It

@@ -24,7 +24,8 @@ type Outcome struct {
 	Undo     []string // the commands that undo them
 	Cautions []string
 
-	preview *previewed // nil for other apps
+	newSecrets bool       // some have got another value
+	preview    *previewed // nil for other apps
 }
 
 // Deploy uploads an app, applies its migrations, and has the cluster carry out a release.
@@ -56,7 +57,7 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		}
 	}
 	if err == nil {
-		o.Release, o.Changed, err = r.releaseWithSecrets(ctx, c, req)
+		err = r.releaseWithSecrets(ctx, c, req, &o)
 	}
 	if err == nil {
 		settleMigrations(ctx, c, work)

@@ -76,15 +76,17 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 	urls := launch.URLsOf(ctx, c, RoutesOf(r), "")
 	noteColdGuests(ctx, c, r)
 	if c.IO.JSON {
+		changed := o.Changed || len(o.Ran) > 0 || o.newSecrets
 		return output.JSON(c.IO.Out, released{
-			api.FromRelease(r), o.Changed || len(o.Ran) > 0, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions,
-			o.preview,
+			api.FromRelease(r), changed, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions, o.preview,
 		})
 	}
 	result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
 	switch {
 	case !o.Changed && len(o.Ran) > 0:
 		result = fmt.Sprintf("The database of %s is up to date. Release %d keeps running.", r.GetApp(), r.GetNumber())
+	case !o.Changed && o.newSecrets:
+		result = fmt.Sprintf("Release %d of %s keeps running, and gets the new secrets.", r.GetNumber(), r.GetApp())
 	case !o.Changed:
 		result = fmt.Sprintf("%s runs like this already (release %d).", r.GetApp(), r.GetNumber())
 	case r.GetCause() == pb.ReleaseCause_RELEASE_CAUSE_RESTART:
