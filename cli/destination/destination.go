@@ -182,6 +182,9 @@ func (to Destination) Advise(err error) error {
 	case to.By == ByLogin:
 		return fmt.Errorf("%w; no node of the last login answers (%s): check the network, or sign in at another node with "+
 			"`wasmatrix login`", err, strings.Join(append([]string{to.Addr}, to.More...), ", "))
+	case to.By == ByDefault:
+		return fmt.Errorf("%w; no agent answers on this host, and you aren't signed in to a cluster: "+
+			"start an agent with `wasmatrix agent`, or sign in with `wasmatrix login`", err)
 	}
 	return fmt.Errorf("%w; is an agent running there? start one with `wasmatrix agent`, or choose another node with --addr", err)
 }

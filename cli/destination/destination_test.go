@@ -28,6 +28,16 @@ func TestNodeAddressesMayLackThePort(t *testing.T) {
 	}
 }
 
+// A login that has failed leaves a laptop in this state.
+func TestUserWithoutLoginOrAgentIsToldAboutBoth(t *testing.T) {
+	err := Destination{Addr: DefaultAddr, By: ByDefault}.Advise(rpc.Errorf(rpc.CommunicationFailure, "connection refused"))
+	for _, want := range []string{"`wasmatrix login`", "`wasmatrix agent`"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("the advice lacks %s: %v", want, err)
+		}
+	}
+}
+
 // newKeeper returns the identity of the only node of a new cluster.
 func newKeeper(t *testing.T) *identity.Keeper {
 	t.Helper()
