@@ -343,6 +343,32 @@ func TestSilentZoneHoldsUpNeitherADrainNorOtherZones(t *testing.T) {
 	})
 }
 
+func TestAllIncludesTheAppsThatAreStillStarting(t *testing.T) {
+	simulate(t, func(w *world) {
+		restored := newWorld(w.t, w.memory, "7", "8")
+		restored.locked(func() { restored.names = []string{} })
+		add := func(app string, number, count uint32, state pb.UpdateState, host string) {
+			spec := &pb.InstanceSpec{Http: []*pb.HTTPRoute{{Host: host}}}
+			put, err := raftfsm.PutRelease(&pb.Release{
+				App: app, Number: number, State: state, Components: []*pb.Component{{Spec: spec, Count: count}},
+			})
+			w.must(err)
+			w.must(restored.Apply(w.t.Context(), put))
+		}
+		add("shop", 1, 1, pb.UpdateState_UPDATE_STATE_SUCCEEDED, shop)
+		add("shop", 2, 1, pb.UpdateState_UPDATE_STATE_FAILED, "undone."+shop)
+		add("never", 1, 1, pb.UpdateState_UPDATE_STATE_FAILED, "never."+shop)
+		add("off", 1, 0, pb.UpdateState_UPDATE_STATE_SUCCEEDED, "off."+shop)
+		restored.set("all")
+		if got := restored.fsm.DNS().GetAdopt(); !slices.Equal(got, []string{shop}) {
+			w.t.Errorf("the cluster adopts %v", got)
+		}
+		w.after(time.Minute, "123")
+		restored.locked(func() { restored.names = []string{shop} })
+		w.after(2*time.Minute, "78")
+	})
+}
+
 func TestRestoredClusterTakesNamesOnlyWhenToldAndOnlyOnce(t *testing.T) {
 	simulate(t, func(w *world) {
 		byOldVersion := w.fsm.Metadata()
