@@ -252,7 +252,7 @@ NOT_NIGHTLY = $(if $(SHORT),&& !nightly)
 RACED = !norace && !pure $(if $(SHORT),&& core)
 
 # These take the longest, so they run first.
-SLOWEST := ./runtime ./cluster ./capability/sql/replica ./runtime/js ./web ./internal/guest
+SLOWEST := ./runtime ./cluster ./capability/sql/replica ./runtime/js ./runtime/volume ./runtime/meter ./web ./internal/guest
 
 # RACE=1 adds the race detector, which needs a C compiler. The first time, it compiles six minutes longer.
 RACE ?=
@@ -265,7 +265,7 @@ SIMS := ./e2e/sim/...
 STORIES := ./e2e/stories ./e2e/rig
 
 # Many tests mostly wait, so more packages run in parallel than there are cores.
-FIRST_TESTS = $(call pick,!later,$(SLOWEST) $(UNITS)) $(TESTS_PLAIN) -p 6 $$tests
+FIRST_TESTS = $(call pick,!later,$(SLOWEST) $(UNITS)) $(TESTS_PLAIN) -p 8 $$tests
 ifdef RACE
 UNIT_TESTS = $(call pick,(!($(RACED)) || warmup) $(UNTESTED),$(SLOWEST) $(SIMS) $(UNITS)) $(TESTS_PLAIN) -p 4 $$tests && \
 	$(call pick,$(RACED),$(SLOWEST) $(UNITS)) $(TESTS_RACE) -p 5 $$tests
@@ -273,10 +273,10 @@ else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
 
-# The stories run last, with two clusters for each core. Go's cache can't tell whether the binary has changed.
+# The stories run last, with three clusters for each core. Go's cache can't tell whether the binary has changed.
 test: ## run the tests that need only Go, and a story with real nodes for each feature
 	@$(FIRST_TESTS)
-	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) $(STORIES) ./e2e/chaos
+	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $(CLUSTERS) $(STORIES) ./e2e/chaos
 
 # .ci/run names the same targets, to run some of them side by side.
 test-all: ## install compilers, servers and a browser, and run the next six targets; RACE=1 adds the race detector

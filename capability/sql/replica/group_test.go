@@ -25,6 +25,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+//test:later
 func TestTransactionsCountOnceWhileLeadersChange(t *testing.T) {
 	t.Parallel()
 	c := founded(t, 3)

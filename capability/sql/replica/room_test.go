@@ -17,6 +17,8 @@ const (
 
 // SQLite's journal had a copy of each deleted page, so a full disk refused to delete more than
 // 16 MiB. It refused VACUUM, too.
+//
+//test:later
 func TestFullDiskDeletesHalfOfATableAndVacuums(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1).leader()
@@ -40,6 +42,7 @@ func TestFullDiskDeletesHalfOfATableAndVacuums(t *testing.T) {
 	}
 }
 
+//test:later
 func TestLargeRollbacksAndVacuumsWorkWithAllKindsOfPages(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1).leader()

@@ -153,6 +153,7 @@ func (n *node) as(t *testing.T, app, name string) *guest {
 	return g
 }
 
+//test:later
 func TestQuotaOfOneAppLeavesOthersAlone(t *testing.T) {
 	t.Parallel()
 	const create, refusal = "CREATE TABLE t(v)", "shop has reached its quota of databases, which is 2"
