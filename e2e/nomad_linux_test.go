@@ -189,11 +189,15 @@ func TestNomadKeepsAllWritesThroughAKillADrainAndAnUpdate(t *testing.T) {
 	c.job("run -detach", "old")
 	allAreWell := func(binary string) {
 		c.prints(last, "binary="+binary, 3, "old", "members")
+		c.prints(last, "  alive  ", 3, "old", "members")
 		c.prints(last, "", 0, "old", "status", "--check")
 		c.prints(c.server, ":8080", 3, "nomad", "service", "info", "wasmatrix-apps")
 	}
 	allAreWell("old")
 	c.prints(first, "", 0, "old", "deploy", "--yes", "--timeout", "2m", app)
+	// A drain fails a deployment that is still running. After that, Nomad 1.11 starts no other one for
+	// a system job, and the update below would stop after one node.
+	c.prints(c.server, "Deployment completed", 1, "nomad", "job", "deployments", "wasmatrix")
 	alive := c.clients[1:]
 	w := startWriter(t, []*rig.Node{nil}, func(_ *rig.Node, id int) error { return c.request(http.MethodPost, alive[id%2], id) })
 	w.waitForMore(t, "the first run")
