@@ -69,6 +69,23 @@ func TestLargeGuideForNextJSWorks(t *testing.T) {
 	})
 }
 
+// The project has none of the flags and not the shim that it needs.
+//
+//test:large
+func TestLargeGuideForRustWorks(t *testing.T) {
+	app := initLargeApp(t, "axum")
+	app.run("rm -r .cargo shim wasmatrix.yaml && sed -i.old /wasmatrix.shim/d Cargo.toml src/main.rs")
+	n := product.Form(t, 1).Any()
+	app.env = append(app.env, "WASMATRIX_ADDR="+n.Addr())
+	err := pages.Follow(filepath.Join("..", "docs", "guide", "rust.md"), nil, func(c pages.Command) string { return app.run(c.Text) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if said := app.run("curl -sf http://" + n.IP + ":8080/api/notes"); said != "[]" {
+		t.Error(said)
+	}
+}
+
 // reader is a user who follows a guide in one shell, with three hosts, a domain and a bucket.
 type reader struct {
 	*newApp

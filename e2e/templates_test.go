@@ -79,17 +79,6 @@ func TestLargeAxumTemplateWorks(t *testing.T) {
 	app.deployAfterEdit("src/main.rs")
 }
 
-// The project has none of the flags and not the shim that it needs.
-//
-//test:large
-func TestLargeCargoProjectRunsAfterInit(t *testing.T) {
-	app := initLargeApp(t, "axum")
-	app.run("rm -r .cargo shim wasmatrix.yaml && sed -i.old /wasmatrix.shim/d Cargo.toml src/main.rs && wasmatrix init")
-	if said := app.run("curl -sf " + app.deploy() + "/api/notes"); said != "[]" {
-		t.Error(said)
-	}
-}
-
 //test:large
 func TestLargePythonTemplateWorks(t *testing.T) {
 	app := initLargeApp(t, "python")

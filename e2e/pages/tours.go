@@ -22,7 +22,7 @@ var Guide = []string{
 
 // downloading are the pages of docs/guide that download packages. Tests in e2e follow each on a
 // cluster of its own.
-var downloading = []string{"pocketbase.md", "nextjs.md"}
+var downloading = []string{"pocketbase.md", "nextjs.md", "rust.md"}
 
 // elsewhere lists the commands that don't run here, and why. The expressions match the page, the
 // section and the command.
