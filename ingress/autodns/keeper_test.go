@@ -347,18 +347,21 @@ func TestAllIncludesTheAppsThatAreStillStarting(t *testing.T) {
 	simulate(t, func(w *world) {
 		restored := newWorld(w.t, w.memory, "7", "8")
 		restored.locked(func() { restored.names = []string{} })
-		add := func(app string, number, count uint32, state pb.UpdateState, host string) {
+		add := func(app string, count uint32, state pb.UpdateState, host string) {
 			spec := &pb.InstanceSpec{Http: []*pb.HTTPRoute{{Host: host}}}
 			put, err := raftfsm.PutRelease(&pb.Release{
-				App: app, Number: number, State: state, Components: []*pb.Component{{Spec: spec, Count: count}},
+				App: app, Number: 1, State: state, Components: []*pb.Component{{Spec: spec, Count: count}},
 			})
 			w.must(err)
 			w.must(restored.Apply(w.t.Context(), put))
 		}
-		add("shop", 1, 1, pb.UpdateState_UPDATE_STATE_SUCCEEDED, shop)
-		add("shop", 2, 1, pb.UpdateState_UPDATE_STATE_FAILED, "undone."+shop)
-		add("never", 1, 1, pb.UpdateState_UPDATE_STATE_FAILED, "never."+shop)
-		add("off", 1, 0, pb.UpdateState_UPDATE_STATE_SUCCEEDED, "off."+shop)
+		add("shop", 1, pb.UpdateState_UPDATE_STATE_RUNNING, shop)
+		add("stopped", 1, pb.UpdateState_UPDATE_STATE_SUCCEEDED, "stopped."+shop)
+		add("off", 0, pb.UpdateState_UPDATE_STATE_RUNNING, "off."+shop)
+		add("preview", 1, pb.UpdateState_UPDATE_STATE_RUNNING, "preview."+shop)
+		preview, err := raftfsm.PutPreview(&pb.Preview{App: "preview"})
+		w.must(err)
+		w.must(restored.Apply(w.t.Context(), preview))
 		restored.set("all")
 		if got := restored.fsm.DNS().GetAdopt(); !slices.Equal(got, []string{shop}) {
 			w.t.Errorf("the cluster adopts %v", got)

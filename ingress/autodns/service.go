@@ -66,7 +66,7 @@ func (k *Keeper) toAdopt(given, zones []string) (all []string, _ error) {
 			if !ok {
 				return nil, errNoRoutes
 			}
-			all = slices.Concat(all, names, k.hostsOfApps())
+			all = slices.Concat(all, names, k.startingHosts())
 		case !fact.ValidHost(name) || zone.Of(name, zones) == "":
 			return nil, rpc.Errorf(rpc.InvalidRequest, "can't adopt %.80q: want all, or a name in %s", name, strings.Join(zones, ", "))
 		default:
@@ -76,17 +76,16 @@ func (k *Keeper) toAdopt(given, zones []string) (all []string, _ error) {
 	return slices.DeleteFunc(sorted(all), func(name string) bool { return zone.Of(name, zones) == "" }), nil
 }
 
-// hostsOfApps returns the hosts in the routes of the apps. Those of an app that is still starting,
-// as after a restore, aren't routed yet.
-func (k *Keeper) hostsOfApps() (hosts []string) {
-	for _, app := range k.cfg.Metadata.Apps() {
-		n := slices.IndexFunc(app.GetReleases(), func(r *pb.Release) bool { return r.GetState() != pb.UpdateState_UPDATE_STATE_FAILED })
-		if n < 0 || k.cfg.Metadata.Preview(app.GetName()) != nil { // previews share a wildcard
+// startingHosts returns the hosts that releases in progress are about to route, as after a restore.
+// Previews have no records of their own.
+func (k *Keeper) startingHosts() (hosts []string) {
+	for _, r := range k.cfg.Metadata.NewestReleases() {
+		if r.GetState() != pb.UpdateState_UPDATE_STATE_RUNNING || k.cfg.Metadata.Preview(r.GetApp()) != nil {
 			continue
 		}
-		for _, c := range app.GetReleases()[n].GetComponents() {
+		for _, c := range r.GetComponents() {
 			for _, route := range c.GetSpec().GetHttp() {
-				if c.GetCount() > 0 && !fact.IsInternal(route) {
+				if c.GetCount() > 0 {
 					hosts = append(hosts, route.GetHost())
 				}
 			}

@@ -284,7 +284,7 @@ type SetDNSRequest struct {
 	// Without a URL, the stored URL and secret stay.
 	Url    string `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
 	Secret string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	// Host names, or "all" for those of all current routes.
+	// Host names, or "all" for those of all current routes, and of the releases in progress.
 	Adopt         []string `protobuf:"bytes,3,rep,name=adopt,proto3" json:"adopt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
