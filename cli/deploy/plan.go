@@ -117,6 +117,8 @@ func (p *planned) text(out output.Screen, next *pb.Release) (text string) {
 		text += "> migration " + output.Clean(name) + "\n"
 	}
 	switch text += changeLines(out, next); {
+	case !p.Changed && len(p.Secrets) > 0:
+		return p.App + " runs like this already, unless a secret has another value. A plan can't compare these values.\n"
 	case !p.Changed:
 		return p.App + " runs like this already.\n"
 	case next == nil:
