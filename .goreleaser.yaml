@@ -14,7 +14,7 @@ builds:
     env: [CGO_ENABLED=0]
     goos: [linux]
     goarch: [amd64]
-    flags: [-trimpath, -modfile=bin/.patched/go.mod] # `make man` has patched wazero
+    flags: [-trimpath, -gcflags=all=-dwarf=false, -modfile=bin/.patched/go.mod] # `make man` has patched wazero
     tags: [urfave_cli_no_docs, grpcnotrace] # keep in sync with the Makefile, which explains them
     ldflags: ["-s -w -X main.version=v{{ .Version }} -X main.commit={{ .ShortCommit }}"]
     # For reproducible builds.
