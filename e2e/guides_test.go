@@ -77,8 +77,8 @@ func TestLargeGuideForRustWorks(t *testing.T) {
 	app.run("rm -r .cargo shim wasmatrix.yaml && sed -i.old /wasmatrix.shim/d Cargo.toml src/main.rs")
 	n := product.Form(t, 1).Any()
 	app.env = append(app.env, "WASMATRIX_ADDR="+n.Addr())
-	err := pages.Follow(filepath.Join("..", "docs", "guide", "rust.md"), nil, func(c pages.Command) string { return app.run(c.Text) })
-	if err != nil {
+	types := func(c pages.Command) string { return app.run(c.Text) }
+	if err := pages.Follow(filepath.Join("..", "docs", "guide", "rust.md"), nil, types); err != nil {
 		t.Fatal(err)
 	}
 	if said := app.run("curl -sf http://" + n.IP + ":8080/api/notes"); said != "[]" {
