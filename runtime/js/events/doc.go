@@ -2,4 +2,6 @@
 // signals, message channels, and the global object with navigator, performance and scheduler.
 //
 // It is all TypeScript. There is no tree of nodes, so an event reaches only its target.
+//
+//test:later
 package events

@@ -7,4 +7,6 @@
 //
 // As in workerd, a body is decoded if it arrives with the Content-Encoding gzip, and encoded if it
 // leaves with that header. Redirects are followed in TypeScript, with one request for each.
+//
+//test:later
 package jshttp

@@ -7,4 +7,6 @@
 // Names, patterns and plural rules come from package cldr. Sorting, letter case and likely subtags
 // come from golang.org/x/text, and time zones from Go. If data is missing for a locale or an
 // option, the script gets a RangeError. No other locale takes its place.
+//
+//test:later
 package intl

@@ -5,4 +5,6 @@
 // Such a function must work, or else be undefined. gaps.ts lists the names that don't work.
 //
 // Handlers load none of this, because code takes memory in each snapshot even if it never runs.
+//
+//test:later
 package names

@@ -4,4 +4,6 @@
 //
 // A connection ends with its run. Servers of a script have no port on the host: only the script
 // itself and the node's requests reach them.
+//
+//test:later
 package jsnet

@@ -8,4 +8,6 @@
 //
 // Other Node.js modules are in the sibling directories compression, fs, net, nodehttp, sqlite and
 // vm. Package names adds the exports that only a process has.
+//
+//test:later
 package node

@@ -3,4 +3,6 @@
 //
 // Storage is synchronous, so no event can come between an object's read and its write. Its keys,
 // its alarm and its transactions are statements of storage.ts and keys.ts.
+//
+//test:later
 package jsobjects

@@ -7,4 +7,6 @@
 // An instance of wazero lasts at most for a run. Then the script keeps its globals and its tables
 // of external references, and the next call makes a new instance with them. References to functions
 // are addresses of the host, so the script can neither read nor write one.
+//
+//test:later
 package wasm
