@@ -32,7 +32,7 @@ func (s *supervisor) runThroughHolds() end {
 	}
 }
 
-// isPause reports whether a process has ended for a reason that is no fault, and will run again.
+// isPause reports whether a process was stopped on purpose and will run again.
 func isPause(why string, spec *pb.InstanceSpec) bool {
 	return why == errHeld.Error() && fact.TakesOver(spec) || why == volume.ErrReserved.Error()
 }

@@ -35,7 +35,7 @@ func dnsCommand() *cli.Command {
 					"    wasmatrix dns set --adopt shop.example.com",
 				Flags: client.Flags(&cli.StringSliceFlag{
 					Name:  "adopt",
-					Usage: "replace the existing A and AAAA records of this `HOST`, or with all, of all routes and starting apps; repeatable",
+					Usage: "replace the existing A and AAAA records of this `HOST`; the word all covers routes and starting apps; repeatable",
 				}),
 				Action: client.Action(setDNS),
 			},

@@ -184,7 +184,7 @@ func (to Destination) Advise(err error) error {
 			"`wasmatrix login`", err, strings.Join(append([]string{to.Addr}, to.More...), ", "))
 	case to.By == ByDefault:
 		return fmt.Errorf("%w; no agent answers on this host, and you aren't signed in to a cluster: "+
-			"start an agent with `wasmatrix agent`, or sign in with `wasmatrix login`", err)
+			"start an agent with `wasmatrix agent`, sign in with `wasmatrix login`, or choose a node with --addr", err)
 	}
 	return fmt.Errorf("%w; is an agent running there? start one with `wasmatrix agent`, or choose another node with --addr", err)
 }

@@ -31,7 +31,7 @@ func TestNodeAddressesMayLackThePort(t *testing.T) {
 // A login that has failed leaves a laptop in this state.
 func TestUserWithoutLoginOrAgentIsToldAboutBoth(t *testing.T) {
 	err := Destination{Addr: DefaultAddr, By: ByDefault}.Advise(rpc.Errorf(rpc.CommunicationFailure, "connection refused"))
-	for _, want := range []string{"`wasmatrix login`", "`wasmatrix agent`"} {
+	for _, want := range []string{"`wasmatrix login`", "`wasmatrix agent`", "--addr"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the advice lacks %s: %v", want, err)
 		}
