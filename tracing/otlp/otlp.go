@@ -52,7 +52,7 @@ func Open(ctx context.Context, cfg Config) (*Provider, error) {
 	if !wanted || err != nil {
 		return nil, err
 	}
-	exporter, err := newExporter(ctx)
+	exporter, err := newExporter(ctx, cfg.NodeID != "")
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,8 @@ func isWanted() (bool, error) {
 }
 
 // newExporter returns an exporter. It connects to the collector when the first spans are exported.
-func newExporter(ctx context.Context) (sdktrace.SpanExporter, error) {
+// A command makes no retries over HTTP: it would exit late, and without the cause.
+func newExporter(ctx context.Context, retries bool) (sdktrace.SpanExporter, error) {
 	name, protocol := envTracesProtocol, os.Getenv(envTracesProtocol)
 	if protocol == "" {
 		name, protocol = envProtocol, os.Getenv(envProtocol)
@@ -117,7 +118,10 @@ func newExporter(ctx context.Context) (sdktrace.SpanExporter, error) {
 	case "grpc":
 		return otlptracegrpc.New(ctx)
 	case "", "http/protobuf", "http/json": // the OpenTelemetry specification recommends HTTP as the default
-		return otlptracehttp.New(ctx)
+		if retries {
+			return otlptracehttp.New(ctx)
+		}
+		return otlptracehttp.New(ctx, otlptracehttp.WithRetry(otlptracehttp.RetryConfig{Enabled: false}))
 	default:
 		return nil, fmt.Errorf("%s=%q: must be grpc, http/protobuf or http/json", name, protocol)
 	}
