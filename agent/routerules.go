@@ -64,13 +64,13 @@ func (i *instance) admitsCall(c *objects.Call) bool {
 // isLogin reports whether the value of a secret has a line USER:PASSWORD. A line without a colon is
 // a password for any user. Comparing hashes takes the same time for all wrong passwords.
 func isLogin(logins, user, password string) bool {
-	found := 0
+	found, alone, withUser := 0, sha256.Sum256([]byte(password)), sha256.Sum256([]byte(user+":"+password))
 	for line := range strings.Lines(logins) {
-		line, given := strings.TrimSpace(line), password
+		line, got := strings.TrimSpace(line), alone
 		if strings.Contains(line, ":") {
-			given = user + ":" + password
+			got = withUser
 		}
-		if want, got := sha256.Sum256([]byte(line)), sha256.Sum256([]byte(given)); line != "" {
+		if want := sha256.Sum256([]byte(line)); line != "" {
 			found |= subtle.ConstantTimeCompare(want[:], got[:])
 		}
 	}

@@ -128,8 +128,9 @@ func (r *route) rank() int {
 
 // findInApp returns the route of an app for a path, whatever its host is, or nil.
 func (t *table) findInApp(app, urlPath string) *route {
+	urlPath = path.Clean("/" + urlPath)
 	for _, r := range t.apps[app] {
-		if fact.Covers(r.route.GetPath(), path.Clean("/"+urlPath)) {
+		if fact.Covers(r.route.GetPath(), urlPath) {
 			return r
 		}
 	}
@@ -215,9 +216,10 @@ func hostName(host string) string {
 	return strings.TrimSuffix(strings.ToLower(strings.Trim(host, "[]")), ".")
 }
 
-// below returns the route of a host that fits a path best.
+// below returns the route of a host that fits a clean path best. Clients choose the length of the
+// path, so it looks only at the prefixes that a route can have.
 func below(host map[string][]*route, urlPath string) *route {
-	for prefix := urlPath; len(host) > 0; prefix = path.Dir(prefix) {
+	for prefix := urlPath[:min(len(urlPath), fact.MaxRoutePath+1)]; len(host) > 0; {
 		for _, r := range host[prefix] {
 			if fact.Covers(r.route.GetPath(), urlPath) {
 				return r
@@ -226,6 +228,7 @@ func below(host map[string][]*route, urlPath string) *route {
 		if prefix == "/" {
 			break
 		}
+		prefix = prefix[:max(1, strings.LastIndexByte(prefix, '/'))]
 	}
 	return nil
 }

@@ -1,8 +1,10 @@
 package ingress
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -29,6 +31,21 @@ func TestExactRoutesLeaveOtherPathsToWiderRoutes(t *testing.T) {
 	} {
 		if got := table.find("x", c.path); got == nil || got.text != c.want || got.prefix != c.prefix {
 			t.Errorf("%s finds %+v, want %s with the prefix %s", c.path, got, c.want, c.prefix)
+		}
+	}
+}
+
+// The time was quadratic, so a path of 60 kB took seconds. These paths would take days.
+func TestVeryLongPathFindsItsRoute(t *testing.T) {
+	longest, rest := "/"+strings.Repeat("b", fact.MaxRoutePath-1), strings.Repeat("/a", 8<<20)
+	req := &pb.SetRoutesRequest{}
+	for _, path := range []string{"/", "/a/a", longest} {
+		req.Routes = append(req.Routes, &pb.Route{Route: &pb.HTTPRoute{Path: path}})
+	}
+	table := newTable(req, nil, nil)
+	for start, want := range map[string]string{"": "/a/a", "/b": "/", longest: longest, longest + "b": "/"} {
+		if got := table.find("x", start+rest); got == nil || got.text != want {
+			t.Errorf("a path that begins with %d bytes finds %+v, want %s", len(start), got, want)
 		}
 	}
 }

@@ -77,6 +77,8 @@ func (s *Site) HasRouting() bool { return s.routing != nil }
 func (s *Site) Takes(r *http.Request) bool {
 	q := wholeRequest(r) // with a clean path, so that //admin doesn't get around /admin/*
 	switch asked, routing := q.subject().path, s.routing; {
+	case len(r.URL.Path) > maxPath:
+		return false
 	case routing.toAssets != nil && routing.toAssets.MatchString(asked):
 		return true
 	case routing.toWorker != nil && routing.toWorker.MatchString(asked):

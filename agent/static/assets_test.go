@@ -155,3 +155,12 @@ func FuzzRedirectsOfAssetsLeadToAFile(f *testing.F) {
 		}
 	})
 }
+
+func TestGuestGetsPathsThatAreTooLongForAssets(t *testing.T) {
+	site := newAssets(t, fact.AssetRouting{NotFoundHandling: fact.SinglePage, WorkerFirst: []string{"/api/*"}})
+	for length, want := range map[int]bool{maxPath: true, maxPath + 1: false} {
+		if got := outcome(t, site, "/"+strings.Repeat("a", length-1)) != "guest"; got != want {
+			t.Errorf("the assets take a path of %d bytes: %t", length, got)
+		}
+	}
+}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // redirectRule is a line of _redirects: FROM [PARAMETER=:NAME...] TO [STATUS[!]].
@@ -83,13 +85,13 @@ func (s *Site) redirectFor(q request, exists bool) (rule *redirectRule, target s
 	if len(s.redirects) == 0 {
 		return nil, ""
 	}
-	asked := q.subject()
+	asked, query := q.subject(), sync.OnceValue(q.URL.Query)
 	for n := range s.redirects {
 		rule = &s.redirects[n]
 		if exists && !rule.forced {
 			continue
 		}
-		matched, ok := rule.match(q, asked)
+		matched, ok := rule.match(asked, query)
 		if !ok {
 			continue
 		}
@@ -105,12 +107,12 @@ func (s *Site) redirectFor(q request, exists bool) (rule *redirectRule, target s
 	return nil, ""
 }
 
-func (r *redirectRule) match(q request, asked subject) (values, bool) {
+func (r *redirectRule) match(asked subject, query func() url.Values) (values, bool) {
 	matched, ok := r.from.match(asked)
 	if !ok || len(r.query) == 0 {
 		return matched, ok
 	}
-	all, given := values{}, q.URL.Query()
+	all, given := values{}, query()
 	maps.Copy(all, matched)
 	for parameter, want := range r.query {
 		name, free := strings.CutPrefix(want, ":")

@@ -55,6 +55,8 @@ type pattern struct {
 	whole  bool           // it begins with a scheme and a host
 	prefix string         // what all matches begin with
 	re     *regexp.Regexp // nil if there is nothing after the prefix
+	// texts stand between the wildcards. Looking for them is much faster than re.
+	texts []string
 }
 
 // values holds what the * and the placeholders of a pattern have matched, by name.
@@ -83,7 +85,8 @@ func parsePattern(text string) (p pattern, err error) {
 		if n == 0 {
 			p.prefix = unescaped(text[:at[0]])
 		}
-		expression += regexp.QuoteMeta(unescaped(text[done:at[0]]))
+		p.texts = append(p.texts, unescaped(text[done:at[0]]))
+		expression += regexp.QuoteMeta(p.texts[n])
 		switch word := text[at[0]:at[1]]; word {
 		case "/*":
 			expression += "(?:/(?P<splat>.*))?"
@@ -95,6 +98,7 @@ func parsePattern(text string) (p pattern, err error) {
 		done = at[1]
 	}
 	if done > 0 {
+		p.texts = append(p.texts, unescaped(text[done:]))
 		p.re, err = regexp.Compile(expression + regexp.QuoteMeta(unescaped(text[done:])) + "/?$")
 	}
 	return p, err
@@ -127,6 +131,11 @@ func (p pattern) match(s subject) (values, bool) {
 	rest, ok := strings.CutPrefix(text, p.prefix)
 	if !ok || p.re == nil {
 		return nil, ok && (rest == "" || rest == "/")
+	}
+	for _, want := range p.texts[1:] { // the first one is the prefix
+		if _, rest, ok = strings.Cut(rest, want); !ok {
+			return nil, false
+		}
 	}
 	matched := p.re.FindStringSubmatch(text)
 	if matched == nil {

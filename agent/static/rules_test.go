@@ -186,6 +186,19 @@ const headers = `/assets/*
   Content-Type: application/wasm
 `
 
+// A site with a thousand rules took seconds of CPU time for a request of 60 kB.
+func TestLongRequestsAreNotReadAgainForEachRule(t *testing.T) {
+	longest := "/" + strings.Repeat("a", maxPath-1)
+	one, many := siteOf(t, "", "_redirects=/old id=1 /"), siteOf(t, "", "_redirects="+strings.Repeat("/old id=1 /\n", 100))
+	wantAnswers(t, one, answer{request: "GET " + longest, status: 404}, answer{request: "GET " + longest + "a", status: 414})
+	allocations := func(s *Site) float64 {
+		return testing.AllocsPerRun(1, func() { ask(t, s, "GET /old?"+strings.Repeat("name=%41&", 1000)) })
+	}
+	if few, more := allocations(one), allocations(many); more > 2*few {
+		t.Errorf("a long query takes %v allocations for one rule, and %v for a hundred", few, more)
+	}
+}
+
 func TestHeaders(t *testing.T) {
 	s := siteOf(t, "", "_headers="+headers, "index.html", "404.html", "assets/a-1a2b3c4d.js", "embed/one.html", "game.wasm.br")
 	wantAnswers(t, s,

@@ -17,6 +17,8 @@ const (
 	indexPage = "index.html"
 	// notFoundPage is the body of responses with status 404.
 	notFoundPage = "404.html"
+	// maxPath limits the path of a request in bytes, because each rule may read all of it.
+	maxPath = 8 << 10
 )
 
 // Site serves the files of an image. It is safe for concurrent use.
@@ -66,6 +68,10 @@ func newRequest(r *http.Request) request {
 // Serve answers a request. Its Pattern is the path at which the files begin. Serve returns an error
 // if the response is missing or incomplete because a file can't be read.
 func (s *Site) Serve(w http.ResponseWriter, r *http.Request) error {
+	if len(r.URL.Path) > maxPath {
+		http.Error(w, fmt.Sprintf("the path of a static site can have at most %d bytes", maxPath), http.StatusRequestURITooLong)
+		return nil
+	}
 	if s.routing != nil {
 		return s.serveAssets(w, r)
 	}
