@@ -27,6 +27,14 @@ const UnknownOutcome = "it is unknown whether the transaction was committed: "
 // Cloudflare's D1 does: text in double quotes, and DELETE or UPDATE with a LIMIT.
 const LenientSyntax = "PRAGMA lenient_syntax=1;"
 
+// NoForeignKeys is the statement after which a connection to a replicated database ignores foreign
+// keys, as SQLite's shell and most migration tools do.
+const NoForeignKeys = "PRAGMA foreign_keys(0);"
+
+// CheckForeignKeys makes a migration fail if it leaves a row without its parent. It has that effect
+// only as a statement without a line.
+const CheckForeignKeys = "PRAGMA foreign_key_check;"
+
 // Dialect is the kind of database behind a provider.
 type Dialect string
 

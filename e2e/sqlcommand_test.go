@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -263,4 +265,48 @@ func TestCSVIsImportedCompletelyOrNotAtAll(t *testing.T) {
 		from := "SELECT " + same + " FROM "
 		wantRows(t, n, "shop", from+`"`+strings.ReplaceAll(table, `"`, `""`)+`"`, query(t, n, "shop", from+"a"))
 	}
+}
+
+// INSERT OR REPLACE deleted the rows that referred to the replaced one.
+func TestShellAndConsoleKeepTheChildRowsThatSQLiteKeeps(t *testing.T) {
+	t.Parallel()
+	n, dir := product.Form(t, 1).Any(), t.TempDir()
+	const (
+		schema = `DROP TABLE IF EXISTS subscriptions; DROP TABLE IF EXISTS plans;
+			CREATE TABLE plans (id INTEGER PRIMARY KEY ON CONFLICT REPLACE, name UNIQUE ON CONFLICT REPLACE);
+			CREATE TABLE subscriptions (plan REFERENCES plans ON DELETE CASCADE);
+			INSERT INTO plans VALUES (1, 'a'); INSERT INTO subscriptions VALUES (1);`
+		replace, count = "INSERT OR REPLACE INTO plans VALUES (1, 'b');", "SELECT count(*) FROM subscriptions"
+	)
+	addToApp(t, dir, map[string]string{
+		"wasmatrix.yaml": "{app: shop, migrations: sql, components: {page: {static: public, http: /}}}", "public/index.html": "shop",
+		"sql/1_a.sql": schema, "same.csv": "id,name\n1,c\n", "other.csv": "id,name\n2,c\n",
+	})
+	tells(t, n, 0, "", "deploy", dir)
+	token, err := n.Token("operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	visit := func(page string, form url.Values) string {
+		return askConsole(t, n, http.Header{"Authorization": {"Bearer " + token.Reveal()}}, "shop/"+page, form)
+	}
+	for _, script := range []string{
+		replace, "DELETE FROM plans;", "PRAGMA foreign_keys = ON;" + replace, "BEGIN; PRAGMA foreign_keys = ON;" + replace + "COMMIT;",
+	} {
+		script = schema + script + count
+		want := sqlite3(t, ":memory:", script)
+		wantRows(t, n, "shop", script, "[["+want+"]]")
+		visit("sql?in=sql/shop", url.Values{"sql": {script}, "confirmed": {"yes"}})
+		wantRows(t, n, "shop", count, "[["+want+"]]")
+	}
+
+	query(t, n, "shop", schema+"CREATE TABLE tags (name); CREATE TABLE notes (tag REFERENCES tags (name))") // an invalid key
+	tells(t, n, 0, "", "sql", "--import", "shop", "plans", filepath.Join(dir, "same.csv"))
+	tells(t, n, 1, "1 row without a parent", "sql", "--import", "shop", "plans", filepath.Join(dir, "other.csv"))
+	row := editLink.FindStringSubmatch(visit("tables?in=sql/shop&table=plans", nil))[1]
+	deletion := filled(visit(row, nil), url.Values{"do": {"delete"}, "confirmed": {"yes"}})
+	if got := visit(row, deletion); !strings.Contains(got, "would also delete or change other rows (1)") {
+		t.Errorf("deleting the parent in the console gives %.3000s", got)
+	}
+	wantRows(t, n, "shop", "SELECT name FROM plans JOIN subscriptions ON id = plan", `[["c"]]`)
 }

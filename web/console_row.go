@@ -149,7 +149,7 @@ func changeRow(v *visit) (g.Node, error) {
 	case r.id == nil || v.field("whole") != r.whole():
 		err = rpc.Errorf(rpc.InvalidRequest, "the row has changed meanwhile; open it again")
 	default:
-		_, err = r.run("DELETE FROM "+sqltext.Identifier(r.name)+" WHERE "+r.byKeys("="), r.id...)
+		err = r.write("DELETE FROM "+sqltext.Identifier(r.name)+" WHERE "+r.byKeys("="), r.id...)
 	}
 	if err == nil {
 		_, err = r.run("COMMIT")
@@ -265,6 +265,43 @@ func (r *tableRow) save(v *visit) error {
 		statement = fmt.Sprintf("INSERT INTO %s (%s) VALUES (?%s)", sqltext.Identifier(r.name), strings.Join(names, ", "),
 			strings.Repeat(", ?", len(args)-1))
 	}
-	_, err := r.run(statement, append(args, r.id...)...)
+	return r.write(statement, append(args, r.id...)...)
+}
+
+// write runs a statement in the open transaction. It returns an error if the statement violates a
+// foreign key, or if the key's action would change more rows. The app may not expect that action,
+// and the user hasn't seen those rows.
+func (r *tableRow) write(statement string, args ...capability.Value) error {
+	if _, err := r.run("SAVEPOINT trial; " + capability.NoForeignKeys); err != nil {
+		return err
+	}
+	withoutKeys, err := r.countChanges(statement, args)
+	if err != nil {
+		return err
+	}
+	if _, err := r.run("ROLLBACK TO trial; PRAGMA foreign_keys(1)"); err != nil {
+		return err
+	}
+	withKeys, err := r.countChanges(statement, args)
+	if err == nil && withKeys > withoutKeys {
+		return rpc.Errorf(rpc.InvalidRequest, "foreign keys would also delete or change other rows (%d); change those first, "+
+			"or run the statement as SQL, after PRAGMA foreign_keys = ON", withKeys-withoutKeys)
+	}
 	return err
+}
+
+// countChanges runs a statement, and counts its changes, with those of triggers and foreign keys.
+func (r *tableRow) countChanges(statement string, args []capability.Value) (int64, error) {
+	before, err := r.run("SELECT total_changes()")
+	if err != nil {
+		return 0, err
+	}
+	if _, err := r.run(statement, args...); err != nil {
+		return 0, err
+	}
+	after, err := r.run("SELECT total_changes()")
+	if err != nil {
+		return 0, err
+	}
+	return after.rows[0][0].Int - before.rows[0][0].Int, nil
 }

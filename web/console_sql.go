@@ -97,6 +97,11 @@ func runSQL(v *visit) (g.Node, error) {
 	if err != nil {
 		return page, err
 	}
+	if d.dialect == capability.SQLite { // as in sqlite3 and `wasmatrix sql`
+		if _, err := d.run(capability.NoForeignKeys); err != nil {
+			return page, err
+		}
+	}
 	d.writes = v.field("confirmed") != ""
 	var r result
 	var results []result

@@ -24,6 +24,8 @@ type Directory struct {
 	D1 bool
 	// Pattern, which is relative to Path, and Table are wrangler's settings. Both may be empty.
 	Pattern, Table string
+
+	drizzle bool // it has Drizzle's journal
 }
 
 // Set holds the migrations of a directory.
@@ -58,6 +60,7 @@ func Read(d Directory) (set Set, problems appfile.Problems) {
 		return set, appfile.Problems{{Place: d.Place, Message: fmt.Sprintf("migrations: %s has %d files: at most %d",
 			d.Path, len(chosen), maxFiles)}}
 	}
+	d.drizzle = len(journal) > 0
 	times := map[string]int64{}
 	for _, entry := range journal {
 		times[entry.Tag+".sql"] = entry.When
@@ -65,7 +68,7 @@ func Read(d Directory) (set Set, problems appfile.Problems) {
 	for _, name := range chosen {
 		f := File{Path: filepath.Join(d.Path, name)}
 		f.Migration = &pb.Migration{Name: name, Version: versionOf(name), DrizzleTime: times[name], D1Table: d.Table}
-		if line, err := f.read(times[name] == 0 && mayBeUndo(name, names)); err != nil {
+		if line, err := f.read(d, times[name] == 0 && mayBeUndo(name, names)); err != nil {
 			problems = append(problems, f.problem(line, err.Error())...)
 		}
 		if d.D1 && len(f.Statements) > 0 {
@@ -112,7 +115,7 @@ func (s *Set) Find(given string) string {
 
 // read reads the content of a file, whose name may be that of an undo script. With an error, it
 // returns the line of the mistake.
-func (f *File) read(doubtfulName bool) (line int, err error) {
+func (f *File) read(d Directory, doubtfulName bool) (line int, err error) {
 	raw, err := textfile.Read(f.Path)
 	if err != nil {
 		return 1, err
@@ -123,9 +126,9 @@ func (f *File) read(doubtfulName bool) (line int, err error) {
 		return 1 + strings.Count(before, "\n"), errors.New("this is not UTF-8; save the file as UTF-8")
 	}
 	unmarked := notUndoLine.ReplaceAllString(text, "")
-	f.Checksum = fmt.Sprintf("%x", sha256.Sum256([]byte(strings.TrimSpace(unmarked))))
+	f.Checksum = fmt.Sprintf("%x", sha256.Sum256([]byte(strings.TrimSpace(advisedLine.ReplaceAllString(unmarked, "")))))
 	f.DrizzleHash = fmt.Sprintf("%x", sha256.Sum256(raw))
-	var parts sections
+	parts := sections{keys: d.keysOf(f.GetName(), text)}
 	if f.Statements, line, err = parts.split(text); err != nil || unmarked != text {
 		return line, err
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/capability"
 )
 
 // read returns the migrations among files, which are given as "NAME=CONTENT".
@@ -91,7 +92,7 @@ func TestOnlyWhatGoesUpRuns(t *testing.T) {
 		"1:A; 2:B\n--> statement-breakpoint 4:C": "A;--> statement-breakpoint\nB\n--> statement-breakpoint\nC",
 		"2:A 'x;\ny';":                           "BEGIN TRANSACTION;\nA 'x;\ny';\nCOMMIT;\n-- the end",
 	} {
-		all, _, err := new(sections).split(text)
+		all, _, err := (&sections{keys: foreignKeys{now: enforced}}).split(text)
 		var got []string
 		for _, s := range all {
 			got = append(got, fmt.Sprint(s.GetLine(), ":", s.GetText()))
@@ -103,8 +104,10 @@ func TestOnlyWhatGoesUpRuns(t *testing.T) {
 }
 
 func TestHowAFileIsSavedIsNoChange(t *testing.T) {
-	all, _ := read(t, "1.sql=A;\nB;", "2.sql=\ufeff"+notUndo+"\r\nA;\r\nB;\r\n", "3.sql=A;\nC;")
-	if all[0].GetChecksum() != all[1].GetChecksum() || all[0].GetChecksum() == all[2].GetChecksum() {
+	all, _ := read(t, "1.sql=A;\nB;", "2.sql=\ufeff"+notUndo+"\r\nA;\r\nB;\r\n", "3.sql=A;\nC;",
+		"4.sql=A;\n-- foreign keys: on\nB;")
+	if all[0].GetChecksum() != all[1].GetChecksum() || all[0].GetChecksum() == all[2].GetChecksum() ||
+		all[0].GetChecksum() != all[3].GetChecksum() {
 		t.Errorf("got %v", all)
 	}
 }
@@ -129,9 +132,24 @@ func FuzzSplit(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		all, _, _ := new(sections).split(text)
 		for _, s := range all {
-			if s.GetLine() < 1 || int(s.GetLine()) > 1+strings.Count(text, "\n") {
+			added := s.GetText() == capability.NoForeignKeys || s.GetText() == capability.CheckForeignKeys
+			if s.GetLine() < 1 && !added || int(s.GetLine()) > 1+strings.Count(text, "\n") {
 				t.Errorf("%q is in line %d", s.GetText(), s.GetLine())
 			}
 		}
 	})
+}
+
+func TestOnlyTheAdvisedLineAboutForeignKeysIsNoEdit(t *testing.T) {
+	all, _ := read(t, "1.sql=A;\n\nB;", "2.sql=A;\r\n-- foreign keys: on\r\n\r\nB;", "3.sql=A;\n-- Foreign keys: ON\n\nB;")
+	if all[0].GetChecksum() != all[1].GetChecksum() || all[0].GetChecksum() == all[2].GetChecksum() {
+		t.Errorf("got %v", all)
+	}
+}
+
+func TestMigrationsOfD1KeepTheirForeignKeys(t *testing.T) {
+	set, _ := readAs(t, Directory{D1: true}, "1_a.sql=DELETE FROM plans;")
+	if got := set.Files[0].Statements; len(got) != 2 || got[0].GetText() != capability.LenientSyntax {
+		t.Errorf("got %v", got)
+	}
 }

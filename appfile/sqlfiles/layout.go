@@ -32,6 +32,11 @@ type layout struct {
 // usualName matches a file in the directory, or one that Drizzle 1.0, Prisma or Diesel has nested.
 var usualName = regexp.MustCompile(`^[^/]+((?i:\.sql)|/migration\.sql|/up\.sql)$`)
 
+var (
+	upName     = regexp.MustCompile(`^\d+_[^/]*\.up\.(?i:sql)$`)
+	flywayName = regexp.MustCompile(`^(V\d[\d._]*|R)__[^/]*\.sql$`)
+)
+
 // tools are recognized by a file that has their form of names, and their mark in its text.
 var tools = []struct {
 	name       *regexp.Regexp
@@ -40,8 +45,8 @@ var tools = []struct {
 }{
 	{regexp.MustCompile(`^0*[1-9]\d*_[^/]*\.sql$`), "+goose ", "goose runs only NUMBER_NAME.sql, from the number 1", byNumbers},
 	{regexp.MustCompile(`^\d[^/]*\.sql$`), "migrate:up", "dbmate runs only files that begin with a number", byNumbers},
-	{regexp.MustCompile(`^\d+_[^/]*\.up\.(?i:sql)$`), "", "golang-migrate runs only NUMBER_NAME.up.sql", byNumbers},
-	{regexp.MustCompile(`^(V\d[\d._]*|R)__[^/]*\.sql$`), "", "only Flyway's VNUMBER__NAME.sql and R__NAME.sql run", asFlyway},
+	{upName, "", "golang-migrate runs only NUMBER_NAME.up.sql", byNumbers},
+	{flywayName, "", "only Flyway's VNUMBER__NAME.sql and R__NAME.sql run", asFlyway},
 }
 
 // list returns the files that may be migrations: those with SQL in the directory and one level

@@ -29,6 +29,7 @@ type sections struct {
 	directed bool // it has a directive, so its headings are only comments
 	hasUp    bool
 	doubt    int // the line of the first heading that may begin an undo script, or 0
+	keys     foreignKeys
 }
 
 // word returns "up", "down" or another directive if a line has that meaning.
@@ -74,9 +75,11 @@ func (p *sections) split(text string) (all []*pb.MigrationStatement, line int, e
 			}
 		}
 	}
-	size := 0
+	size, first := 0, p.keys.now
 	for _, s := range append(found, lines.Rest()...) {
 		switch word, _ := capability.Keyword(s.Text); {
+		case !p.keys.follow(s.Text):
+			continue
 		case word == "BEGIN", word == "COMMIT", word == "END": // the whole file is one transaction
 			continue
 		case word == "VACUUM", capability.EndsTransaction(s.Text):
@@ -88,5 +91,5 @@ func (p *sections) split(text string) (all []*pb.MigrationStatement, line int, e
 		}
 		all = append(all, &pb.MigrationStatement{Text: s.Text, Line: uint32(s.Line)})
 	}
-	return all, 0, nil
+	return p.keys.around(all, first), 0, nil
 }

@@ -39,6 +39,8 @@ type importer struct {
 	table  table
 	result Imported
 	sent   int // rows
+	// orphans counts the rows without a parent before an import that runs without foreign keys.
+	orphans *int64
 }
 
 // Import adds the rows of a CSV file to the table of the command line, or none of them.
@@ -52,7 +54,7 @@ func Import(ctx context.Context, c *client.Client, content io.ReaderAt, size int
 		return invalid(err)
 	}
 	name := c.Args().First()
-	im := &importer{shell: &shell{client: c, database: name}, file: file, table: table{name: c.Args().Get(1)}}
+	im := &importer{shell: &shell{client: c, database: name, checksKeys: true}, file: file, table: table{name: c.Args().Get(1)}}
 	im.result = Imported{ProviderID: c.String("provider"), Name: name, Table: im.table.name, EmptyRows: file.EmptyRows}
 	if err := im.connect(ctx); err != nil {
 		return err
@@ -104,19 +106,62 @@ func (im *importer) insertAll(ctx context.Context) error {
 		if err = im.table.design(im.file); err == nil {
 			_, _, err = im.query(ctx, im.table.definition())
 		}
-	} else {
-		err = im.table.match(im.file, existing)
+	} else if err = im.table.match(im.file, existing); err == nil {
+		err = im.avoidCascades(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	progress := im.client.IO.Progress()
 	defer progress.End()
-	return im.inBatches(im.table.tuple, func(rows []sqltext.Statement) error {
+	err = im.inBatches(im.table.tuple, func(rows []sqltext.Statement) error {
 		progress.Show("importing into %s: %s", im.table.name, output.Count(im.sent, "row"))
 		im.sent += len(rows)
 		return im.insert(ctx, rows)
 	})
+	if err != nil {
+		return err
+	}
+	return im.checkOrphans(ctx)
+}
+
+// avoidCascades turns foreign keys off if an insert may replace or delete rows. Like sqlite3, the
+// import then keeps the rows that refer to those.
+func (im *importer) avoidCascades(ctx context.Context) error {
+	found, _, err := im.query(ctx, "SELECT 1 FROM sqlite_schema WHERE (type = 'trigger' OR sql LIKE '%REPLACE%') "+
+		"AND tbl_name = "+csvfile.Quote(im.table.name)+" COLLATE NOCASE")
+	if len(found) == 0 {
+		return err
+	}
+	found, _, err = im.query(ctx, capability.NoForeignKeys, im.orphansQuery())
+	if err == nil {
+		im.orphans = &found[0][0].Int
+	}
+	return err
+}
+
+// orphansQuery counts the rows without a parent in the table, and in those that refer to it.
+func (im *importer) orphansQuery() string {
+	return fmt.Sprintf(`WITH related AS MATERIALIZED (SELECT name FROM sqlite_schema AS s WHERE type = 'table' AND
+		(name = %s COLLATE NOCASE OR EXISTS (SELECT 1 FROM pragma_foreign_key_list(s.name) WHERE "table" = %[1]s COLLATE NOCASE)))
+		SELECT count(*) FROM related, pragma_foreign_key_check(related.name)`, csvfile.Quote(im.table.name))
+}
+
+// checkOrphans returns an error if an import without foreign keys has violated one.
+func (im *importer) checkOrphans(ctx context.Context) error {
+	if im.orphans == nil {
+		return nil
+	}
+	found, _, err := im.query(ctx, im.orphansQuery())
+	if err != nil || found[0][0].Int <= *im.orphans {
+		return err
+	}
+	if err := im.findOrphan(ctx); err != nil {
+		return err
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "FOREIGN KEY constraint failed: a trigger or ON CONFLICT REPLACE of table %q would leave "+
+		"%s without a parent; keep the keys of the rows that the file replaces",
+		im.table.name, output.Count(int(found[0][0].Int-*im.orphans), "row"))
 }
 
 // inBatches reads the file, and calls each with as many rows as belong into one statement.

@@ -39,11 +39,13 @@ type shell struct {
 	numbered   bool // errors name their line
 	chatty     bool // a person reads the output
 	printedCSV bool
+	checksKeys bool // foreign keys are on from the start, unlike in sqlite3
 
 	stream        pb.DataService_UseDatabaseClient // nil while there is no connection
 	hangUp        context.CancelFunc
 	replicated    bool
 	inTransaction bool
+	unprepared    bool           // the connection still has the foreign keys of a guest
 	interrupts    chan os.Signal // nil unless Ctrl-C ends only the statement
 
 	waiting      []sqltext.Statement // complete, but not sent yet
@@ -102,6 +104,7 @@ func (s *shell) connect(ctx context.Context) error {
 			return database.Awaited(s.client.String("provider"), err)
 		}
 		s.stream, s.replicated, s.lines.Dialect = stream, resp.GetReplicated(), resp.GetDialect()
+		s.unprepared = s.replicated && !s.checksKeys
 		return nil
 	})
 }
@@ -182,6 +185,9 @@ func (s *shell) run(ctx context.Context, batch []sqltext.Statement, show printer
 			return err
 		}
 	}
+	if s.unprepared { // with foreign keys, REPLACE would delete the rows that refer to the replaced one
+		batch = append([]sqltext.Statement{{Text: capability.NoForeignKeys, Line: batch[0].Line}}, batch...)
+	}
 	req := &pb.UseDatabaseRequest{}
 	for _, one := range batch {
 		req.Statements = append(req.Statements, one.Text)
@@ -208,7 +214,9 @@ func (s *shell) run(ctx context.Context, batch []sqltext.Statement, show printer
 			reason := output.Shorten(output.Clean(resp.GetError()), longestReason) + dumpHint(one.Text)
 			return s.at(one.Line, rpc.Errorf(rpc.Code(resp.GetErrorStatus()), "%s", reason))
 		}
-		if err := show(one.Text, resp); err != nil {
+		if s.unprepared {
+			s.unprepared = false
+		} else if err := show(one.Text, resp); err != nil {
 			s.drop()
 			return err
 		}

@@ -16,19 +16,27 @@ import (
 //
 // SQLite changes most things of a table by copying it, and dropping the old one. That would delete
 // the rows that refer to it. So such a migration runs without foreign keys, and is checked at its
-// end.
+// end. Other migrations begin with foreign keys, and obey their pragmas.
 func Apply(run Run, req *pb.ApplyMigrationRequest) (notes []string, err error) {
 	m, script := req.GetMigration(), newScript(req.GetStatements())
 	var broken map[string]int // references that were broken before
 	var triggers [][]string
-	if script.rebuilds() {
-		if err := run.do("PRAGMA foreign_keys = OFF"); err != nil {
-			return nil, err
-		}
-		if broken, err = brokenReferences(run); err != nil && !isRefusal(err) { // the migration may repair an invalid schema
+	advice := chooseKeys
+	if script.drops {
+		if err := run.do(capability.NoForeignKeys); err != nil {
 			return nil, err
 		}
 		if triggers, err = run.rows(listTriggers); err != nil {
+			return nil, err
+		}
+		advice = copyAllRows
+	}
+	if script.drops || slices.ContainsFunc(script.statements, isCheck) {
+		broken, err = brokenReferences(run)
+		switch {
+		case isRefusal(err) && !script.drops:
+			return nil, uncheckedKeys(err)
+		case err != nil && !isRefusal(err): // a rebuild may repair an invalid schema
 			return nil, err
 		}
 	}
@@ -49,7 +57,7 @@ func Apply(run Run, req *pb.ApplyMigrationRequest) (notes []string, err error) {
 		}
 	}
 	if err == nil && broken != nil {
-		err = checkReferences(run, broken)
+		err = checkReferences(run, broken, advice)
 	}
 	if err == nil {
 		notes, err = script.lostTriggers(run, triggers)
@@ -78,6 +86,8 @@ func asFailure(err error, line uint32) error {
 type script struct {
 	statements []*pb.MigrationStatement
 	shapes     []string // the same in lower case, without comments, values and quotes
+	drops      bool     // it has DROP TABLE
+	rebuilds   bool     // it drops a table, or its author has turned foreign keys off
 }
 
 var (
@@ -93,24 +103,22 @@ func newScript(statements []*pb.MigrationStatement) (s script) {
 			shape = strings.Replace(unquote.Replace(strings.ToLower(sqltext.Shape(one.GetText()))), " if not exists ", " ", 1)
 		}
 		s.shapes = append(s.shapes, shape)
+		s.drops = s.drops || strings.HasPrefix(shape, "drop table ")
+		s.rebuilds = s.rebuilds || s.drops ||
+			one.GetLine() > 0 && foreignKeys.MatchString(shape) && !strings.HasSuffix(strings.Trim(shape, " )"), "on")
 	}
 	s.statements = statements
 	return s
 }
 
-// rebuilds reports whether the script needs foreign keys to be off. Other scripts keep them on, so
-// that their deletions cascade.
-func (s script) rebuilds() bool {
-	return slices.ContainsFunc(s.shapes, func(shape string) bool {
-		return strings.HasPrefix(shape, "drop table ") ||
-			foreignKeys.MatchString(shape) && !strings.HasSuffix(strings.Trim(shape, " )"), "on")
-	})
+func isCheck(s *pb.MigrationStatement) bool {
+	return s.GetLine() == 0 && s.GetText() == capability.CheckForeignKeys
 }
 
 // setsAside reports whether a statement renames a table that the script then creates anew.
 func (s script) setsAside(n int) bool {
 	m := renames.FindStringSubmatch(s.shapes[n])
-	return m != nil && s.rebuilds() && slices.ContainsFunc(s.shapes[n:], func(shape string) bool {
+	return m != nil && s.rebuilds && slices.ContainsFunc(s.shapes[n:], func(shape string) bool {
 		rest, ok := strings.CutPrefix(shape, "create table "+m[1])
 		return ok && strings.IndexAny(rest, " (") == 0
 	})
@@ -122,11 +130,11 @@ func (s script) run(run Run) error {
 		switch renamed := renames.FindStringSubmatch(s.shapes[n]); {
 		case capability.EndsTransaction(one.GetText()):
 			return &Failure{Message: "a migration is one transaction, so it can't end it", Line: one.GetLine()}
-		case foreignKeys.MatchString(s.shapes[n]): // it can't change during a transaction
+		case isCheck(one), s.drops && foreignKeys.MatchString(s.shapes[n]):
 			continue
 		case s.setsAside(n): // references must keep naming the table, and not follow it to its new name
 			err = run.do("PRAGMA legacy_alter_table = ON", one.GetText(), "PRAGMA legacy_alter_table = OFF")
-		case renamed != nil && s.rebuilds():
+		case renamed != nil && s.rebuilds:
 			err = replaceTable(run, one.GetText(), renamed[1], renamed[2])
 		default:
 			err = run.do(one.GetText())

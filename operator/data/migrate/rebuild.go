@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
@@ -23,13 +24,29 @@ func brokenReferences(run Run) (map[string]int, error) {
 	return counts, nil
 }
 
+// The advice for a migration that has broken references.
+const (
+	copyAllRows = "a migration that drops or rebuilds a table doesn't cascade, so copy all rows, " +
+		"or delete those that refer to the missing ones"
+	chooseKeys = "add the line `-- foreign keys: on` to enforce them and run their ON DELETE and ON UPDATE actions, " +
+		"or `-- foreign keys: off` to keep such rows"
+)
+
+// uncheckedKeys returns the failure of a migration whose foreign keys SQLite refuses to check.
+func uncheckedKeys(refusal error) error {
+	return &Failure{Message: "can't check the foreign keys: " + capability.FromError(refusal).Message +
+		"; correct that, or add the line `-- foreign keys: on` or `-- foreign keys: off`"}
+}
+
 // checkReferences returns a [Failure] if the migration has broken references.
-func checkReferences(run Run, before map[string]int) error {
+func checkReferences(run Run, before map[string]int, advice string) error {
 	now, err := brokenReferences(run)
+	if isRefusal(err) && advice == chooseKeys { // the migration has created an invalid foreign key
+		return uncheckedKeys(err)
+	}
 	for what, count := range now {
 		if count > before[what] {
-			return &Failure{Message: fmt.Sprintf("%d rows of %s; a migration that drops or rebuilds a table doesn't cascade, "+
-				"so copy all rows, or delete those that refer to the missing ones", count-before[what], what)}
+			return &Failure{Message: fmt.Sprintf("%d rows of %s; %s", count-before[what], what, advice)}
 		}
 	}
 	return err
