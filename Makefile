@@ -56,6 +56,10 @@ SOAK_FLAGS ?=
 CONVERSATIONS      ?= 100000
 CONVERSATIONS_SEED ?= $(shell date +%s)000000
 
+# `make kills KILLS=1 KILLS_SEED=4711` repeats one program.
+KILLS      ?= 1000
+KILLS_SEED ?= $(shell date +%s)000
+
 # `make faults FAULTS=1 FAULTS_SEED=4711` repeats one fault.
 FAULTS      ?= 100
 FAULTS_SEED ?= $(shell date +%s)000
@@ -72,7 +76,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr node-exports fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-paths test262 test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
+.PHONY: help build engine generate check-generated cldr node-exports fmt check-fmt check lint lint-go lint-others vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-paths test262 test-arm64 test-wazero large test-large test-s3 test-systemd nightly chaos storms availability faults strain conversations kills soak undo sim sim-data docs test-docs man notices package dist test-dist demo screenshots bench fuzz mutate clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -396,6 +400,9 @@ strain: ## check that nothing moves while all hosts are slow or busy, for STRAIN
 conversations: setup ## compare random HTTP conversations with a process and with the native server
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/conversations \
 		-conversations.count $(CONVERSATIONS) -conversations.seed $(CONVERSATIONS_SEED)
+
+kills: setup ## kill a node under random operations on files, and compare its volumes with the files of native servers
+	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/kills -kills.count $(KILLS) -kills.seed $(KILLS_SEED)
 
 soak: setup ## run a month's work on three small hosts in 30 minutes
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)

@@ -37,11 +37,20 @@ type Gate struct {
 // Changes are what a process takes for done, although the node stores it later. Their numbers
 // increase.
 type Changes interface {
-	// Unstored returns the number of the last such change, or 0 if it is stored. It must not wait.
-	// Short appends, and those to open files, count only if withLogs is set.
-	Unstored(withLogs bool) uint64
+	// Unstored returns the changes that aren't stored yet. It must not wait.
+	Unstored() Unstored
 	// AwaitStored waits until all changes up to a number are stored.
 	AwaitStored(ctx context.Context, upTo uint64) error
+}
+
+// Unstored holds the number of the last change of each kind, or 0 if that change is stored.
+type Unstored struct {
+	// Any includes writes to open files, modes and times.
+	Any uint64
+	// Finished includes names and closed files, except for short appends to logs.
+	Finished uint64
+	// SQLite includes what a guest's own SQLite writes to its databases and journals.
+	SQLite uint64
 }
 
 // Commits are the commits of a process that have returned early, before they were stored. Their
@@ -119,13 +128,13 @@ func (g *Gate) lastCommit() uint64 {
 	return g.Commits.Unstored()
 }
 
-// Mark returns the mark for a response that is written at this moment.
-func (g *Gate) Mark(withLogs bool) Mark {
-	m := Mark{Commit: g.lastCommit()}
+// Unstored returns what a response that is written at this moment may tell of: the last early
+// commit, or 0, and the changes of files. Its sender makes a [Mark] of them.
+func (g *Gate) Unstored() (commit uint64, changes Unstored) {
 	if g != nil && g.Changes != nil {
-		m.Change = g.Changes.Unstored(withLogs)
+		changes = g.Changes.Unstored()
 	}
-	return m
+	return g.lastCommit(), changes
 }
 
 // PassAfter is like Pass, for output with a mark.

@@ -51,6 +51,7 @@ func deployCommand() *cli.Command {
 				Name: "preview", Usage: "deploy the preview APP-`NAME`, with a copy of the data and a URL of its own",
 			},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before changing or taking over data"},
+			deploy.KeepChangedFlag(),
 		}, slices.Concat(deploy.VariableFlags(), deploy.WorkerFlags())...)...),
 		Action: client.Action(client.Interruptible(deployApp)),
 	}

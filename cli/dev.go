@@ -44,6 +44,7 @@ func devCommand(build Build) *cli.Command {
 				Name: "log-level", Value: "error", EnvVars: flags.Env("log-level"),
 				Usage: "minimum log `LEVEL` of the nodes: debug, info, warn or error",
 			},
+			deploy.KeepChangedFlag(),
 		}, deploy.VariableFlags(), deploy.WorkerFlags(), spec.Flags()),
 		Action: func(c *cli.Context) error { return dev.Run(c, build) },
 	}

@@ -41,7 +41,7 @@ var flagGroups = map[string][]group{
 	"wasmatrix run":    instanceFlagGroups,
 	"wasmatrix update": instanceFlagGroups,
 	"wasmatrix dev": append([]group{
-		{"Development", "nodes data-dir no-open watch log-level set env-file environment without route"},
+		{"Development", "nodes data-dir no-open watch log-level keep-changed set env-file environment without route"},
 	}, instanceFlagGroups...),
 	"wasmatrix agent": {
 		{"This node", "config check-config name data-dir label"},

@@ -126,6 +126,33 @@ export default {
 	}
 }
 
+// The template's warm guests served the rows that a script had cached during the warm-up.
+func TestScriptsThatUseDataDoNotBecomeWarm(t *testing.T) {
+	t.Parallel()
+	n, dir := product.WithJavaScript(t).Form(t, 1).Any(), t.TempDir()
+	addToApp(t, dir, map[string]string{
+		"wasmatrix.yaml": `{app: notes, components: {
+			rows: {module: a.js, http: /rows, warm: [/rows], capability: {sql: [sql:read]}},
+			keys: {module: a.js, http: /keys, warm: [/keys], capability: {kv: [kv:read]}},
+			cache: {module: a.js, http: /cache, warm: [/cache]}}}`,
+		"a.js": `export default { async fetch(r, env) {
+			if (r.url.endsWith('/rows')) await env.DB.prepare('SELECT * FROM sqlite_schema').all();
+			else if (r.url.endsWith('/keys')) await env.KV.get('absent');
+			else {
+				await caches.default.put(r, new Response('old', { headers: { 'cache-control': 'max-age=60' } }));
+				await caches.default.match(r);
+			}
+			return new Response('ok');
+		} }`,
+	})
+	said := n.CLI("deploy", "-o", "table", dir).Stderr
+	for _, call := range []string{"sql statement", "kv get", "cache match"} {
+		if !strings.Contains(said, "are not warm: it uses data ("+call+")") {
+			t.Errorf("the deploy doesn't name %q:\n%s", call, said)
+		}
+	}
+}
+
 func TestWarmScriptsRepeatNoRandomNumbers(t *testing.T) {
 	t.Parallel()
 	n := product.WithJavaScript(t).Form(t, 1).Any()

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,10 +25,10 @@ require('http').createServer((request, response) => {
   response.end(seen);
 }).listen(3000);`
 
-func TestChangedShippedFileOutlastsDeploysUntilTheNamedCommandRuns(t *testing.T) {
+func TestChangedShippedFileStopsADeployUntilTheUserChooses(t *testing.T) {
 	t.Parallel()
 	n, dir := product.WithJavaScript(t).Form(t, 1).Any(), t.TempDir()
-	deploy := func(title string) (notes string) {
+	deploy := func(title string, flags ...string) (notes string, _ error) {
 		t.Helper()
 		for name, content := range map[string]string{
 			"server.js": shippedServer, "settings.js": "export const title = '" + title + "'", "setup.txt": "once",
@@ -39,19 +40,29 @@ func TestChangedShippedFileOutlastsDeploysUntilTheNamedCommandRuns(t *testing.T)
 			}
 		}
 		var result struct{ Cautions []string }
-		n.JSON(&result, "deploy", "--timeout", "2m", dir)
-		return strings.Join(result.Cautions, "\n")
+		err := n.TryJSON(&result, slices.Concat([]string{"deploy", "--timeout", "2m"}, flags, []string{dir})...)
+		return strings.Join(result.Cautions, "\n"), err
 	}
 	serves := func(path, want string) {
 		t.Helper()
 		rig.Wait(t, want, 2*time.Minute, func() error { return hostAnswerHas(n, "shop.test", path, "200 "+want) })
 	}
-	if notes := deploy("first"); notes != "" {
-		t.Errorf("the first deploy says:\n%s", notes)
+	if notes, err := deploy("first"); notes != "" || err != nil {
+		t.Fatalf("the first deploy says:\n%s\n%v", notes, err)
 	}
 	serves("/save", "first,true")
 
-	notes := deploy("second")
+	if _, err := deploy("second", "--yes"); err == nil || !strings.Contains(err.Error(), "volume rm shop.web /app/settings.js") {
+		t.Fatalf("got %v, want a conflict", err)
+	}
+	serves("/", "first,true")
+	if _, err := deploy("second", "--keep-changed"); err != nil {
+		t.Fatal(err)
+	}
+	notes, err := deploy("second")
+	if err != nil {
+		t.Fatal(err)
+	}
 	serves("/", "saved,false")
 	saved := time.Now()
 	commands := regexp.MustCompile("`wasmatrix (volume .*)`").FindAllStringSubmatch(notes, -1)

@@ -123,9 +123,10 @@ func TestWebSocketsOfGoLibrariesWorkThroughAnyNodeWithTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := serving(t, webSocketGuest(t), ordinary).Form(t, 2, "--ingress-tls", dir, "--ingress-log", "common")
+	ready := serving(t, webSocketGuest(t)).Precompiled(t, "run", "--process=false", "--http", "/", ordinary)
+	c := ready.Form(t, 2, "--ingress-tls", dir, "--ingress-log", "common")
 	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", "--header", "X-Rule=yes", webSocketGuest(t))[0])
-	c.Any().Run("--name", "ordinary", "--http", "/ordinary", "--timeout", "5m", ordinary)
+	c.Any().Run("--name", "ordinary", "--process=false", "--http", "/ordinary", "--timeout", "5m", ordinary)
 
 	large := make([]byte, 1<<20)
 	_, _ = rand.Read(large)

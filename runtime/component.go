@@ -157,7 +157,7 @@ func missingText(imports []string) string {
 
 // instantiateComponent instantiates the core modules of a component.
 func (i *Instance) instantiateComponent(ctx context.Context, m *Module, c *component.Code, s Spec) error {
-	i.guest, i.host.isComponent = c.Program.NewGuest(), true
+	i.guest = c.Program.NewGuest()
 	i.connect(m, s)
 	err := c.Instantiate(ctx, i.guest, instanceConfig, s.restored)
 	if prepare := c.Export("", component.InitFunction); err == nil && prepare != nil && !s.restored {

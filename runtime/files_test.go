@@ -48,3 +48,32 @@ func TestGuestUsesFiles(t *testing.T) {
 		}
 	}
 }
+
+// A loop that rewrote each file of a directory with a rename never ended.
+func TestProcessResolvesPathsAndListsAsOnLinux(t *testing.T) {
+	e, module := newEngine(t), guest.C(t, "testdata/paths.c")
+	for _, path := range []string{module, guest.Component(t, module)} {
+		s := launchServer(t, e, compile(t, e, path), Spec{Scratch: 32 * mib})
+		if exit := <-s.ended; exit != (Exit{HasCode: true}) || s.said.String() != "done\n" {
+			t.Errorf("%s: %+v\n%s", path, exit, &s.said)
+		}
+	}
+}
+
+// This version of SQLite doesn't need the size that temporary files show, but must tolerate it.
+// files.c checks what older versions need.
+func TestOwnSQLiteHasTemporaryFiles(t *testing.T) {
+	const script = `PRAGMA cache_size = 1; CREATE TABLE t (a);
+		WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000)
+			INSERT INTO t SELECT hex(randomblob(500)) FROM n;
+		CREATE INDEX sorted ON t (a); CREATE TEMP TABLE copy AS SELECT * FROM t;
+		BEGIN; DELETE FROM t WHERE rowid > 2000; SAVEPOINT s; UPDATE t SET a = ''; ROLLBACK TO s; COMMIT; VACUUM`
+	const check = `SELECT (SELECT * FROM pragma_integrity_check) || ' ' || count(*) FROM copy WHERE a IN (SELECT a FROM t)`
+	e := newEngine(t)
+	spec := Spec{Files: []files.Mount{{Path: "/data", Image: packed(t, t.TempDir())}}, Scratch: 64 * mib}
+	spec.Env = map[string]string{"PRAGMAS": script}
+	s := launchServer(t, e, compile(t, e, guest.Server(t, true)), spec, "sql", check)
+	if exit := <-s.ended; exit != (Exit{HasCode: true}) || s.said.String() != "ok 2000\n" {
+		t.Errorf("%+v\n%s", exit, &s.said)
+	}
+}

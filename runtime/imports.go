@@ -125,8 +125,6 @@ type host struct {
 	handling *handling
 	script   *js.Guest // nil unless the guest runs a script
 	process  *process  // nil unless it is one, and has opened its queue of events
-	// isComponent is set before a component's first call.
-	isComponent bool
 
 	// The current call.
 	memory   api.Memory    // nil if the guest has none

@@ -89,6 +89,9 @@ func (p *Pool) complete(s Spec) Spec {
 	s.restored, s.kept = p.snapshot != nil, &p.kept
 	if w := p.warming; w != nil {
 		s.starting, s.kept = w.note, &w.kept
+		if s.Session != nil {
+			w.watch(s.Session)
+		}
 	}
 	return s
 }

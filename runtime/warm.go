@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // warming is the state of a pool whose one guest answers the requests that warm it. Like all later
@@ -21,16 +23,16 @@ type warming struct {
 
 	generators []int  // those of Go's runtime
 	random     string // the first function that has given it random numbers
-	kept       kept
-	charge     *ram.Account // for its snapshot
+	// read is the first call that may have given it data. A script's calls end on any goroutine.
+	read   atomic.Pointer[string]
+	kept   kept
+	charge *ram.Account // for its snapshot
 }
 
 // kept describes what a warm guest remembers of the host's handles. Its connections to databases go
 // on. All others are closed, and their numbers must not come to mean anything else.
 type kept struct {
 	descriptors      []uint32
-	lastExchange     int32
-	lastBlob         int32
 	lastSubscription uint32
 	connections      []connectionState
 }
@@ -40,8 +42,7 @@ func (k *kept) skip(h *host, session *capability.Session) {
 	if h.sql.states == nil {
 		h.sql.states = slices.Clone(k.connections)
 	}
-	h.blobs.Skip(k.lastBlob)
-	if h.last = max(h.last, k.lastExchange); session != nil && k.lastSubscription > 0 {
+	if session != nil && k.lastSubscription > 0 {
 		session.SkipSubscriptions(k.lastSubscription)
 	}
 }
@@ -65,6 +66,9 @@ func (p *Pool) EndWarming() (err error) {
 		return w.err
 	case w.guest == nil:
 		return errNotAtRest
+	case w.read.Load() != nil:
+		return fmt.Errorf("it uses data (%s), which all guests would remember however it changes: "+
+			"warm it with a path that uses none, or remove warm", *w.read.Load())
 	case w.random == scriptRandom:
 		return errors.New("it generates random values with crypto, which all guests would remember: " +
 			"warm it with another path, or set http-reuse instead")
@@ -89,6 +93,35 @@ func (w *warming) note(function string, _ []uint64) {
 	if function == "random_get" || function == scriptRandom || ofWASI2 {
 		w.random = cmp.Or(w.random, function)
 	}
+}
+
+// watch notes the calls of a request's session that may give the guest data. A server would replace
+// what it has cached, but a snapshot never changes.
+func (w *warming) watch(session *capability.Session) {
+	earlier := session.Watch
+	session.Watch = func(call capability.Step) {
+		if returnsData(call) {
+			w.read.CompareAndSwap(nil, new(call.Type+" "+call.Operation))
+		}
+		if earlier != nil {
+			earlier(call)
+		}
+	}
+}
+
+// returnsData reports whether the result of a call may be outdated later. That includes failures.
+func returnsData(call capability.Step) bool {
+	switch call.Type {
+	case capability.TypeSQL: // drivers and frameworks prepare their connections with the others
+		return slices.ContainsFunc(sqltext.Split("", call.Text), func(s sqltext.Statement) bool {
+			word, rest := capability.Keyword(s.Text)
+			return !slices.Contains([]string{"PRAGMA", "SET", "CREATE", "BEGIN", "COMMIT", "END", "ROLLBACK"}, word) ||
+				word == "PRAGMA" && strings.Contains(strings.ToLower(rest), "user_version")
+		})
+	case capability.TypeMessaging:
+		return call.Operation == "request" || call.Operation == "receive"
+	}
+	return true
 }
 
 // begin takes the guest after it has started.
@@ -127,8 +160,8 @@ func (w *warming) noteHandles(i *Instance) {
 	if h.wasi != nil {
 		w.kept.descriptors = h.wasi.Kept()
 	}
-	w.kept.connections, w.kept.lastBlob = slices.Clone(h.sql.states), h.blobs.Last()
-	if w.kept.lastExchange = h.last; h.spec.Session != nil {
+	w.kept.connections = slices.Clone(h.sql.states)
+	if h.spec.Session != nil {
 		w.kept.lastSubscription = h.spec.Session.LastSubscription()
 	}
 }

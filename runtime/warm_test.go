@@ -136,17 +136,14 @@ func TestKeptDescriptorsFail(t *testing.T) {
 	}
 }
 
-// The guest drops a connection that has failed, as the pools of database drivers do.
-func TestKeptSocketsFail(t *testing.T) {
+// The server may be a database.
+func TestConnectionsPreventWarming(t *testing.T) {
 	e, s := newEngine(t), serveTCP(t, true)
 	c := newTCPClient(t, e, s, false)
-	m := compile(t, e, guest.Go(t, "testdata/sockets/go", "-buildmode=c-shared"))
-	var err error
-	if c.pool, err = warmed(t, e, m, c.spec, "/ping"); err != nil {
-		t.Fatal(err)
+	_, err := warmed(t, e, compile(t, e, guest.Go(t, "testdata/sockets/go", "-buildmode=c-shared")), c.spec, "/ping")
+	if err == nil || !strings.Contains(err.Error(), "uses data (tcp") {
+		t.Errorf("the error is %v", err)
 	}
-	c.with(s.grant()).answers("/ping", "Bad file")
-	c.with(s.grant()).answers("/again", "ping")
 }
 
 func TestComponentsWithHandlesDoNotBecomeWarm(t *testing.T) {
@@ -176,6 +173,17 @@ func TestOpenTransactionsPreventWarming(t *testing.T) {
 	defer s.spec.Session.Close()
 	_, err := warmed(t, s.pool.engine, s.pool.module, s.spec, "/leave")
 	if err == nil || !strings.Contains(err.Error(), "transaction") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// A guest that had cached a query served those rows until its next deploy.
+func TestQueriesPreventWarming(t *testing.T) {
+	s := newScenarios(t, sqltest.Open(t), false)
+	s.spec.Session = s.services.session(t, "guest", mayWrite)
+	defer s.spec.Session.Close()
+	_, err := warmed(t, s.pool.engine, s.pool.module, s.spec, "/insert?1", "/select?1", "/setting?5")
+	if err == nil || !strings.Contains(err.Error(), "uses data (sql statement)") {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -36,16 +36,19 @@ func (h *host) openFiles() *files.FS {
 		cfg := files.Config{
 			Mounts: h.spec.Files, Limit: int64(min(h.spec.Scratch, math.MaxInt64)), Dir: h.engine.scratchDir,
 			DiskFull: h.engine.diskFull, Yield: func() { h.work.yield(h.ctx) },
-			Loses: h.spec.LosesFile, LosesDatabase: h.spec.LosesDatabase,
+			Loses: h.spec.LosesFile, LosesDatabase: h.spec.LosesDatabase, Refuses: h.spec.RefusesFile,
 		}
 		if h.spec.Process != nil {
 			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }
-			cfg.Disk.OwnSQLite = h.isComponent
+			cfg.Disk.OwnSQLite = true
 		}
 		if h.spec.family != nil {
 			h.spec.family.shareFiles(&cfg)
 		}
 		h.files = files.New(cfg)
+		if h.spec.Process != nil {
+			h.files.UseLinuxPaths()
+		}
 	}
 	return h.files
 }

@@ -10,6 +10,7 @@ for_tests=(
 	identity.Authority.Fingerprint
 	rpc.NewPeersOver
 	script.Modules
+	stream.Table.Skip
 )
 
 found=$(CGO_ENABLED=0 go tool -modfile=tools/go.mod deadcode -tags "$1" \

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(vuln race portable engines paths test262 sim fuzz arm64 wazero availability faults strain conversations soak undo large s3 systemd)
+all=(vuln race portable engines paths test262 sim fuzz arm64 wazero availability faults strain conversations kills soak undo large s3 systemd)
 # Together, the storms take hours.
 for storm in $(git grep -h -A2 '^//test:storm' e2e/chaos | sed -n 's/^func Test\([A-Za-z0-9]*\).*/\1/p'); do
 	all+=("storms/$storm")

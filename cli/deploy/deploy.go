@@ -45,7 +45,11 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if req.ModuleNodeIds, err = r.upload(ctx, c); err != nil {
 		return o, err
 	}
-	o.Cautions = append(o.Cautions, announce(c, hiddenShippedFiles(ctx, c, r.source.App, r.Components))...)
+	hidden, err := r.checkShipped(ctx, c)
+	if err != nil {
+		return o, err
+	}
+	o.Cautions = append(o.Cautions, hidden...)
 	o.Ran, req.RetriedAt, err = r.migrate(ctx, c, work)
 	req.MigratedAfter, o.Undo = undoOf(work)
 	if o.preview != nil { // a new copy undoes them

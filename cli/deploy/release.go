@@ -64,7 +64,8 @@ func Release(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest)
 		}
 		o := Outcome{Release: r, Changed: changed}
 		if req.RollbackTo != nil {
-			o.Cautions = announce(c, hiddenShippedFiles(ctx, c, r.GetApp(), r.GetComponents()))
+			hidden, _ := hiddenShippedFiles(ctx, c, r.GetApp(), r.GetComponents(), nil) // a rollback keeps all data
+			o.Cautions = announce(c, hidden)
 		}
 		return o.Print(ctx, c)
 	})

@@ -8,12 +8,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -30,14 +33,45 @@ func (a *Source) markBuilds(req *spec.Request) {
 	}
 }
 
+// KeepChangedFlag returns the flag that lets a deploy go on despite conflicts of shipped files.
+func KeepChangedFlag() cli.Flag {
+	return &cli.BoolFlag{
+		Name: "keep-changed", Usage: "keep the shipped files that the app has changed, even if the release has new content for them",
+	}
+}
+
+// checkShipped returns an error if a volume would hide new content of the release, unless the user
+// has agreed. Otherwise it announces all hidden files.
+func (r *Resolved) checkShipped(ctx context.Context, c *client.Client) ([]string, error) {
+	running := r.deployed()
+	if p := r.source.preview; p != nil && running.GetCurrent() == 0 { // its volumes are copies
+		if n := slices.IndexFunc(r.apps, func(app *pb.App) bool { return app.GetName() == p.of }); n >= 0 {
+			running = r.apps[n]
+		}
+	}
+	notes, fresh := hiddenShippedFiles(ctx, c, r.source.App, r.Components, running)
+	if len(fresh) > 0 && !c.Bool("keep-changed") {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Then try again. To keep the app's version instead, repeat this command "+
+			"with `--keep-changed`. Nothing was changed", strings.Join(fresh, "; "))
+	}
+	return announce(c, notes), nil
+}
+
 // hiddenShippedFiles names the shipped files whose content the volumes of some components hide. The
-// cluster must have those files.
-func hiddenShippedFiles(ctx context.Context, c *client.Client, app string, components []*pb.Component) (all []caution) {
+// cluster must have those files. fresh has the notes about content that the running app, which may
+// be nil, doesn't ship.
+func hiddenShippedFiles(
+	ctx context.Context, c *client.Client, app string, components []*pb.Component, running *pb.App,
+) (all []caution, fresh []string) {
+	before := map[string]*pb.InstanceSpec{}
+	for _, s := range fact.SpecsOf(running.GetComponents()) {
+		before[app+strings.TrimPrefix(s.GetName(), running.GetName())] = s
+	}
 	for _, s := range fact.SpecsOf(components) {
 		if !s.GetWritableFiles() || fact.OwnVolume(s) == "" || len(s.GetFiles()) == 0 {
 			continue
 		}
-		conflicts, err := conflictsOf(ctx, c, app, s)
+		conflicts, err := conflictsOf(ctx, c, app, s, before[s.GetName()])
 		if err != nil { // a deploy must work while the databases don't
 			text := fmt.Sprintf("can't check whether the volume of %s hides shipped files: %s", s.GetName(), err)
 			all = append(all, caution{text: text})
@@ -45,18 +79,20 @@ func hiddenShippedFiles(ctx context.Context, c *client.Client, app string, compo
 		for _, text := range conflictNotes(s.GetName(), conflicts) {
 			all = append(all, caution{text: text})
 		}
+		conflicts = slices.DeleteFunc(conflicts, func(one volumes.Conflict) bool { return !one.New })
+		fresh = append(fresh, conflictNotes(s.GetName(), conflicts)...)
 	}
-	return all
+	return all, fresh
 }
 
-func conflictsOf(ctx context.Context, c *client.Client, app string, s *pb.InstanceSpec) ([]volumes.Conflict, error) {
+func conflictsOf(ctx context.Context, c *client.Client, app string, s, running *pb.InstanceSpec) ([]volumes.Conflict, error) {
 	conn, err := c.Conn()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return volumes.Conflicts(ctx, volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: func(string, ...any) {}}, app, s)
+	return volumes.Conflicts(ctx, volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: func(string, ...any) {}}, app, s, running)
 }
 
 func conflictNotes(process string, conflicts []volumes.Conflict) (notes []string) {

@@ -44,16 +44,11 @@ func main() {
 }
 `
 
-// countedVolume counts the closed files and the appends for which responses would wait.
+// countedVolume counts the closed files for which readers would wait.
 type countedVolume struct {
 	files.Volume
 
-	awaited, appends int
-}
-
-func (v *countedVolume) Appended() {
-	v.Volume.Appended()
-	v.appends++
+	awaited int
 }
 
 func (v *countedVolume) Closed(file uint64, changed bool) {
@@ -96,8 +91,5 @@ func TestUncachedFileStopsOnlyItsGoroutine(t *testing.T) {
 	}
 	if volume.awaited != 1 {
 		t.Errorf("responses wait for %d closed files; want the new one, but no read or log entry", volume.awaited)
-	}
-	if volume.appends != 1 {
-		t.Errorf("responses to a POST wait for %d appends, want 1", volume.appends)
 	}
 }

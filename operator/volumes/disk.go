@@ -30,9 +30,10 @@ type disk struct {
 	// replaces has the digests of the shipped files that a copy replaces, by their absolute paths.
 	replaces map[string]string
 
-	volume *volume.Volume
-	fs     *files.FS
-	root   *files.File
+	volume  *volume.Volume
+	batches *heldVolume
+	fs      *files.FS
+	root    *files.File
 }
 
 // findDisk returns the disk of a component, or of the instances with a name.
@@ -97,11 +98,12 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	if d.volume, err = volume.Open(ctx, cfg); err != nil {
 		return err
 	}
+	d.batches = &heldVolume{Volume: d.volume}
 	d.fs = files.New(files.Config{
-		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.volume, Path: d.spec.GetVolume(), Databases: d.catalog,
+		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.batches, Path: d.spec.GetVolume(), Databases: d.catalog,
 			Explain: c.Remark},
 	})
-	d.fs.AllowAbsoluteLinks()
+	d.fs.UseLinuxPaths()
 	d.root = d.fs.Root()
 	return nil
 }

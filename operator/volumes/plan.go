@@ -31,6 +31,7 @@ type item struct {
 	isSQLite bool   // it begins like such a file
 	// isDatabase says that it is loaded. Other files keep their bytes until the app opens them.
 	isDatabase bool
+	journals   []item // those of a plain file, which arrive together with it
 }
 
 // plan lists what to copy, and checks it while the process still runs. Databases come last, since
@@ -46,18 +47,20 @@ func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 		to = path.Join(to, filepath.Base(from))
 	}
 	items, err := d.list(from, to)
+	if err == nil && !d.spec.GetWasiProcess() {
+		items = d.withDatabases(items)
+	}
 	if err == nil {
-		if d.spec.GetWasiProcess() {
-			items = withJournals(items)
-		} else {
-			items = d.withDatabases(items)
-		}
-		err = d.check(items)
+		items, err = withJournals(items)
+	}
+	joined := joinJournals(items)
+	if err == nil {
+		err = d.check(joined)
 	}
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; nothing was copied", err)
 	}
-	return items, d.meetShipped(ctx, items)
+	return joined, d.meetShipped(ctx, items)
 }
 
 func (d *disk) list(from, to string) (items []item, _ error) {
@@ -77,7 +80,7 @@ func (d *disk) list(from, to string) (items []item, _ error) {
 		it := item{FileInfo: info, from: name, below: filepath.ToSlash(below)}
 		it.to = path.Join(to, it.below)
 		if info.Mode().IsRegular() {
-			it.isSQLite, err = beginsLikeSQLite(name)
+			it.isSQLite, err = looksAt(name, beginsLikeSQLite)
 		}
 		items = append(items, it)
 		return err
@@ -85,13 +88,18 @@ func (d *disk) list(from, to string) (items []item, _ error) {
 	return items, err
 }
 
-func beginsLikeSQLite(name string) (bool, error) {
+// looksAt reports whether a local file passes a test.
+func looksAt(name string, test func(io.Reader) (bool, error)) (bool, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
-	magic, err := io.ReadAll(io.LimitReader(f, int64(len(SQLiteMagic))))
+	return test(f)
+}
+
+func beginsLikeSQLite(file io.Reader) (bool, error) {
+	magic, err := io.ReadAll(io.LimitReader(file, int64(len(SQLiteMagic))))
 	return string(magic) == SQLiteMagic, err
 }
 
@@ -156,12 +164,6 @@ func (d *disk) likelyDatabases(all []item) map[string]bool {
 
 func (it item) depth() int { return strings.Count(it.below, "/") }
 
-// journals are the endings of the files that belong to a file of SQLite.
-var journals = []string{"-wal", "-shm", "-journal"}
-
-// logs are the endings of those without which it may lack commits, or have half of one.
-var logs = []string{"-wal", "-journal"}
-
 // leavesJournal reports whether a file is copied alone, although its content depends on another.
 func (it item) leavesJournal() bool {
 	return it.below == "." && slices.ContainsFunc(journals, func(ending string) bool {
@@ -170,48 +172,41 @@ func (it item) leavesJournal() bool {
 	})
 }
 
-// withJournals adds the journals of a SQLite file that is copied alone, and stays a plain file.
-func withJournals(all []item) []item {
-	if len(all) != 1 || !all[0].isSQLite {
-		return all
-	}
-	for _, ending := range logs {
-		if info, err := os.Stat(all[0].from + ending); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			all = append(all, item{FileInfo: info, from: all[0].from + ending, to: all[0].to + ending, below: "."})
-		}
-	}
-	return all
-}
-
 // belongsTo reports whether a file is a database, or one of its journals. Loading includes those.
 func (it item) belongsTo(database item) bool {
 	ending, ok := strings.CutPrefix(it.from, database.from)
 	return ok && (ending == "" || slices.Contains(journals, ending))
 }
 
-// check returns an error if an item can't be copied. A file needs room beside the one that it
-// replaces.
+// check returns an error if an item can't be copied. A file and its journals need room beside
+// those that they replace.
 func (d *disk) check(items []item) error {
 	quota := int64(d.spec.GetVolumeBytes())
 	used, most := int64(d.volume.Used()), int64(0)
 	cleared := map[string]bool{}
 	for _, it := range items {
-		if partial := partialOf(it); !it.IsDir() && !cleared[partial] {
-			left, _ := d.root.Lookup(partial, false) // only an interrupted command leaves one
-			used, cleared[partial] = used-left.Size, true
+		for _, partial := range partialsOf(it) {
+			if !it.IsDir() && !cleared[partial] {
+				left, _ := d.root.Lookup(partial, false) // only an interrupted command leaves one
+				used, cleared[partial] = used-left.Size, true
+			}
 		}
-		replaced, err := d.checkName(it)
-		if err == nil {
-			err = d.checkLink(it)
+		var freed int64
+		for _, one := range it.members() {
+			replaced, err := d.checkName(one)
+			if err == nil {
+				err = d.checkLink(one)
+			}
+			if err != nil {
+				return err
+			}
+			freed += replaced
+			if one.Mode().IsRegular() && !one.isDatabase && one.Size() > 0 {
+				used += one.Size()
+				most = max(most, used)
+			}
 		}
-		if err != nil {
-			return err
-		}
-		if it.Mode().IsRegular() && !it.isDatabase && it.Size() > 0 {
-			most = max(most, used+it.Size())
-			used += it.Size()
-		}
-		used -= replaced
+		used -= freed
 	}
 	if most > quota {
 		return fmt.Errorf("the volume would need %s, which exceeds its quota of %s; raise volume-size",

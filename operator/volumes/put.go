@@ -51,9 +51,6 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 	return copied, d.alone(ctx, func(ctx context.Context) error {
 		for n, it := range items {
 			err := d.failed(it.to, d.put(ctx, it, databases, copied))
-			if err == nil {
-				err = d.failed(it.to, d.recordReplaced(it))
-			}
 			if err == nil && (n+1)%filesAtOnce == 0 {
 				err = d.volume.Sync(ctx)
 			}
@@ -145,49 +142,71 @@ func reserve(ctx context.Context, writer volume.Writer, run volume.Run) (beats i
 
 func (d *disk) put(ctx context.Context, it item, databases Databases, copied *Copied) (err error) {
 	if it.IsDir() {
-		return d.root.MkdirAll(it.to)
+		if err := d.root.MkdirAll(it.to); err != nil {
+			return err
+		}
+		return d.recordReplaced(it.to)
 	}
 	if err := d.root.MkdirAll(path.Dir(it.to)); err != nil {
 		return err
 	}
-	copied.Files++
-	partial := partialOf(it)
-	_ = d.root.Remove(partial) // an interrupted command may have left it
-	switch target, _ := os.Readlink(it.from); {
-	case it.isDatabase:
+	members, partials := it.members(), partialsOf(it)
+	copied.Files += len(members)
+	removePartials := func() {
+		for _, partial := range partials {
+			_ = d.root.Remove(partial) // it is there only after a failure, also one of an earlier command
+		}
+	}
+	removePartials()
+	defer removePartials()
+	if it.isDatabase {
 		return d.putDatabase(ctx, it, databases, copied)
-	case target != "":
-		err = d.root.Symlink(filepath.ToSlash(target), partial)
-	default:
-		err = d.putFile(it, partial, copied)
 	}
-	if err == nil && it.isSQLite {
-		err = d.makeWayFor(it)
+	for n, one := range members {
+		if target, _ := os.Readlink(one.from); target != "" && !one.Mode().IsRegular() {
+			err = d.root.Symlink(filepath.ToSlash(target), partials[n])
+		} else {
+			err = d.putFile(one, partials[n], copied)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = d.root.Rename(partial, d.root, it.to)
+	if it.isSQLite || len(it.journals) > 0 {
+		if err := checkUnchanged(members); err != nil {
+			return err
+		}
 	}
-	_ = d.root.Remove(partial) // it is there only after a failure
-	return err
+	return d.replace(it, func() error {
+		for n, one := range members {
+			if err := d.root.Rename(partials[n], d.root, one.to); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
-// partialOf returns the path that a file has until it is complete.
-func partialOf(it item) string { return path.Join(path.Dir(it.to), ".wasmatrix-partial") }
+// partialsOf returns the paths that a file and its journals have until all of them are complete.
+func partialsOf(it item) []string {
+	first := path.Join(path.Dir(it.to), ".wasmatrix-partial")
+	all := []string{first}
+	for n := range journals {
+		all = append(all, fmt.Sprint(first, ".", n+1))
+	}
+	return all
+}
 
-// makeWayFor checks the copy of a plain SQLite file, and removes the journals of its predecessor.
-// SQLite would apply them to the new file.
-func (d *disk) makeWayFor(it item) error {
-	now, err := os.Stat(it.from)
-	if err != nil {
-		return err
-	}
-	if !now.ModTime().Equal(it.ModTime()) || now.Size() != it.Size() {
-		return rpc.Errorf(rpc.InvalidRequest, "it has changed during the copy; stop the program that writes to it")
-	}
-	for _, ending := range journals {
-		err := d.root.Remove(it.to + ending)
-		if err != nil && !errors.Is(err, files.ErrNotExist) && !errors.Is(err, files.ErrNameTooLong) {
+// checkUnchanged returns an error if the copies of some local files may not fit together.
+func checkUnchanged(items []item) error {
+	for _, it := range items {
+		now, err := os.Stat(it.from)
+		if err != nil {
 			return err
+		}
+		if !now.ModTime().Equal(it.ModTime()) || now.Size() != it.Size() {
+			return rpc.Errorf(rpc.InvalidRequest, "%s has changed during the copy; stop the program that writes to it",
+				filepath.Base(it.from))
 		}
 	}
 	return nil
@@ -228,8 +247,12 @@ func (d *disk) putDatabase(ctx context.Context, it item, databases Databases, co
 	if err != nil {
 		return err
 	}
-	if _, err = d.fs.OpenDatabase(it.to, false); errors.Is(err, files.ErrPlainFile) {
-		return d.root.Remove(it.to)
+	_, err = d.fs.OpenDatabase(it.to, false)
+	if errors.Is(err, files.ErrPlainFile) {
+		return d.replace(it, func() error { return d.root.Remove(it.to) })
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return d.replace(it, func() error { return nil })
 }

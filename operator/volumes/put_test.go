@@ -249,7 +249,7 @@ func TestInterruptedCopyTakesNoRoomFromTheNext(t *testing.T) {
 	d, err := findDisk(t.Context(), c, "shop")
 	must(t, err)
 	must(t, d.alone(t.Context(), func(context.Context) error {
-		f, err := d.root.Open(partialOf(item{to: "data/note"}), guestfiles.How{Create: true})
+		f, err := d.root.Open(partialsOf(item{to: "data/note"})[1], guestfiles.How{Create: true})
 		must(t, err)
 		defer f.Close()
 		return f.SetSize(100_000_000)

@@ -20,6 +20,11 @@ const pathBytesAtOnce = 1 << 20
 // shipped holds what a release has at some absolute paths.
 type shipped map[string]*pb.ShippedFile
 
+// isTemporary reports whether an absolute path is at or below a temporary directory.
+func (s shipped) isTemporary(at string) bool {
+	return at != "/" && (s[at].GetTemporary() || s.isTemporary(path.Dir(at)))
+}
+
 // describe asks a node for the shipped files at some paths, and adds them to known.
 func (d *disk) describe(ctx context.Context, known shipped, paths []string) error {
 	for len(paths) > 0 && len(d.spec.GetFiles()) > 0 {
@@ -54,6 +59,11 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 	for _, it := range items {
 		at := path.Join("/", it.to)
 		isDirectory[at] = it.IsDir()
+		if it.isSQLite && d.spec.GetWritableFiles() {
+			for _, ending := range journals { // a shipped one belongs to the shipped file
+				isDirectory[at+ending] = false
+			}
+		}
 		for dir := path.Dir(at); !isDirectory[dir]; dir = path.Dir(dir) {
 			isDirectory[dir] = true
 		}
@@ -74,7 +84,7 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 		switch file := known[at]; {
 		case file == nil, file.GetDirectory() && isDirectory[at] && !file.GetTemporary(), files.IsTemporary(at + "/"):
 		case file.GetTemporary():
-			d.cluster.Remark("the app won't see the copy at %s, because that directory belongs to the build", at)
+			d.cluster.Remark("the app can't rely on the copy at %s, because that directory belongs to the build", at)
 		case d.spec.GetWritableFiles() && d.contains(at):
 			d.replaces[at] = file.GetDigest()
 		default:
@@ -93,8 +103,8 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 }
 
 // recordReplaced records the shipped files that a copied item and its directories have replaced.
-func (d *disk) recordReplaced(it item) error {
-	for at := path.Join("/", it.to); at != "/"; at = path.Dir(at) {
+func (d *disk) recordReplaced(name string) error {
+	for at := path.Join("/", name); at != "/"; at = path.Dir(at) {
 		if digest, ok := d.replaces[at]; ok {
 			delete(d.replaces, at)
 			if err := d.fs.SetReplaced(at, digest); err != nil {
@@ -136,11 +146,13 @@ type Conflict struct {
 	// Dropped says that such a file stays visible, because the build no longer has its path.
 	// Without either, the volume hides shipped content that it has not replaced.
 	Outdated, Dropped bool
+	// New says that the hidden content differs from what the running release ships.
+	New bool
 }
 
 // Conflicts compares the volume of a process with the shipped files of a spec, which the cluster
-// must have. The result is sorted by path.
-func Conflicts(ctx context.Context, c Cluster, app string, spec *pb.InstanceSpec) ([]Conflict, error) {
+// must have. running is the spec that it replaces, or nil. The result is sorted by path.
+func Conflicts(ctx context.Context, c Cluster, app string, spec, running *pb.InstanceSpec) ([]Conflict, error) {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	d := &disk{cluster: c, spec: spec, app: app}
@@ -152,24 +164,30 @@ func Conflicts(ctx context.Context, c Cluster, app string, spec *pb.InstanceSpec
 	if err != nil {
 		return nil, fmt.Errorf("compare the volume with the shipped files: %w", err)
 	}
-	found := map[string]Conflict{}
+	found, before := map[string]Conflict{}, shipped{}
+	if running.GetWritableFiles() {
+		if err := (&disk{cluster: c, spec: running}).describe(ctx, before, slices.Collect(maps.Keys(known))); err != nil {
+			return nil, fmt.Errorf("find the files of the running release: %w", err)
+		}
+	}
 	for at, file := range known {
 		kind, exists := kinds[at]
 		switch {
-		case replaced[at] == file.GetDigest(), file.GetTemporary(), file.GetDirectory() && (!exists || kind == files.Directory):
-		case exists && d.hasContentOf(at, file):
+		case replaced[at] == file.GetDigest(), known.isTemporary(at), file.GetDirectory() && (!exists || kind == files.Directory):
+		case exists && d.hasContentOf(at, file), !file.GetDirectory() && d.fs.IsUnchanged(at):
 		case file.GetInBuild() && d.catalog.Name(at) == "":
 			if exists {
 				found[at] = Conflict{Path: at, Outdated: true}
 			}
 		default:
-			at = coverOf(at, kinds)
-			found[at] = d.conflictAt(at, kinds)
+			one := d.conflictAt(coverOf(at, kinds), kinds)
+			one.New = found[one.Path].New || before[at].GetDigest() != file.GetDigest()
+			found[one.Path] = one
 		}
 	}
 	for at := range replaced {
 		inBuild := slices.ContainsFunc(strings.Split(strings.TrimPrefix(path.Dir(at), spec.GetVolume()), "/"), files.IsBuildName)
-		if kind, exists := kinds[at]; exists && kind == files.Regular && inBuild && known[at] == nil {
+		if kind, exists := kinds[at]; exists && kind == files.Regular && inBuild && known[at] == nil && !known.isTemporary(at) {
 			found[at] = Conflict{Path: at, Dropped: true}
 		}
 	}

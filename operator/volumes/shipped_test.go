@@ -148,9 +148,19 @@ func (s writableShop) wantSeen(words string) {
 
 func (s writableShop) wantConflicts(want string) {
 	s.t.Helper()
-	all, err := Conflicts(s.t.Context(), s.Cluster, "shop", s.spec())
+	all, err := Conflicts(s.t.Context(), s.Cluster, "shop", s.spec(), nil)
 	must(s.t, err)
-	if got := fmt.Sprint(all); got != want {
+	var described []string
+	for _, one := range all {
+		text := one.Path + " " + one.Type + " " + one.Database
+		for n, is := range []bool{one.Outdated, one.Dropped, one.New} {
+			if is {
+				text += []string{" outdated", " dropped", " new"}[n]
+			}
+		}
+		described = append(described, "{"+strings.Join(strings.Fields(text), " ")+"}")
+	}
+	if got := fmt.Sprint(described); got != want {
 		s.t.Fatalf("got the conflicts %s, want %s", got, want)
 	}
 }
@@ -171,14 +181,54 @@ func TestLaterReleaseConflictsOnlyWhereItShipsOtherContentUntilThatIsRemoved(t *
 	s.run(func(data *files.File) { // saving again tells nothing about the new content
 		must(t, errors.Join(save(data, "next", "mine"), data.Rename("next", data, "changed")))
 	})
-	s.wantConflicts("[{/data/changed file  false false} {/data/deleted   false false} " +
-		"{/data/linked link  false false} {/data/own file  false false}]")
+	s.wantConflicts("[{/data/changed file new} {/data/deleted new} " +
+		"{/data/linked link new} {/data/own file new}]")
 
 	for _, name := range []string{"changed", "deleted", "linked", "own"} {
 		must(t, Remove(t.Context(), s.Cluster, "shop", name))
 	}
 	s.wantSeen("same=mine changed=2 deleted=2 own=2 linked/a=2 target/a=1")
 	s.wantConflicts("[]")
+}
+
+func TestReleaseReplacesFilesThatWereSavedUnchanged(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"saved": "1", "swapped": "1", "linked": "1", "undone": "1", "dir/a": "1"})
+	s.run(func(data *files.File) {
+		must(t, errors.Join(save(data, "saved", "1"), save(data, "next", "1"), data.Rename("next", data, "swapped"),
+			data.Link("linked", data, "link"), save(data, "undone", "mine"), save(data, "undone", "1"),
+			data.Rename("dir", data, "away"), data.Rename("away", data, "dir")))
+	})
+	s.ship(t, map[string]string{"saved": "2", "swapped": "2", "linked": "2", "undone": "2", "dir/a": "2"})
+	s.wantConflicts("[]")
+	s.wantSeen("saved=2 swapped=2 linked=2 link=1 undone=2 dir/a=2")
+	s.ship(t, map[string]string{"other": "3"})
+	s.wantSeen("saved=absent swapped=absent link=1")
+}
+
+func TestReturnToEarlierShippedContentIsAChange(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"signup": "closed"})
+	first := s.image.Load()
+	s.run(func(data *files.File) { must(t, save(data, "signup", "open")) })
+	s.ship(t, map[string]string{"signup": "open"})
+	s.wantSeen("signup=open")
+	second := s.image.Load()
+	s.image.Store(first)
+	s.wantSeen("signup=open")
+
+	s.image.Store(second)
+	s.run(func(data *files.File) { must(t, save(data, "signup", "closed")) })
+	s.wantSeen("signup=closed")
+	s.wantConflicts("[{/data/signup file new}]")
+}
+
+func TestConflictIsNewOnlyOnce(t *testing.T) {
+	s := startWritableShop(t, map[string]string{"a": "1"})
+	s.run(func(data *files.File) { must(t, save(data, "a", "mine")) })
+	s.ship(t, map[string]string{"a": "2"})
+	all, err := Conflicts(t.Context(), s.Cluster, "shop", s.spec(), s.spec())
+	if len(all) != 1 || all[0].New {
+		t.Errorf("got %v, %v", all, err)
+	}
 }
 
 func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
@@ -191,7 +241,7 @@ func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
 	s.ship(t, map[string]string{"dist/page": "2", "dist/gone": "2", "dist/settings": "1", "dist/made": "2"})
 	second := s.image.Load()
 	s.wantSeen("dist/page=2 dist/gone=2 dist/settings=mine dist/made=2")
-	s.wantConflicts("[{/data/dist/made   true false} {/data/dist/page   true false}]")
+	s.wantConflicts("[{/data/dist/made outdated} {/data/dist/page outdated}]")
 
 	s.image.Store(first)
 	s.wantSeen("dist/page=mine dist/gone=absent dist/made/a=mine")
@@ -207,13 +257,22 @@ func TestChangeInABuildLastsUntilTheBuildHasOtherContent(t *testing.T) {
 	}
 }
 
+func TestPagesOfAnEarlierBuildAreNoConflict(t *testing.T) {
+	s := startWritableShop(t, map[string]string{".next/BUILD_ID": "1", ".next/server/a": "1", ".next/server/b": "1"})
+	s.run(func(data *files.File) {
+		must(t, errors.Join(save(data, ".next/server/a", "new"), save(data, ".next/server/b", "new")))
+	})
+	s.ship(t, map[string]string{".next/BUILD_ID": "2", ".next/server/a": "2"})
+	s.wantConflicts("[]")
+}
+
 func TestChangedFileThatABuildDropsIsNamed(t *testing.T) {
 	s := startWritableShop(t, map[string]string{"dist/old": "1", "dist/kept": "1", "settings": "1"})
 	s.run(func(data *files.File) {
 		must(t, errors.Join(save(data, "dist/old", "mine"), save(data, "settings", "mine"), save(data, "dist/own", "mine")))
 	})
 	s.ship(t, map[string]string{"dist/kept": "1"})
-	s.wantConflicts("[{/data/dist/old   false true}]")
+	s.wantConflicts("[{/data/dist/old dropped}]")
 	must(t, Remove(t.Context(), s.Cluster, "shop", "dist/old"))
 	s.wantSeen("dist/old=absent dist/own=mine settings=mine")
 	s.wantConflicts("[]")
@@ -232,7 +291,7 @@ func TestMountedBuildWinsUnderAnyNameButNotForOtherMountsBesideIt(t *testing.T) 
 	s.front.Store(s.image.Load())
 	s.ship(t, map[string]string{"public/logo": "2"})
 	s.wantSeen("public/page=2 public/logo=mine")
-	s.wantConflicts("[{/data/public/logo file  false false} {/data/public/page   true false}]")
+	s.wantConflicts("[{/data/public/logo file new} {/data/public/page outdated}]")
 }
 
 // The digests are in users' volumes. Other ones would end their changes in builds.
@@ -256,14 +315,14 @@ func TestCopyReplacesShippedFilesAndRemembersTheirContent(t *testing.T) {
 	s.wantConflicts("[]")
 
 	s.ship(t, map[string]string{"config": "2", "dist/page": "1"})
-	s.wantConflicts("[{/data/config file  false false}]")
+	s.wantConflicts("[{/data/config file new}]")
 	must(t, s.put(t, ".", user{}, treeOf(map[string]string{"config": "merged"})))
 	s.wantConflicts("[]")
 
 	s.ship(t, map[string]string{"config": "merged", "dist/page": "1"})
 	s.wantConflicts("[]")
 	s.ship(t, map[string]string{"config": "MERGED", "dist/page": "1"})
-	s.wantConflicts("[{/data/config file  false false}]")
+	s.wantConflicts("[{/data/config file new}]")
 }
 
 func TestChangesOfShippedFilesWaitWhileTheSettingIsOff(t *testing.T) {

@@ -1,16 +1,29 @@
 package files
 
 import (
+	"fmt"
+	"hash"
 	"iter"
+	"maps"
 	"path"
+	"slices"
+	"strings"
 )
 
-// Next.js writes rendered pages into its build, and prefers them to those of a later build. So they
-// must end with the process, as they do with a container. The rest of the build stays in the
-// volume: a standalone build is the app's working directory, and may get uploads.
+// Next.js writes rendered pages and fetched data into the directories server and cache of its
+// build, and would prefer them to those of a later build. So the volume keeps these directories for
+// one build: each has a record with the build's digest, and another build deletes their content.
+// Their shipped files are writable without [Disk.Writable]. The rest of the build is like any
+// other directory: a standalone build is the app's working directory, and may get uploads.
 
 // The search for builds has these limits.
-const deepestBuild, mostCaches = 10, 32
+const deepestBuild, mostCaches = 10, 48
+
+// imageCache never enters the volume. Visitors could fill it, and its content can be made again.
+const imageCache = "images"
+
+// buildPrefix begins the digest in the record of a build's directory.
+const buildPrefix = "build:"
 
 // addCaches creates the directories that belong to the mounted builds, and returns their paths. It
 // must precede all lookups.
@@ -21,7 +34,7 @@ func (f *FS) addCaches() (paths []string) {
 			if len(paths) >= mostCaches {
 				break
 			}
-			paths = append(paths, path.Join(build, "server"), path.Join(build, "cache"))
+			paths = append(paths, path.Join(build, "server"), path.Join(build, "cache"), path.Join(build, "cache", imageCache))
 		}
 	}
 	for _, where := range paths {
@@ -30,13 +43,134 @@ func (f *FS) addCaches() (paths []string) {
 	return paths
 }
 
-// keepOutOfVolume makes a directory temporary, like /tmp. A packed file may cover it.
-func (f *FS) keepOutOfVolume(dir string) {
-	if at, err := f.existing(f.root, dir[1:], false); err == nil && at.node.kind == Directory {
-		at.node.cache, at.node.changed = true, true
-		at.node.attach()
-		f.caches = append(f.caches, at.node)
+// markCache ties a directory of the volume to its build, and makes any other one temporary, like
+// /tmp. A packed file may cover it.
+func (f *FS) markCache(dir string) {
+	n := f.root.below(dir)
+	if n == nil || n.kind != Directory || slices.Contains(f.caches, n) {
+		return
 	}
+	n.ofBuild = n.name != imageCache && f.place(n.parent).stored != 0
+	n.cache, n.changed = !n.ofBuild, true
+	n.attach()
+	f.caches = append(f.caches, n)
+}
+
+// isEmptyCache reports whether a directory is a cache that contains only empty caches.
+func (f *FS) isEmptyCache(dir *node) bool {
+	empty := dir.cache || dir.ofBuild
+	if empty {
+		f.list(dir, 0, func(e Entry) bool {
+			empty = f.isEmptyCache(dir.child(e.Name))
+			return empty
+		})
+	}
+	return empty
+}
+
+// isWritable reports whether the guest may change the shipped files of a directory in the volume.
+func (f *FS) isWritable(dir *node) bool { return f.disk.Writable || f.inCacheOfBuild(dir) }
+
+// inCacheOfBuild reports whether the volume keeps the files of a directory for one build.
+func (f *FS) inCacheOfBuild(dir *node) bool {
+	return slices.ContainsFunc(f.caches, func(c *node) bool { return c.ofBuild && f.contains(c, dir) })
+}
+
+// buildDigests returns the digests for the records of the builds' directories, by their keys.
+func (f *FS) buildDigests() map[string]string {
+	all, ofBuilds := map[string]string{}, map[*node]string{}
+	for _, c := range f.caches {
+		if !c.ofBuild {
+			continue
+		}
+		if ofBuilds[c.parent] == "" {
+			ofBuilds[c.parent] = f.buildDigest(c.parent)
+		}
+		all[f.keyOfCache(c)] = ofBuilds[c.parent]
+	}
+	return all
+}
+
+func (f *FS) keyOfCache(dir *node) string {
+	name, _ := f.pathOf(dir.parent, dir.name) // the path of a cache is short
+	return f.keyOf(name)
+}
+
+// buildDigest covers the build's code and pages, because a project can give all builds the same id.
+func (f *FS) buildDigest(build *node) string {
+	sum := newDigest(Directory)
+	for _, layer := range build.packed {
+		for _, name := range []string{"BUILD_ID", "server"} {
+			if err := f.sumTree(sum, layer.child(name)); err != nil {
+				f.disk.Explain("can't read the build, so the pages that it has cached are deleted: %s", err)
+			}
+		}
+	}
+	return buildPrefix + textOf(sum)
+}
+
+func (f *FS) sumTree(sum hash.Hash, e *entry) error {
+	if e == nil {
+		return nil
+	}
+	fmt.Fprintf(sum, "%q %q %d %d\n", e.name, e.target, e.size, len(e.children))
+	for _, c := range e.children {
+		if err := f.sumTree(sum, c); err != nil {
+			return err
+		}
+	}
+	if e.kind != Regular {
+		return nil
+	}
+	return f.copyPacked(sum, e, e.size)
+}
+
+// dropOtherBuilds deletes what other builds have cached, and gives the directories to the mounted
+// ones. A directory has no valid record meanwhile, so no build sees a part of it after a crash.
+func (f *FS) dropOtherBuilds(top *node, digests map[string]string) {
+	if len(digests) == 0 { // a release step may lack the build
+		return
+	}
+	dirs := maps.Clone(digests)
+	for key, r := range f.records {
+		if strings.HasPrefix(r.digest, buildPrefix) {
+			dirs[key] = digests[key]
+		}
+	}
+	for key, digest := range dirs {
+		dir := top.below(key)
+		if f.records[key].digest == digest {
+			continue
+		}
+		end := f.together()
+		f.setRecord(key, record{digest: buildPrefix})
+		end()
+		for below := range f.records {
+			if strings.HasPrefix(below, key+"/") {
+				f.dropRecord(below)
+			}
+		}
+		if digest != "" {
+			if dir != nil && dir.ofBuild { // a file of the volume may cover the build
+				f.discardHidden(dir.parent, dir.name)
+			}
+			f.setRecord(key, record{digest: digest})
+		} else if f.removeCache(dir, path.Base(key)) == nil { // the next start tries again
+			f.dropRecord(key)
+		}
+	}
+}
+
+// removeCache deletes the directory of a build that the release doesn't have. The volume may lack it.
+func (f *FS) removeCache(dir *node, name string) error {
+	if dir == nil || dir.kind != Directory || len(dir.packed) > 0 {
+		return nil
+	}
+	for _, a := range dir.dir.added {
+		f.discard(dir, a.name, a.node)
+	}
+	dir.dir = directory{}
+	return f.remove(dir.parent, name, dir)
 }
 
 // isBuild reports whether a directory is a build of Next.js, which may have another name.

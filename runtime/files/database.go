@@ -40,7 +40,12 @@ type Databases interface {
 }
 
 // Move is the new path of a database. To is empty for one that is removed.
-type Move struct{ From, To string }
+type Move struct {
+	From, To string
+	// IfVersion makes the removal fail if the database has another version. Rows that others write
+	// after that are kept in a database without a file. It may be nil.
+	IfVersion *int64
+}
 
 // database marks the file of a database. Each descriptor has a node of its own, which gets a copy
 // with its first read.
@@ -54,6 +59,8 @@ type database struct {
 	// lacksLog is set if it was loaded from a file in WAL mode alone. loaded is its version then.
 	lacksLog bool
 	loaded   int64
+	// unchangedAt is its version while a release replaces it: see unchanged.go.
+	unchangedAt *int64
 
 	// Of a descriptor.
 	file          *node
@@ -402,10 +409,10 @@ func (f *FS) moveDatabases(removed *node, paths map[*node]string, change func() 
 		for n := range removed.database.unread {
 			_ = f.copyDatabase(n) // it has said why, and only reads of that descriptor fail
 		}
-		moves = append(moves, Move{From: removed.database.path})
+		moves = append(moves, Move{From: removed.database.path, IfVersion: removed.database.unchangedAt})
 	}
 	for n, to := range paths {
-		moves = append(moves, Move{n.database.path, to})
+		moves = append(moves, Move{From: n.database.path, To: to})
 	}
 	return f.explained("rename or remove", moves[0].From, func() error {
 		return f.disk.Databases.Move(moves, func() error {

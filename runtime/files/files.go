@@ -39,6 +39,8 @@ type Config struct {
 	// file. All may be nil.
 	Block                func(func())
 	Loses, LosesDatabase func(name string)
+	// With Refuses, files outside of /tmp can't be created or changed. It is told their names.
+	Refuses func(name string)
 }
 
 // Mount places an image at an absolute path.
@@ -54,8 +56,8 @@ type Mount struct {
 // FS is the file system of one guest. Its methods and those of its files are not safe for
 // concurrent use, since a guest makes one call at a time.
 type FS struct {
-	absoluteLinks bool // are allowed
-	deployed      int64
+	linuxPaths bool // see [FS.UseLinuxPaths]
+	deployed   int64
 
 	root    *node
 	limit   int64
@@ -67,7 +69,7 @@ type FS struct {
 	disk    Disk
 	block   func(func())
 
-	loses, losesDatabase func(name string)
+	loses, losesDatabase, refuses func(name string)
 
 	builds  []*entry          // the roots of the mounts that are builds
 	caches  []*node           // see caches.go
@@ -82,7 +84,7 @@ func New(cfg Config) *FS {
 	f := &FS{
 		limit: min(cfg.Limit, MaxLimit), scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull}, yield: cfg.Yield,
 		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block,
-		loses: cfg.Loses, losesDatabase: cfg.LosesDatabase,
+		loses: cfg.Loses, losesDatabase: cfg.LosesDatabase, refuses: cfg.Refuses,
 	}
 	if f.yield == nil {
 		f.yield = func() {}
@@ -108,6 +110,9 @@ func New(cfg Config) *FS {
 	}
 	if f.disk.Databases != nil {
 		f.showDatabases()
+	}
+	if f.disk.Writable {
+		f.dropUnchanged()
 	}
 	return f
 }

@@ -172,6 +172,42 @@ func TestFirstDatabaseThatDoesNotLastIsReported(t *testing.T) {
 	}
 }
 
+// The uploads of a Go server vanished with the guest of its pool.
+func TestRefusedChangesLeaveAllFilesAsTheyAre(t *testing.T) {
+	var refused []string
+	fs := New(Config{
+		Limit: 1 << 20, Dir: t.TempDir(), Mounts: []Mount{{Path: "/", Image: pack(t, map[string]string{"shipped": "text"})}},
+		Refuses: func(name string) { refused = append(refused, name) },
+	})
+	g := guest{fs.Root(), t, fs}
+	g.write("tmp/part", "upload")
+	g.want(g.Mkdir("uploads"), nil)
+	g.want(g.Rename("tmp/part", g.File, "tmp/whole"), nil)
+	_, created := g.Open("uploads/new", How{Create: true})
+	_, emptied := g.Open("shipped", How{Truncate: true})
+	for _, err := range []error{
+		created, emptied, g.Remove("shipped"), g.Rename("tmp/whole", g.File, "uploads/moved"), g.Symlink("tmp", "link"),
+	} {
+		g.want(err, ErrReadOnly)
+	}
+	info, err := g.Lookup("shipped", false)
+	if got := strings.Join(refused, ","); got != "new,shipped,shipped,moved,link" || err != nil || info.Size != 4 {
+		t.Errorf("it has refused %q, and the shipped file has %d bytes: %v", got, info.Size, err)
+	}
+	g.want(fs.Close(), nil)
+}
+
+func TestRealPathEndsAtLoopsAndErrors(t *testing.T) {
+	g := newGuest(t, mib)
+	g.want(g.Symlink("loop", "loop"), nil)
+	g.want(g.Symlink("tmp/.././tmp", "link"), nil)
+	for name, want := range map[string]string{"link": "/tmp", "link/.": "/tmp", "link/..": "/", "loop": "", "none/../tmp": ""} {
+		if got, err := g.fs.RealPath(name); got != want || (err == nil) != (want != "") {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, want)
+		}
+	}
+}
+
 func TestPathsThatLeaveTheDirectoryAreNotPermitted(t *testing.T) {
 	g := newGuest(t, mib)
 	g.want(g.Symlink("..", "parent"), nil)

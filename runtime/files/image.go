@@ -2,6 +2,7 @@ package files
 
 import (
 	"archive/tar"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -44,8 +45,11 @@ func (e *entry) child(name string) *entry {
 }
 
 // IsImage reports whether a file that starts with these bytes may be an image. 512 bytes suffice.
+// The image of an empty directory has only the two blocks of zeros that end an archive.
 func IsImage(start []byte) bool {
-	return len(start) >= 512 && string(start[257:262]) == "ustar"
+	const block = 512
+	return len(start) >= block &&
+		(string(start[257:262]) == "ustar" || len(start) <= 2*block && bytes.Count(start, []byte{0}) == len(start))
 }
 
 // Open reads the index of an image. It accepts what [Pack] writes: a tar archive without anything

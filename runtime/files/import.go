@@ -11,6 +11,7 @@ import (
 const (
 	sqliteMagic, sqliteHeader         = "SQLite format 3\x00", 100
 	pageSizeAt, walModeAt, pagesAt    = 16, 18, 28
+	changesAt, writerAt               = 24, 92 // the counter of commits; its copy, and SQLite's version
 	journalMagic                      = "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
 	walMagic, walHeader, frameHeader  = 0x377f0682, 32, 24
 	smallestPage, largestPage, inWAL  = 512, 1 << 16, 2

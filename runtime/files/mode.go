@@ -55,7 +55,3 @@ func (h *File) Space(path string) (Space, error) {
 	free := max(0, f.limit-f.used)
 	return Space{f.limit, free, f.limit / entryCost, free / entryCost}, nil
 }
-
-// AllowAbsoluteLinks lets the guest create symbolic links to absolute paths, which WASI forbids.
-// They start at the guest's own root.
-func (f *FS) AllowAbsoluteLinks() { f.absoluteLinks = true }

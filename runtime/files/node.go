@@ -32,8 +32,13 @@ type node struct {
 	pins     int32     // how many volumes a directory contains
 
 	overwritten bool // it was a database
-	cache       bool // see caches.go
-	lock        bool // see ownsqlite.go
+	cache       bool // it is a temporary directory of a build; see caches.go
+	ofBuild     bool // the volume keeps its files for one build
+
+	// See ownsqlite.go.
+	ofSQLite bool   // it is a database or a journal
+	found    bool   // the volume had it before this process
+	lock     string // the name of a directory that isn't stored, because it is a lock
 }
 
 type times struct{ accessed, modified, changed, created int64 }
@@ -78,7 +83,7 @@ func (n *node) child(name string) *node {
 	if known, ok := n.dir.names[name]; ok {
 		return known.node
 	}
-	if _, removed := n.dir.removed[name]; removed {
+	if n.dir.hides(name) {
 		return nil
 	}
 	var packed []*entry
@@ -148,6 +153,12 @@ func (d *directory) set(as string, to name) {
 	d.names[as] = to
 }
 
+// hides reports whether the packed file with a name was removed.
+func (d *directory) hides(name string) bool {
+	_, removed := d.removed[name]
+	return removed
+}
+
 // change marks a node as changed by the guest.
 func (f *FS) change(n *node) error {
 	if !n.changed {
@@ -196,6 +207,11 @@ func (f *FS) add(dir *node, as string, n *node) error {
 
 // addNew is like add for a further name, which needs room.
 func (f *FS) addNew(at location, n *node) error {
+	if n.kind != Directory { // servers create their directories at the start, and may never use them
+		if err := f.mayLose(at.dir, at.name); err != nil {
+			return err
+		}
+	}
 	if f.lasts(at.dir) {
 		if err := f.disk.Volume.Room(); err != nil {
 			return err
@@ -216,6 +232,19 @@ func (n *node) adopt(as string, child *node) {
 	}
 }
 
+// renumberLast gives the latest addition the number of one that was removed, and so its position.
+func (d *directory) renumberLast(number uint64) {
+	a := d.added[len(d.added)-1]
+	a.number, d.added = number, d.added[:len(d.added)-1]
+	if at, found := slices.BinarySearchFunc(d.added, number, addition.compare); found {
+		d.added[at] = a
+		d.dropped--
+	} else {
+		d.added = slices.Insert(d.added, at, a)
+	}
+	d.names[a.name] = name{node: a.node, addition: number}
+}
+
 // remove removes a name from a directory.
 func (f *FS) remove(dir *node, as string, n *node) error {
 	if err := f.change(dir); err != nil {
@@ -231,6 +260,7 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	}
 	if n.stored != 0 {
 		f.disk.Volume.Unlink(dir.stored, as)
+		f.noteCommit(n)
 	}
 	if known.addition > 0 {
 		at, _ := slices.BinarySearchFunc(d.added, known.addition, addition.compare)
@@ -249,7 +279,7 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	delete(d.names, as)
 	n.links--
 	n.times.changed = time.Now().UnixNano()
-	if !n.lock { // each query would change the volume
+	if n.lock == "" { // each query would change the volume
 		dir.touch()
 		f.storeTime(dir)
 	}
@@ -281,49 +311,4 @@ func (f *FS) isEmpty(n *node) bool {
 		return false
 	})
 	return empty
-}
-
-// list calls emit for the entries of a directory, from a position on, until it returns false. Files
-// that are added or removed meanwhile don't change the positions of others.
-func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
-	position := uint64(0)
-	for layer, top := range dir.packed {
-		if from >= position+uint64(len(top.children)) {
-			position += uint64(len(top.children))
-			continue
-		}
-		for n, e := range top.children[max(from, position)-position:] {
-			if n%1024 == 1023 {
-				f.yield()
-			}
-			next := max(from, position) + uint64(n) + 1
-			if _, removed := dir.dir.removed[e.name]; removed || covered(dir.packed[:layer], e.name) {
-				continue
-			}
-			inode := packedInode(dir.inode, e.name)
-			if !emit(Entry{Name: e.name, Kind: e.kind, Inode: inode, Next: next}) {
-				return
-			}
-		}
-		position += uint64(len(top.children))
-	}
-	after := max(from, position) - position
-	at, _ := slices.BinarySearchFunc(dir.dir.added, after+1, addition.compare)
-	for n, a := range dir.dir.added[at:] {
-		if n%1024 == 1023 {
-			f.yield()
-		}
-		if a.node != nil && !emit(Entry{Name: a.name, Kind: a.node.kind, Inode: a.node.inode, Next: position + a.number}) {
-			return
-		}
-	}
-}
-
-func covered(upper []*entry, name string) bool {
-	for _, layer := range upper {
-		if layer.child(name) != nil {
-			return true
-		}
-	}
-	return false
 }

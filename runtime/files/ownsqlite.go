@@ -1,26 +1,36 @@
 package files
 
 import (
+	"bytes"
 	"path"
 	"slices"
 	"strings"
 )
 
-// A guest with [Disk.OwnSQLite] keeps its databases as plain files. WASI has no locks, so SQLite
-// takes one by creating the directory NAME.lock. That must not outlast a kill. And a commit must be
-// stored before its response, whatever `PRAGMA synchronous` says, as for replicated databases.
+// A guest's own SQLite keeps its databases as plain files. A commit must be stored before any later
+// response, as for replicated databases, whatever the pragmas synchronous and journal_mode say.
+// WASI and Node.js have no locks, so SQLite takes one by creating the directory NAME.lock. That
+// must not outlast a kill.
 
 const lockEnding = ".lock"
 
-// isJournal reports whether SQLite commits by writing to the file with a name.
-func (f *FS) isJournal(name string) bool {
-	return f.disk.OwnSQLite && (strings.HasSuffix(name, walEnding) || strings.HasSuffix(name, journalName))
+func isJournal(name string) bool {
+	return strings.HasSuffix(name, walEnding) || strings.HasSuffix(name, journalName)
 }
 
-// noteCommit makes responses wait for a journal as if the guest had closed it.
-func (h *File) noteCommit() {
-	if h.journal {
-		h.fs.disk.Volume.Closed(h.node.stored, true)
+// noteHeader recognizes a database by bytes that the guest has read or written. SQLite reads the
+// header when it opens a database, and writes it in the first commit to a new one.
+func (h *File) noteHeader(b []byte, at int64) {
+	if at == 0 && bytes.HasPrefix(b, []byte(sqliteMagic)) {
+		h.node.ofSQLite = true
+	}
+}
+
+// noteCommit is called after a change of a stored file, or of its name. Any such change of a
+// database or a journal may be the last one of a commit.
+func (f *FS) noteCommit(n *node) {
+	if n.ofSQLite && f.disk.OwnSQLite {
+		f.disk.Volume.Committed()
 	}
 }
 
@@ -38,8 +48,9 @@ func (f *FS) isLock(at location) (bool, error) {
 	if at.node == nil {
 		return isDatabase, err
 	}
-	// `volume put` may have brought the lock of a program that was killed elsewhere.
-	stale := at.node.kind == Directory && at.node.stored != 0 && len(at.node.packed) == 0 && f.isEmpty(at.node)
+	// `volume put` may have brought the lock of a program that was killed elsewhere. A directory that
+	// this process has created may be a lock that it holds.
+	stale := at.node.kind == Directory && at.node.found && f.isEmpty(at.node)
 	return stale && isDatabase, err
 }
 
@@ -57,13 +68,31 @@ func (f *FS) addLock(at location) error {
 		return err
 	}
 	lock := f.create(Directory)
-	lock.lock = true
+	lock.lock = at.name
 	at.dir.adopt(at.name, lock)
+	at.dir.child(strings.TrimSuffix(at.name, lockEnding)).ofSQLite = true // it may be encrypted
 	return nil
+}
+
+// roomForLocks returns an error unless the volume has room for a lock that a rename would store.
+func (f *FS) roomForLocks(moved, target *node) error {
+	if moved.lock == "" && target.lock == "" {
+		return nil
+	}
+	return f.disk.Volume.Room()
+}
+
+// keepLock makes a lock an ordinary directory. SQLite neither renames its lock nor puts files in
+// it, so the guest uses the directory for something else.
+func (f *FS) keepLock(dir *node) {
+	name := dir.lock
+	dir.lock = ""
+	f.refund(entryCost)
+	f.store(dir.parent, name, dir)
 }
 
 // hidesLock reports whether a lookup must miss a lock. Before version 3.47, SQLite takes its own
 // lock for that of another writer. It then doesn't roll a journal back, and reads half a commit.
 func hidesLock(at location) bool {
-	return at.node.lock && at.dir != nil && at.dir.hasFile(strings.TrimSuffix(at.name, lockEnding)+journalName)
+	return at.node.lock != "" && at.dir != nil && at.dir.hasFile(strings.TrimSuffix(at.name, lockEnding)+journalName)
 }

@@ -129,3 +129,14 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+// Nodes refused the upload of an empty directory, because it has no header.
+func TestEmptyDirectoryIsAnImage(t *testing.T) {
+	var packed bytes.Buffer
+	if _, err := new(Packing).Pack(&packed, t.TempDir(), mib); err != nil {
+		t.Fatal(err)
+	}
+	if !IsImage(packed.Bytes()) || !IsImage(packed.Bytes()[:512]) || IsImage(make([]byte, 4096)) {
+		t.Error("only the empty archive must count as an image, not any file of zeros")
+	}
+}

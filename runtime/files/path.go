@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -39,6 +40,24 @@ func checkTarget(target string) error {
 	return nil
 }
 
+// UseLinuxPaths allows two things that WASI forbids. The guest can create symbolic links to
+// absolute paths, which start at its own root. And ".." in that root is the root itself.
+func (f *FS) UseLinuxPaths() { f.linuxPaths = true }
+
+// RealPath returns the absolute path of a file, without symbolic links, "." and "..". It takes a
+// path that is relative to the root.
+func (f *FS) RealPath(path string) (string, error) {
+	at, err := f.existing(f.root, path, true)
+	switch {
+	case err != nil:
+		return "", err
+	case at.dir != nil:
+		return f.pathOf(at.dir, at.name)
+	}
+	path, err = f.pathOf(at.node, "")
+	return cmp.Or(strings.TrimSuffix(path, "/"), "/"), err
+}
+
 // location is where a path leads to.
 type location struct {
 	dir   *node  // the directory that contains the file, or nil if the path ends with "." or ".."
@@ -73,7 +92,7 @@ func (f *FS) find(base *node, path string, follow bool) (location, error) {
 		case ".":
 			at = location{node: dir}
 		case "..":
-			if dir == base || dir.parent == dir {
+			if (dir == base || dir.parent == dir) && (base != f.root || !f.linuxPaths) {
 				return location{}, ErrNotPermitted
 			}
 			at = location{node: dir.parent}

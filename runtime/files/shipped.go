@@ -18,7 +18,7 @@ type Shipped struct {
 	Digest string
 	// InBuild says that a change applies only while the digest stays the same.
 	InBuild bool
-	// Temporary marks a directory that never enters a volume.
+	// Temporary marks a directory whose files last at most as long as the build.
 	Temporary bool
 }
 
@@ -33,7 +33,9 @@ func Describe(mounts []Mount, volume string) func(path string) (Shipped, error) 
 			return Shipped{}, ErrNotExist
 		}
 		digest, err := f.digest(n)
-		return Shipped{Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.isTmp(n)}, err
+		return Shipped{
+			Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.isTmp(n) || n.ofBuild,
+		}, err
 	}
 }
 

@@ -12,7 +12,7 @@ type Disk struct {
 	Path   string
 	// Writable lets the guest change the shipped files that lie in the volume: see writable.go.
 	Writable bool
-	// OwnSQLite says that the guest brings SQLite with it: see ownsqlite.go.
+	// OwnSQLite says that the guest may bring SQLite with it: see ownsqlite.go.
 	OwnSQLite bool
 	// Databases may be nil.
 	Databases Databases
@@ -49,11 +49,11 @@ type Volume interface {
 	Write(file uint64, b []byte, at int64) (int, error)
 	Resize(file uint64, size int64) error
 	// Closed notes that the guest has closed a file. If the guest has changed more than the end of a
-	// log, responses wait for the file.
+	// log, the responses to readers wait for the file, too.
 	Closed(file uint64, changed bool)
-	// Appended notes that the last write was an append. The responses to requests that may change
-	// something wait for it, even if the file stays open.
-	Appended()
+	// Committed notes that the last change may have ended a commit of the guest's own SQLite. All
+	// responses wait for it.
+	Committed()
 
 	// Sync waits until all changes are stored, and SyncClosed until names and closed files are. Any
 	// goroutine may call them.
@@ -79,12 +79,13 @@ func (f *FS) mount() {
 	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
 	f.records = map[string]record{}
 	for _, s := range names[RecordsDirectory] {
-		f.records[s.Name] = record{s.File, s.Target}
+		f.records[s.Name] = parseRecord(s.File, s.Target)
 	}
+	builds := f.buildDigests()
 	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
 		for _, s := range names[dir.stored] {
-			n := f.mountName(dir, s, nodes[s.File])
+			n := f.mountName(dir, s, nodes[s.File], builds)
 			if n == nil {
 				continue
 			}
@@ -94,9 +95,8 @@ func (f *FS) mount() {
 			}
 		}
 	}
-	if f.disk.Writable {
-		f.hideDeleted(top)
-	}
+	f.dropOtherBuilds(top, builds)
+	f.hideDeleted(top)
 }
 
 // prepareMounts adds the directories of the caches and of the volume, and returns the latter.
@@ -111,29 +111,27 @@ func (f *FS) prepareMounts() *node {
 	top.attach()
 	top.pin(1)
 	for _, dir := range caches {
-		f.keepOutOfVolume(dir)
+		f.markCache(dir)
 	}
 	return top
 }
 
 // mountName returns the node for a name of the volume, or nil if the name is left out. known is
-// the node of a file that has another name already.
-func (f *FS) mountName(dir *node, s Stored, known *node) *node {
+// the node of a file that has another name already. builds is from [FS.buildDigests].
+func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]string) *node {
 	enter := dir.adopt
 	switch packed := dir.child(s.Name); {
 	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
 		f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
 		return nil
 	case packed == nil:
-	case packed.cache:
-		name, _ := f.pathOf(dir, s.Name) // the path of a cache is short
-		f.disk.Explain("%q of the volume has the cache of an earlier build, and is hidden; `wasmatrix volume rm -r` removes it", name)
-		return nil
+	case packed.ofBuild && (s.Kind != Directory || f.records[f.keyOfCache(packed)].digest != builds[f.keyOfCache(packed)]):
+		enter = dir.keepHidden
 	case packed.kind == Directory && s.Kind == Directory && !f.isTmp(packed):
 		packed.changed = true
 		packed.attach()
 		return packed
-	case !f.disk.Writable || f.isTmp(packed):
+	case !f.isWritable(dir) || f.isTmp(packed):
 		f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
 		return nil
 	case f.givesWay(packed):
@@ -145,6 +143,7 @@ func (f *FS) mountName(dir *node, s Stored, known *node) *node {
 	n := known
 	if n == nil {
 		n = f.create(s.Kind)
+		n.found = true
 		n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
 	}
 	enter(s.Name, n)
@@ -159,7 +158,7 @@ func (n *node) pin(change int32) {
 }
 
 // isTmp reports whether a directory is /tmp, or is treated like it.
-func (f *FS) isTmp(n *node) bool { return n.cache || n.lock || n.parent == f.root && n.name == "tmp" }
+func (f *FS) isTmp(n *node) bool { return n.cache || n.parent == f.root && n.name == "tmp" }
 
 // place returns the volume's directory, /tmp or the root: the first one at or above a directory.
 func (f *FS) place(dir *node) *node {
@@ -194,7 +193,10 @@ func (f *FS) store(dir *node, as string, n *node) {
 }
 
 func (f *FS) storeDirectory(dir *node) {
-	if dir.stored == 0 {
+	switch {
+	case dir.lock != "":
+		f.keepLock(dir)
+	case dir.stored == 0:
 		dir.changed = true
 		dir.attach()
 		f.store(dir.parent, dir.name, dir)
@@ -226,15 +228,27 @@ func (f *FS) mayChange(dir, n *node) error {
 		return f.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.lasts(dir):
 		return f.mayChangeShipped(n)
+	case len(n.packed) > 0:
+		return f.mayLose(dir, n.name)
 	}
 	return nil
 }
 
+// mayLose returns an error if the guest must not change a file in a directory that doesn't last.
+func (f *FS) mayLose(dir *node, name string) error {
+	if f.refuses == nil || f.isTmp(f.place(dir)) {
+		return nil
+	}
+	f.refuses(name)
+	return ErrReadOnly
+}
+
 // mayMove returns an error unless a file may get a name in another directory.
 func (f *FS) mayMove(from, to location) error {
+	if err := f.mayLose(to.dir, to.name); err != nil {
+		return err
+	}
 	switch {
-	case from.node.lock:
-		return f.refuse(ErrOtherDevice, "the lock of a SQLite file can't be renamed")
 	case f.lasts(from.dir) != f.lasts(to.dir):
 		return f.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
@@ -299,7 +313,8 @@ func (h *File) writeStored(b []byte, at int64) (n int, err error) {
 	if h.fs.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
 		h.node.data.size = max(h.node.data.size, at+int64(n))
 		h.fs.storeTime(h.node)
-		h.noteCommit()
+		h.noteHeader(b, at)
+		h.fs.noteCommit(h.node)
 	}
 	return n, err
 }
@@ -308,7 +323,7 @@ func (h *File) resizeStored(size int64) (err error) {
 	if h.fs.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
 		h.node.data.size = size
 		h.fs.storeTime(h.node)
-		h.noteCommit()
+		h.fs.noteCommit(h.node)
 	}
 	return err
 }

@@ -12,14 +12,15 @@ import (
 // The first change copies a shipped file into the volume, whose files then cover shipped ones. The
 // volume also gets a record of the path, with the digest of the shipped content. A record without
 // a file means that the guest has deleted the shipped one. Directories are merged, and a deleted
-// one returns if a later release puts a new file into it.
+// one returns if a later release puts a new file into it. A copy that still has the shipped content
+// gives way to a later release: see unchanged.go.
 //
 // In a build, a record applies only while its digest matches. After that, the shipped file shows,
 // and the volume's copy stays hidden until the guest changes that path again.
 
 // RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
-// a symbolic link there: its name is the path in the volume, and its target is the digest. Earlier
-// versions ignore these links, and preserve them.
+// a symbolic link there: its name is the path in the volume, and its target is [record.String].
+// Version 0.6 ignores these links, and preserves them.
 const RecordsDirectory = 1 << 62
 
 // noDigest is in the record of a shipped file that the guest has never seen, because the volume
@@ -29,6 +30,31 @@ const noDigest = "-"
 type record struct {
 	file   uint64
 	digest string
+	// pages is the digest of a shipped SQLite file's data, with the commits in its shipped log.
+	// It is empty for other files, in builds, and in the records of version 0.7 and of commands.
+	pages string
+	// kept says that the guest has run with its own file while the release had other content. If the
+	// guest then writes the content that the digest names, that is a change, too.
+	kept bool
+}
+
+const keptEnding = " kept"
+
+func parseRecord(file uint64, text string) record {
+	r := record{file: file}
+	text, r.kept = strings.CutSuffix(text, keptEnding)
+	r.digest, r.pages, _ = strings.Cut(text, " ")
+	return r
+}
+
+// String returns the stored form. Version 0.7 takes all of it for the digest. Outside of builds,
+// that only makes its deploys print a note.
+func (r record) String() string {
+	text := strings.TrimSpace(r.digest + " " + r.pages)
+	if r.kept {
+		text += keptEnding
+	}
+	return text
 }
 
 // Replaced returns the digests of the shipped files that were changed or deleted, by their
@@ -36,7 +62,9 @@ type record struct {
 func (f *FS) Replaced() map[string]string {
 	all := map[string]string{}
 	for key, r := range f.records {
-		all[path.Join(f.disk.Path, key)] = r.digest
+		if !strings.HasPrefix(r.digest, buildPrefix) {
+			all[path.Join(f.disk.Path, key)] = r.digest
+		}
 	}
 	return all
 }
@@ -47,7 +75,7 @@ func (f *FS) SetReplaced(name, digest string) error {
 		return err
 	}
 	defer f.together()()
-	f.setRecord(f.keyOf(name), digest)
+	f.setRecord(f.keyOf(name), record{digest: digest})
 	return nil
 }
 
@@ -59,12 +87,12 @@ func (f *FS) keyOf(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, f.disk.Path), "/")
 }
 
-func (f *FS) setRecord(key, digest string) {
-	if f.records[key].digest == digest {
+func (f *FS) setRecord(key string, r record) {
+	if f.records[key].String() == r.String() {
 		return
 	}
 	f.dropRecord(key)
-	r := record{f.disk.Volume.Create(Link, digest), digest}
+	r.file = f.disk.Volume.Create(Link, r.String())
 	f.disk.Volume.Link(RecordsDirectory, key, r.file)
 	f.records[key] = r
 }
@@ -95,7 +123,7 @@ func (f *FS) givesWay(n *node) bool {
 func (f *FS) hideDeleted(top *node) {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(f.records))) { // files before their directory
 		n := top.below(key)
-		if n != nil && f.isShipped(n) && n.stored == 0 && !f.isTmp(n) && f.isEmpty(n) && f.givesWay(n) {
+		if n != nil && f.isShipped(n) && n.stored == 0 && !f.isTmp(n) && !n.ofBuild && f.isEmpty(n) && f.givesWay(n) {
 			n.parent.hide(n.name)
 		}
 	}
@@ -113,7 +141,7 @@ func (n *node) hide(name string) {
 
 // isShipped reports whether a node is a shipped file that must enter the volume before it changes.
 func (f *FS) isShipped(n *node) bool {
-	return f.disk.Writable && len(n.packed) > 0 && n.name != "" && f.lasts(n.parent)
+	return len(n.packed) > 0 && n.name != "" && f.isWritable(n.parent) && f.lasts(n.parent)
 }
 
 // mayChangeShipped is the part of mayChange for a packed file in the volume.
@@ -121,7 +149,7 @@ func (f *FS) mayChangeShipped(n *node) error {
 	switch {
 	case f.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.contains(n, cache) }):
 		return f.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
-	case !f.disk.Writable:
+	case !f.isWritable(n.parent):
 		return f.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
 			"set `writable-files: true` to let the process change it", n.name)
 	}
@@ -144,7 +172,7 @@ func (f *FS) copyUp(n *node) error {
 // once, when it is complete. The next writer deletes a copy that has no name.
 func (f *FS) copyUpFile(n *node, size int64) error {
 	volume := f.disk.Volume
-	key, digest, err := f.recordFor(n.parent, n.name, n)
+	key, r, err := f.recordFor(n.parent, n.name, n)
 	if err == nil {
 		err = volume.Room()
 	}
@@ -167,7 +195,7 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 	f.storeAttributes(n)
 	defer f.together()()
 	f.store(n.parent, n.name, n)
-	f.setRecord(key, digest)
+	f.setRecord(key, r)
 	return nil
 }
 
@@ -217,6 +245,9 @@ func (f *FS) copyUpDatabase(at location) error {
 	if n := at.node; n == nil || !f.isShipped(n) || n.data.size > 0 && !f.isSQLite(n) {
 		return nil
 	}
+	if f.inCacheOfBuild(at.dir) { // the database would outlast the build, and hide the next one's file
+		return f.refuse(ErrReadOnly, "%q is among the pages of a build, so it can't be a database; ship it elsewhere", at.name)
+	}
 	for _, ending := range []string{walEnding, shmEnding} {
 		if side := at.dir.child(at.name + ending); side != nil && side.kind == Regular {
 			if err := f.copyUp(side); err != nil {
@@ -227,37 +258,49 @@ func (f *FS) copyUpDatabase(at location) error {
 	return f.copyUp(at.node)
 }
 
-// retire keeps a shipped file from returning at a name that the node n is about to leave.
-func (f *FS) retire(dir *node, name string, n *node) error {
-	if !f.disk.Writable || dir.packedEntry(name) == nil || !f.lasts(dir) {
+// copyUpBeforeLog copies a shipped SQLite file for which the guest creates a log. The log would
+// damage the file of another release.
+func (f *FS) copyUpBeforeLog(log location) error {
+	name, isLog := strings.CutSuffix(log.name, walEnding)
+	if !isLog {
 		return nil
 	}
-	key, digest, err := f.recordFor(dir, name, n)
+	return f.copyUpDatabase(location{dir: log.dir, name: name, node: log.dir.child(name)})
+}
+
+// retire keeps a shipped file from returning at a name that the node n is about to leave.
+func (f *FS) retire(dir *node, name string, n *node) error {
+	if dir.packedEntry(name) == nil || !f.isWritable(dir) || !f.lasts(dir) {
+		return nil
+	}
+	key, r, err := f.recordFor(dir, name, n)
 	if err != nil {
 		return err
 	}
 	f.storeDirectory(dir) // so that a sync of the directory waits for the record
 	f.discardHidden(dir, name)
-	f.setRecord(key, digest)
+	f.setRecord(key, r)
 	return nil
 }
 
 // recordFor returns the record for a name that has the node n. A file that covers a shipped one
 // keeps the digest of its first change, because the guest has seen no later content.
-func (f *FS) recordFor(dir *node, name string, n *node) (key, digest string, err error) {
+func (f *FS) recordFor(dir *node, name string, n *node) (key string, r record, err error) {
 	name, err = f.pathOf(dir, name)
 	if err != nil {
-		return "", "", err
+		return "", r, err
 	}
 	key = f.keyOf(name)
 	if len(n.packed) > 0 {
-		digest, err = f.digest(n)
-		return key, digest, err
+		if r.digest, err = f.digest(n); err == nil {
+			r.pages, err = f.pagesOf(n, name)
+		}
+		return key, r, err
 	}
-	if r, ok := f.records[key]; ok {
-		return key, r.digest, nil
+	if earlier, ok := f.records[key]; ok {
+		return key, earlier, nil
 	}
-	return key, noDigest, nil
+	return key, record{digest: noDigest}, nil
 }
 
 // keepHidden holds a file of the volume that a newer build covers.

@@ -2,6 +2,7 @@
 
 export * from './extended';
 
+import './child/port';
 import './fs/watch';
 import './names';
 import './process/globals';

@@ -39,8 +39,9 @@ type Conn struct {
 	unheard   bool // the guest's writes fail, but it can still read
 	withdrawn bool // the node has taken the request back
 
-	mark     capability.Mark // of the gate, at the guest's last write
-	withLogs bool            // mark includes the entries of logs
+	// These two weren't stored at the guest's last write.
+	commit  uint64
+	changes capability.Unstored
 }
 
 // Write waits for room, and then takes all bytes.
@@ -215,7 +216,7 @@ func (c *Conn) Send(b []byte) (int, error) {
 	}
 	b = b[:min(len(b), most-len(c.out))]
 	c.setLocked(&c.out, append(c.out, b...))
-	c.mark = c.guest.Gate.Mark(c.withLogs)
+	c.commit, c.changes = c.guest.Gate.Unstored()
 	c.written += int64(len(b))
 	c.changed.Broadcast()
 	return len(b), nil
@@ -230,7 +231,7 @@ func (c *Conn) Shut(both bool) {
 
 func (c *Conn) shutLocked(both bool) {
 	if !c.shut { // that may end a response
-		c.mark = c.guest.Gate.Mark(c.withLogs)
+		c.commit, c.changes = c.guest.Gate.Unstored()
 	}
 	c.shut = true
 	if both && !c.deaf {

@@ -169,7 +169,7 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	}
 	up.answered(resp.StatusCode)
 	body := c.holdEnd(resp, out.bodyOf(resp))
-	if err := out.pass(); err != nil {
+	if err := out.pass(message); err != nil {
 		return fmt.Errorf("its response is withheld: %w", err)
 	}
 	maps.Copy(w.Header(), resp.Header)
@@ -193,7 +193,7 @@ func (c *client) readHead(r *http.Request, out *output, up *upload) (*http.Respo
 		case resp.StatusCode == http.StatusContinue:
 			up.start()
 		case c.visitor != nil && resp.StatusCode > http.StatusContinue:
-			if err := out.pass(); err != nil {
+			if err := out.pass(message); err != nil {
 				return nil, err
 			}
 			c.visitor.Inform(resp.StatusCode, resp.Header)
@@ -231,9 +231,10 @@ func (c *client) relay(w Response, out *output) error {
 		_, _ = io.CopyBuffer(c, frames, make([]byte, lastBytes))
 		c.drain()
 	})
+	out.reads = false // a frame may answer a message that has changed something
 	var withheld error
 	for b, err := c.reader.Peek(c.reader.Buffered()); err == nil; b, err = c.next(window) {
-		if withheld = out.pass(); withheld != nil {
+		if withheld = out.pass(message); withheld != nil {
 			break
 		}
 		if _, err := frames.Write(b); err != nil {

@@ -18,11 +18,14 @@ import (
 
 // slowVolume takes a second for each wait.
 type slowVolume struct {
-	closed  atomic.Uint64
-	failure error
+	open, closed, sqlite atomic.Uint64
+	failure              error
 }
 
-func (v *slowVolume) Unstored(bool) uint64 { return v.closed.Load() }
+func (v *slowVolume) Unstored() capability.Unstored {
+	closed, sqlite := v.closed.Load(), v.sqlite.Load()
+	return capability.Unstored{Any: max(v.open.Load(), closed, sqlite), Finished: closed, SQLite: sqlite}
+}
 
 func (v *slowVolume) AwaitStored(ctx context.Context, _ uint64) error {
 	select {
@@ -105,20 +108,24 @@ func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
 	sized := fmt.Sprintf("%sContent-Length: %d\r\n%s", ok, window+1, long)
 	for _, exit := range []struct {
 		name, method, before, next string // without next, the guest closes the connection
-		awaitsFiles                bool
+		ignores                    string // the causes for which it doesn't wait
 	}{
-		{"head", "GET", "", empty, true},
-		{"short body", "GET", ok + "Content-Length: 2\r\n\r\n", "ok", true},
-		{"progress", "POST", ok + "\r\n", "saved", true},
-		{"end of a connection", "GET", ok + long, "", true},
-		{"last byte", "POST", sized, "x", true},
-		{"event", "GET", ok + "Content-Type: text/event-stream\r\n" + long, "data", true},
-		{"upgrade", "GET", "", upgrade, true},
-		{"frame", "GET", upgrade + long, "frame", true},
-		{"middle of a long body", "POST", ok + long, "x", false},
-		{"end of a download", "GET", sized, "x", false},
+		{"head", "GET", "", empty, "open file"},
+		{"head for a writer", "DELETE", "", empty, ""},
+		{"short body", "GET", ok + "Content-Length: 2\r\n\r\n", "ok", "open file"},
+		{"start of a body", "GET", ok + "\r\n", "saved", "open file"},
+		{"progress", "POST", ok + "\r\n", "saved", ""},
+		{"late progress", "POST", ok + long, "saved", ""},
+		{"end of a connection", "GET", ok + long, "", "open file"},
+		{"last byte", "POST", sized, "x", ""},
+		{"event", "GET", ok + "Content-Type: text/event-stream\r\n" + long, "data", "open file"},
+		{"upgrade", "GET", "", upgrade, "open file"},
+		{"frame", "GET", upgrade + long, "frame", ""},
+		{"middle of a long body", "GET", ok + long, "x", "open file, closed file"},
+		{"middle of a download", "POST", sized[:len(sized)-1], "x", "open file, closed file, own SQLite"},
+		{"end of a download", "GET", sized, "x", "open file, closed file"},
 	} {
-		for _, cause := range []string{"lease", "file", "commit"} {
+		for _, cause := range []string{"lease", "open file", "closed file", "own SQLite", "early commit"} {
 			t.Run(exit.name+"/"+cause, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g, v := gated(t.Context())
@@ -130,8 +137,12 @@ func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
 					switch cause {
 					case "lease":
 						g.Gate.OpenUntil(time.Now())
-					case "file":
+					case "open file":
+						v.open.Add(1)
+					case "closed file":
 						v.closed.Add(1)
+					case "own SQLite":
+						v.sqlite.Add(1)
 					default:
 						commits.closed.Add(1)
 					}
@@ -140,7 +151,7 @@ func TestEveryExitToAClientWaitsAtTheGate(t *testing.T) {
 						c.Shut(true)
 					}
 					synctest.Wait()
-					if waits := w.told.Load() == before; waits != (cause != "file" || exit.awaitsFiles) {
+					if waits := w.told.Load() == before; waits == strings.Contains(exit.ignores, cause) {
 						t.Errorf("it waits: %t", waits)
 					}
 					g.Gate.OpenUntil(time.Now().Add(time.Hour))
@@ -200,6 +211,23 @@ func TestFailedUploadAndItsRetryGetNoSuccessWhileReadersGoOn(t *testing.T) {
 			time.Sleep(time.Minute)
 			if answered := w.told.Load() > 0; answered != (method != "PUT") {
 				t.Errorf("%s is answered: %t", method, answered)
+			}
+		}
+	})
+}
+
+func TestReaderSeesNoCommitThatIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, v := gated(t.Context())
+		v.failure = errors.New("as ordered")
+		v.sqlite.Add(1)
+		for _, method := range []string{"POST", "GET"} {
+			w, c := watch(t, g, method)
+			answer(t, c, empty)
+			c.Shut(true)
+			time.Sleep(time.Minute)
+			if w.told.Load() > 0 {
+				t.Errorf("%s is answered", method)
 			}
 		}
 	})

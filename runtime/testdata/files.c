@@ -67,6 +67,10 @@ int main(void) {
 	CHECK(symlink("a", "/tmp/l") == 0 && readlink("/tmp/l", b, sizeof b) == 1 && b[0] == 'a');
 	CHECK(link("/tmp/a", "/tmp/b") == 0 && stat("/tmp/b", &s) == 0 && s.st_nlink == 2);
 
+	// SQLite 3.50 traps if its new temporary file is empty. Later, it needs the true size.
+	CHECK((fd = open("/tmp/etilqs_1", O_CREAT | O_EXCL | O_RDWR, 0600)) > 2 && fstat(fd, &s) == 0 && s.st_size == 1);
+	CHECK(unlink("/tmp/etilqs_1") == 0 && fstat(fd, &s) == 0 && s.st_size == 0 && close(fd) == 0);
+
 	// The limit.
 	static char much[1 << 20];
 	CHECK((fd = open("/tmp/full", O_CREAT | O_WRONLY, 0600)) > 2);

@@ -191,25 +191,3 @@ func TestPatchOfAMissingPageFailsAndTheNextBatchMendsIt(t *testing.T) {
 		t.Errorf("the log has %q", got)
 	}
 }
-
-func TestOnlyWritersWaitForAnAppendToAnOpenFile(t *testing.T) {
-	r := newRig(t)
-	m := r.mount()
-	r.must(appendTo(m.File, "data/log", []byte("one")), write(m.File, "data/other", 0, nil))
-	m.storeBatch()
-	log, err := m.Open("data/log", files.How{})
-	r.must(err)
-	defer log.Close()
-	r.must(m.SetTimesAt("data/other", false, 1, 1))
-	_, err = log.Append([]byte("two"), 3)
-	r.must(err)
-	appended := m.volume.changed
-	r.must(appendTo(m.File, "data/other", nil)) // its close must not lower the mark
-	if writers, readers := m.volume.Unstored(true), m.volume.Unstored(false); writers != appended || readers != 0 {
-		t.Errorf("writers wait for change %d, and readers for %d; want %d and 0", writers, readers, appended)
-	}
-	m.storeBatch()
-	if m.volume.Unstored(true) != 0 {
-		t.Error("writers wait for a stored append")
-	}
-}

@@ -49,7 +49,10 @@ func (*rig) Dropped(capability.Caller)                                          
 func (*rig) Denied(capability.Caller, string, string, *capability.Error)                      {}
 
 // run starts a program with a volume at /data.
-func (r *rig) run(app string) *program {
+func (r *rig) run(app string) *program { return r.runUntil(app, 0) }
+
+// runUntil is like run, with a crash at a commit of the file system's start. 0 means none.
+func (r *rig) runUntil(app string, faultAt int64) *program {
 	ctx, cancel := context.WithCancel(r.Context())
 	p := &program{rig: r, app: app, ctx: ctx}
 	p.guest = capability.NewSession(capability.Caller{App: app, Process: true}, []*capability.Grant{{
@@ -89,10 +92,14 @@ func (r *rig) run(app string) *program {
 	r.must(err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = v.Run(ctx) }) // syncs return its error
-	p.fs = files.New(files.Config{
-		Mounts: r.mounts, Limit: 1 << 30,
-		Disk: files.Disk{Volume: v, Path: "/data", Writable: r.writable, Databases: catalog, Explain: r.Logf},
-	})
+	if faultAt > 0 {
+		p.faultAt.Store(p.commits.Load() + faultAt)
+	}
+	disk := files.Disk{Volume: v, Path: "/data", Writable: r.writable, Databases: catalog, Explain: r.Logf}
+	if r.disturb != nil {
+		r.disturb(&disk)
+	}
+	p.fs = files.New(files.Config{Mounts: r.mounts, Limit: 1 << 30, Disk: disk})
 	p.File, p.catalog, p.kill = p.fs.Root(), catalog, sync.OnceFunc(func() {
 		cancel()
 		running.Wait()
@@ -102,7 +109,9 @@ func (r *rig) run(app string) *program {
 		r.must(p.fs.Close())
 	})
 	r.Cleanup(p.kill)
-	r.must(catalog.Tidy(ctx))
+	if faultAt == 0 {
+		r.must(catalog.Tidy(ctx))
+	}
 	return p
 }
 

@@ -23,10 +23,9 @@ func TestLockOfSQLiteEndsWithItsProcess(t *testing.T) {
 	r.must(write(first.File, "data/app", 0, []byte(sqliteStart)), write(first.File, "data/new", 0, nil),
 		write(first.File, "data/secret.db", 0, []byte("encrypted")), write(first.File, "data/text", 0, []byte("text")))
 	for name := range lasts {
-		r.must(first.Mkdir(name), first.Mkdir(name+"/inner"))
+		r.must(first.Mkdir(name))
 		r.refuses(first.Mkdir(name), files.ErrExist)
 	}
-	r.refuses(first.Rename("data/app.lock", first.File, "data/other"), files.ErrOtherDevice)
 	r.must(first.volume.Sync(t.Context()))
 	second := r.start()
 	for name, want := range lasts {
@@ -34,6 +33,45 @@ func TestLockOfSQLiteEndsWithItsProcess(t *testing.T) {
 			t.Errorf("%s lasts: %t", name, !want)
 		}
 	}
+}
+
+func TestDirectoryThatOnlyLooksLikeALockLasts(t *testing.T) {
+	r := newRig(t)
+	r.ownSQLite = true
+	first := r.start()
+	r.must(write(first.File, "data/filled", 0, nil), write(first.File, "data/moved", 0, nil))
+	used := first.fs.Used()
+	r.must(first.Mkdir("data/filled.lock"), write(first.File, "data/filled.lock/upload", 0, []byte("kept")),
+		first.Mkdir("data/moved.lock"), first.Rename("data/moved.lock", first.File, "data/other"), first.volume.Sync(t.Context()))
+	if first.fs.Used() != used || first.volume.names != 5 {
+		t.Errorf("the directories take %d bytes, and the volume counts %d names", first.fs.Used()-used, first.volume.names)
+	}
+	second := r.start()
+	for name, want := range map[string]bool{"data/filled.lock/upload": true, "data/other": true, "data/moved.lock": false} {
+		if second.has(name) != want {
+			t.Errorf("%s lasts: %t", name, !want)
+		}
+	}
+}
+
+func TestLocksAreNoWayAroundTheLimitOfNames(t *testing.T) {
+	r := newRig(t)
+	r.ownSQLite = true
+	m := r.mount()
+	r.must(write(m.File, "data/a.db", 0, nil), write(m.File, "data/file", 0, nil))
+	m.volume.names = maxNames
+	r.must(m.Mkdir("data/a.db.lock"), m.Rename("data/file", m.File, "data/other"))
+	r.refuses(m.Rename("data/a.db.lock", m.File, "data/dir"), files.ErrNoSpace)
+	r.refuses(m.Rename("data/other", m.File, "data/a.db.lock/other"), files.ErrNoSpace)
+}
+
+// Libraries such as proper-lockfile lock any file with such a directory.
+func TestLockOfAnotherFileIsHeldWhileThatFileIsEmpty(t *testing.T) {
+	r := newRig(t)
+	r.ownSQLite = true
+	m := r.mount()
+	r.must(m.Mkdir("data/orders.lock"), write(m.File, "data/orders", 0, nil))
+	r.refuses(m.Mkdir("data/orders.lock"), files.ErrExist)
 }
 
 func TestQueriesDontChangeTheVolume(t *testing.T) {
@@ -57,7 +95,7 @@ func TestLockThatWasCopiedInGivesWay(t *testing.T) {
 		r.must(write(put.File, name, 0, []byte(content)), put.Mkdir(name+".lock"))
 	}
 	r.must(put.Mkdir("data/kept.db.lock/inner"), put.volume.Sync(t.Context()))
-	r.refuses(r.start().Mkdir("data/app.db.lock"), files.ErrExist) // for a process in Go, nothing has changed
+	r.refuses(r.start().Mkdir("data/app.db.lock"), files.ErrExist) // as for `volume put`
 	r.ownSQLite = true
 	m := r.start()
 	r.must(m.Mkdir("data/app.db.lock"), m.Mkdir("data/new.lock"))
@@ -78,28 +116,4 @@ func TestLockIsHiddenBesideAJournal(t *testing.T) {
 		t.Errorf("without the journal, the lock is seen: %t", seen)
 	}
 	r.must(m.RemoveDirectory("data/app.db.lock"))
-}
-
-func TestResponsesWaitForOpenJournals(t *testing.T) {
-	r := newRig(t)
-	r.ownSQLite = true
-	m := r.start()
-	for name, want := range map[string]bool{"data/a.db-wal": true, "data/b.db-journal": true, "data/log": false} {
-		for range 2 { // a new file, and one that exists
-			f, err := m.Open(name, files.How{Create: true})
-			r.must(err)
-			for _, change := range []func() error{
-				func() error { _, err := f.Write([]byte("commit"), 0); return err }, func() error { return f.SetSize(0) },
-			} {
-				r.must(m.volume.Sync(t.Context()))
-				end := m.volume.Together() // no batch begins meanwhile
-				r.must(change())
-				if waits := m.volume.Unstored(false) != 0; waits != want {
-					t.Errorf("a response waits for %s: %t", name, waits)
-				}
-				end()
-			}
-			f.Close()
-		}
-	}
 }

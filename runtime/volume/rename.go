@@ -82,10 +82,8 @@ func (c *Catalog) Move(moves []files.Move, change func() error) error {
 			}
 			u.Steps = append(u.Steps, step{Ending: c.ending(c.Name(m.From)), From: c.stored(m.From), To: lasting(m.To)})
 		}
-		if moves[0].To == "" && c.Name(moves[0].From) == c.cfg.App {
-			if err := c.spend(c.cfg.App); err != nil {
-				return err
-			}
+		if err := c.spendRemoved(moves[0]); err != nil {
+			return err
 		}
 		first, err := c.stateOf(c.Name(moves[0].From))
 		if err != nil {
@@ -107,6 +105,22 @@ func (c *Catalog) Move(moves []files.Move, change func() error) error {
 			}
 		})
 	})
+}
+
+// spendRemoved notes the version of a removed database to which others may still write.
+func (c *Catalog) spendRemoved(m files.Move) error {
+	name := c.Name(m.From)
+	if m.To != "" || name != c.cfg.App && m.IfVersion == nil {
+		return nil
+	}
+	if err := c.spend(name); err != nil {
+		return err
+	}
+	if m.IfVersion != nil && *m.IfVersion != c.spent[name] {
+		delete(c.spent, name)
+		return fmt.Errorf("%w: somebody has just changed its rows", files.ErrBusy)
+	}
+	return nil
 }
 
 var errBusy = fmt.Errorf("%w: a connection is in a statement or a transaction", files.ErrBusy)

@@ -9,6 +9,7 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -118,7 +119,7 @@ func (v *Volume) gather(ctx context.Context, measuring <-chan time.Time) bool {
 			return false
 		}
 	}
-	if v.pause(ctx, gatherFor) && v.due.Load() == 0 {
+	if v.pause(ctx, gatherFor) && v.due.finished.Load()+v.due.sqlite.Load() == 0 {
 		v.pause(ctx, gatherLogsFor-gatherFor)
 	}
 	return ctx.Err() == nil
@@ -275,11 +276,10 @@ func (v *Volume) end(b *batch, number int64, err error) {
 	close(v.attempted)
 	if v.failure, v.attempted = err, make(chan struct{}); err == nil {
 		v.stored, v.batch = b.upTo, number
-		if v.due.Load() <= v.stored {
-			v.due.Store(0)
-		}
-		if v.logsDue.Load() <= v.stored {
-			v.logsDue.Store(0)
+		for _, last := range []*atomic.Uint64{&v.due.any, &v.due.finished, &v.due.sqlite} {
+			if last.Load() <= v.stored {
+				last.Store(0)
+			}
 		}
 		v.room.rows, v.room.blobs = v.room.rows-b.bytes, v.room.blobs-b.bytes
 		for f := range b.files {
@@ -312,11 +312,8 @@ func (v *Volume) Sync(ctx context.Context) error { return v.syncUpTo(ctx, &v.cha
 func (v *Volume) SyncClosed(ctx context.Context) error { return v.syncUpTo(ctx, &v.closed) }
 
 // Unstored implements [capability.Changes].
-func (v *Volume) Unstored(withLogs bool) uint64 {
-	if withLogs {
-		return max(v.due.Load(), v.logsDue.Load())
-	}
-	return v.due.Load()
+func (v *Volume) Unstored() capability.Unstored {
+	return capability.Unstored{Any: v.due.any.Load(), Finished: v.due.finished.Load(), SQLite: v.due.sqlite.Load()}
 }
 
 // AwaitStored implements [capability.Changes].

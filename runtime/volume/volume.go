@@ -51,9 +51,7 @@ type Volume struct {
 	// They have a value when something has changed, and when somebody waits for that.
 	wake, hurry chan struct{}
 	steps       atomic.Uint64 // counts the blobs and statements that batches have sent
-	// due is the last change that responses wait for, or 0 if that is stored. It changes under mu.
-	// logsDue is the same for all closed files and all appends.
-	due, logsDue atomic.Uint64
+	due         due
 
 	together sync.Mutex // taken before mu
 	writing  sync.Mutex // held during the transaction of a batch
@@ -80,6 +78,10 @@ type Volume struct {
 	failing                 time.Time     // since when
 	attempted               chan struct{} // closed at the end of the next attempt
 }
+
+// due has the fields of [capability.Unstored]. They change under the volume's lock, and responses
+// read them without it.
+type due struct{ any, finished, sqlite atomic.Uint64 }
 
 // changes has what differs from the tables.
 type changes struct {
@@ -240,10 +242,10 @@ func (v *Volume) setName(n name, file uint64, more int) {
 	v.touchLocked(v.files[n.dir])
 	v.closed = v.changed
 	if f := v.files[file]; f != nil && f.unnamed && f.kind == files.Regular {
-		f.unnamed = false // it is due when it is closed, so that nobody waits for the beginning of an upload
+		f.unnamed = false // it is due when it is closed, so that no reader waits for an upload
 		return
 	}
-	v.due.Store(v.changed)
+	v.due.finished.Store(v.changed)
 }
 
 // Release implements [files.Volume].
@@ -274,21 +276,16 @@ func (v *Volume) Closed(number uint64, changed bool) {
 	if f := v.files[number]; f != nil {
 		v.closed = max(v.closed, f.changed)
 	}
-	if v.stored < v.closed {
-		v.logsDue.Store(max(v.logsDue.Load(), v.closed))
-	}
-	if changed && v.stored < v.changed {
-		v.due.Store(v.changed)
+	if changed {
+		v.due.finished.Store(v.due.any.Load())
 	}
 }
 
-// Appended implements [files.Volume].
-func (v *Volume) Appended() {
+// Committed implements [files.Volume].
+func (v *Volume) Committed() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.stored < v.changed {
-		v.logsDue.Store(v.changed)
-	}
+	v.due.sqlite.Store(v.due.any.Load())
 }
 
 // touchLocked notes a change. f is nil for the top directory.
@@ -296,6 +293,7 @@ func (v *Volume) touchLocked(f *file) {
 	if v.changed++; f != nil {
 		f.modified, f.changed, v.unstored.files[f] = time.Now().UnixNano(), v.changed, true
 	}
+	v.due.any.Store(v.changed)
 	wake.Up(v.wake)
 }
 

@@ -31,6 +31,7 @@ type rig struct {
 	// writable is the setting writable-files.
 	writable  bool
 	ownSQLite bool
+	disturb   func(*files.Disk) // may be nil
 }
 
 func newRig(t *testing.T) *rig {

@@ -23,7 +23,7 @@ func TestWriterLearnsThatItHasLostTheVolume(t *testing.T) {
 	r.refuses(old.volume.Run(ctx), ErrTaken)
 	r.refuses(write(old.File, "data/a", 0, []byte("more")), files.ErrIO)
 	r.refuses(old.Mkdir("data/b"), files.ErrIO)
-	if old.volume.AwaitStored(ctx, old.volume.Unstored(true)) == nil {
+	if old.volume.AwaitStored(ctx, old.volume.Unstored().Any) == nil {
 		t.Error("the old writer's file counts as stored")
 	}
 }

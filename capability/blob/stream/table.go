@@ -141,13 +141,6 @@ func (t *Table) CloseAll() {
 	}
 }
 
-// Last returns the id that was given out last.
-func (t *Table) Last() int32 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.last
-}
-
 // Skip makes the table give out ids after this one.
 func (t *Table) Skip(last int32) {
 	t.mu.Lock()

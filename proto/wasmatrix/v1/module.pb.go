@@ -508,7 +508,7 @@ type ShippedFile struct {
 	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	// It belongs to a build, so a change of it applies only while the digest stays the same.
 	InBuild bool `protobuf:"varint,3,opt,name=in_build,json=inBuild,proto3" json:"in_build,omitempty"`
-	// It is a directory that never enters a volume, such as the cache of a build.
+	// It is a directory whose files last at most as long as a build, such as its cache.
 	Temporary bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	// Of a regular file.
 	SizeBytes     uint64 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	jshttp "github.com/wasmatrix/wasmatrix/runtime/js/http"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
@@ -44,6 +45,9 @@ func cacheMatch(c *native.Call) (any, error) {
 	e := cache.get(key, now)
 	if e == nil {
 		return nil, nil
+	}
+	if c.BeforeSnapshot && c.Session.Watch != nil { // in a warm guest, the entry would never expire
+		c.Session.Watch(capability.Step{Type: "cache", Operation: "match"})
 	}
 	status, body := e.status, e.body
 	h := append(slices.Clone(e.header), "cf-cache-status", "HIT", "age", strconv.Itoa(int(now.Sub(e.born).Seconds())))

@@ -7,7 +7,7 @@ import type { AbortSignal } from '../events';
 import fs from '../fs';
 import { checkString, invalidValue, type NodeError, nodeError } from '../node/errors';
 import { commandOf, directoryOf, isNode, obstacleOf, signalNumber, startChild, wordsOf } from './command';
-import { channelOfChild, ignored, newPipe } from './host';
+import { channelOfChild, ignored, newPipe, Stream } from './host';
 
 export interface Options {
   cwd?: unknown;
@@ -79,14 +79,22 @@ function lacks(what: string): Error {
   return nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', `wasmatrix lacks ${what} in the option stdio; use 'pipe' or 'ipc'`);
 }
 
-/** Returns what a child gets for an entry of stdio. The caller copies from or to a stream of the app. */
+/** Returns the stream of an entry of stdio that leads to another guest, such as the stdout of an earlier child. */
+export function pipeOf(entry: unknown): Stream | undefined {
+  const handle: unknown = Object(entry)._handle;
+  return handle instanceof Stream ? handle : undefined;
+}
+
+/** Returns what a child gets for an entry of stdio. As in Linux, the parent can then close its own descriptor. */
 function streamFor(entry: unknown, n: number): number {
   const fd = typeof entry === 'number' ? entry : Object(entry).fd;
   if (entry === 'ignore') return ignored;
   if (entry === 'inherit') return n;
-  if (fd === 0 || fd === 1 || fd === 2) return fd;
-  if (entry === 'pipe' || entry === 'overlapped' || typeof Object(entry).on === 'function') return newPipe;
-  throw typeof fd === 'number' ? lacks('descriptors of files') : invalidValue('stdio', entry);
+  if (entry === 'pipe' || entry === 'overlapped') return newPipe;
+  if (Number.isInteger(fd) && fd >= 0) return fd < channelOfChild ? fd : -fd;
+  const pipe = pipeOf(entry);
+  if (pipe) return pipe.number;
+  throw Object(entry)._handle ? lacks('sockets of the network') : invalidValue('stdio', entry);
 }
 
 function streamsFor(stdio: unknown[]): number[] {

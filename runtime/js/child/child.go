@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	jsfs "github.com/wasmatrix/wasmatrix/runtime/js/fs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -33,7 +34,8 @@ const (
 	mostOptions = 1 << 20
 )
 
-// What a child gets as one of its first streams. Numbers from 0 name a standard one of its parent.
+// What a child gets as one of its first streams. Numbers from 0 name a stream of its parent. Lower
+// ones are the negated descriptors of files.
 const newPipe, ignored = -2, -1
 
 // self is the state of one guest. Only its goroutine uses it.
@@ -42,7 +44,8 @@ type self struct {
 
 	streams  map[int]*stream
 	last     int
-	children map[int]*member // whose exit it has not taken
+	children map[int]*member      // whose exit it has not taken
+	lent     map[int][]*jsfs.Lent // the files of those children
 	// outside has the standard stream of the main process that each of its own stands for, or ignored.
 	outside [standardStreams]int
 	options string // from its parent; empty for the main process
@@ -63,7 +66,9 @@ func selfOf(r *native.Run) *self {
 }
 
 func newSelf(m *member) self {
-	return self{member: m, streams: map[int]*stream{}, last: firstStreams, children: map[int]*member{}}
+	return self{
+		member: m, streams: map[int]*stream{}, last: firstStreams, children: map[int]*member{}, lent: map[int][]*jsfs.Lent{},
+	}
 }
 
 // Close closes the streams that the guest has opened. The first ones last until its children have
@@ -127,9 +132,11 @@ func start(c *native.Call, parent *self) (any, error) {
 	options, wanted := c.Text(0), &native.Call{Args: c.List(1)}
 	var kinds [firstStreams]int
 	for n := range kinds {
-		if kinds[n] = wanted.Int(n); kinds[n] < newPipe || kinds[n] >= standardStreams || n == standardStreams && kinds[n] >= 0 {
-			return nil, native.TypeError("a child can't have %d as its stream %d", kinds[n], n)
+		kind := wanted.Int(n)
+		if n == standardStreams && kind != newPipe && kind != ignored || kind >= standardStreams && parent.streams[kind] == nil {
+			return nil, native.TypeError("a child can't have %d as its stream %d", kind, n)
 		}
+		kinds[n] = kind
 	}
 	if len(options) > mostOptions {
 		return nil, native.Coded("E2BIG", "the arguments and variables of a child have more than %d MiB: send it a message instead",
@@ -138,10 +145,14 @@ func start(c *native.Call, parent *self) (any, error) {
 	if err := parent.checkRoom(); err != nil {
 		return nil, err
 	}
+	lent, err := lendFiles(c.Run, kinds)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancel(c.Ctx)
 	child := newSelf(parent.family.add(c.Process.NewChild(), cancel))
 	child.options = options
-	ends := child.connect(parent, kinds)
+	ends := child.connect(parent, kinds, lent)
 	var first []*stream
 	for _, st := range child.streams {
 		first = append(first, st)
@@ -159,9 +170,10 @@ func start(c *native.Call, parent *self) (any, error) {
 	}
 	if err := c.Process.Start(ctx, native.Child{Guest: m.guest, Prepare: child.prepare, Ended: end}); err != nil {
 		end(0, err)
+		closeFiles(c.Run, lent)
 		return nil, err
 	}
-	parent.children[m.pid] = m
+	parent.children[m.pid], parent.lent[m.pid] = m, lent
 	result := []any{m.pid}
 	for _, st := range ends {
 		number := 0
@@ -173,16 +185,41 @@ func start(c *native.Call, parent *self) (any, error) {
 	return result, nil
 }
 
+// lendFiles returns the file for each of a child's first streams, or nil.
+func lendFiles(parent *native.Run, kinds [firstStreams]int) (lent []*jsfs.Lent, err error) {
+	lent = make([]*jsfs.Lent, len(kinds))
+	for n, kind := range kinds {
+		if kind >= newPipe {
+			continue
+		}
+		if lent[n], err = jsfs.Lend(parent, -kind); err != nil {
+			closeFiles(parent, lent)
+			return nil, err
+		}
+	}
+	return lent, nil
+}
+
+func closeFiles(parent *native.Run, lent []*jsfs.Lent) {
+	for _, file := range lent {
+		if file != nil {
+			file.Close(parent)
+		}
+	}
+}
+
 // connect gives a child its first streams, and returns the parent's ends of the new ones.
-func (s *self) connect(parent *self, kinds [firstStreams]int) (ends [firstStreams]*stream) {
+func (s *self) connect(parent *self, kinds [firstStreams]int, lent []*jsfs.Lent) (ends [firstStreams]*stream) {
 	s.outside = [...]int{ignored, ignored, ignored}
 	for n, kind := range kinds {
 		switch from := parent.streams[kind]; {
 		case kind == newPipe:
 			ends[n], s.streams[n] = s.family.newStreams()
 		case kind == ignored:
+		case lent[n] != nil:
+			s.streams[n] = &stream{file: lent[n]}
 		case from != nil:
-			s.streams[n] = &stream{in: from.in, out: from.out, inherited: true}
+			s.streams[n] = from.dup()
 		default:
 			s.outside[n] = parent.outside[kind]
 		}
@@ -194,14 +231,14 @@ func (s *self) connect(parent *self, kinds [firstStreams]int) (ends [firstStream
 func (s *self) prepare(r *native.Run) {
 	*native.State[self](r) = *s
 	if st := s.streams[0]; st != nil {
-		r.Stdin = input{r, s.member, st.in}
+		r.Stdin = st.reader(r, s.member)
 	} else if s.outside[0] != 0 {
 		r.Stdin = nil
 	}
 	ofMain := map[int]io.Writer{1: r.Stdout, 2: r.Stderr}
 	writer := func(n int) io.Writer {
 		if st := s.streams[n]; st != nil {
-			return output{r, s.member, st.out}
+			return st.writer(r, s.member)
 		}
 		if to := ofMain[s.outside[n]]; to != nil {
 			return outsideOutput{r, to}
@@ -229,7 +266,9 @@ func takeExit(c *native.Call, s *self) (any, error) {
 	if child == nil || !child.hasEnded() {
 		return nil, nil
 	}
+	closeFiles(c.Run, s.lent[child.pid])
 	delete(s.children, child.pid)
+	delete(s.lent, child.pid)
 	return native.AsJSON(child.exit.Load())
 }
 
@@ -255,6 +294,9 @@ func (m *member) block(r *native.Run, late <-chan time.Time) {
 
 // read takes whether the stream has messages. It returns bytes, null at the end, or nothing yet.
 func read(c *native.Call, s *self, st *stream) (any, error) {
+	if st.file != nil {
+		return readFile(st.file.For(c.Run))
+	}
 	most := mostJoined
 	if c.Bool(1) {
 		most = 0
@@ -269,8 +311,22 @@ func read(c *native.Call, s *self, st *stream) (any, error) {
 	}
 }
 
+func readFile(from io.Reader) (any, error) {
+	chunk := make([]byte, mostJoined)
+	n, err := from.Read(chunk)
+	if errors.Is(err, io.EOF) {
+		return native.Null{}, nil
+	}
+	return chunk[:n], err
+}
+
 func write(c *native.Call, s *self, st *stream) (any, error) {
-	return st.out.write(s.member, slices.Concat(c.Chunks(1)...))
+	chunk := slices.Concat(c.Chunks(1)...)
+	if st.file != nil {
+		_, err := st.file.For(c.Run).Write(chunk)
+		return written, err
+	}
+	return st.out.write(s.member, chunk)
 }
 
 // closeStream takes whether to close the stream, or only to end what it writes.
@@ -278,7 +334,7 @@ func closeStream(c *native.Call, s *self, st *stream) (any, error) {
 	if c.Bool(1) {
 		st.close()
 		delete(s.streams, c.Int(0))
-	} else if !st.inherited {
+	} else if st.file == nil {
 		st.out.end()
 	}
 	return nil, nil

@@ -17,32 +17,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/runtime"
-	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/child"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
-
-// project returns testdata as a project that starts with one of its files.
-func project(t *testing.T, entry string) jstest.App {
-	t.Helper()
-	var packed bytes.Buffer
-	if _, err := (files.Packing{}).Pack(&packed, "testdata", 1<<20); err != nil {
-		t.Fatal(err)
-	}
-	image, err := files.Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return jstest.App{
-		Script: &script.Script{
-			Source:   fmt.Appendf(nil, `({dir: '/app', entry: '/app/%s', translations: '/none', links: {}})`, entry),
-			Settings: script.Settings{Process: true, Project: true, Node: true, NodeTimers: true, CommonJS: true},
-		},
-		Spec: runtime.Spec{Files: []files.Mount{{Path: "/app", Image: image}}, MemoryLimit: 128 << 20},
-	}
-}
 
 func limited(t *testing.T) context.Context {
 	t.Helper()
@@ -62,7 +41,7 @@ func TestCasesPass(t *testing.T) {
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
-			exit, output := jstest.OpenProviders(t, file == "databases.js").RunProcess(limited(t), t, project(t, file))
+			exit, output := jstest.OpenProviders(t, file == "databases.js").RunProcess(limited(t), t, jstest.Project(t, "testdata", file))
 			if exit != (runtime.Exit{HasCode: true}) || output != logged+"done\n" {
 				t.Errorf("%+v\n%s", exit, output)
 			}

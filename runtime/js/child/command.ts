@@ -2,6 +2,7 @@
 
 import { host } from '../core/host';
 import fs from '../fs';
+import { realpath } from '../fs/names';
 import { ownAddress } from '../net/ports';
 import { nodeError } from '../node/errors';
 import { resolve, workingDirectory } from '../node/path';
@@ -81,8 +82,8 @@ export function pathOf(given: unknown): string {
 /** Returns the absolute path of the option cwd, or nothing if that is no directory. */
 export function directoryOf(cwd: unknown): string | undefined {
   if (!cwd) return workingDirectory.path;
-  const path = resolve(pathOf(cwd));
-  return fs.existsSync(path) && (fs.statSync(path) as { isDirectory(): boolean }).isDirectory() ? path : undefined;
+  const path = pathOf(cwd);
+  return fs.existsSync(path) && (fs.statSync(path) as { isDirectory(): boolean }).isDirectory() ? realpath(path) : undefined;
 }
 
 /** Returns the id of a new child, and the parent's ends of its streams. */

@@ -39,7 +39,7 @@ declare module '../core/host' {
   }
 }
 
-/** What a child gets as a stream, unless it inherits one. */
+/** What a child gets as a stream, unless it inherits one: a stream by its number, or a file by its negated descriptor. */
 export const [newPipe, ignored] = [-2, -1];
 
 /** The number of a child's stream for messages. */
@@ -81,10 +81,12 @@ export function retryAll(): void {
 
 /** A stream between two guests. */
 export class Stream implements Wire {
+  /** How many children have it as their input. Meanwhile, the parent reads nothing. */
+  borrowers = 0;
   #closed = false;
 
   constructor(
-    private readonly number: number,
+    readonly number: number,
     private readonly hasMessages = false,
   ) {}
 
@@ -101,7 +103,7 @@ export class Stream implements Wire {
   /** Each read is a task of its own, so that a fast writer doesn't keep other tasks from running. */
   read(done: Received): void {
     const attempt = (): void => {
-      const chunk = this.take();
+      const chunk = this.borrowers > 0 && !this.#closed ? undefined : this.take();
       if (chunk === undefined) whenChanged(attempt);
       else done(null, chunk);
     };

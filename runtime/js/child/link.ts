@@ -1,31 +1,17 @@
 // The ports between a worker and its parent. They all use one stream, on which each has a number.
 
 import { cloneWithTransfer } from '../clone';
-import type { Callback } from '../core/context';
-import { startTimer } from '../core/timers';
-import { Event, fire, hasListeners, MessageChannel, MessagePort } from '../events';
-import { deliver, type End, endOf, messageEvent } from '../events/message';
-import { callbacksOf } from '../events/target';
+import { hasListeners, MessageChannel, MessagePort } from '../events';
+import { deliver, type End, endOf, flow, messageEvent } from '../events/message';
 import { reasons } from '../process/alive';
 import { Stream } from './host';
+import { closeAfterMessages, closers, unreferenced } from './port';
 import { deserialize, serialize } from './serialize';
 
 /** A message or the end of a port, or what a worker and its parent tell each other. */
 type Head = [kind: string, port: number, moved: number[]];
 
-/** These tell the other guest that the peer of an end was closed. */
-const closers = new WeakMap<End, () => void>();
-/** The ends whose peer was closed while messages still waited for them. */
-const orphans = new WeakSet<End>();
-const unreferenced = new WeakSet<MessagePort>();
 const links = new Set<Link>();
-
-/** Closes an end after the messages that it has got, because its peer is gone. */
-function closeAfterMessages(end: End): void {
-  end.peer = undefined;
-  const closer = closers.get(end);
-  startTimer(() => (closer ? closer() : end.waiting.length > 0 ? orphans.add(end) : end.port?.close()), 0);
-}
 
 export class Link {
   /** The first port of each side. */
@@ -131,84 +117,8 @@ export class Link {
 export function receiveMessageOnPort(port: MessagePort): { message: unknown } | undefined {
   const end = endOf(port);
   if (!end) return undefined;
-  const { started } = end;
-  end.started = false;
   for (const link of links) while (end.waiting.length === 0 && link.receiveNow());
-  end.started = started;
   const event = end.waiting.shift();
+  flow(end);
   return event && { message: event.data };
-}
-
-// In Node.js, a port is also like an EventEmitter, starts with its first listener, and has the event close.
-
-type Listener = Callback & { listener?: Callback };
-const { addEventListener, close } = MessagePort.prototype;
-
-function listenOn(port: MessagePort, type: string, listener: Callback, once: boolean): MessagePort {
-  const call = (event: { data?: unknown }): unknown => listener.call(port, event.data);
-  port.addEventListener(type, Object.assign(call, { listener }), { once });
-  return port;
-}
-
-const methods: ThisType<MessagePort> = {
-  addEventListener(...args: Parameters<MessagePort['addEventListener']>): void {
-    addEventListener.apply(this, args);
-    const end = endOf(this);
-    if (args[0] !== 'message' || !end) return;
-    this.start();
-    if (orphans.delete(end)) closeAfterMessages(end);
-  },
-
-  close(closed?: Callback): void {
-    const end = endOf(this);
-    if (!end) return;
-    if (typeof closed === 'function') listenOn(this, 'close', closed, true);
-    close.call(this);
-    const closer = end.peer && closers.get(end.peer);
-    if (closer) closer();
-    else if (end.peer) closeAfterMessages(end.peer);
-    startTimer(() => fire(this, new Event('close')), 0);
-  },
-
-  on(type: string, listener: Callback) {
-    return listenOn(this, type, listener, false);
-  },
-
-  once(type: string, listener: Callback) {
-    return listenOn(this, type, listener, true);
-  },
-
-  off(type: string, listener: Callback) {
-    const found = (callbacksOf(this, type) as Listener[]).find((one) => (one.listener ?? one) === listener);
-    if (found) this.removeEventListener(type, found);
-    return this;
-  },
-
-  removeAllListeners(only?: string) {
-    for (const type of only ? [only] : ['message', 'messageerror', 'close']) {
-      for (const listener of callbacksOf(this, type)) this.removeEventListener(type, listener);
-    }
-    return this;
-  },
-
-  listenerCount(type: string): number {
-    return callbacksOf(this, type).length;
-  },
-
-  ref(): void {
-    unreferenced.delete(this);
-  },
-
-  unref(): void {
-    unreferenced.add(this);
-  },
-
-  hasRef(): boolean {
-    return hasListeners(this, 'message') && !unreferenced.has(this);
-  },
-};
-
-const { on, off } = methods as Record<string, Callback>;
-for (const [name, value] of Object.entries({ ...methods, addListener: on, removeListener: off })) {
-  Object.defineProperty(MessagePort.prototype, name, { value, writable: true, configurable: true });
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	jsfs "github.com/wasmatrix/wasmatrix/runtime/js/fs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -140,20 +142,34 @@ func (p *pipe) wakeLocked() {
 	p.waiting = nil
 }
 
-// stream is one end of two pipes, like one of a pair of sockets.
+// stream is a descriptor for a file, or for one end of two pipes, like one of a pair of sockets.
 type stream struct {
-	in, out   *pipe
-	inherited bool // it stays open for the parent
+	file    *jsfs.Lent // nil for pipes
+	in, out *pipe
+	users   *atomic.Int32 // how many descriptors the end has; nil for a file, and after close
 }
 
 func (f *family) newStreams() (one, other *stream) {
 	there, back := &pipe{family: f}, &pipe{family: f}
-	return &stream{in: back, out: there}, &stream{in: there, out: back}
+	one, other = &stream{in: back, out: there, users: new(atomic.Int32)}, &stream{in: there, out: back, users: new(atomic.Int32)}
+	one.users.Store(1)
+	other.users.Store(1)
+	return one, other
 }
 
+// dup returns a further descriptor.
+func (s *stream) dup() *stream {
+	if s.users != nil {
+		s.users.Add(1)
+	}
+	return new(*s)
+}
+
+// close closes the pipes with their last descriptor. Further calls do nothing.
 func (s *stream) close() {
-	if !s.inherited {
+	if s.users != nil && s.users.Add(-1) == 0 {
 		s.out.end()
 		s.in.drop()
 	}
+	s.users = nil
 }

@@ -8,10 +8,10 @@ import { abortError, checkSignal } from '../node/errors';
 import { EventEmitter, listen } from '../node/events';
 import { PassThrough, type Readable, type Writable } from '../node/stream';
 import { hold } from '../process/alive';
-import { type Call, launch, type Options, spawnArgsOf, stdioOf } from './call';
+import { type Call, launch, type Options, pipeOf, spawnArgsOf, stdioOf } from './call';
 import { openChannel } from './channel';
 import { outcomeOf, signalNumber } from './command';
-import { channelOfChild, Stream, whenEnded } from './host';
+import { channelOfChild, retryAll, Stream, whenEnded } from './host';
 
 /** Returns the parent's end of a child's input (0), output or errors. */
 export function socketOf(number: number, fd: number): Socket {
@@ -34,6 +34,8 @@ export class ChildProcess extends EventEmitter {
   stderr: Readable | null = null;
   stdio: unknown[] = [];
   #runs = false;
+  /** The parent's stream that is the child's input. */
+  #borrowed: Stream | undefined;
   /** How many of the exit, the channel and the streams for output are still to come. */
   #open = 1;
 
@@ -62,7 +64,15 @@ export class ChildProcess extends EventEmitter {
     [this.pid, this.#runs] = [pid, true];
     this.ref();
     const sockets = ends.slice(0, channelOfChild).map((number, fd) => (number ? socketOf(number, fd) : null));
-    this.stdio = stdioOf(options).map((entry, fd) => this.#attach(sockets[fd], entry, fd));
+    const stdio = stdioOf(options);
+    this.stdio = stdio.map((_, fd) => sockets[fd] ?? null);
+    for (const socket of sockets.slice(1)) {
+      if (!socket) continue;
+      this.#open++;
+      socket.once('close', () => this.#close());
+    }
+    this.#borrowed = pipeOf(stdio[0]);
+    if (this.#borrowed) this.#borrowed.borrowers++;
     Object.assign(this, { stdin: this.stdio[0], stdout: this.stdio[1], stderr: this.stdio[2] });
     // The event exit follows the last message.
     const watch = (): void => whenEnded(pid, (exit) => this.#ended(outcomeOf(pid, exit), sockets));
@@ -70,19 +80,6 @@ export class ChildProcess extends EventEmitter {
     else watch();
     nextTick(() => this.emit('spawn'));
     this.#limit(options);
-  }
-
-  /** Returns what the app sees of a stream. */
-  #attach(socket: Socket | null | undefined, entry: unknown, fd: number): Socket | null {
-    if (!socket) return null;
-    if (fd > 0) {
-      this.#open++;
-      socket.once('close', () => this.#close());
-    }
-    if (typeof entry === 'string') return socket;
-    if (fd > 0) socket.pipe(entry as Writable, { end: false });
-    else (entry as Readable).pipe(socket.on('error', () => {}) as unknown as Writable); // the child needn't read all
-    return null;
   }
 
   #limit({ timeout, signal, killSignal }: Options): void {
@@ -100,6 +97,7 @@ export class ChildProcess extends EventEmitter {
     this.#runs = false;
     hold(this, false);
     input?.destroy();
+    if (this.#borrowed && --this.#borrowed.borrowers === 0) retryAll();
     nextTick(() => {
       for (const socket of outputs) if (socket?.listenerCount('readable') === 0 && !socket.isPaused()) socket.resume();
       this.#close();

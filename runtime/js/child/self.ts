@@ -50,6 +50,7 @@ function pipeOutput(fd: 1 | 2): void {
   const end = (...args: unknown[]): unknown => {
     const done = (typeof args.at(-1) === 'function' ? args.pop() : undefined) as Callback | undefined;
     if (args[0] !== undefined) write(args[0], args[1]);
+    if (!start.worker) stream.shutdown(); // a worker may share the stream with its process
     if (done) nextTick(done);
     nextTick(() => output.emit('finish'));
     return output;

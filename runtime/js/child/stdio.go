@@ -10,6 +10,20 @@ import (
 // The standard streams of a child block it, as in Linux. After its run they don't, because Block
 // would keep the rest of the run's state from being closed.
 
+func (s *stream) reader(r *native.Run, by *member) io.Reader {
+	if s.file != nil {
+		return s.file.For(r)
+	}
+	return input{r, by, s.in}
+}
+
+func (s *stream) writer(r *native.Run, by *member) io.Writer {
+	if s.file != nil {
+		return s.file.For(r)
+	}
+	return output{r, by, s.out}
+}
+
 type input struct {
 	run  *native.Run
 	by   *member

@@ -5,7 +5,7 @@ import type { Callback } from '../core/context';
 import { describe } from '../core/errors';
 import { host } from '../core/host';
 import { startTimer } from '../core/timers';
-import type { MessagePort } from '../events';
+import type { MessageEvent, MessagePort } from '../events';
 import { Socket } from '../net/socket';
 import { invalidType, type NodeError, nodeError } from '../node/errors';
 import { EventEmitter } from '../node/events';
@@ -17,6 +17,7 @@ import { hold } from '../process/alive';
 import { type Command, commandOf, inheritedFlags, obstacleOf, pathOf, signalNumber, startChild } from './command';
 import { channelOfChild, type Exit, ignored, newPipe, type Stream, self, whenEnded, worker } from './host';
 import { Link, receiveMessageOnPort } from './link';
+import { afterMessages } from './port';
 import { socketOf } from './process';
 
 interface Options {
@@ -72,6 +73,8 @@ class Worker extends EventEmitter {
   readonly #pid: number;
   readonly #port: MessagePort;
   #runs = true;
+  /** The error that has ended the worker. Its event follows the last message. */
+  #uncaught: [unknown] | undefined;
 
   constructor(file: unknown, options: Options = {}) {
     super();
@@ -96,28 +99,42 @@ class Worker extends EventEmitter {
       throw error;
     }
     this.#port = link.port;
-    this.#port.addEventListener('message', ({ data }) => this.emit('message', data));
-    (this.#port as unknown as Worker).unref();
+    this.#forwardMessages();
     const [stdin, stdout, stderr] = [0, 1, 2].map((fd) => (ends[fd] ? socketOf(ends[fd], fd).unref() : null));
     this.stdin = stdin as unknown as Writable | null;
     [this.stdout, this.stderr] = [stdout ?? new PassThrough().end(), stderr ?? new PassThrough().end()];
     this.ref();
   }
 
+  /** As in Node.js, messages before the first listener are dropped, and those between two listeners wait. */
+  #forwardMessages(): void {
+    const port = this.#port as MessagePort & Pick<Worker, 'ref' | 'unref'>;
+    const forward = ({ data }: MessageEvent): unknown => this.emit('message', data);
+    const isOnly = (name: unknown): boolean => name === 'message' && this.listenerCount(name) === 0;
+    port.addEventListener('message', forward);
+    this.on('newListener', (name) => {
+      if (!isOnly(name)) return;
+      port.addEventListener('message', forward);
+      port.ref();
+    });
+    this.on('removeListener', (name) => isOnly(name) && port.removeEventListener('message', forward));
+  }
+
   #told(kind: string, value: unknown): void {
     if (kind === 'online') this.emit('online');
-    else if (kind === 'error')
-      startTimer(() => this.emit('error', restored(value as [unknown])), 0); // after earlier messages
-    else if (kind === 'end') whenEnded(this.#pid, (exit) => this.#ended(exit));
+    else if (kind === 'error') this.#uncaught = value as [unknown];
+    else if (kind === 'end') whenEnded(this.#pid, (exit) => afterMessages(this.#port, () => this.#ended(exit)));
   }
 
   #ended({ code, signal, failure }: Exit): void {
     [this.#runs, this.threadId] = [false, -1];
     hold(this, false);
+    this.#port.close();
     this.stdin?.destroy();
     for (const stream of [this.stdout, this.stderr]) if (stream instanceof Socket) takeRest(stream);
     startTimer(() => this.emit('exit', signal === 0 ? code : 1), 0);
-    if (!failure) return;
+    if (this.#uncaught) this.emit('error', restored(this.#uncaught));
+    if (this.#uncaught || !failure) return;
     const errorCode = failure.includes('memory') ? 'ERR_WORKER_OUT_OF_MEMORY' : 'ERR_WORKER_INIT_FAILED';
     this.emit('error', nodeError(Error, errorCode, `the worker has failed: ${failure}`));
   }
@@ -139,10 +156,12 @@ class Worker extends EventEmitter {
 
   ref(): void {
     hold(this, this.#runs);
+    (this.#port as unknown as Worker).ref();
   }
 
   unref(): void {
     hold(this, false);
+    (this.#port as unknown as Worker).unref();
   }
 }
 

@@ -1,8 +1,9 @@
 import { cloneWithTransfer, transferable, transferList } from '../clone';
 import { checkInternal, internal, required, usvString } from '../core/idl';
+import { cleanups } from '../core/run';
 import { startTimer } from '../core/timers';
 import { Event, type EventInit } from './event';
-import { defineHandlers, type EventHandler, EventTarget, fire } from './target';
+import { defineHandlers, type EventHandler, EventTarget, fire, hasListeners } from './target';
 
 export interface MessageEventInit<T = unknown> extends EventInit {
   data?: T;
@@ -59,8 +60,12 @@ export interface End {
   port?: MessagePort;
   peer?: End;
   started?: boolean;
-  /** The messages that wait for start. */
+  /** The messages that it has not dispatched yet. */
   waiting: MessageEvent[];
+  /** It was without a listener before, and may be so again after each message. */
+  stalled?: boolean;
+  /** Is called in a task of its own, after the last waiting message. */
+  drained?: () => void;
   /** Takes its messages, if its port has moved to a worker or to a worker's parent. */
   forward?: (message: unknown, transfer: object[]) => void;
 }
@@ -110,9 +115,9 @@ export class MessagePort extends EventTarget {
 
   start(): void {
     const end = this.#end;
-    if (!end || end.started) return;
+    if (!end) return;
     end.started = true;
-    for (const event of end.waiting.splice(0)) deliver(end, event);
+    flow(end);
   }
 
   close(): void {
@@ -146,10 +151,49 @@ export function messageEvent(data: unknown, ports: MessagePort[]): MessageEvent 
   return data === undefined ? Object.defineProperty(event, 'data', { value: undefined }) : event;
 }
 
+/** In Node.js, a port without a listener keeps its messages. On the web, a started one drops them. */
+export const portRules = { needsListener: false };
+
+/** How many tasks are on their way for an end. Each dispatches the oldest message. */
+const tasks = new Map<End, number>();
+
+// Tasks end with their run, and so do their messages.
+cleanups.push(() => {
+  for (const [end, count] of tasks) end.waiting.splice(0, count);
+  tasks.clear();
+});
+
+/** Reports whether an end has a message that it is going to dispatch. */
+export function isFlowing({ port, started, waiting }: End): boolean {
+  return Boolean(port && started) && waiting.length > 0 && (!portRules.needsListener || hasListeners(port!, 'message'));
+}
+
+/** Starts the tasks that an end needs. A listener that is added anew for each message must not start a task for all of them. */
+export function flow(end: End): void {
+  let wanted = end.drained && end.waiting.length === 0 ? 1 : 0;
+  if (isFlowing(end)) wanted = end.stalled ? 1 : end.waiting.length;
+  for (let count = tasks.get(end) ?? 0; count < wanted; tasks.set(end, ++count)) startTimer(() => dispatchNext(end), 0);
+}
+
+function dispatchNext(end: End): void {
+  const count = tasks.get(end)! - 1;
+  if (count > 0) tasks.set(end, count);
+  else tasks.delete(end);
+  if (isFlowing(end)) {
+    fire(end.port!, end.waiting.shift()!);
+    end.stalled ||= !end.port || !hasListeners(end.port, 'message');
+  } else if (end.waiting.length === 0) {
+    const { drained } = end;
+    end.drained = undefined;
+    drained?.();
+  }
+  flow(end);
+}
+
 export function deliver(end: End, event: MessageEvent): void {
   if (end.forward) end.forward(event.data, [...event.ports]);
-  else if (!end.started) end.waiting.push(event);
-  else startTimer(() => (end.started ? end.port && fire(end.port, event) : deliver(end, event)), 0);
+  else end.waiting.push(event);
+  flow(end);
 }
 
 export class MessageChannel {

@@ -30,6 +30,7 @@ export function open(path: Path, given?: string | number): number {
 }
 
 export function close(fd: number): void {
+  if (fd === 0 || fd === 1 || fd === 2) return; // they stay open, but a stream closes its descriptor at its end
   finishReadsOf(fd, false);
   ofFile('close', fd, host.fsClose);
 }

@@ -28,6 +28,7 @@ var Functions = native.Functions{
 		s, err := root.Space(path)
 		return []any{s.Bytes, s.FreeBytes, s.Names, s.FreeNames}, err
 	}),
+	"fsRealPath": atPath(func(c *native.Call, _ *files.File, path string) (any, error) { return c.Files().RealPath(path) }),
 	"fsReadLink": atPath(func(_ *native.Call, root *files.File, path string) (any, error) { return root.ReadLink(path) }),
 }
 
@@ -43,6 +44,7 @@ type file struct {
 
 	flags    int
 	position int64
+	users    int // how many descriptors share it
 }
 
 // descriptors are the open files of a run.
@@ -62,7 +64,9 @@ func (all *descriptors) Close() {
 	}
 	all.guest.AbandonFiles(func() {
 		for _, f := range all.All {
-			f.Abandon()
+			if f.users--; f.users == 0 {
+				f.Abandon()
+			}
 		}
 	})
 }
@@ -77,20 +81,21 @@ var (
 	errDescriptor = native.Coded("EBADF", "bad file descriptor")
 )
 
-func coded(result any, err error) (any, error) {
+func coded[T any](result T, err error) (T, error) {
 	if err == nil || errors.As(err, new(*native.Error)) {
 		return result, err
 	}
 	cause, _ := errors.AsType[files.Error](err)
 	if cause == files.ErrExist {
-		return nil, native.Coded("EEXIST", "file already exists")
+		return result, native.Coded("EEXIST", "file already exists")
 	}
-	return nil, native.Coded(cmp.Or(codes[cause], "EIO"), "%v", err)
+	return result, native.Coded(cmp.Or(codes[cause], "EIO"), "%v", err)
 }
 
 // atPath adapts a function whose first argument is an absolute path.
 func atPath(f func(c *native.Call, root *files.File, path string) (any, error)) native.Function {
 	return func(c *native.Call) (any, error) {
+		c.Files().UseLinuxPaths()
 		root := c.Files().Root()
 		defer root.Close()
 		return coded(f(c, root, relative(c.Text(0))))
@@ -98,10 +103,10 @@ func atPath(f func(c *native.Call, root *files.File, path string) (any, error)) 
 }
 
 func relative(path string) string {
-	if path == "/" {
-		return "."
+	if path == "" {
+		return ""
 	}
-	return strings.TrimPrefix(path, "/")
+	return cmp.Or(strings.TrimLeft(path, "/"), ".")
 }
 
 // ofFile adapts a function whose first argument is a descriptor.
@@ -116,7 +121,7 @@ func ofFile(f func(*native.Call, *file) (any, error)) native.Function {
 }
 
 func open(c *native.Call, root *files.File, path string) (_ any, err error) {
-	f := &file{flags: c.Int(1)}
+	f := &file{flags: c.Int(1), users: 1}
 	if f.File, err = root.Open(path, files.How{
 		Follow: !f.has(noFollow), Create: f.has(create), Exclusive: f.has(exclusive), Directory: f.has(directory),
 		Truncate: f.has(truncate),
@@ -139,10 +144,21 @@ func open(c *native.Call, root *files.File, path string) (_ any, err error) {
 
 func (f *file) has(flags int) bool { return f.flags&flags != 0 }
 
-func closeFile(c *native.Call, f *file) (any, error) {
-	delete(native.State[descriptors](c.Run).All, c.Int(0)-firstDescriptor)
-	f.Close()
+func closeFile(c *native.Call, _ *file) (any, error) {
+	native.State[descriptors](c.Run).remove(c.Int(0) - firstDescriptor)
 	return nil, nil
+}
+
+// remove closes a descriptor, and the file with its last one.
+func (all *descriptors) remove(number int) {
+	f := all.All[number]
+	if f == nil {
+		return
+	}
+	delete(all.All, number)
+	if f.users--; f.users == 0 {
+		f.Close()
+	}
 }
 
 // transfer reads or writes at a position, or at the file's own if that is negative.
@@ -155,11 +171,13 @@ func (f *file) transfer(do func([]byte, int64) (int, error), b []byte, position 
 	return n, err
 }
 
-func read(c *native.Call, f *file) (any, error) {
-	if f.has(writeOnly) {
-		return nil, errDescriptor
+func read(c *native.Call, f *file) (any, error) { return f.read(c.Bytes(1), c.Int(2)) }
+
+func (f *file) read(b []byte, position int) (int, error) {
+	if f.users == 0 || f.has(writeOnly) {
+		return 0, errDescriptor
 	}
-	return f.transfer(f.Read, c.Bytes(1), c.Int(2))
+	return f.transfer(f.Read, b, position)
 }
 
 func load(c *native.Call, f *file) (any, error) {
@@ -173,24 +191,26 @@ func load(c *native.Call, f *file) (any, error) {
 	return native.Later(func(ctx context.Context) (any, error) {
 		select {
 		case err := <-done:
-			return coded(nil, err)
+			return coded[any](nil, err)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}), nil
 }
 
-func write(c *native.Call, f *file) (any, error) {
-	if !f.has(writeOnly | readWrite) {
-		return nil, errDescriptor
+func write(c *native.Call, f *file) (any, error) { return f.write(c.Ctx, c.Bytes(1), c.Int(2)) }
+
+func (f *file) write(ctx context.Context, b []byte, position int) (int, error) {
+	if f.users == 0 || !f.has(writeOnly|readWrite) {
+		return 0, errDescriptor
 	}
-	do, position := f.Write, c.Int(2)
+	do := f.Write
 	if f.has(appends) {
 		do, position, f.position = f.Append, -1, f.Info().Size
 	}
-	n, err := f.transfer(do, c.Bytes(1), position)
+	n, err := f.transfer(do, b, position)
 	if err == nil && f.has(syncs) {
-		err = f.Sync(c.Ctx)
+		err = f.Sync(ctx)
 	}
 	return n, err
 }
@@ -239,7 +259,6 @@ func change(c *native.Call, root *files.File, path string) (any, error) {
 	case "link":
 		return nil, root.Link(path, root, relative(c.Text(2)))
 	case "symlink":
-		c.Files().AllowAbsoluteLinks()
 		return nil, root.Symlink(c.Text(2), path)
 	}
 	return nil, files.ErrInvalid

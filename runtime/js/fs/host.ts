@@ -3,7 +3,7 @@
 import { host } from '../core/host';
 import { decode, isEncoding } from '../node/encodings';
 import { abortError, checkInteger, invalidType, invalidValue, type NodeError } from '../node/errors';
-import { resolve } from '../node/path';
+import { resolve, workingDirectory } from '../node/path';
 import { soon } from '../node/tasks';
 import { fileURLToPath } from '../node/url';
 import type { AbortSignal } from '../events';
@@ -40,6 +40,7 @@ declare module '../core/host' {
     fsLookup(path: string, follow: boolean): Info;
     fsSpace(path: string): [bytes: number, freeBytes: number, names: number, freeNames: number];
     fsReadLink(path: string): string;
+    fsRealPath(path: string): string;
     fsChange(path: string, call: string, other: string): void;
   }
 }
@@ -63,10 +64,31 @@ export function textOf(path: unknown): string {
   return text;
 }
 
+/** Only the file system knows where such a path leads, because the name before ".." may be a symbolic link. */
+export const goesUp = (path: string): boolean => /(^|\/)\.\.(\/|$)/.test(path);
+
+const fromRoot = (path: string): string => (path[0] === '/' ? path : `${workingDirectory.path}/${path}`);
+
+/** Returns an absolute path without "." and "..". As in SQLite, ".." follows a link, and cancels a name that doesn't exist. */
+export function settled(path: string): string {
+  if (!goesUp(path)) return resolve(path);
+  return fromRoot(path)
+    .split('/')
+    .reduce((dir, name) => {
+      try {
+        return name === '..' ? host.fsRealPath(`${dir}/..`) : resolve(dir, name);
+      } catch {
+        return resolve(dir, name);
+      }
+    }, '/');
+}
+
 /** Returns a path for the host. An empty one names no file, and not the working directory. */
 export function absolute(path: unknown): string {
   const text = textOf(path);
-  return text && resolve(text);
+  // A bundle has no directories for its code, so `${__dirname}/../views` begins with a missing one.
+  if (goesUp(text) && !host.settings().project) return settled(text) + (text.endsWith('/') ? '/' : '');
+  return text && fromRoot(text);
 }
 
 /** Returns the error of a system call. */

@@ -4,11 +4,12 @@ import type { Callback } from '../core/context';
 import { callable } from '../node/callable';
 import { checkFunction } from '../node/errors';
 import { lacks } from '../node/lacking';
+import { resolve } from '../node/path';
 import { soon, withCallback, withPromise } from '../node/tasks';
 import { constants } from './constants';
 import * as content from './content';
 import { Dir } from './dir';
-import { abortably, absolute, host } from './host';
+import { abortably, absolute, host, textOf } from './host';
 import * as names from './names';
 import { secondsOf } from './parts';
 import { promises, transfers } from './promises';
@@ -36,7 +37,10 @@ for (const [name, f] of Object.entries(transfers)) {
   );
 }
 
-for (const native of [fs.realpath, fs.realpathSync]) Object.assign(native, { native });
+// Unlike their native forms, these two first remove ".." from the text of the path, as in Node.js.
+const realpath: Callback = (path, options) => names.realpath(resolve(textOf(path)), options);
+fs.realpath = Object.assign(withCallback(realpath), { native: fs.realpath });
+fs.realpathSync = Object.assign(realpath, { native: fs.realpathSync });
 
 function existsSync(path: unknown): boolean {
   try {

@@ -6,7 +6,7 @@ import paths from '../node/path';
 import { constants } from './constants';
 import { copyFile, utimes } from './content';
 import { Dir } from './dir';
-import { absolute, atPaths, failure, host, type Options, optionsOf, type Path, textOf } from './host';
+import { absolute, atPaths, failure, goesUp, host, type Options, optionsOf, type Path, settled, textOf } from './host';
 import { Dirent, type Stats, statsOf } from './stats';
 
 const optional = { throwIfNoEntry: false };
@@ -56,16 +56,8 @@ export function symlink(target: Path, path: Path): void {
   atPaths('symlink', [target, path], (_, at) => host.fsChange(at, 'symlink', textOf(target)));
 }
 
-export function realpath(path: Path, options?: Options): string {
-  look('realpath', path); // also finds circles
-  const real = absolute(path)
-    .split('/')
-    .reduce((dir, name) => {
-      const next = paths.join(dir, name);
-      return lstat(next)!.isSymbolicLink() ? realpath(paths.resolve(dir, readlink(next))) : next;
-    }, '/');
-  return encoded(real, options);
-}
+/** This is realpath.native, and the function of node:fs/promises. */
+export const realpath = (path: Path, options?: Options): string => encoded(atPaths('realpath', [path], host.fsRealPath), options);
 
 /** With the option recursive, it returns the first directory that it has created. */
 export function mkdir(path: Path, options?: Options): string | undefined {
@@ -73,8 +65,13 @@ export function mkdir(path: Path, options?: Options): string | undefined {
   if (stat(path, optional)?.isDirectory()) return undefined;
   const parent = paths.dirname(absolute(path));
   const first = stat(parent, optional) ? undefined : mkdir(parent, options);
-  change('mkdir', path);
-  return first ?? absolute(path);
+  try {
+    change('mkdir', path);
+  } catch (error) {
+    // The path exists if it has "." or ".." after a new directory.
+    if ((error as NodeError).code !== 'EEXIST' || !look('mkdir', path)!.isDirectory()) throw error;
+  }
+  return first ?? settled(textOf(path));
 }
 
 export function mkdtemp(prefix: Path, options?: Options): string {
@@ -88,6 +85,9 @@ export function mkdtemp(prefix: Path, options?: Options): string {
   return result;
 }
 
+/** Returns the path of a name in a directory. */
+const inside = (dir: string, name: string): string => (goesUp(dir) ? `${dir}/${name}` : paths.join(dir, name));
+
 function entriesOf(path: string, recursive = false): Dirent[] {
   const list = atPaths('scandir', [path], (at) => {
     const fd = host.fsOpen(at, constants.O_DIRECTORY);
@@ -99,7 +99,7 @@ function entriesOf(path: string, recursive = false): Dirent[] {
   });
   const entries = list.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, kind]) => new Dirent(name, kind, path));
   return entries.concat(
-    entries.flatMap((one) => (recursive && one.isDirectory() ? entriesOf(paths.join(path, one.name), true) : [])),
+    entries.flatMap((one) => (recursive && one.isDirectory() ? entriesOf(inside(path, one.name), true) : [])),
   );
 }
 
@@ -126,9 +126,14 @@ export function rm(path: Path, options?: Options): void {
   const found = lstat(path, options?.force ? optional : undefined);
   if (found?.isDirectory()) {
     if (!options?.recursive) throw needsRecursive(path);
-    for (const { name } of entriesOf(textOf(path))) rm(paths.join(textOf(path), name), options);
-  }
-  if (found) change(found.isDirectory() ? 'rmdir' : 'unlink', path);
+    try {
+      change('rmdir', path); // it refuses paths such as "link/" and "dir/." before they lose their files
+    } catch (error) {
+      if ((error as NodeError).code !== 'ENOTEMPTY') throw error;
+      for (const { name } of entriesOf(textOf(path))) rm(inside(textOf(path), name), options);
+      change('rmdir', path);
+    }
+  } else if (found) unlink(path);
 }
 
 interface CopyOptions extends Options {
@@ -145,18 +150,18 @@ export function cp(source: Path, target: Path, options: CopyOptions = {}): void 
   if (wanted instanceof Promise)
     throw nodeError(TypeError, 'ERR_INVALID_RETURN_VALUE', "wasmatrix's cp needs a filter that returns no promise");
   if (!wanted) return;
-  if (`${absolute(to)}/`.startsWith(paths.join(absolute(from), '/')))
+  if (`${settled(to)}/`.startsWith(paths.join(settled(from), '/')))
     throw nodeError(Error, 'ERR_FS_CP_EINVAL', `cannot copy ${from} into itself`);
   const found = (options.dereference ? stat : lstat)(from)!;
   if (found.isDirectory() && !options.recursive) throw needsRecursive(from);
   mkdir(found.isDirectory() ? to : paths.dirname(to), { recursive: true });
   if (found.isDirectory()) {
-    for (const { name } of entriesOf(from)) cp(paths.join(from, name), paths.join(to, name), options);
+    for (const { name } of entriesOf(from)) cp(inside(from, name), inside(to, name), options);
   } else if (options.force === false && lstat(to, optional)) {
     if (options.errorOnExist) throw failure({ code: 'EEXIST', message: 'file already exists' }, 'cp', to);
   } else if (found.isSymbolicLink()) {
     rm(to, { force: true });
-    symlink(options.verbatimSymlinks ? readlink(from) : paths.resolve(from, '..', readlink(from)), to);
+    symlink(options.verbatimSymlinks ? readlink(from) : paths.resolve(settled(from), '..', readlink(from)), to);
   } else {
     if (lstat(to, optional)?.isSymbolicLink() && stat(to, optional)?.ino !== found.ino) unlink(to); // its target must stay as it is
     copyFile(from, to);

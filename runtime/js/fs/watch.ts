@@ -13,7 +13,7 @@ import { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
 import fs from '../fs';
 import { constants as c } from './constants';
-import { absolute, atPaths, host, type Options, optionsOf, type Path } from './host';
+import { atPaths, host, type Options, optionsOf, type Path, settled, textOf } from './host';
 import { realpath, stat } from './names';
 import { type Stats, statsOf } from './stats';
 
@@ -170,14 +170,14 @@ class StatWatcher extends EventEmitter {
 
 function watchFile(given: Path, options?: WatchOptions | Callback, listener?: Callback): StatWatcher {
   if (typeof options === 'function') return watchFile(given, {}, options);
-  const path = absolute(given);
+  const path = paths.resolve(textOf(given));
   checkFunction('listener', listener);
   if (!pollers.has(path)) pollers.set(path, new StatWatcher(path, options ?? {}));
   return pollers.get(path)!.on('change', listener!);
 }
 
 function unwatchFile(path: Path, listener?: Callback): void {
-  const poller = pollers.get(absolute(path));
+  const poller = pollers.get(paths.resolve(textOf(path)));
   if (listener) poller?.removeListener('change', listener);
   else poller?.removeAllListeners('change');
   if (poller?.listenerCount('change') === 0) poller.stop();
@@ -199,7 +199,7 @@ const { fsOpen, fsClose, fsChange } = host;
 host.fsOpen = (path, flags) => {
   const creates = watchers.size > 0 && flags & c.O_CREAT && !fs.existsSync(path);
   const fd = fsOpen(path, flags);
-  opened.set(fd, path);
+  opened.set(fd, settled(path));
   if (creates || flags & c.O_TRUNC) report(creates ? 'rename' : 'change', path);
   return fd;
 };
@@ -209,13 +209,14 @@ host.fsClose = (fd) => {
   fsClose(fd);
 };
 
-host.fsChange = (path, call, other) => {
-  fsChange(path, call, other);
+host.fsChange = (given, call, givenOther) => {
+  const [path, other] = [settled(given), call === 'link' || call === 'rename' ? settled(givenOther) : ''];
+  fsChange(given, call, givenOther);
   if (call === 'rename') {
     for (const [fd, at] of opened) if (at === path || below(path, at)) opened.set(fd, other + at.slice(path.length));
   }
   if (call !== 'link') report('rename', path);
-  if (call === 'link' || call === 'rename') report('rename', other);
+  report('rename', other);
 };
 
 for (const name of ['fsWrite', 'fsResize', 'fsTouch'] as const) {

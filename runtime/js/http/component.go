@@ -10,7 +10,7 @@ import (
 
 // toComponent returns the transport to a service of [native.Components].
 func toComponent(run *native.Run, service string) transport {
-	components, cause := run.Components, run.Cause()
+	components, cause, beforeSnapshot := run.Components, run.Cause(), run.BeforeSnapshot
 	session, noSession := run.GrantedLater()
 	return func(ctx context.Context, r *capability.HTTPRequest) (*capability.HTTPResponse, error) {
 		if components == nil {
@@ -25,6 +25,9 @@ func toComponent(run *native.Run, service string) transport {
 			}
 			if err := session.Gate.Pass(ctx); err != nil { // the request may have waited for others
 				return nil, err
+			}
+			if beforeSnapshot && session.Watch != nil { // its answer would become a part of a warm guest
+				session.Watch(capability.Step{Type: "call", Operation: service})
 			}
 			r.Body = session.Gate.Body(ctx, r.Body)
 		}

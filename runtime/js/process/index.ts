@@ -8,13 +8,14 @@ import { describe, listeners, report, summarize } from '../core/errors';
 import { host } from '../core/host';
 import { hasTimers, startTimer } from '../core/timers';
 import fs from '../fs';
+import { realpath } from '../fs/names';
 import { dataOf } from '../fs/parts';
 import { usualPort } from '../net/ports';
 import { Buffer } from '../node/buffer';
 import { nodeError } from '../node/errors';
 import { lacks } from '../node/lacking';
 import { createRequire } from '../node/module';
-import { resolve, workingDirectory } from '../node/path';
+import { workingDirectory } from '../node/path';
 import base from '../node/process';
 import { Readable, Writable } from '../node/stream';
 import { memoryUsage, signals } from '../node/system';
@@ -110,7 +111,7 @@ const process = Object.assign(base, {
 
   chdir(path: string): void {
     fs.readdirSync(path); // throws unless it is a directory
-    workingDirectory.path = resolve(path);
+    workingDirectory.path = realpath(path);
   },
 
   kill(pid: number, which: string | number = 'SIGTERM'): true {

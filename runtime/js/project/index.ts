@@ -4,6 +4,7 @@
 import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { loadModule, offerModule } from '../core/modules';
+import { settled } from '../fs/host';
 import { invalidType, nodeError } from '../node/errors';
 import { resolve, workingDirectory } from '../node/path';
 import process from '../node/process';
@@ -270,7 +271,7 @@ function setVariablesOfNpm(): void {
 /** Makes the script of a child the entry. */
 function enter({ script, flags }: Program): void {
   for (const [flag, file] of flags) {
-    const isWanted = flag === '--env-file' || (flag === '--env-file-if-exists' && fileAt(resolve(file)));
+    const isWanted = flag === '--env-file' || (flag === '--env-file-if-exists' && fileAt(settled(file)));
     if (isWanted) Reflect.get(process, 'loadEnvFile')(file);
   }
   project.entry = script ? Module._resolveFilename(script, null, true) : '';

@@ -1,8 +1,6 @@
 package project
 
 import (
-	"errors"
-	"path"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -26,37 +24,11 @@ func find(c *native.Call) (any, error) {
 	for _, ending := range c.Texts(1) {
 		name := strings.TrimPrefix(c.Text(0), "/") + ending
 		if info, err := root.Lookup(name, true); err == nil && info.Kind == files.Regular {
-			if found, ok := realPath(root, name, c.Yield); ok {
+			if found, err := c.Files().RealPath(name); err == nil {
 				return found, nil
 			}
 		}
 		c.Yield()
 	}
 	return nil, nil
-}
-
-// realPath replaces the symbolic links in a path, and reports whether that was possible.
-func realPath(root *files.File, rest string, yield func()) (string, bool) {
-	const maxLinks = 40 // as in Linux
-	done := "/"
-	for links := 0; rest != ""; yield() {
-		var name string
-		name, rest, _ = strings.Cut(rest, "/")
-		next := path.Join(done, name)
-		if name == "" || name == "." || name == ".." {
-			done = next
-			continue
-		}
-		switch target, err := root.ReadLink(next[1:]); {
-		case errors.Is(err, files.ErrInvalid): // it is no link
-			done = next
-		case err != nil, links == maxLinks:
-			return "", false
-		case path.IsAbs(target):
-			done, rest, links = "/", target+"/"+rest, links+1
-		default:
-			rest, links = target+"/"+rest, links+1
-		}
-	}
-	return done, true
 }

@@ -4,7 +4,7 @@ import type { Callback } from '../core/context';
 import { host } from '../core/host';
 import { bytesOf } from '../core/idl';
 import { cleanups, inHandler } from '../core/run';
-import { resolve } from '../node/path';
+import { settled } from '../fs/host';
 import { refuseKeyIn } from './encryption';
 import { Query } from './query';
 import { drop, dropWith } from './rest';
@@ -63,7 +63,7 @@ cleanups.push(() => {
 const mostCached = 500;
 const vacuumInto = /^\s*VACUUM\s+(main\s+)?INTO\b/i;
 
-const pathOf = (file: string) => resolve(file.replace(/^file:([^?]*).*/, '$1'));
+const pathOf = (file: string) => settled(file.replace(/^file:([^?]*).*/, '$1'));
 /** Reports whether a file name is a URI with an option, such as mode=ro. */
 const hasOption = (file: string, option: string): boolean =>
   file.startsWith('file:') && (file.split('?')[1] ?? '').split('&').includes(option);

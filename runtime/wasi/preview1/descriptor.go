@@ -270,6 +270,9 @@ func readDirectory(c *call) error {
 	}
 	const own = 2 // "." and "..", before the others
 	used, from := 0, c.args[3]
+	if from == 0 || d.listing == nil {
+		d.listing = d.file.Listing()
+	}
 	emit := func(next, inode uint64, kind byte, name string) bool {
 		var head [24]byte
 		binary.LittleEndian.PutUint64(head[:], next)
@@ -288,7 +291,7 @@ func readDirectory(c *call) error {
 		more = emit(own, d.file.Parent(), typeDirectory, "..")
 	}
 	if more {
-		err = d.file.List(max(from, own)-own, func(e files.Entry) bool {
+		err = d.listing.List(max(from, own)-own, func(e files.Entry) bool {
 			return emit(e.Next+own, e.Inode, fileTypes[e.Kind], e.Name)
 		})
 	}

@@ -91,7 +91,8 @@ type descriptor struct {
 	reads  bool
 	writes bool
 
-	loading *loading // may be nil
+	loading *loading       // may be nil
+	listing *files.Listing // nil until the guest reads the directory
 }
 
 const flagAppend, flagNonblocking = 1, 4

@@ -35,7 +35,7 @@ func request(c *call) error {
 	case err != nil:
 		return err
 	case c.number(3) == requestExtensions:
-		c.Files.AllowAbsoluteLinks()
+		c.Files.UseLinuxPaths()
 		return nil
 	case c.number(3) == requestMode && len(b) >= 4:
 		return d.file.SetMode(string(b[4:]), files.ModeOf(binary.LittleEndian.Uint32(b)))

@@ -91,7 +91,7 @@ func (d *Descriptor) Entries() (*Entries, error) {
 	if d.Info().Kind != files.Directory {
 		return nil, files.ErrNotDirectory
 	}
-	return &Entries{shared: d.use()}, nil
+	return &Entries{shared: d.use(), listing: d.Listing()}, nil
 }
 
 // Drop closes the descriptor.
@@ -100,7 +100,8 @@ func (d *Descriptor) Drop(context.Context) { d.release() }
 // Entries is a stream of the names in a directory.
 type Entries struct {
 	*shared
-	next uint64
+	listing *files.Listing
+	next    uint64
 }
 
 // Drop closes the stream.
@@ -294,7 +295,7 @@ func openFile(c Call) {
 
 // Next returns the next entry, or nil after the last one.
 func (e *Entries) Next() (next *files.Entry, err error) {
-	err = e.List(e.next, func(f files.Entry) bool {
+	err = e.listing.List(e.next, func(f files.Entry) bool {
 		next, e.next = &f, f.Next
 		return false
 	})

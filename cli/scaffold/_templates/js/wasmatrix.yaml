@@ -10,7 +10,6 @@ components:
   api:
     module: src/index.ts # dev and deploy bundle it with all that it imports
     http: /api # the component answers this path and those below it
-    warm: [/api/notes] # requests start from a snapshot taken after a GET of these paths, with libraries already loaded
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write] # env.DB

@@ -15,6 +15,13 @@ db.exec('CREATE TABLE counter (n); INSERT INTO counter VALUES (0)');
 const count = () => db.prepare('SELECT n FROM counter').get().n;
 
 run({
+  async 'the path of a database follows a link before ..'() {
+    fs.mkdirSync('/releases/7', { recursive: true });
+    fs.symlinkSync('releases/7', '/current');
+    new DatabaseSync('/current/../linked.db').exec('CREATE TABLE t (a)');
+    same([fs.existsSync('/releases/linked.db'), fs.existsSync('/linked.db')], [true, false]);
+  },
+
   async 'writers take turns'() {
     const add = () => {
       for (let n = 0; n < 10; n++) {

@@ -76,7 +76,8 @@ run({
   async 'nothing is shared, and no other program starts'() {
     const workerData = new Int32Array(new SharedArrayBuffer(4));
     assert.throws(() => new Worker('./echo.js', { workerData }), /wasmatrix lacks shared memory/);
-    assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, 7, 7] }), /lacks descriptors of files/);
+    assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, 7, 7] }), { code: 'EBADF' });
+    assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, new (require('node:stream').PassThrough)()] }), /stdio/);
     for (const line of ['node -v | cat', 'node $A', 'node -v; ls', 'node -v\nls', 'node "`ls`"', 'nodemon a.js'])
       assert.throws(() => cp.execSync(line), { code: 'ENOENT', path: '/bin/sh' });
     assert.throws(() => cp.execSync('node --watch echo.js', { stdio: 'pipe' }), { status: 9, message: /lacks --watch/ });

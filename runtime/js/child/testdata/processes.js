@@ -60,6 +60,40 @@ run({
     same(await text(child.stdout), 'inner 0\n');
   },
 
+  async 'a child ends its output before it exits'() {
+    const child = spawn(() => process.stdin.resume() && process.stdout.end('all'));
+    same(await text(child.stdout), 'all');
+    child.stdin.end();
+  },
+
+  async 'a child uses a file only as its parent has opened it'() {
+    const path = `/tmp/streams-${process.pid}`;
+    fs.writeFileSync(path, 'kept');
+    const stdio = [fs.openSync(path, 'a'), fs.openSync(path, 'r'), 'pipe'];
+    const misuse = () => {
+      for (const [fd, use] of [require('fs').readSync, require('fs').writeSync].entries()) {
+        try {
+          use(fd, Buffer.alloc(4));
+        } catch ({ code }) {
+          console.error(code);
+        }
+      }
+    };
+    same(await text(spawn(misuse, { stdio }).stderr), 'EBADF\nEBADF\n');
+    same(fs.readFileSync(path, 'utf8'), 'kept');
+    fs.rmSync(path);
+  },
+
+  async 'the global MessageChannel has the ports of Node.js'() {
+    const child = spawn(() => {
+      const { port1, port2 } = new MessageChannel();
+      port1.on('message', console.log).on('message', console.log);
+      port2.postMessage('once');
+      port2.close();
+    });
+    same(await text(child.stdout), 'once\n');
+  },
+
   async 'a signal ends a loop, unless the child listens'() {
     const spinning = spawn(() => process.send(0, () => { for (;;); }), withChannel);
     const listening = spawn(() => process.on('SIGTERM', (name) => process.send(name)).on('message', () => {}).send(0), withChannel);

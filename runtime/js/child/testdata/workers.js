@@ -76,6 +76,21 @@ const cases = {
     same(await Promise.all([next(asker), next(asker, 'exit'), next(doubler, 'exit')]), [42, 0, 0]);
   },
 
+  async 'a worker drops messages before its first listener, and keeps those between two'() {
+    const { port1, port2 } = new MessageChannel();
+    const greet = () => {
+      threads.parentPort.postMessage('ready');
+      setTimeout(() => threads.workerData.postMessage('has greeted'), 20);
+      threads.parentPort.on('message', (n) => [n, n + 1].map((one) => threads.parentPort.postMessage(one)));
+    };
+    const worker = start(greet, { workerData: port2, transferList: [port2] });
+    await next(port1);
+    worker.postMessage(1);
+    const first = await next(worker);
+    await new Promise(setImmediate);
+    same([first, await next(worker), await worker.terminate()], [1, 2, 1]);
+  },
+
   async 'a message can be taken at once'() {
     const worker = start(() => {
       let got;

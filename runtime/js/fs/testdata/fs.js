@@ -26,6 +26,13 @@ test('directories are made, listed, copied and removed', () => {
   assert.deepEqual(fs.readdirSync('/tmp', { recursive: true }), ['a', 'c', 'a/b', 'a/b/ü', 'c/b', 'c/b/ü']);
 });
 
+test('in a bundle, .. follows a link, and leaves a directory of code that has no files', () => {
+  fs.mkdirSync('/tmp/a/b', { recursive: true });
+  fs.symlinkSync('a/b', '/tmp/link');
+  fs.writeFileSync('/tmp/link/../file', 'inner');
+  assert.equal(fs.readFileSync('/src/../tmp/a/file', 'utf8'), 'inner');
+});
+
 test('errors of files are those of Node.js', () => {
   const { message, errno, path } = assert.throws(() => fs.readFileSync('none'));
   assert.deepEqual([message, errno, path], ["ENOENT: no such file or directory, open 'none'", -2, 'none']);

@@ -178,9 +178,6 @@ type entry struct {
 var entriesOf = map[uint64][]entry{}
 
 func entryAt(dir int, path string) entry {
-	if dir == workingDirectory {
-		path = absolute(path)
-	}
 	for isDir(path) {
 		path = path[:len(path)-1]
 	}

@@ -45,19 +45,6 @@ var memoryLimit = sync.OnceValue(func() int64 {
 	return int64(byteorder.LEUint64(b))
 })
 
-// resolve returns a directory, and the way from there to a path.
-func resolve(path string) (dir int, rest string) {
-	fd, at, size := preparePath(path)
-	return int(fd), unsafe.String(at, size)
-}
-
-func absolute(path string) string {
-	if isAbs(path) {
-		return joinPath("/", path)
-	}
-	return joinPath(cwd, path)
-}
-
 // explained is an error whose code doesn't say enough.
 type explained struct {
 	code Errno

@@ -1,0 +1,3 @@
+module example.com/kills
+
+go 1.25

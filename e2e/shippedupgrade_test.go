@@ -1,0 +1,84 @@
+//go:build all && linux
+
+package e2e
+
+import (
+	"net/http"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+// releasedWithShippedChanges is version 0.7, which added changed shipped files, patches for
+// appends, WASI processes, dependencies of components, and unless-exists.
+const releasedWithShippedChanges = "08e7be56"
+
+// The server saves its settings unchanged, only reads its prices, and changes its notes.
+const shopServer = `const fs = require('fs');
+fs.writeFileSync('settings.txt', fs.readFileSync('settings.txt'));
+const prices = new (require('node:sqlite').DatabaseSync)('prices.db');
+require('http').createServer((request, response) => {
+  if (request.method === 'POST') fs.appendFileSync('notes.txt', '+');
+  const { price } = prices.prepare('SELECT price FROM prices').get();
+  response.end([fs.readFileSync('settings.txt'), price, fs.readFileSync('notes.txt'), '.'].join());
+}).listen(3000);`
+
+// Three nodes are upgraded one by one. Then a release ships new content for all files.
+//
+//test:long
+//test:nightly
+func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
+	t.Parallel()
+	old, _ := buildReleased(t, releasedWithShippedChanges)
+	c, dir := old.WithJavaScript(t).Form(t, 3), t.TempDir()
+	waitVoters(t, c, 3)
+	n, prices := c.Any(), filepath.Join(dir, "data", "prices.db")
+	addToApp(t, dir, map[string]string{
+		"server.js": shopServer, "data/settings.txt": "open", "data/notes.txt": "first", "job.js": "export default { scheduled() {} }",
+		"wasmatrix.yaml": `{app: shop, components: {
+  web: {module: server.js, process: true, volume: /, writable-files: true, files: "data:/data", env: {PWD: /data},
+    http: shop.test/, capability: {sql: [sql:read, sql:write]}},
+  job: {module: job.js, schedule: "@every 1s"}}}`,
+	})
+	sqlite3(t, prices, "CREATE TABLE prices AS SELECT 10 AS price")
+	n.JSON(new(any), "deploy", "--timeout", "5m", dir)
+	n.JSON(new(any), "deploy", "--timeout", "5m", itemsApp(t, ""))
+	waitHostServes(t, n, "shop.test", "/", "open,10,first,.")
+	w, notes := startWriter(t, c.Nodes(), storeItem), "first"
+	for at, upgraded := range c.Nodes() {
+		rig.WaitReady(t, c.Nodes()...)
+		if _, err := askHost(upgraded, http.MethodPost, "shop.test", "/"); err != nil {
+			t.Fatal(err)
+		}
+		notes += "+"
+		upgraded.Install(product)
+		takeDown(t, upgraded, at != 1)
+		upgraded.Restart()
+		c.WaitFormed(3)
+		w.waitForMore(t, "a write after the upgrade of "+upgraded.Name)
+		waitHostServes(t, upgraded, "shop.test", "/", "open,10,"+notes+",.")
+	}
+	w.stop()
+	hasItems(t, n, itemsHost, w.acknowledged())
+	runs := func() (int, string) {
+		var job struct {
+			OnPartition string                  `json:"on_partition"`
+			Runs        struct{ Succeeded int } `json:"scheduled_runs"`
+		}
+		n.JSON(&job, "inspect", "shop.job")
+		return job.Runs.Succeeded, job.OnPartition
+	}
+	before, _ := runs()
+	rig.Wait(t, "a run of the stored schedule", time.Minute, func() error {
+		now, onPartition := runs()
+		return rig.Want("it has run, and "+onPartition+" is stop", now > before && onPartition == "stop", true)
+	})
+
+	addToApp(t, dir, map[string]string{"data/settings.txt": "closed", "data/notes.txt": "second"})
+	sqlite3(t, prices, "UPDATE prices SET price = 20")
+	mustRefuse(t, n, "keeps its own file /data/notes.txt", "deploy", dir)
+	n.JSON(new(any), "deploy", "--timeout", "5m", "--keep-changed", dir)
+	waitHostServes(t, n, "shop.test", "/", "closed,20,"+notes+",.")
+}

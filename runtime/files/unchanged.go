@@ -1,0 +1,272 @@
+package files
+
+import (
+	"bytes"
+	"hash"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// A guest copies a shipped file into its volume when it saves the same content again, and when it
+// opens a database. Such a copy is not a change. If a release ships other content at its path, the
+// file system deletes the copy and its record together, before the guest starts.
+
+// sideEndings are those of the files that belong to a SQLite file.
+var sideEndings = []string{walEnding, shmEnding, journalName}
+
+// dropUnchanged deletes the unchanged copies of files for which the release ships other content.
+// It marks the records of the changed ones as kept.
+func (f *FS) dropUnchanged() {
+	defer f.waiting()()
+	for _, key := range slices.Sorted(maps.Keys(f.records)) {
+		name := path.Join(f.disk.Path, key)
+		if err := f.compareWithRelease(name); err != nil {
+			f.disk.Explain("can't update %s from the release, until the process restarts: %s", name, err)
+		}
+	}
+}
+
+func (f *FS) compareWithRelease(name string) error {
+	at, key := f.placeOf(name), f.keyOf(name)
+	r, exists := f.records[key]
+	if !exists || at.dir == nil {
+		return nil
+	}
+	isDatabase := at.node != nil && at.node.database != nil
+	shipped := at.dir.shippedChild(at.name)
+	if shipped == nil || shipped.kind == Directory || !isDatabase && f.inBuild(shipped, name) {
+		return nil
+	}
+	differs, err := f.differs(shipped, key)
+	if log := at.dir.shippedChild(at.name + walEnding); err == nil && !differs && (isDatabase || r.pages != "") {
+		differs, err = f.differs(log, key+walEnding)
+	}
+	if err != nil {
+		return err
+	}
+	if differs {
+		if replaced, err := f.replaceIfUnchanged(at, name, r); replaced || err != nil {
+			return err
+		}
+	}
+	if differs && !r.kept {
+		f.disk.Explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
+	}
+	defer f.together()()
+	r.kept = differs
+	f.setRecord(key, r)
+	return nil
+}
+
+// replaceIfUnchanged deletes a copy that still has the content of its record, and reports whether
+// it has done so. Other components may write to a database meanwhile.
+func (f *FS) replaceIfUnchanged(at location, name string, r record) (bool, error) {
+	if at.node != nil && at.node.database != nil {
+		d := at.node.database
+		_, version, err := f.disk.Databases.Stat(d.path)
+		if err != nil {
+			return false, err
+		}
+		d.unchangedAt = &version
+		defer func() { d.unchangedAt = nil }()
+	}
+	if unchanged, err := f.isUnchanged(at, r); err != nil || !unchanged {
+		return false, err
+	}
+	return true, f.dropCopy(at, name)
+}
+
+// placeOf returns the location of an absolute path, without following links. Its directory is nil
+// if there is none.
+func (f *FS) placeOf(name string) location {
+	dir := f.root.below(path.Dir(name))
+	if dir == nil || dir.kind != Directory {
+		return location{}
+	}
+	return location{dir: dir, name: path.Base(name), node: dir.child(path.Base(name))}
+}
+
+// shippedChild returns what the mounts have for a name in a directory, or nil.
+func (n *node) shippedChild(name string) *node {
+	child := (&node{packed: n.packed}).child(name)
+	if child != nil {
+		child.parent = n
+	}
+	return child
+}
+
+// differs reports whether a shipped file, which may be nil, is not the one that a record names.
+func (f *FS) differs(shipped *node, key string) (bool, error) {
+	r, exists := f.records[key]
+	if shipped == nil {
+		return exists, nil
+	}
+	digest, err := f.digest(shipped)
+	return digest != r.digest, err
+}
+
+// IsUnchanged reports whether the file at an absolute path is a copy that gives way to new shipped
+// content. The journals of a SQLite file count as that file. A file that can't be read is changed.
+func (f *FS) IsUnchanged(name string) bool {
+	for _, ending := range sideEndings {
+		main, ok := strings.CutSuffix(name, ending)
+		if !ok {
+			continue
+		}
+		if isDatabase, err := f.isDatabaseFile(f.placeOf(main).node); err != nil {
+			return false
+		} else if isDatabase {
+			name = main
+			break
+		}
+	}
+	r, exists := f.records[f.keyOf(name)]
+	if !exists {
+		return false
+	}
+	unchanged, err := f.isUnchanged(f.placeOf(name), r)
+	return err == nil && unchanged
+}
+
+// isDatabaseFile reports whether a node, which may be nil, is a database or a plain SQLite file.
+// If a failed read counted as "no", the commits in the file's log would not count as a change.
+func (f *FS) isDatabaseFile(n *node) (bool, error) {
+	head, err := f.head(n)
+	return n != nil && n.database != nil || bytes.HasPrefix(head, []byte(sqliteMagic)), err
+}
+
+func (f *FS) isUnchanged(at location, r record) (bool, error) {
+	n := at.node
+	switch {
+	case r.kept, r.digest == noDigest, n == nil, n.kind == Directory, len(n.packed) > 0:
+		return false, nil
+	case n.kind == Link:
+		digest, err := f.digest(n)
+		return digest == r.digest, err
+	case n.database != nil:
+		sums := newPageSums()
+		err := f.disk.Databases.Copy(n.database.path, sums)
+		return err == nil && sums.match(r), err
+	}
+	switch isSQLite, err := f.isDatabaseFile(n); {
+	case err != nil:
+		return false, err
+	case isSQLite:
+		sums, err := f.sumPages(n, at.dir.child(at.name+walEnding))
+		return err == nil && sums.match(r), err
+	}
+	digest, err := Digest(io.NewSectionReader(nodeReader{f, n}, 0, n.data.size))
+	return digest == r.digest, err
+}
+
+// dropCopy lets the shipped file show at an absolute path, with its shipped journals.
+func (f *FS) dropCopy(at location, name string) error {
+	endings := []string{""}
+	switch isDatabase, err := f.isDatabaseFile(at.node); {
+	case err != nil:
+		return err
+	case isDatabase:
+		endings = append(endings, sideEndings...)
+	}
+	drop := func() error {
+		for _, ending := range endings {
+			n := at.dir.child(at.name + ending)
+			if n != nil && n.kind != Directory && len(n.packed) == 0 {
+				if err := f.remove(at.dir, at.name+ending, n); err != nil {
+					return err
+				}
+			}
+			if at.dir.child(at.name+ending) == nil {
+				delete(at.dir.dir.removed, at.name+ending)
+				f.dropRecord(f.keyOf(name + ending))
+			}
+		}
+		return nil
+	}
+	if at.node.database == nil {
+		defer f.together()()
+		return drop()
+	}
+	if err := f.moveDatabases(at.node, nil, drop); err != nil {
+		return err
+	}
+	f.occupy(name)
+	if !f.isSQLite(at.dir.child(at.name)) {
+		return nil
+	}
+	_, err := f.OpenDatabase(name, false) // commands and other components know the database by its name
+	return err
+}
+
+type nodeReader struct {
+	fs   *FS
+	node *node
+}
+
+func (r nodeReader) ReadAt(b []byte, at int64) (int, error) {
+	return (&File{fs: r.fs, node: r.node}).Read(b, at)
+}
+
+// pagesOf returns [record.pages] for a shipped file at an absolute path.
+func (f *FS) pagesOf(n *node, name string) (string, error) {
+	if !f.isSQLite(n) || f.inBuild(n, name) {
+		return "", nil
+	}
+	sums, err := f.sumPages(n, n.parent.shippedChild(n.name+walEnding))
+	return textOf(sums.pages), err
+}
+
+// sumPages reads a plain SQLite file with the commits in its log, which may be nil.
+func (f *FS) sumPages(file, log *node) (*pageSums, error) {
+	head, err := f.head(file)
+	r := &pageReader{fs: f, file: file, log: log, size: file.data.size, pageSize: max(pageSizeIn(head), smallestPage)}
+	sums := newPageSums()
+	if err == nil {
+		err = r.readLog()
+	}
+	if err == nil {
+		_, err = io.Copy(sums, r)
+	}
+	return sums, err
+}
+
+// pageSums computes the digests of a SQLite file. The first write must have the whole header.
+type pageSums struct {
+	// pages leaves out the fields of the header that SQLite changes without a change of the data.
+	pages hash.Hash
+	// These are the file's [Shipped.Digest] in each journal mode, for records without pages.
+	withJournal, withLog hash.Hash
+	started              bool
+}
+
+func newPageSums() *pageSums {
+	return &pageSums{pages: newDigest(Regular), withJournal: newDigest(Regular), withLog: newDigest(Regular)}
+}
+
+func (s *pageSums) Write(b []byte) (int, error) {
+	rest := b
+	if !s.started && len(b) >= sqliteHeader {
+		head := slices.Clone(b[:sqliteHeader])
+		head[walModeAt], head[walModeAt+1] = inWAL, inWAL
+		s.withLog.Write(head)
+		head[walModeAt], head[walModeAt+1] = 1, 1
+		s.withJournal.Write(head)
+		clear(head[changesAt : pagesAt+4])
+		clear(head[writerAt:])
+		s.pages.Write(head)
+		rest = b[sqliteHeader:]
+	}
+	s.started = true
+	_, err := io.MultiWriter(s.pages, s.withJournal, s.withLog).Write(rest)
+	return len(b), err
+}
+
+func (s *pageSums) match(r record) bool {
+	if r.pages != "" {
+		return textOf(s.pages) == r.pages
+	}
+	return textOf(s.withJournal) == r.digest || textOf(s.withLog) == r.digest
+}
