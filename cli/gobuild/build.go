@@ -76,6 +76,9 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 	if err != nil {
 		return err
 	}
+	if err := checkDrivers(tool, p); err != nil {
+		return err
+	}
 	forks := forksIn(p)
 	if len(forks) == 0 {
 		return opts.compileListed(ctx, tool, files, p, kind, target)
@@ -180,7 +183,8 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 	case p.handles && kind == Command:
 		return invalid("%s calls wasmhttp.Handle, so it only answers requests: give it a route, such as --http /", tool.shown)
 	case p.handles && kind == Process:
-		return invalid("%s calls wasmhttp.Handle, but a process has its own server: call http.ListenAndServe in main", tool.shown)
+		return invalid("%s calls wasmhttp.Handle, but a process has its own server: call http.ListenAndServe in main, "+
+			"or set `process: false`", tool.shown)
 	}
 	var dummies []dummy
 	if kind == Process {

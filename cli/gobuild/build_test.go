@@ -222,3 +222,31 @@ func TestProgramForOtherSystemsBuilds(t *testing.T) {
 		t.Error("the module lacks the file for Linux")
 	}
 }
+
+func TestDriverThatIsOlderThanItsStandInIsRefused(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	const mattn, ncruces = "github.com/mattn/go-sqlite3", "github.com/ncruces/go-sqlite3"
+	for _, c := range []struct{ imports, mod, want string }{
+		{mattn, "require " + mattn + " v1.6.0", "uses " + mattn + " v1.6.0, but"},
+		{mattn, "require " + mattn + " v1.14.32\nreplace " + mattn + " => " + mattn + " v1.6.0", "remove its replace directive"},
+		{"modernc.org/sqlite", "require modernc.org/sqlite v1.14.6", "run `go get modernc.org/sqlite@latest`"},
+		{ncruces + "/driver", "require " + ncruces + " v0.22.0", "only as v0.30.0 and later"},
+	} {
+		dir := project(t, map[string]string{
+			"go.mod": goMod + c.mod + "\n", "main.go": "package main\n\nimport _ \"" + c.imports + "\"\n\nfunc main() {}\n",
+		})
+		err := Build(t.Context(), dir, Command, filepath.Join(t.TempDir(), "out.wasm"), nil)
+		if rpc.CodeOf(err) != rpc.InvalidRequest || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %s", c.mod, err, c.want)
+		}
+	}
+}
+
+func TestStandInLearnsTheVersionOfAReplaceDirective(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	const pin = "replace github.com/mattn/go-sqlite3 => github.com/mattn/go-sqlite3 v1.10.0\n"
+	module := build(t, project(t, map[string]string{"go.mod": requiresDriver + pin, "main.go": usesDriver}), Command)
+	if !bytes.Contains(module, []byte("/github.com/mattn/go-sqlite3/v1.10.0\t")) {
+		t.Error("the module's information about its build lacks that version")
+	}
+}

@@ -1,6 +1,7 @@
 package gobuild
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"os"
@@ -35,6 +36,8 @@ type fork struct {
 
 	pkg    *listed
 	driver string
+	// textAsBytes says that it was forked from mattn's driver before 1.11. Its version doesn't tell.
+	textAsBytes bool
 }
 
 func forksIn(p *program) (forks []fork) {
@@ -47,7 +50,7 @@ func forksIn(p *program) (forks []fork) {
 			if slices.ContainsFunc(s.patterns, func(pattern string) bool { return !regexp.MustCompile(pattern).Match(source) }) {
 				continue
 			}
-			f := fork{signature: s, pkg: pkg, driver: s.name}
+			f := fork{signature: s, pkg: pkg, driver: s.name, textAsBytes: bytes.Contains(source, []byte("dest[i] = []byte(s)"))}
 			if match := registeredName.FindSubmatch(source); match != nil {
 				f.driver = string(match[1])
 			}
@@ -92,6 +95,7 @@ func (f fork) replace(tool *toolchain, files overlay) error {
 	names := strings.NewReplacer(
 		"\npackage "+f.name+"\n", "\npackage "+cmp.Or(f.pkg.Name, f.name)+"\n",
 		"sql.Register("+strconv.Quote(f.name), "sql.Register("+strconv.Quote(f.driver),
+		"if before(11, 0) {", "if "+strconv.FormatBool(f.textAsBytes)+" {",
 	)
 	for name, source := range standIn {
 		files[filepath.Join(dir, name)] = names.Replace(source)

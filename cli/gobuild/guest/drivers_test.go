@@ -2,8 +2,11 @@ package guest_test
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
+	"runtime/debug"
 	"testing"
+	"time"
 
 	_ "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/modernc"
 	_ "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/ncruces/driver"
@@ -47,5 +50,29 @@ func TestEachDriverBindsInItsOwnWay(t *testing.T) {
 		sqlite.Locate = func(string, bool) (string, error) { return "", nil }
 		check("modernc", "sqlite", c.modernc)
 		check("ncruces", "sqlite3", c.ncruces)
+	}
+}
+
+func TestOptionsOfLaterVersionsHaveNoEffect(t *testing.T) {
+	wasmatrixtest.Start(t, wasmatrixtest.Config{Grants: []string{"sql=sql:read,sql:write"}})
+	modules := sqlite.Modules
+	defer func() { sqlite.Locate, sqlite.Modules = nil, modules }()
+	sqlite.Locate = func(string, bool) (string, error) { return "", nil }
+	for _, c := range []struct{ version, option, want string }{
+		{"v1.38.2", "_time_integer_format=unix", "string 1970-01-01 00:01:00 +0000 UTC"},
+		{"v1.39.0", "_time_integer_format=unix", "int64 60"},
+		{"v1.53.0", "_texttotime=1", "string 1970-01-01 00:01:00 +0000 UTC"},
+		{"v1.54.0", "_texttotime=1", "time.Time 1970-01-01 00:01:00 +0000 UTC"},
+	} {
+		sqlite.Modules = func() []*debug.Module { return []*debug.Module{{Path: "modernc.org/sqlite", Version: c.version}} }
+		db, err := sql.Open("sqlite", "app.db?"+c.option)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var value any
+		err = errors.Join(db.QueryRow("SELECT ?", time.Unix(60, 0).UTC()).Scan(&value), db.Close())
+		if got := fmt.Sprintf("%T %[1]v", value); got != c.want || err != nil {
+			t.Errorf("%s with %s: got %q, %v; want %q", c.version, c.option, got, err, c.want)
+		}
 	}
 }

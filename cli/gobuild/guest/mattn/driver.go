@@ -30,7 +30,7 @@ func Version() (text string, number int, sourceID string) {
 
 // Open implements [driver.Driver].
 func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
-	opened, err := sqlite.Driver{Name: "mattn", Rules: rules, Configure: configure, Translate: func(code int, cause error) error {
+	opened, err := sqlite.Driver{Name: "mattn", Rules: rules(), Configure: configure, Translate: func(code int, cause error) error {
 		return Error{Code: ErrNo(code & 0xff), ExtendedCode: ErrNoExtended(code), cause: cause}
 	}}.Open(name)
 	if err != nil {
@@ -47,6 +47,9 @@ func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
 
 func configure(options url.Values, s *sqlite.Settings) (err error) {
 	s.Read, s.WriteTime = read, func(t time.Time) driver.Value { return t.Format(SQLiteTimestampFormats[0]) }
+	if before(11, 0) {
+		s.Finish = textAsBytes
+	}
 	if zone := options.Get("_loc"); strings.EqualFold(zone, "auto") {
 		s.Zone = time.Local
 	} else if zone != "" {
@@ -70,6 +73,19 @@ func read(stored driver.Value, declared string) driver.Value {
 		}
 	}
 	return stored
+}
+
+// textAsBytes returns a value as versions up to 1.10 do. To them, an empty blob is NULL.
+func textAsBytes(value driver.Value) driver.Value {
+	switch v := value.(type) {
+	case string:
+		return []byte(v)
+	case []byte:
+		if len(v) == 0 {
+			return nil
+		}
+	}
+	return value
 }
 
 // Error is a statement that SQLite has rejected.

@@ -6,32 +6,41 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
 )
 
-var rules = &sqlite.Rules{
-	Options: []string{
-		"_auto_vacuum", "_busy_timeout", "_cache_size", "_case_sensitive_like", "_defer_foreign_keys", "_foreign_keys",
-		"_ignore_check_constraints", "_journal_mode", "_loc", "_mutex", "_query_only", "_recursive_triggers", "_secure_delete",
-		"_stmt_cache_size", "_synchronous", "_txlock", "_writable_schema",
-	},
-	Choose:   choose,
-	Bind:     bind,
-	Inputs:   func(s *sqlite.Statement) int { return s.Parameters },
-	ScanType: scanType,
+// before reports whether the program requires an earlier version of the driver than 1.minor.patch.
+func before(minor, patch int) bool {
+	return sqlite.Before("github.com/mattn/go-sqlite3", 1, minor, patch)
 }
 
-var queriesOnlyLast = sync.OnceValue(func() bool { return sqlite.Before("github.com/mattn/go-sqlite3", 1, 14, 52) })
+func rules() *sqlite.Rules {
+	r := &sqlite.Rules{
+		Options: []string{
+			"_auto_vacuum", "_busy_timeout", "_cache_size", "_case_sensitive_like", "_defer_foreign_keys", "_foreign_keys",
+			"_ignore_check_constraints", "_journal_mode", "_loc", "_mutex", "_query_only", "_recursive_triggers", "_secure_delete",
+			"_stmt_cache_size", "_synchronous", "_txlock", "_writable_schema",
+		},
+		Choose:   choose,
+		Bind:     bind,
+		Inputs:   func(s *sqlite.Statement) int { return s.Parameters },
+		ScanType: scanType,
+	}
+	if before(14, 10) {
+		r.ScanType, r.HidesNullable = scanTypeOfValue, !before(14, 6)
+	}
+	return r
+}
 
 func choose(all []sqlite.Statement, call sqlite.Call) ([]sqlite.Statement, error) {
 	switch {
 	case call == sqlite.Prepare:
 		remark.Once("Prepare ignores all statements of a text but the first, as mattn's driver does")
 		return all[:1], nil
-	case call == sqlite.Query && queriesOnlyLast():
+	case call == sqlite.Query && len(all) > 1 && before(14, 52):
 		for n := range len(all) - 1 {
 			all[n].OnlyPrepare()
 		}
@@ -74,4 +83,20 @@ func scanType(c sqlite.Column) reflect.Type {
 		return reflect.TypeFor[sql.RawBytes]()
 	}
 	return reflect.TypeFor[*any]()
+}
+
+// scanTypeOfValue is the scanType of earlier versions. It is nil before the first row.
+func scanTypeOfValue(c sqlite.Column) reflect.Type {
+	if !c.HasRow {
+		return nil
+	}
+	if _, isNumber := c.Stored().(int64); isNumber {
+		switch c.Exact {
+		case "timestamp", "datetime", "date":
+			return reflect.TypeFor[time.Time]()
+		case "boolean":
+			return reflect.TypeFor[bool]()
+		}
+	}
+	return reflect.TypeOf(c.Stored())
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
@@ -16,22 +15,31 @@ import (
 // isFork is set if the package stands in for glebarez's driver.
 var isFork = strings.Contains(reflect.TypeFor[times]().PkgPath(), "glebarez")
 
-var rules = sync.OnceValue(func() *sqlite.Rules {
-	const module = "modernc.org/sqlite"
+// before reports whether the program requires an earlier version of the driver than 1.minor.
+func before(minor int) bool { return sqlite.Before("modernc.org/sqlite", 1, minor, 0) }
+
+// laterOptions has the options that each minor version has added. Earlier versions ignore them.
+var laterOptions = map[int][]string{
+	39: {"_inttotime", "_time_integer_format"},
+	46: {"_texttotime"},
+	48: {"_timezone"},
+	53: {"_dqs", "_error_rc"},
+	55: {"_auto_vacuum", "_busy_timeout", "_foreign_keys", "_journal_mode", "_query_only", "_synchronous"},
+	57: {"_defensive"},
+}
+
+func rules() *sqlite.Rules {
 	r := &sqlite.Rules{
 		Options: []string{"_pragma", "_time_format", "_txlock"}, Bind: bind, Lock: lock, TypeName: strings.ToUpper,
-		PreparesLate: isFork || sqlite.Before(module, 1, 41, 0), HasLengths: true, BindsNumbers: true,
+		PreparesLate: isFork || before(41), HasLengths: true, BindsNumbers: true,
 	}
-	if isFork {
-		return r
-	}
-	r.Options = append(r.Options,
-		"_defensive", "_dqs", "_error_rc", "_inttotime", "_texttotime", "_time_integer_format", "_timezone")
-	if !sqlite.Before(module, 1, 55, 0) {
-		r.Options = append(r.Options, "_auto_vacuum", "_busy_timeout", "_foreign_keys", "_journal_mode", "_query_only", "_synchronous")
+	for minor, options := range laterOptions {
+		if !isFork && !before(minor) {
+			r.Options = append(r.Options, options...)
+		}
 	}
 	return r
-})
+}
 
 // bind lets each statement choose from all arguments, by their names and numbers.
 func bind(s *sqlite.Statement, args []driver.NamedValue, _ int, values []driver.NamedValue) error {
@@ -70,7 +78,7 @@ func (o *times) scanType(c sqlite.Column) reflect.Type {
 	switch isTime := sqlite.IsTime(declared) || declared == "TIME"; {
 	case isNumber && declared == "BOOLEAN":
 		return reflect.TypeFor[bool]()
-	case isTime && isNumber && !isFork, isTime && isText && (isFork || o.untypedTexts):
+	case isTime && isNumber && !isFork, isTime && isText && (isFork || o.texts):
 		return reflect.TypeFor[time.Time]()
 	}
 	return reflect.TypeOf(stored)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"database/sql/driver"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,14 +24,18 @@ var (
 
 // times holds the options for times.
 type times struct {
-	zone                  *time.Location
-	layout                string // empty for time.Time.String
-	toNumber              func(time.Time) int64
-	fromNumber            func(int64) time.Time
-	numbers, untypedTexts bool // are read as times
+	zone           *time.Location
+	layout         string // empty for time.Time.String
+	toNumber       func(time.Time) int64
+	fromNumber     func(int64) time.Time
+	numbers, texts bool // the options _inttotime and _texttotime
+	untypedTexts   bool // are read as times
 }
 
 func configure(options url.Values, s *sqlite.Settings) (err error) {
+	known := rules().Options
+	options = maps.Clone(options) // a pool still has all of them
+	maps.DeleteFunc(options, func(option string, _ []string) bool { return !slices.Contains(known, option) })
 	format, unit, zone := options.Get("_time_format"), options.Get("_time_integer_format"), options.Get("_timezone")
 	o := &times{layout: written[format], fromNumber: sqlite.Unix}
 	if format == "" && isFork {
@@ -43,11 +49,15 @@ func configure(options url.Values, s *sqlite.Settings) (err error) {
 			return fmt.Errorf("_time_integer_format=%s: want unix, unix_milli, unix_micro or unix_nano", unit)
 		}
 	}
-	for option, on := range map[string]*bool{"_inttotime": &o.numbers, "_texttotime": &o.untypedTexts} {
+	if before(43) { // it guesses the unit
+		o.fromNumber = sqlite.Unix
+	}
+	for option, on := range map[string]*bool{"_inttotime": &o.numbers, "_texttotime": &o.texts} {
 		if *on, err = strconv.ParseBool(cmp.Or(options.Get(option), "false")); err != nil {
 			return fmt.Errorf("%s: %w", option, err)
 		}
 	}
+	o.untypedTexts = o.texts && !before(54)
 	if zone != "" {
 		o.zone, err = time.LoadLocation(zone)
 	}

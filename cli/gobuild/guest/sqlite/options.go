@@ -57,14 +57,17 @@ var knownOptions = map[string]struct{ pragma, values string }{
 	"mode":                      {"", "ro rw rwc memory"},
 }
 
+// defaults returns the pragmas that give a connection the defaults of the real driver.
+func (d Driver) defaults() []string {
+	if d.Strict {
+		return []string{"busy_timeout = 60000", preset + d.Name}
+	}
+	return []string{"foreign_keys = 0", "lenient_syntax = 1", preset + d.Name} // voters up to version 0.6 ignore presets
+}
+
 // readOfProcess takes the options of a process's database, and removes the unsupported ones.
 func (s *Settings) readOfProcess(d Driver, file string, options url.Values) error {
-	if s.Rules = *d.Rules; d.Strict {
-		s.pragmas = []string{"busy_timeout = 60000"}
-	} else {
-		s.pragmas = []string{"foreign_keys = 0", "lenient_syntax = 1"} // voters up to version 0.6 ignore presets
-	}
-	s.pragmas = append(s.pragmas, preset+d.Name)
+	s.Rules = *d.Rules
 	for short, long := range aliases {
 		if options.Has(short) && slices.Contains(s.Options, long) {
 			options.Del(long)

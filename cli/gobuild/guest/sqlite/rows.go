@@ -36,6 +36,9 @@ func (r *rows) convert(to, stored []driver.Value) {
 		if t, ok := v.(time.Time); ok && r.Zone != nil {
 			v = t.In(r.Zone)
 		}
+		if r.Finish != nil {
+			v = r.Finish(v)
+		}
 		to[n] = v
 	}
 }
@@ -101,12 +104,14 @@ func (r *processRows) ColumnTypeDatabaseTypeName(column int) string {
 func (r *processRows) ColumnTypeScanType(column int) reflect.Type {
 	return r.ScanType(Column{
 		Declared: r.typedRows.ColumnTypeDatabaseTypeName(column), HasRow: r.row != nil && !r.ahead,
-		Stored: func() driver.Value { return r.stored(column) },
+		Exact: r.ColumnTypeDatabaseTypeName(column), Stored: func() driver.Value { return r.stored(column) },
 	})
 }
 
 // ColumnTypeNullable has no answer for a strict driver, which would look at the table.
-func (r *processRows) ColumnTypeNullable(int) (nullable, ok bool) { return true, !r.conn.driver.Strict }
+func (r *processRows) ColumnTypeNullable(int) (nullable, ok bool) {
+	return !r.HidesNullable, !r.HidesNullable && !r.conn.driver.Strict
+}
 
 func (r *processRows) ColumnTypeLength(column int) (length int64, ok bool) {
 	if r.HasLengths {

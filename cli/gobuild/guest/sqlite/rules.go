@@ -2,10 +2,7 @@ package sqlite
 
 import (
 	"database/sql/driver"
-	"fmt"
 	"reflect"
-	"runtime/debug"
-	"slices"
 	"strings"
 )
 
@@ -32,11 +29,14 @@ type Rules struct {
 	ScanType func(Column) reflect.Type
 	// HasLengths is set if columns with texts and blobs report an unlimited length.
 	HasLengths bool
+	// HidesNullable is set if columns don't report whether they may be NULL.
+	HidesNullable bool
 }
 
 // Column describes a column of a result.
 type Column struct {
 	Declared string              // its type, in upper case
+	Exact    string              // its type as the table spells it
 	HasRow   bool                // the program has read a row
 	Stored   func() driver.Value // returns its value in that row, or else in the first one
 }
@@ -70,19 +70,6 @@ func (s *Statement) OnlyPrepare() {
 	if s.verb != "EXPLAIN" && s.verb != "PRAGMA" { // most pragmas take effect when they are prepared
 		s.text, s.verb = explain+s.text, "EXPLAIN"
 	}
-}
-
-// Before reports whether the program requires an earlier version of a module than the given one.
-func Before(module string, major, minor, patch int) bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.ContainsFunc(info.Deps, func(m *debug.Module) bool {
-		if m.Path != module {
-			return false
-		}
-		var has [3]int
-		_, err := fmt.Sscanf(m.Version, "v%d.%d.%d", &has[0], &has[1], &has[2])
-		return err == nil && slices.Compare(has[:], []int{major, minor, patch}) < 0
-	})
 }
 
 // Reason returns SQLite's text for a result code, which programs look for in errors.

@@ -21,6 +21,8 @@ type Settings struct {
 	// its column in upper case.
 	WriteTime func(time.Time) driver.Value
 	Read      func(v driver.Value, declared string) driver.Value
+	// Finish converts a value last, also in a pool. It may be nil.
+	Finish func(driver.Value) driver.Value
 	// Zone is that of the times that are read, or nil for the stored one.
 	Zone *time.Location
 	// ChoosesTimes is set if an option says how times are written. A pool follows only that.
@@ -42,6 +44,7 @@ func (s *Settings) read(d Driver, file string, options url.Values) error {
 	if err := refuseEncryption(options); err != nil {
 		return err
 	}
+	s.pragmas = d.defaults()
 	if Locate != nil {
 		return s.readOfProcess(d, file, options)
 	}
@@ -53,10 +56,6 @@ func (s *Settings) read(d Driver, file string, options url.Values) error {
 	s.pragmas = append(s.pragmas, options["_pragma"]...)
 	if options.Get("mode") == "ro" {
 		s.pragmas = append(s.pragmas, "query_only = 1")
-	}
-	if !d.Strict && !strings.Contains(strings.ToLower(strings.Join(s.pragmas, "")), "foreign_keys") {
-		remark.Once("unlike its driver, a pool enforces foreign keys, takes no text in double quotes, and writes times in UTC; " +
-			"`process: true` has the driver's defaults")
 	}
 	if err := d.Configure(options, s); err != nil {
 		remark.Once("an option of the database is ignored: %s", err)
@@ -77,14 +76,17 @@ func (c *Conn) prepare(ctx context.Context) error {
 			s.WriteTime = nil
 		}
 	}
-	if text == "" && s.WriteTime == nil {
+	if s.WriteTime == nil { // without a query, a guest can still be warmed
+		if _, err := c.wholeConn.ExecContext(ctx, text, nil); err != nil {
+			return fmt.Errorf("apply the options of the database: %w", c.driver.translate(err))
+		}
 		return nil
 	}
 	recorded, err := c.value(ctx, text+"SELECT count(*) FROM sqlite_schema WHERE name = 'wasmatrix_times'")
 	switch {
 	case err != nil:
 		return fmt.Errorf("apply the options of the database: %w", err)
-	case recorded == int64(0) || s.WriteTime == nil:
+	case recorded == int64(0):
 	case Locate == nil:
 		s.WriteTime = nil
 		remark.Once("the options for writing times are ignored, because the database has times in the format of its view " +

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
 )
@@ -21,7 +20,7 @@ import (
 const provider, inMemory = "sql", "(memory)"
 
 // Locate returns the database for the file at an absolute path. It is nil unless the program is a
-// process. In a pool, all files are the app's database, with the defaults of version 0.3.
+// process. A pool has one file, which is the app's database.
 var Locate func(path string, create bool) (string, error)
 
 // Driver describes one of the usual drivers.
@@ -62,7 +61,7 @@ func (d Driver) Open(name string) (*Conn, error) {
 	}
 	c.wholeConn = opened.(wholeConn)
 	if path, _ := pathOf(file); !strings.HasPrefix(address, inMemory) {
-		c.path, _ = filepath.Abs(path) // addressOf has checked that for a process
+		c.path, _ = absolute(path) // addressOf has checked that for a process
 	}
 	if err := c.prepare(context.Background()); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -99,21 +98,31 @@ func addressOf(file string, options url.Values) (string, error) {
 	case Locate == nil && memory:
 		return "", errors.New("a pool has no databases in memory; set `process: true`, or give a file name to open the app's database")
 	case Locate == nil:
-		if firstFile.CompareAndSwap(nil, &path); filepath.Clean("/"+*firstFile.Load()) != filepath.Clean("/"+path) {
-			remark.Once("%s and all other SQLite files are one database; with `process: true`, each is its own", *firstFile.Load())
-		}
-		return provider, nil
+		return provider, useOnly(path)
 	case memory && isURI && (options.Get("cache") == "shared" || options.Get("vfs") == "memdb" && strings.HasPrefix(path, "/")):
 		return fmt.Sprintf("%s/%x%s", inMemory, sha256.Sum224([]byte(path)), raw), nil
 	case memory, path == "":
 		return fmt.Sprintf("%s/%d%s", inMemory, private.Add(1), raw), nil
 	}
-	path, err := filepath.Abs(path)
+	path, err := absolute(path)
 	if err != nil {
 		return "", err
 	}
 	name, err := Locate(path, !isURI || options.Get("mode") == "" || options.Get("mode") == "rwc")
 	return provider + "/" + name + raw, err
+}
+
+// useOnly returns an error if a pool has opened another file before.
+func useOnly(path string) error {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
+	firstFile.CompareAndSwap(nil, &path)
+	if first := *firstFile.Load(); first != path {
+		return fmt.Errorf("%s would be the same database as %s; set `process: true` to use several SQLite files", path, first)
+	}
+	return nil
 }
 
 func pathOf(file string) (path string, isURI bool) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"sync"
 	"time"
 
 	sqlite3 "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/ncruces"
@@ -47,7 +46,7 @@ func inputs(s *sqlite.Statement) int {
 	return s.Parameters
 }
 
-var defersByDefault = sync.OnceValue(func() bool { return sqlite.Before("github.com/ncruces/go-sqlite3", 0, 37, 0) })
+func defersByDefault() bool { return sqlite.Before("github.com/ncruces/go-sqlite3", 0, 37, 0) }
 
 func lock(o driver.TxOptions, option string) (string, error) {
 	switch level := sql.IsolationLevel(o.Isolation); {
