@@ -59,6 +59,7 @@ type Agent struct {
 
 	logLimits outputLimits
 	healthy   atomic.Bool
+	leaving   atomic.Bool // no scheduled run begins
 
 	life context.Context // ends with Run
 	end  context.CancelCauseFunc

@@ -47,6 +47,9 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	if i.rec.Load().GetSpec().GetProcess() {
 		return tried(i.holds(ctx, g.runProcess(timed, clock, i, module, fuel, func() { begun(); trying() })))
 	}
+	if s := i.schedule.Load(); s != nil && fact.StopsOnPartition(i.rec.Load().GetSpec()) {
+		defer s.outlastLapses(ctx)()
+	}
 	session := g.openSession(i)
 	defer g.closeSession(i, session)
 	times.watch(session)

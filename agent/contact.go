@@ -46,10 +46,11 @@ type run struct {
 	// lapsed says that contact was lost, so a new grant alone doesn't let the run go on.
 	lapsed bool
 
+	suspend chan struct{} // receives a value when contact is lost; nil if that ends the run
+
 	// Only a process has these fields.
-	kill    context.CancelCauseFunc // it takes its time after end
-	gate    *capability.Gate        // closes when the grant ends
-	suspend chan struct{}           // receives a value when contact is lost; nil if that ends the run
+	kill context.CancelCauseFunc // it takes its time after end
+	gate *capability.Gate        // closes when the grant ends
 }
 
 // lapse suspends or ends a run that has no contact.
@@ -225,8 +226,8 @@ func (c *contact) lasts(i *instance) (context.Context, context.CancelCauseFunc, 
 	return ctx, kill, gate
 }
 
-// suspendOnLapse lets the current run of a process outlast a loss of contact, behind its closed
-// gate. The channel then receives a value. stop ends that, and kills a suspended process.
+// suspendOnLapse lets the current run outlast a loss of contact, a process behind its closed gate.
+// The channel then receives a value. stop ends that, and kills a run that has not resumed.
 func (c *contact) suspendOnLapse(i *instance) (lapsed <-chan struct{}, stop func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -242,8 +243,8 @@ func (c *contact) suspendOnLapse(i *instance) (lapsed <-chan struct{}, stop func
 	}
 }
 
-// resume opens the gate of a suspended process. It reports false if ctx has ended, or if the
-// process needs a new clearance.
+// resume puts a run under the lease again, and opens the gate of a process. It reports false if ctx
+// has ended, or if the run needs a new clearance.
 func (c *contact) resume(ctx context.Context, i *instance) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,7 +253,9 @@ func (c *contact) resume(ctx context.Context, i *instance) bool {
 	}
 	r := c.runs[i]
 	r.lapsed = false
-	r.gate.OpenUntil(c.until)
+	if r.gate != nil {
+		r.gate.OpenUntil(c.until)
+	}
 	return true
 }
 

@@ -38,7 +38,11 @@ type schedule struct {
 	times  fact.Schedule
 	holder string // of its claims
 
+	turn runTurn
+
 	triggers chan trigger
+	// Until then, the host that the instance has left may continue its last run.
+	triggersFrom time.Time
 }
 
 // followSchedule runs the guests of an instance with a schedule until it is stopped.
@@ -51,6 +55,7 @@ func (s *supervisor) followSchedule() end {
 		return s.notBegun(err)
 	}
 	runs := &schedule{supervisor: s, times: times, holder: uuid.NewString(), triggers: make(chan trigger)}
+	runs.turn.leaving = &s.agent.leaving
 	s.schedule.Store(runs)
 	runs.begin()
 	for runs.awaitDue() {
@@ -81,6 +86,9 @@ func (s *schedule) begin() {
 	rec.ScheduledRuns = runs
 	interrupted := runs.LastResult == pb.RunResult_RUN_RESULT_RUNNING
 	s.announce(rec)
+	if interrupted && s.relocated && fact.StopsOnPartition(rec.GetSpec()) {
+		s.triggersFrom = time.Now().Add(suspendedFor)
+	}
 	if interrupted {
 		s.finish(end{began: true, why: "its node went down or the instance moved during the run"})
 	}
@@ -127,11 +135,19 @@ func (s *schedule) nextAt() *timestamppb.Timestamp {
 // run runs a guest for the time that is due. Times that come meanwhile are skipped.
 func (s *schedule) run() {
 	at, decision, ok := s.claim()
-	if !ok || at.Before(s.rec.Load().GetScheduledRuns().GetNextAt().AsTime()) { // the clock may have been set back
+	if !ok {
+		return
+	}
+	defer s.turn.end()
+	if at.Before(s.rec.Load().GetScheduledRuns().GetNextAt().AsTime()) { // the clock may have been set back
 		return
 	}
 	if earlier := decision.GetEarlier(); earlier != nil {
-		s.skip(earlier.GetClaimedAt().AsTime(), "it may have started before a move, an update or a restart")
+		reason := "it may have started before a move, an update or a restart"
+		if decision.GetHeld() {
+			reason = "it is held since a restore, until `wasmatrix queue release " + s.rec.Load().GetSpec().GetApp() + "`"
+		}
+		s.skip(earlier.GetClaimedAt().AsTime(), reason)
 		return
 	}
 	err := s.start(at)

@@ -115,11 +115,11 @@ func newTimeTraveler(t *testing.T, dir string, module []byte) *timeTraveler {
 	}}
 }
 
-// follow starts an instance with a schedule.
+// follow starts an instance with a schedule that needs no leader.
 func (h *timeTraveler) follow(schedule string, order *pb.StartOrder, args ...string) string {
 	h.t.Helper()
 	s := spec(h.hash, args...)
-	s.Schedule, s.RestartPolicy.PolicyType = schedule, onSchedule
+	s.Schedule, s.RestartPolicy.PolicyType, s.KeepsSchedule = schedule, onSchedule, true
 	order.InstanceId = newID()
 	h.order(s, order)
 	return order.GetInstanceId()
@@ -283,12 +283,13 @@ func TestInterruptedRunIsNotRepeated(t *testing.T) {
 	})
 }
 
-// once starts an instance whose runs must not happen twice, and waits until its first run is due.
-func (h *timeTraveler) once() (id string) {
+// once starts a schedule as version 0.7 has stored it by default, and waits until its first run is
+// due. A run sleeps for some milliseconds.
+func (h *timeTraveler) once(sleep string) (id string) {
 	h.t.Helper()
 	id = newID()
-	s := spec(h.hash, "sleep", "60000")
-	s.Schedule, s.RestartPolicy.PolicyType, s.OnPartition = "@hourly", onSchedule, pb.OnPartition_ON_PARTITION_STOP
+	s := spec(h.hash, "sleep", sleep)
+	s.Schedule, s.RestartPolicy.PolicyType, s.OnPartition = "@hourly", onSchedule, pb.OnPartition_ON_PARTITION_KEEP
 	h.order(s, &pb.StartOrder{InstanceId: id})
 	time.Sleep(time.Hour + time.Second)
 	wantRuns(h.t, h.runs(id), noResult, "01:00:00", 0, 0, 0) // the node has no contact with the leader
@@ -307,11 +308,11 @@ func (h *timeTraveler) clear(id string) {
 func TestRunsThatMustNotHappenTwiceNeedTheLeader(t *testing.T) {
 	withAgent(t, func(h *timeTraveler) {
 		t := h.t
-		id := h.once()
+		id := h.once("60000")
 		h.clear(id)
 		time.Sleep(time.Second)
 		wantRuns(t, h.runs(id), runRuns, "02:00:00", 0, 0, 0)
-		time.Sleep(10 * time.Second)
+		time.Sleep(10*time.Second + suspendedFor)
 		wantRuns(t, h.runs(id), runFailed, "02:00:00", 0, 1, 0)
 		if why := h.runs(id).GetLastError(); why != errNoContact.Error() {
 			t.Errorf("it failed with %q", why)
@@ -322,10 +323,92 @@ func TestRunsThatMustNotHappenTwiceNeedTheLeader(t *testing.T) {
 	})
 }
 
+func TestRunOutlastsSlowElections(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		id := h.once("60000")
+		for range 3 {
+			h.clear(id)
+			time.Sleep(25 * time.Second)
+		}
+		wantRuns(h.t, h.runs(id), runSucceeded, "02:00:00", 1, 0, 0)
+	})
+}
+
+func TestRunWithoutContactEndsBeforeTheNextIsDue(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		id := h.once("7200000")
+		for range 3580 { // contact lasts until 01:59:50
+			h.clear(id)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(13 * time.Second)
+		wantRuns(h.t, h.runs(id), runRuns, "02:00:00", 0, 0, 0)
+		time.Sleep(2 * time.Second)
+		wantRuns(h.t, h.runs(id), runFailed, "02:00:00", 0, 1, 0)
+	})
+}
+
+func TestTriggerWaitsWhileTheFormerHostMayContinueARun(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		id, s := newID(), spec(h.hash)
+		s.Schedule, s.RestartPolicy.PolicyType = "@hourly", onSchedule
+		from := &pb.Instance{ScheduledRuns: &pb.ScheduledRuns{LastResult: runRuns}}
+		h.order(s, &pb.StartOrder{InstanceId: id, Generation: 2, MovedFrom: from})
+		trigger := func() error {
+			time.AfterFunc(time.Second, func() { h.clear(id) })
+			_, err := (&agentService{agent: h.Agent}).StartRun(h.t.Context(),
+				&pb.StartRunRequest{Fence: fence, InstanceId: id, TriggerId: newID()})
+			return err
+		}
+		wantCode(h.t, trigger(), rpc.CommunicationFailure)
+		time.Sleep(suspendedFor)
+		if err := trigger(); err != nil {
+			h.t.Error(err)
+		}
+	})
+}
+
+// The gap between two runs is shorter than the time between two questions of the leader.
+func TestMoveDelaysTheNextRunAndLearnsOfTheCurrentOne(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		t := h.t
+		id := h.follow("* * * * *", &pb.StartOrder{}, "sleep", "59990")
+		time.Sleep(time.Minute + 58500*time.Millisecond)
+		for _, want := range []bool{true, true, false, false} {
+			resp, err := (&agentService{agent: h.Agent}).QueryInstance(t.Context(),
+				&pb.NodeAgentServiceQueryInstanceRequest{InstanceId: id, Fence: fence, DelayRuns: durationpb.New(5 * time.Second)})
+			if err != nil || resp.GetInRun() != want {
+				t.Fatalf("at %s: %v, %v", time.Now(), resp, err)
+			}
+			time.Sleep(time.Second)
+		}
+		wantRuns(t, h.runs(id), runSucceeded, "00:02:00", 1, 0, 0)
+		time.Sleep(5 * time.Second) // the move has failed
+		wantRuns(t, h.runs(id), runRuns, "00:03:00", 1, 0, 0)
+	})
+}
+
+func TestShutdownWaitsForRunsButNotForever(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		t := h.t
+		short := h.follow("* * * * *", &pb.StartOrder{}, "sleep", "50000")
+		endless := h.follow("* * * * *", &pb.StartOrder{}, "sleep", "3600000")
+		time.Sleep(time.Minute + time.Second)
+		began := time.Now()
+		within, await := h.EndSchedules()
+		await()
+		if took := time.Since(began); took != 5*time.Minute || within != took {
+			t.Errorf("it has announced %s, and taken %s", within, took)
+		}
+		wantRuns(t, h.runs(short), runSucceeded, "00:02:00", 1, 0, 0)
+		wantRuns(t, h.runs(endless), runRuns, "00:07:00", 0, 0, 5)
+	})
+}
+
 func TestRunWaitsForItsClaimAndIsSkippedIfAnotherWasFirst(t *testing.T) {
 	withAgent(t, func(h *timeTraveler) {
 		t := h.t
-		id := h.once()
+		id := h.once("60000")
 		h.boss.queue(rpc.Errorf(rpc.NoLeader, "try again"), &pb.ClaimRunResponse{Earlier: &pb.Claim{ClaimedAt: timestamppb.Now()}})
 		h.clear(id)
 		time.Sleep(time.Second)
@@ -364,7 +447,7 @@ func TestRunsNeedMostVotersAlsoIfTheLeaderKnowsNoClaims(t *testing.T) {
 		t := h.t
 		h.boss.queue(status.Error(codes.Unimplemented, "unknown service"))
 		h.voters.(*electorate).set(Voter{NodeID: "n1"}, Voter{NodeID: "n2"}, Voter{NodeID: "n3"})
-		id := h.once()
+		id := h.once("60000")
 		h.clear(id)
 		time.Sleep(witnessPatience + time.Second)
 		wantRuns(t, h.runs(id), runFailed, "02:00:00", 0, 1, 0)
@@ -404,7 +487,7 @@ func TestScheduleOfABrokenModuleIsRejected(t *testing.T) {
 func TestManySchedulesStartAtOnce(t *testing.T) {
 	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = t.TempDir() })
 	s := spec(h.push(actor(t)))
-	s.Schedule, s.RestartPolicy.PolicyType = "@yearly", onSchedule
+	s.Schedule, s.RestartPolicy.PolicyType, s.KeepsSchedule = "@yearly", onSchedule, true
 	h.Resume(nil)
 	due := timestamppb.New(time.Now().Add(5 * time.Second))
 	req := &pb.NodeAgentServiceStartInstanceRequest{Fence: fence, Spec: s}

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -18,23 +19,30 @@ const (
 	witnessPatience = 5 * time.Second
 	// claimAgain is the pause before the next attempt.
 	claimAgain = 500 * time.Millisecond
+	// nextRunMargin is how long before the next run a run without contact ends, since the clock of
+	// another host may be ahead.
+	nextRunMargin = 5 * time.Second
 )
 
-// claim waits until the voters have decided whether this instance may start the run that is due.
-// That run stands for all times up to at. Runs that may happen twice need no decision. claim
-// reports false if the instance must end.
+// claim waits until no move delays the run that is due, and the voters have decided whether this
+// instance may start it. That run stands for all times up to at. Runs that may happen twice need no
+// decision. claim reports false if the instance must end. Otherwise, the caller must end the turn.
 func (s *schedule) claim() (at time.Time, decision *pb.ClaimRunResponse, ok bool) {
-	if !fact.StopsOnPartition(s.rec.Load().GetSpec()) {
-		return s.now(), nil, true
-	}
-	for told := false; s.agent.contact.awaitFresh(s.instance); told = true {
-		at = s.now()
-		decision, err := s.claimOnce(at)
-		if err == nil {
-			return at, decision, true
-		}
-		if !told && s.ctx.Err() == nil {
-			s.agent.log.Info("a scheduled run waits for the voters", "instance_id", s.id, "err", err)
+	for told := false; s.agent.contact.awaitFresh(s.instance); {
+		if s.turn.begin() {
+			at = s.now()
+			if !fact.StopsOnPartition(s.rec.Load().GetSpec()) {
+				return at, nil, true
+			}
+			decision, err := s.claimOnce(at)
+			if err == nil {
+				return at, decision, true
+			}
+			s.turn.end()
+			if !told && s.ctx.Err() == nil {
+				s.agent.log.Info("a scheduled run waits for the voters", "instance_id", s.id, "err", err)
+			}
+			told = true
 		}
 		if !retry.Pause(s.ctx, claimAgain) {
 			break
@@ -75,4 +83,47 @@ func (s *schedule) witness() error {
 		return fmt.Errorf("only %d of %d voters know about the run, which must not happen twice: %w", know, len(order.VoterIds), err)
 	}
 	return nil
+}
+
+// outlastLapses lets the current run continue through a slow election, or a restart of the only
+// voter. Its claim keeps other hosts from repeating it, so ending it would only lose its work. The
+// run still ends before another host can start the next one, and after suspendedFor without
+// contact. The caller must call the returned function before the run's context is released.
+func (s *schedule) outlastLapses(ctx context.Context) (stop func()) {
+	left := fact.MaxRun
+	if next := s.rec.Load().GetScheduledRuns().GetNextAt(); next != nil {
+		left = next.AsTime().Sub(s.now()) - nextRunMargin
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	lapsed, needContact := s.agent.contact.suspendOnLapse(s.instance)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer needContact()
+		for {
+			select {
+			case <-lapsed:
+				if !s.regainContact(ctx) {
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// regainContact reports whether the leader clears the current run within suspendedFor.
+func (s *schedule) regainContact(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, suspendedFor)
+	defer cancel()
+	for ctx.Err() == nil && s.agent.contact.awaitWithin(ctx, s.instance) {
+		if s.agent.contact.resume(ctx, s.instance) {
+			return true
+		}
+	}
+	return false
 }

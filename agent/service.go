@@ -44,6 +44,10 @@ func (s *agentService) QueryInstance(
 		sure, err := s.agent.vouchFor(ctx, req.GetFence(), req.GetInstanceIds())
 		return &pb.NodeAgentServiceQueryInstanceResponse{Instances: sure}, err
 	}
+	inRun, err := s.agent.delayRuns(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	rec := s.agent.facts.get(req.GetInstanceId())
 	if rec == nil {
 		return nil, s.agent.self.notFound(req.GetInstanceId())
@@ -53,7 +57,9 @@ func (s *agentService) QueryInstance(
 			rec = fact.WithUsage(rec, now.GetUsage())
 		}
 	}
-	return &pb.NodeAgentServiceQueryInstanceResponse{Instance: rec, Preparation: s.agent.preparation(rec.GetInstanceId())}, nil
+	return &pb.NodeAgentServiceQueryInstanceResponse{
+		Instance: rec, Preparation: s.agent.preparation(rec.GetInstanceId()), InRun: inRun,
+	}, nil
 }
 
 // ListInstances implements the RPC of that name. All pages come from one snapshot.

@@ -51,6 +51,12 @@ func (s *schedule) runTriggered(t trigger) {
 	if fact.StopsOnPartition(s.rec.Load().GetSpec()) && !s.agent.contact.awaitFresh(s.instance) {
 		return // the instance ends
 	}
+	if time.Now().Before(s.triggersFrom) || !s.turn.begin() {
+		t.answer <- rpc.Errorf(rpc.CommunicationFailure, "%s is moving, or its node is shutting down; try again",
+			s.rec.Load().GetSpec().GetName())
+		return
+	}
+	defer s.turn.end()
 	runs.LastTriggerId = t.id
 	err := s.record(runs, timestamppb.New(time.Now().Truncate(time.Second)))
 	if t.answer <- err; err != nil {

@@ -223,7 +223,7 @@ func FromInstance(i *pb.Instance) Instance {
 		CPUHard:           spec.GetCpuHard(),
 		Fuel:              spec.GetFuel(),
 		RunTimeoutSeconds: spec.GetRunTimeout().AsDuration().Seconds(),
-		OnPartition:       onPartition(spec.GetOnPartition()),
+		OnPartition:       onPartition(spec),
 		RestartAt:         timeOf(i.GetRestartAt()),
 		Schedule:          spec.GetSchedule(),
 		ScheduledRuns:     fromScheduledRuns(i.GetScheduledRuns()),
@@ -255,9 +255,9 @@ func FromInstances(all []*pb.Instance) []Instance {
 // StatusName returns the name of a status, for example "running".
 func StatusName(s pb.InstanceStatus) string { return word(s.String(), "INSTANCE_STATUS_") }
 
-// onPartition returns "stop" or, by default, "keep".
-func onPartition(o pb.OnPartition) string {
-	if o == pb.OnPartition_ON_PARTITION_STOP {
+// onPartition returns "stop" or "keep".
+func onPartition(spec *pb.InstanceSpec) string {
+	if fact.StopsOnPartition(spec) {
 		return "stop"
 	}
 	return "keep"

@@ -15,6 +15,8 @@ type Queue struct {
 	Waiting uint64 `json:"waiting"`
 	Running uint64 `json:"running"`
 	Dead    uint64 `json:"dead"`
+	// Held jobs have come with a restore or a load, and run only when they are released.
+	Held uint64 `json:"held"`
 	// What its jobs count against the quota.
 	SizeBytes uint64 `json:"size_bytes"`
 	// For how long the next job has been due.
@@ -26,7 +28,7 @@ type Queue struct {
 // Job is a job that hasn't been finished.
 type Job struct {
 	ID string `json:"id"`
-	// "waiting", "running" or "dead".
+	// "waiting", "running", "held" or "dead".
 	State string `json:"state"`
 	// How often it was started, and how often it has failed since it was sent or retried.
 	Attempt  uint32 `json:"attempt"`
@@ -47,7 +49,7 @@ func FromQueues(all []*pb.Queue) []Queue {
 	for _, q := range all {
 		list = append(list, Queue{
 			Name: q.GetName(), Waiting: q.GetWaiting(), Running: q.GetRunning(), Dead: q.GetDead(), SizeBytes: q.GetSizeBytes(),
-			LagSeconds: q.GetLag().AsDuration().Seconds(), Workers: q.GetWorkers(),
+			LagSeconds: q.GetLag().AsDuration().Seconds(), Workers: q.GetWorkers(), Held: q.GetHeld(),
 		})
 	}
 	return list

@@ -111,9 +111,11 @@ func appCommand() *cli.Command {
 			},
 			{
 				Name: "clone", Usage: "copy an app's data to a new app", ArgsUsage: "APP NEW",
-				Description: "The copy is from a single point in time, and excludes pending jobs, routes and secrets. Copied blobs use\n" +
-					"no extra disk space. To use the copy, deploy an app named NEW.",
-				Flags: client.Flags(to()), Action: client.Action(appdata.Clone),
+				Description: "The copy is from a single point in time, and excludes pending jobs and alarms, routes and secrets.\n" +
+					"Copied blobs use no extra disk space. To use the copy, deploy an app named NEW.",
+				Flags: client.Flags(to(),
+					&cli.BoolFlag{Name: "old-alarms", Usage: "let the copy run the pending alarms of the app's objects, too"}),
+				Action: client.Action(appdata.Clone),
 			},
 			{
 				Name: "erase-history", Usage: "erase deleted and overwritten data of an app from the history", ArgsUsage: "APP",

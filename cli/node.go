@@ -29,6 +29,8 @@ func nodeCommand() *cli.Command {
 				Usage:     "move all instances off a node and stop placing new ones there",
 				ArgsUsage: "NAME",
 				Description: "Each instance starts on another node before it stops on this one, unless it must not run twice.\n" +
+					"A cron job moves when its run has ended. The command waits for that until the job's --run-timeout, or for\n" +
+					"five minutes if it has none. Without --timeout, the command waits for up to an hour.\n" +
 					"Instances with --restart never aren't moved. The command then fails and names them, but the node remains\n" +
 					"drained.\n\n" +
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
@@ -81,10 +83,14 @@ func drain(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	if err := allowForMoves(ctx, c); err != nil {
+		return err
+	}
 	resp, err := client.Ask(ctx, c, c.Control.DrainNode, &pb.DrainNodeRequest{Node: args[0], UntilResumed: c.Bool("until-resume")})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		return rpc.Errorf(rpc.Timeout,
-			"node %s is not fully drained yet; run the command again with a longer --timeout: %w", args[0], err)
+			"node %s is not fully drained yet, perhaps because a cron job runs; run the command again with a longer --timeout: %w",
+			args[0], err)
 	}
 	if err != nil {
 		return err
@@ -97,6 +103,14 @@ func drain(ctx context.Context, c *client.Client) error {
 			len(left), len(left)+len(resp.GetMoved()), left[0].GetInstanceId(), left[0].GetMessage())
 	}
 	return nil
+}
+
+// allowForMoves extends the default timeout. A missing leader is still reported after the usual
+// time.
+func allowForMoves(ctx context.Context, c *client.Client) error {
+	_, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+	c.AllowForData()
+	return err
 }
 
 func printDrained(c *client.Client, node string, resp *pb.DrainNodeResponse) error {
@@ -151,11 +165,9 @@ func removeNode(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	// A missing leader is reported after the usual time.
-	if _, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{}); err != nil {
+	if err := allowForMoves(ctx, c); err != nil {
 		return err
 	}
-	c.AllowForData()
 	var resp *pb.RemoveNodeResponse
 	err = c.WithFailover(ctx, func(ctx context.Context, c *client.Client) (err error) { // its node may be the one that ends
 		resp, err = client.Ask(ctx, c, c.Operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})

@@ -13,7 +13,7 @@ const queueHelp = "QUEUE is APP/NAME, or NAME if only one queue has that name."
 func queueCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "queue",
-		Usage:     "list, send, retry and purge jobs",
+		Usage:     "list, send, retry, release and purge jobs",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -48,10 +48,21 @@ func queueCommand() *cli.Command {
 				Flags: client.Flags(), Action: client.Action(queue.Retry),
 			},
 			{
+				Name: "release", Usage: "run the jobs and cron jobs that a restore or a load has held", ArgsUsage: "APP|QUEUE",
+				Description: queueHelp + "\n" +
+					"Held jobs may have run before. A job with a delay waits for its time again. To run single jobs, use\n" +
+					"`wasmatrix queue retry QUEUE JOB`.",
+				Flags:  client.Flags(&cli.BoolFlag{Name: "all", Usage: "release all apps and queues"}),
+				Action: client.Action(queue.Release),
+			},
+			{
 				Name: "purge", Usage: "delete the dead jobs of a queue", ArgsUsage: "QUEUE [JOB...]",
 				Description: queueHelp + "\n" +
 					"With JOB ids, those jobs are deleted, whatever their state. The guest of a running job is interrupted.",
-				Flags:  client.Flags(&cli.BoolFlag{Name: "all", Usage: "also delete pending and running jobs"}),
+				Flags: client.Flags(
+					&cli.BoolFlag{Name: "all", Usage: "also delete pending, running and held jobs"},
+					&cli.BoolFlag{Name: "held", Usage: "delete the held jobs instead of the dead ones"},
+				),
 				Action: client.Action(queue.Purge),
 			},
 		},

@@ -25,12 +25,13 @@ func TestReferenceIsUpToDate(t *testing.T) {
 // command must not confirm anything destructive, or change a list: WASMATRIX_QUIET is for tokens.
 // WASMATRIX_NAME is the name of a node, so only agent reads it.
 func flagOnly(command, flag string) bool {
-	if strings.HasPrefix(command, "queue ") && slices.Contains([]string{"all", "dead", "limit", "delay", "key"}, flag) {
+	if strings.HasPrefix(command, "queue ") && slices.Contains([]string{"all", "dead", "held", "limit", "delay", "key"}, flag) {
 		return true
 	}
 	if slices.Contains(strings.Fields(map[string]string{
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
 		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin run-timeout", "dns set": "adopt",
+		"app clone":    "old-alarms",
 		"app previews": "domain ttl public basic-auth secret plain allow provider schedules old-jobs old-alarms",
 	}[strings.Replace(command, "app logs", "logs", 1)]), flag) {
 		return true
@@ -47,7 +48,7 @@ func flagOnly(command, flag string) bool {
 		return command != "agent"
 	case "to":
 		return command != "operator raft transfer" // the variable is for a node
-	case "baseline", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
+	case "baseline", "keep-changed", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
 		return true
 	case "data", "complete", "incomplete": // the same
 		return true

@@ -225,7 +225,8 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 		c.IO.Remark("%s", file.Doubt)
 	}
 	if jobs := file.Jobs(); jobs > 0 {
-		c.IO.Remark("%s has %s, which the workers of %s will run; for a copy, add --without-jobs", path,
+		c.IO.Remark("%s has %s; those that don't wait in %s already are held until `wasmatrix queue release %[3]s`, "+
+			"and --without-jobs leaves them out", path,
 			output.Count(jobs, "waiting job"), name)
 	}
 	old, _, err := database.LookUp(ctx, c)

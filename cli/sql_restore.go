@@ -112,8 +112,7 @@ func restorationOf(ctx context.Context, c *client.Client) (*restoration, error) 
 // is from a file.
 func (r *restoration) confirm(ctx context.Context, c *client.Client, then *pb.DatabaseSummary) error {
 	if r.target != r.name && hasQueues(ctx, c, r.name) {
-		c.IO.Remark("workers of %s would run the jobs that %s had then; to leave them out, restore under a name without workers, "+
-			"and copy that with --dump and --load --without-jobs", r.target, r.name)
+		c.IO.Remark("the jobs that %s had then are held in %s until `wasmatrix queue release %[2]s`", r.name, r.target)
 	}
 	if r.old == nil {
 		if r.target == r.name {

@@ -52,6 +52,9 @@ func (a *appService) RestoreApp(ctx context.Context, req *pb.RestoreAppRequest) 
 		if err := l.rollouts.fit(next); err != nil {
 			resp.Misfit = err.Error()
 		}
+		if err := s.holdSchedules(ctx, next); err != nil {
+			return nil, err
+		}
 		missing = slices.Concat(release.History{next}, saved)
 	case h[0].GetRestoredFrom() != saved.Current().GetReleaseId(), h[0].GetFailure() != nil:
 		return &pb.RestoreAppResponse{Kept: true}, nil

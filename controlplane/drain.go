@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -26,9 +28,17 @@ const moveAtOnce = 16
 // one may still be compiling, and a node that shuts down has little time.
 const previewsWait = 5 * time.Second
 
+const (
+	// runLook is how often a move asks whether a scheduled run has ended.
+	runLook = 250 * time.Millisecond
+	// runsDelayed is how long each such question delays the next run. The move begins in that time.
+	// If it fails, the schedule continues by itself.
+	runsDelayed = 5 * time.Second
+)
+
 // DrainNode stops placing instances on a node, then moves each of its instances: it starts the
-// instance on another node and then stops it here. Instances with restart policy never are not
-// moved. With resume, the node accepts instances again.
+// instance on another node and then stops it here. A schedule moves when its run has ended.
+// Instances with restart policy never are not moved. With resume, the node accepts instances again.
 func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error) {
 	l, err := s.leading()
 	if err != nil {
@@ -83,6 +93,7 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 		mu      sync.Mutex // guards resp
 		resp    = &pb.DrainNodeResponse{}
 		g       errgroup.Group
+		inRuns  errgroup.Group // they wait for minutes, so they must not hold up the others
 		placing sync.WaitGroup
 	)
 	g.SetLimit(moveAtOnce)
@@ -104,7 +115,11 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 			}
 			return nodes, err
 		}
-		g.Go(func() error {
+		group := &g
+		if fact.InRun(i) && reason != setAside.reason {
+			group = &inRuns
+		}
+		group.Go(func() error {
 			defer placed()
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
@@ -124,7 +139,7 @@ func (mv *mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 			return nil
 		})
 	}
-	_ = g.Wait() // each failure is in the response
+	_, _ = g.Wait(), inRuns.Wait() // each failure is in the response
 	return resp
 }
 
@@ -149,6 +164,11 @@ func (mv *mover) move(
 	}
 	if err := mv.leases.waitEnded(ctx, i.GetSpec()); err != nil { // an earlier leader may have moved it already
 		return nil, err
+	}
+	if reason != setAside.reason { // a run on a sick host may hang
+		if err := mv.awaitRun(ctx, i); err != nil {
+			return nil, err
+		}
 	}
 	var call *ledger.Call
 	err := evictor.insist(ctx, i.GetSpec().GetName(), func() (err error) {
@@ -208,6 +228,40 @@ func (mv *mover) move(
 			"reason": reason}),
 	})
 	return call.Instance, nil
+}
+
+// awaitRun waits until an instance is between two scheduled runs, for at most [fact.RunWithin].
+func (mv *mover) awaitRun(ctx context.Context, i *pb.Instance) error {
+	if !fact.HasSchedule(i.GetSpec()) {
+		return nil
+	}
+	for end := time.Now().Add(fact.RunWithin(i.GetSpec())); mv.delayRuns(ctx, i) && time.Now().Before(end); {
+		if !retry.Pause(ctx, runLook) {
+			return rpc.Errorf(rpc.Timeout, "a run of %s is still in progress; try again when it has ended: %w",
+				i.GetSpec().GetName(), ctx.Err())
+		}
+	}
+	return nil
+}
+
+// delayRuns tells the agent of a schedule to start no run for a while, and reports whether a run is
+// worth waiting for. If the agent doesn't answer, its last report counts.
+func (mv *mover) delayRuns(ctx context.Context, i *pb.Instance) (inRun bool) {
+	now := mv.ledger.Get(i.GetInstanceId())
+	m, _ := mv.nodes.member(i.GetNodeId())
+	node, _ := mv.fsm.Node(i.GetNodeId()) // one that leaves has waited for its runs by itself
+	if now.GetNodeId() != i.GetNodeId() || !live(now) || !reachable(m) || gone(node) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	resp, err := mv.nodes.agent(m).QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{
+		InstanceId: i.GetInstanceId(), Fence: mv.term.fenceFor(m.NodeID), DelayRuns: durationpb.New(runsDelayed),
+	})
+	if err != nil {
+		return fact.InRun(now)
+	}
+	return resp.GetInRun() || fact.InRun(resp.GetInstance())
 }
 
 // compileOn has a node compile the module of an instance while that still serves. If that fails,

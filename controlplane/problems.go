@@ -129,7 +129,7 @@ func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier,
 	all := slices.Concat(
 		problem.OfProviders(api.FromProviders(providers.GetProviders())), problem.OfCertificates(routes),
 		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
-		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now),
+		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now), problem.OfHeld(records, s.isHeld),
 		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
 		problem.OfProcesses(records, s.board.stuck), s.problemsOfData(ctx, records, apps),
 	)

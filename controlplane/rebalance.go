@@ -203,8 +203,7 @@ func (b *balancer) busy(records []*pb.Instance) func(*pb.Instance) string {
 			return "a command is using its data"
 		case starts[name] || i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING:
 			return "it is starting"
-		case fact.HasSchedule(i.GetSpec()) &&
-			(runs.GetLastResult() == pb.RunResult_RUN_RESULT_RUNNING || time.Until(runs.GetNextAt().AsTime()) < runMargin):
+		case fact.HasSchedule(i.GetSpec()) && (fact.InRun(i) || time.Until(runs.GetNextAt().AsTime()) < runMargin):
 			return "a scheduled run is in progress or due"
 		}
 		return ""

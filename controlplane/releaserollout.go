@@ -84,8 +84,10 @@ func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.Star
 	rel, history := r.release, r.apps.history(r.release.GetApp())
 	if rel.GetRemoval() && state == pb.UpdateState_UPDATE_STATE_SUCCEEDED {
 		r.keepStoreNames(history)
-		ended := raftfsm.PutSetting(raftfsm.SettingMaintenance(rel.GetApp()), "")
-		if store(r.term, r.log, func(c *pb.Command) (*pb.Command, error) { return c, nil }, ended) &&
+		unset := func(key string) bool {
+			return store(r.term, r.log, func(c *pb.Command) (*pb.Command, error) { return c, nil }, raftfsm.PutSetting(key, ""))
+		}
+		if unset(raftfsm.SettingMaintenance(rel.GetApp())) && unset(raftfsm.SettingHeld(rel.GetApp())) &&
 			r.resetPreviewRules(rel.GetApp()) && r.drop(history) {
 			r.announce("app.removed")
 		}

@@ -6,17 +6,13 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-const (
-	// workWithin is how long a release waits for the work of an old task or schedule, unless that has
-	// a time limit of its own. Some commands that are never restarted also never end.
-	workWithin = 5 * time.Minute
-	// taskLook is how often the leader looks at tasks that have outlasted their releases.
-	taskLook = time.Second
-)
+// taskLook is how often the leader looks at tasks that have outlasted their releases.
+const taskLook = time.Second
 
 // awaits returns the [rollout.Goal.Awaits] of a release. Who removes an app or cancels a release
 // wants its instances to end now.
@@ -26,8 +22,8 @@ func (ro *rollouts) awaits(r *pb.Release) func(*pb.Instance) bool {
 		if how := c.canceled(); r.GetRemoval() || release.Pauses(r) || how != nil && how.next == "" {
 			return false
 		}
-		limited := i.GetSpec().GetRunTimeout().AsDuration() > 0 && i.GetStartedAt().AsTime().Before(began.Add(workWithin))
-		return limited || time.Since(began) < workWithin
+		limited := i.GetSpec().GetRunTimeout().AsDuration() > 0 && i.GetStartedAt().AsTime().Before(began.Add(fact.WorkWithin))
+		return limited || time.Since(began) < fact.WorkWithin
 	}
 }
 

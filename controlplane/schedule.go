@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -46,6 +48,9 @@ func (c *scheduleService) ClaimRun(ctx context.Context, req *pb.ClaimRunRequest)
 	}
 	if err := rpc.OnlyNode(ctx, i.GetNodeId()); err != nil {
 		return nil, err
+	}
+	if s.isHeld(i.GetSpec()) {
+		return &pb.ClaimRunResponse{Earlier: req.GetClaim(), Held: true}, nil
 	}
 	if old := s.ledger.ReplacedBy(i, false, time.Now()); len(old) > 0 { // their runs would overlap
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%s, which this one replaces, has not ended yet; try again", describe(old))
@@ -111,6 +116,38 @@ func (c *scheduleService) KeepClaim(ctx context.Context, req *pb.KeepClaimReques
 		return nil, rpc.Errorf(rpc.ResourceExhausted, "node %s can't store a claim: %w", c.server.cfg.NodeName, err)
 	}
 	return &pb.KeepClaimResponse{Earlier: earlier}, nil
+}
+
+// holdSchedules holds the schedules of an app that is about to be restored. The cluster that it
+// comes from may still run them, and shares no claims with this one.
+func (s *Server) holdSchedules(ctx context.Context, r *pb.Release) error {
+	if !slices.ContainsFunc(fact.SpecsOf(r.GetComponents()), fact.HasSchedule) {
+		return nil
+	}
+	return putSetting(ctx, s.cluster, raftfsm.SettingHeld(r.GetApp()), "yes")
+}
+
+// isHeld reports whether the runs of a spec are skipped until somebody releases them. Those that
+// may happen twice need no claim, and are never held.
+func (s *Server) isHeld(spec *pb.InstanceSpec) bool {
+	return fact.HasSchedule(spec) && fact.StopsOnPartition(spec) && s.fsm.Setting(raftfsm.SettingHeld(spec.GetApp())) != ""
+}
+
+// ReleaseSchedules implements the RPC of that name.
+func (c *scheduleService) ReleaseSchedules(
+	ctx context.Context, req *pb.ReleaseSchedulesRequest,
+) (*pb.ReleaseSchedulesResponse, error) {
+	s, mark := c.server, raftfsm.SettingHeld(req.GetApp())
+	if _, err := s.leading(); err != nil {
+		return nil, err
+	}
+	if s.fsm.Setting(mark) == "" {
+		return &pb.ReleaseSchedulesResponse{}, nil
+	}
+	if err := putSetting(ctx, s.cluster, mark, ""); err != nil {
+		return nil, err
+	}
+	return &pb.ReleaseSchedulesResponse{Released: true}, nil
 }
 
 // checkOneSchedule returns an error if an update would make several instances follow a schedule:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -75,6 +76,7 @@ func (g *updateGoal) Look(p *rollout.Part) *pb.StartFailure {
 	if p.Step.Failed != nil {
 		return endedEarly(p.Step.Failed)
 	}
+	p.Step.AwaitRuns(time.Since(g.update.GetStartedAt().AsTime()))
 	unproven, finishing := rollout.Unproven(g.update, named)
 	p.Step.Unproven, p.Step.JobsWithin, g.someWillEnd = unproven, rollout.JobsWithin(named), unproven+finishing > 0
 	switch starts := len(p.Step.Starts); {

@@ -23,6 +23,7 @@ func jobsApp(t *testing.T, worker string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "wasmatrix.yaml")
 	app := fmt.Sprintf(`app: shop
+private-subjects: false
 components:
   api: {module: %[1]q, http: /, count: 3, capability: {sql: [sql:read, sql:write], queue: [queue:send], messaging: [msg:publish]}}
   worker: {module: %[1]q, capability: {sql: [sql:read, sql:write]}, %[2]s}
@@ -224,7 +225,27 @@ func TestSnapshotsContainJobs(t *testing.T) {
 	n = product.Form(t, 1).Any()
 	n.JSON(new(any), "operator", "snapshot", "restore", "--force", "--timeout", "2m", file)
 	query(t, n, "shop", "INSERT INTO gate VALUES (1)")
+	n.JSON(new(any), "queue", "purge", "mail") // only dead jobs
+	mustRefuse(t, n, "exclude each other", "queue", "purge", "--held", "--all", "mail")
+	mustRefuse(t, n, "give one APP or QUEUE", "queue", "release")
+	releaseJobs(t, n, 1)
 	awaitRuns(t, n, "hold:1::0 hold:2::1")
+
+	n.Kill()
+	n = product.Form(t, 1).Any()
+	n.JSON(new(any), "operator", "snapshot", "restore", "--force", "--timeout", "2m", file)
+	n.JSON(new(any), "queue", "send", "--delay", "1h", "mail", "later")
+	n.JSON(new(any), "queue", "purge", "--held", "mail")
+	releaseJobs(t, n, 0)
+	awaitQueue(t, n, "1 0 0")
+}
+
+func releaseJobs(t *testing.T, n *rig.Node, want int) {
+	t.Helper()
+	var got struct{ Released int }
+	if n.JSON(&got, "queue", "release", "shop"); got.Released != want {
+		t.Fatalf("%d jobs were held, want %d", got.Released, want)
+	}
 }
 
 func TestBackupBringsJobsToNewHosts(t *testing.T) {
@@ -244,6 +265,7 @@ func TestBackupBringsJobsToNewHosts(t *testing.T) {
 		return rig.Want("its end", strings.Contains(n.Log(), "restored the snapshot"), true)
 	})
 	query(t, n, "shop", "INSERT INTO gate VALUES (1)")
+	releaseJobs(t, n, 2)
 	awaitRuns(t, n, "done:1::1 hold:1::0 hold:2::1 waits:1::1")
 }
 

@@ -4,6 +4,9 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,10 +69,73 @@ func TestScheduleMovesWhenItsHostIsLost(t *testing.T) {
 	}
 }
 
+// Drains cut runs off, and so did each upgrade and reboot.
+func TestPlannedStopsLetARunFinish(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 2)
+	voter := c.Leader()
+	hosts := []*rig.Node{voter, c.Followers()[0]}
+	id := voter.Run("--name", "job", "--schedule", "@yearly", actor(t), "--", "sleep", "2000")[0].InstanceID
+	for n, stop := range []func(host *rig.Node){
+		func(host *rig.Node) {
+			voter.JSON(new(any), "node", "drain", host.Name)
+			voter.JSON(new(any), "node", "resume", host.Name)
+		},
+		func(host *rig.Node) { host.Leave(time.Minute) },
+	} {
+		var before, after job
+		voter.JSON(new(any), "trigger", "job")
+		voter.JSON(&before, "inspect", id)
+		host := c.Get(before.NodeName)
+		other := hosts[1-slices.Index(hosts, host)]
+		stop(host)
+		rig.Wait(t, "the schedule on the other host", 20*time.Second, func() error {
+			if err := other.TryJSON(&after, "inspect", id); err != nil {
+				return err
+			}
+			return rig.Want("its place", after.NodeName+" "+after.Status, other.Name+" running")
+		})
+		if after.Runs.Succeeded != n+1 || after.Runs.Failed > 0 {
+			t.Fatalf("after stop %d, the job is %+v", n, after)
+		}
+	}
+}
+
+// The run takes longer than the command's timeout, which limits only the time without progress.
+func TestUpdateLetsARunFinish(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	id := n.Run("--name", "job", "--schedule", "@yearly", actor(t), "--", "sleep", "5000")[0].InstanceID
+	n.JSON(new(any), "trigger", "job")
+	tells(t, n, 0, "waiting for the run of job", "update", "--timeout", "3s", "--env", "A=1", "job")
+	var old job
+	n.JSON(&old, "inspect", id)
+	if old.Runs.Succeeded != 1 || old.Runs.Failed > 0 {
+		t.Errorf("the replaced job is %+v", old)
+	}
+}
+
+// A cluster that was restored for a test sent the invoices of production.
+func TestRestoredClusterHoldsItsSchedules(t *testing.T) {
+	t.Parallel()
+	old, file := product.Form(t, 1).Any(), filepath.Join(t.TempDir(), "snapshot")
+	old.JSON(new(any), "deploy", "--timeout", "2m", appFile(t, `job: schedule: "@every 1s", args: [say, done]`))
+	old.JSON(new(any), "operator", "snapshot", "save", file)
+	n := product.Form(t, 1).Any()
+	n.JSON(new(any), "operator", "snapshot", "restore", "--force", "--timeout", "2m", file)
+	waitPrints(t, n, "it is held since a restore", "logs", "shop.job")
+	waitPrints(t, n, "The cron jobs of shop are held", "status", "--check")
+	if log := n.CLI("logs", "shop.job").Stdout; strings.Contains(log, "done") {
+		t.Errorf("it has run: %s", log)
+	}
+	n.JSON(new(any), "queue", "release", "--all")
+	waitPrints(t, n, "done", "logs", "shop.job")
+}
+
 func TestEachScheduledRunHasItsOwnLog(t *testing.T) {
 	t.Parallel()
 	n := product.Form(t, 1).Any()
-	n.Run("--name", "job", "--schedule", "@every 1s", "--on-partition", "stop", actor(t), "--", "env", "WASMATRIX_DUE_AT")
+	n.Run("--name", "job", "--schedule", "@every 1s", actor(t), "--", "env", "WASMATRIX_DUE_AT")
 	output := func(run string) string { return n.CLI("logs", "-o", "table", "--run", run, "job").Stdout }
 	var earlier string
 	rig.Wait(t, "two runs", 20*time.Second, func() error {
@@ -80,6 +146,14 @@ func TestEachScheduledRunHasItsOwnLog(t *testing.T) {
 	rig.Wait(t, "a run of the new version", 20*time.Second, func() error { return rig.Want("its output", output("last"), "new\n") })
 	if got := output(strings.TrimPrefix(earlier, "WASMATRIX_DUE_AT=")); got != earlier {
 		t.Errorf("the run that printed %q now has the output %q", earlier, got)
+	}
+	for _, c := range []struct{ words, want string }{
+		{"--env A=1", "stop"}, {"--on-partition keep", "keep"}, {"--env A=2", "keep"}, {"--on-partition stop", "stop"},
+	} {
+		n.JSON(new(any), append(strings.Fields("update "+c.words), "job")...)
+		if r := n.CLI("ps", "-o", "json", "--name", "job"); !regexp.MustCompile(`"on_partition": ?"` + c.want).MatchString(r.Stdout) {
+			t.Errorf("after update %s: %+v", c.words, r)
+		}
 	}
 	for words, want := range map[string]string{
 		"logs --run 999 job":     "the oldest",

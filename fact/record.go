@@ -40,9 +40,9 @@ func Ended(s pb.InstanceStatus) bool {
 }
 
 // StopsOnPartition reports whether an instance must stop when its node loses contact with the
-// leader, so that it never runs twice.
+// leader, so that it never runs twice. A schedule does so by default, also in a stored spec.
 func StopsOnPartition(s *pb.InstanceSpec) bool {
-	return s.GetOnPartition() == pb.OnPartition_ON_PARTITION_STOP
+	return s.GetOnPartition() == pb.OnPartition_ON_PARTITION_STOP || HasSchedule(s) && !s.GetKeepsSchedule()
 }
 
 // AtRest returns the usage of an instance that is not running: its totals, but no current memory

@@ -141,7 +141,7 @@ func validateHTTP(s *pb.InstanceSpec) error {
 	if s.GetRestartPolicy().GetPolicyType() != pb.PolicyType_POLICY_TYPE_ALWAYS {
 		return fmt.Errorf("instances that serve HTTP requests have no restart policy, because the cluster starts guests for requests")
 	}
-	if StopsOnPartition(s) && !s.GetProcess() {
+	if s.GetOnPartition() == pb.OnPartition_ON_PARTITION_STOP && !s.GetProcess() {
 		return fmt.Errorf("instances that serve HTTP requests always keep running on partition")
 	}
 	return nil

@@ -283,3 +283,20 @@ func firstAt(clock time.Time, zone *time.Location) time.Time {
 	}
 	return t
 }
+
+// WorkWithin is how long a planned stop waits for a task or a scheduled run that has no time limit
+// of its own. Some of them never end.
+const WorkWithin = 5 * time.Minute
+
+// RunWithin returns how long a drain, an update or a shutdown waits for a scheduled run.
+func RunWithin(s *pb.InstanceSpec) time.Duration {
+	if limit := s.GetRunTimeout().AsDuration(); limit > 0 {
+		return limit
+	}
+	return WorkWithin
+}
+
+// InRun reports whether a record says that a scheduled run is in progress.
+func InRun(i *pb.Instance) bool {
+	return i.GetScheduledRuns().GetLastResult() == pb.RunResult_RUN_RESULT_RUNNING
+}

@@ -60,7 +60,7 @@ const (
 
 // WithDefaults returns a copy of the spec with defaults for everything that is not set: restart
 // policy on-failure, a backoff of one second, 64 MiB of memory, 64 MiB for files that the guest
-// writes, and keep on partition.
+// writes, and keep on partition. [StopsOnPartition] has the default of schedules.
 func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 	if s == nil {
 		return nil // ValidateSpec returns the error
@@ -87,6 +87,7 @@ func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 	if s.RestartPolicy.Backoff == nil {
 		s.RestartPolicy.Backoff = durationpb.New(DefaultBackoff)
 	}
+	s.KeepsSchedule = HasSchedule(s) && !StopsOnPartition(s)
 	if s.OnPartition == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
 		s.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
 	}

@@ -89,7 +89,7 @@ func (d databases) Time() time.Time { return d.Now() }
 func (d databases) Load(
 	ctx context.Context, first *pb.LoadDatabaseRequest, from io.Reader, quota int64,
 ) (*pb.LoadDatabaseResponse, error) {
-	r := sqlreplica.Replacement{Keep: !first.GetReplace(), Owner: first.GetOwner()}
+	r := sqlreplica.Replacement{Keep: !first.GetReplace(), Owner: first.GetOwner(), HoldJobs: true}
 	copy(r.ID[:], first.GetCallId())
 	if whole := int64(first.GetWholeBytes()); whole != 0 {
 		done, err := d.LoadPart(ctx, r, first.GetProviderId(), first.GetDatabase(), from, int64(first.GetPartAt()), whole)
@@ -113,6 +113,7 @@ func (d databases) Restore(
 		Provider: req.GetProviderId(), Name: req.GetDatabase(), At: req.GetAt().AsTime(), Target: req.GetTarget(), Quota: quota,
 	}
 	r.Keep, r.Owner, r.App, r.Check = !req.GetReplace(), req.GetOwner(), req.GetApp(), check
+	r.HoldJobs = !req.GetRunJobs()
 	copy(r.ID[:], req.GetCallId())
 	done, err := d.Group.Restore(ctx, r)
 	return &pb.RestoreDatabaseResponse{Kept: done.Kept, SizeBytes: uint64(done.Size), UndoAt: undoAt(done.Undo)}, err

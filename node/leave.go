@@ -33,6 +33,20 @@ type departure struct {
 	log       *slog.Logger
 }
 
+// finishRuns waits for the scheduled runs in progress. The node stays in the cluster, since they
+// need its providers. Meanwhile, its other instances move, because a container runtime may not wait
+// as long.
+func (d departure) finishRuns(ctx context.Context, await func(), drainWithin time.Duration) {
+	d.log.InfoContext(ctx, "waiting for scheduled runs to end; a second signal ends the node immediately")
+	if d.hasCompany() {
+		_, err := rpc.Ask(ctx, drainWithin, d.leader.DrainNode, &pb.DrainNodeRequest{Node: d.nodeID})
+		if err != nil {
+			d.log.InfoContext(ctx, "some instances move only after the runs", "err", err)
+		}
+	}
+	await()
+}
+
 // leave moves the instances to other nodes, stops the rest, and removes the node from the cluster,
 // all within the drain timeout. Until load balancers have noticed, the node passes requests on.
 // Failures are only logged, since the node leaves anyway.

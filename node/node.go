@@ -197,13 +197,22 @@ func (n *node) run(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 	}
+	d := departure{n.id, n.self, n.web, n.agent, n.cluster, n.replicas, n.databases, n.cfg.Log}
+	within := n.tuned.Load().DrainTimeout
+	runsWithin, awaitRuns := n.agent.EndSchedules()
+	if n.cfg.Development || n.ingress.Closed() { // a developer wants the prompt back, and a removed node has no data
+		runsWithin = 0
+	} else if runsWithin > 0 {
+		runsWithin = max(runsWithin, within)
+	}
 	if n.cfg.Pulse.Every > 0 {
-		n.cfg.Pulse.Leaving(n.tuned.Load().DrainTimeout)
+		n.cfg.Pulse.Leaving(runsWithin + within)
 	}
 	parts.stop("bootstrap")
 	parts.stop("registration") // otherwise it would register the node again
-	d := departure{n.id, n.self, n.web, n.agent, n.cluster, n.replicas, n.databases, n.cfg.Log}
-	within := n.tuned.Load().DrainTimeout
+	if runsWithin > 0 {
+		d.finishRuns(context.WithoutCancel(ctx), awaitRuns, within)
+	}
 	if n.ingress.Closed() { // the node is removed, so nobody answers its calls
 		within = min(within, leaveReserve)
 	}

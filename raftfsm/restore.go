@@ -33,7 +33,7 @@ func KeepCurrent(now, saved *pb.Metadata) {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, appRestorePrefix) || key == settingDNS || strings.HasPrefix(key, removedPreviewPrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
+			key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced || strings.HasPrefix(key, heldPrefix) ||
 			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||
 			strings.HasPrefix(key, stagedPrefix) || strings.HasPrefix(key, previewPrefix) // a real app may have its name by now
 	}

@@ -51,6 +51,11 @@ const (
 // SettingMaintenance returns the setting that marks an app whose routes answer with status 503.
 func SettingMaintenance(app string) string { return "app.maintenance/" + app }
 
+// SettingHeld returns the setting that marks an app whose schedules a restore has held.
+func SettingHeld(app string) string { return heldPrefix + app }
+
+const heldPrefix = "app.held/"
+
 // SettingCompleted is the setting that lists the components whose commands have done their work.
 const SettingCompleted = "app.completed"
 

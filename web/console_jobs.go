@@ -45,7 +45,8 @@ func queueCard(v *visit, q *pb.Queue, jobs []api.Job) g.Node {
 			cell("action", jobForm(v, q.GetName(), j.ID)))
 	}
 	return card("queue-"+q.GetName(), "Queue "+plain(q.GetName()),
-		empty(count(q.GetWaiting()), " waiting, ", count(q.GetRunning()), " running, ", count(q.GetDead()), " dead.",
+		empty(count(q.GetWaiting()), " waiting, ", count(q.GetRunning()), " running, ",
+			g.If(q.GetHeld() > 0, mix(count(q.GetHeld()), " held, ")), count(q.GetDead()), " dead.",
 			g.If(len(jobs) >= shownJobs, mix(" The first ", shownJobs, " of each state:"))),
 		g.If(len(jobs) > 0, h.Table(rows(jobs, row, "data", "state", "attempts", "age", "last error", "action"))),
 		g.If(q.GetDead() > 1, form(v.at("jobs", "in", q.GetName()), button("retry", "Retry all dead jobs"),

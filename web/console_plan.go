@@ -125,7 +125,7 @@ func planEffects(plan *pb.RestorePlan) g.Node {
 	return g.Group{
 		g.If(changed > undoable, said("bad", "This changes ", size(changed), " of databases, and the history keeps only ",
 			size(undoable), " of one change, so an undo may be impossible.")),
-		g.If(repeated > 0, said("warn", "Jobs that waited then will run, maybe for the second time: ", count(repeated))),
+		g.If(repeated > 0, said("warn", "Jobs that waited then will be held, unless they still wait: ", count(repeated))),
 		g.If(waiting > 0, said("warn", "Waiting jobs will be dropped, unless they were sent before then: ", count(waiting))),
 		g.If(dropped > kept, said("bad", "This drops ", size(dropped), " of keys and blobs, and the history keeps only ", size(kept),
 			", so an undo may be impossible.")),

@@ -26,7 +26,7 @@ func showQueues(l queueList) g.Node {
 func queueRow(q api.Queue) g.Node {
 	return h.Tr(key(q.Name),
 		cell("name", link(queuePath(q.Name), foreign(q.Name))),
-		cell("waiting", count(q.Waiting)),
+		cell("waiting", count(q.Waiting), g.If(q.Held > 0, mix(", ", alarming(count(q.Held), " held")))),
 		cell("running", count(q.Running)),
 		cell("dead", either(q.Dead > 0, alarming(count(q.Dead)), mix(count(q.Dead)))),
 		cell("lag", orDash(q.LagSeconds >= 1, computed(q.LagSeconds))),

@@ -25,13 +25,14 @@ const (
 	fewDatabases = 1000
 	// How many jobs a list has for each state, and how many bytes of their data.
 	usualListed, mostListed, listedData = 100, 1000, 256
-	// mostChanged is how many jobs one call retries or purges.
+	// mostChanged is how many jobs one call retries, releases or purges.
 	mostChanged = 2000
 )
 
 const describeQueues = `SELECT name, jobs, dead, bytes,
 (SELECT count(*) FROM wasmatrix_jobs WHERE queue = q.name AND state = 'running'),
-(SELECT min(due) FROM wasmatrix_jobs WHERE queue = q.name AND state = 'waiting')
+(SELECT min(due) FROM wasmatrix_jobs WHERE queue = q.name AND state = 'waiting'),
+(SELECT count(*) FROM wasmatrix_jobs WHERE queue = q.name AND state = 'held')
 FROM wasmatrix_queues AS q`
 
 // without remembers the databases that have no queues, with the number of their transactions.
@@ -101,7 +102,7 @@ func (qs *Queues) describe(ctx context.Context, database string, all map[capabil
 		q := capability.QueueName{Database: database, Name: r.text(0)}
 		one := &pb.Queue{
 			Name: q.String(), Workers: all[q].GetWorkers(), Dead: uint64(max(r[2].Int, 0)), SizeBytes: uint64(max(r[3].Int, 0)),
-			Running: uint64(r[4].Int), Waiting: uint64(max(r[1].Int-r[2].Int-r[4].Int, 0)),
+			Running: uint64(r[4].Int), Held: uint64(r[6].Int), Waiting: uint64(max(r[1].Int-r[2].Int-r[4].Int-r[6].Int, 0)),
 		}
 		if lag := time.Since(time.UnixMilli(r[5].Int)); r[5].Kind == capability.Integer && lag > 0 {
 			one.Lag = durationpb.New(lag)
@@ -121,7 +122,9 @@ func (qs *Queues) Jobs(ctx context.Context, q capability.QueueName, req *pb.List
 	db := qs.open(q.Database)
 	defer db.Close()
 	limit := min(cmp.Or(int64(req.GetLimit()), usualListed), mostListed)
-	for _, state := range []pb.JobState{pb.JobState_JOB_STATE_RUNNING, pb.JobState_JOB_STATE_WAITING, pb.JobState_JOB_STATE_DEAD} {
+	for _, state := range []pb.JobState{
+		pb.JobState_JOB_STATE_RUNNING, pb.JobState_JOB_STATE_WAITING, pb.JobState_JOB_STATE_HELD, pb.JobState_JOB_STATE_DEAD,
+	} {
 		if cmp.Or(req.GetState(), state) != state {
 			continue
 		}
@@ -145,7 +148,7 @@ func (qs *Queues) Jobs(ctx context.Context, q capability.QueueName, req *pb.List
 	return resp, nil
 }
 
-// Change retries or purges jobs, as described for the RPC ChangeJobs.
+// Change retries, releases or purges jobs, as described for the RPC ChangeJobs.
 func (qs *Queues) Change(ctx context.Context, q capability.QueueName, req *pb.ChangeJobsRequest) (*pb.ChangeJobsResponse, error) {
 	chosen, args := "queue = ?", []any{q.Name}
 	switch ids, state := req.GetIds(), states[req.GetState()]; {
@@ -163,11 +166,14 @@ func (qs *Queues) Change(ctx context.Context, q capability.QueueName, req *pb.Ch
 	switch req.GetAction() {
 	case pb.ChangeJobsRequest_ACTION_RETRY: // a newer job may have the key of a dead one
 		change = "UPDATE wasmatrix_jobs SET state = 'waiting', failures = 0, key = iif(state = 'dead', NULL, key), due = " + now
-		chosen += " AND (+state = 'dead' OR +state = 'waiting' AND +due > " + now + ")"
+		chosen += " AND (+state IN ('dead', 'held') OR +state = 'waiting' AND +due > " + now + ")"
+	case pb.ChangeJobsRequest_ACTION_RELEASE:
+		change = "UPDATE wasmatrix_jobs SET state = 'waiting'"
+		chosen += " AND +state = 'held'"
 	case pb.ChangeJobsRequest_ACTION_PURGE:
 		change = "DELETE FROM wasmatrix_jobs"
 	default:
-		return nil, capability.Errorf(capability.InvalidRequest, "the request says neither to retry nor to purge the jobs")
+		return nil, capability.Errorf(capability.InvalidRequest, "the request must retry, release or purge the jobs")
 	}
 	db := qs.open(q.Database)
 	defer db.Close()

@@ -2,7 +2,8 @@
 //
 // A job is a row of the table wasmatrix_jobs in the database of its app. So it can be part of the
 // app's transactions, and backups and restores contain it. docs/internals/decisions/025-queues.md
-// gives the reasons.
+// gives the reasons. A restore or a load sets the state of its jobs to held, which no dispatcher
+// looks at.
 //
 // [Queues] works on the leader of the databases. There, each queue that has workers has a
 // dispatcher. It sleeps until its database commits, a job is due, or a worker calls. Then it

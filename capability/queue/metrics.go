@@ -56,7 +56,9 @@ func (qs *Queues) Collect(to chan<- prometheus.Metric) {
 		qs.mu.Unlock()
 	}
 	for _, q := range all {
-		for state, n := range map[string]uint64{"waiting": q.GetWaiting(), "running": q.GetRunning(), "dead": q.GetDead()} {
+		for state, n := range map[string]uint64{
+			"waiting": q.GetWaiting(), "running": q.GetRunning(), "held": q.GetHeld(), "dead": q.GetDead(),
+		} {
 			to <- prometheus.MustNewConstMetric(jobsMetric, prometheus.GaugeValue, float64(n), q.GetName(), state)
 		}
 		to <- prometheus.MustNewConstMetric(lagMetric, prometheus.GaugeValue, q.GetLag().AsDuration().Seconds(), q.GetName())

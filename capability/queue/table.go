@@ -68,6 +68,7 @@ ON CONFLICT DO UPDATE SET attempt = attempt RETURNING id`
 // states has the values of the column state.
 var states = map[pb.JobState]string{
 	pb.JobState_JOB_STATE_WAITING: "waiting", pb.JobState_JOB_STATE_RUNNING: "running", pb.JobState_JOB_STATE_DEAD: "dead",
+	pb.JobState_JOB_STATE_HELD: "held",
 }
 
 // Quota is the greatest size of each queue that a provider sends jobs to.

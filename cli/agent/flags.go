@@ -188,7 +188,7 @@ func Flags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "drain-timeout", Value: flags.Duration(30 * time.Second), EnvVars: flags.Env("drain-timeout"),
-			Usage: "maximum `TIME` for a graceful shutdown, including moving instances to other nodes",
+			Usage: "maximum `TIME` for a graceful shutdown, including moving instances to other nodes, but not waiting for cron jobs",
 		},
 		&cli.StringSliceFlag{
 			Name: "etcd-endpoints", EnvVars: flags.Env("etcd-endpoints"),

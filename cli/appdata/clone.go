@@ -28,7 +28,7 @@ func Clone(ctx context.Context, c *client.Client) error {
 	case args[0] == args[1]:
 		return usage.Errorf(c.Context, "the copy needs another name")
 	}
-	req := &pb.StartRestoreRequest{App: p.App, Source: args[0]}
+	req := &pb.StartRestoreRequest{App: p.App, Source: args[0], WithoutAlarms: !c.Bool("old-alarms")}
 	planned, err := p.dryRun(ctx, req)
 	if err != nil {
 		return err

@@ -234,7 +234,7 @@ func (c *completer) argument(l *line, current string) proposals {
 		return proposals{files: "any"}
 	case word == "DATABASE" && !l.has("list"):
 		return ask.databases(cmp.Or(l.given["provider"], capability.TypeSQL))
-	case word == "QUEUE" || word == "[QUEUE]":
+	case word == "QUEUE" || word == "[QUEUE]" || word == "APP|QUEUE":
 		return ask.queues()
 	case word == "[COMMAND]":
 		return (&line{commands: c.app.Commands}).subcommands()

@@ -39,7 +39,8 @@ func Effects(now, then *pb.DatabaseSummary, withCode bool) (all []string) {
 		all = append(all, "these migrations come back: "+output.Clean(names))
 	}
 	if n := int(then.GetJobs()); n > 0 {
-		all = append(all, output.Count(n, "job")+" that waited then will run, maybe for the second time")
+		all = append(all, output.Count(n, "job")+" that waited then will be held until `wasmatrix queue release`, "+
+			"unless still waiting")
 	}
 	if n := int(now.GetJobs()); n > 0 {
 		all = append(all, output.Count(n, "waiting job")+" will be dropped, unless sent before then")

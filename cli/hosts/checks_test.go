@@ -29,6 +29,8 @@ case "$script" in
 *"sha256sum -c"*) exit 0 ;;
 *"'members'"*) file=members ;;
 *"'drain'"*) file=drain ;;
+*"'ps'"*) # each call gets the next line, and later ones the last
+	head -n 1 "$HOSTS/$2/ps"; exec sed -i.old '1{$!d;}' "$HOSTS/$2/ps" ;;
 *"'dns'"*) file=dns ;;
 *"'token' 'ca'"*) file=authority ;;
 *"'routes'"*) file=routes ;;
@@ -77,7 +79,7 @@ func twoNodes(t *testing.T, line string, changes answers) *Fleet {
 			"survey":  surveyed + "pid=7\ncluster=c\nnode=" + name + "\nmachine=" + name,
 			"members": "[" + nodeA + "," + nodeB + "]", "readyz": "HTTP/1.0 200 OK", "pid": "7", "drain": "{}", "dns": "{}",
 			"authority": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("authority")})),
-			"routes":    "[]", "config": "valid", "help": "--ingress-port PORT",
+			"routes":    "[]", "ps": "[]", "config": "valid", "help": "--ingress-port PORT",
 			"date": "1000", "installed": "1.1.0,,probes", "staged": "1.1.0,,probes",
 		}) {
 			if changed, ok := changes[name+"/"+file]; ok {
@@ -102,6 +104,20 @@ func connected(t *testing.T, line string, changes answers) *Fleet {
 		t.Fatal(err)
 	}
 	return f
+}
+
+func TestUpgradeWaitsForTheRunsInProgressOnAHost(t *testing.T) {
+	ps := func(node string, succeeded int) string {
+		return fmt.Sprintf(`[{"node_id": %q, "scheduled_runs": {"last_result": "running", "succeeded": %d}}]`+"\n", node, succeeded)
+	}
+	// The second run has begun after the upgrade came to the host, so the drain waits for it.
+	for _, lists := range []string{ps("a", 0) + ps("a", 0) + ps("a", 1), ps("b", 0)} {
+		u := &upgrade{Fleet: connected(t, "a b", answers{"a/ps": lists + "unread\n"})}
+		contains(t, u.awaitRuns(t.Context(), u.hosts[0]), "<nil>")
+		if left, err := os.ReadFile(filepath.Join(os.Getenv("HOSTS"), "a", "ps")); string(left) != "unread\n" {
+			t.Errorf("of %q, it has left %q: %v", lists, left, err)
+		}
+	}
 }
 
 func TestUpgradeNeedsEachHostOfOneClusterOnce(t *testing.T) {

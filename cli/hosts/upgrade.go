@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // upgrade is a run of `cluster upgrade`.
@@ -233,6 +236,9 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 		if err := each(u.hosts, func(h *host) error { return h.await(ctx, u.c.Timeout, "") }); err != nil {
 			return err
 		}
+		if err := u.awaitRuns(ctx, h); err != nil {
+			return h.failed(err)
+		}
 		if err := u.drain(ctx, h); err != nil {
 			return h.failed(err)
 		}
@@ -288,6 +294,36 @@ func (u *upgrade) putBack(ctx context.Context, h *host, path, sum, wasReady stri
 	}
 	u.say(h, "ready again with the old version")
 	return nil
+}
+
+// awaitRuns waits for the scheduled runs in progress on a host, as long as a drain would. They may
+// take longer than --timeout, a single host has no drain, and the installed version may not wait.
+func (u *upgrade) awaitRuns(ctx context.Context, h *host) error {
+	began := time.Now()
+	var awaited []api.Instance
+	for first := true; ; first = false {
+		var all []api.Instance
+		if err := h.query(ctx, &all, "ps"); err != nil {
+			return err
+		}
+		awaited = slices.DeleteFunc(all, func(i api.Instance) bool {
+			limit := cmp.Or(time.Duration(i.RunTimeoutSeconds*float64(time.Second)), fact.WorkWithin)
+			sameRun := slices.ContainsFunc(awaited, func(before api.Instance) bool {
+				was, is := before.ScheduledRuns, i.ScheduledRuns
+				return before.InstanceID == i.InstanceID && was.Succeeded+was.Failed == is.Succeeded+is.Failed
+			})
+			return i.NodeID != h.nodeID || i.ScheduledRuns.LastResult != "running" || !first && !sameRun || time.Since(began) > limit
+		})
+		if len(awaited) == 0 {
+			return nil
+		}
+		if first {
+			u.say(h, "waiting for the run of %s", awaited[0].Name)
+		}
+		if !retry.Pause(ctx, pollEvery) {
+			return ctx.Err()
+		}
+	}
 }
 
 // drain moves the instances away. A node also does that when it stops, but has less time for it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -87,7 +88,8 @@ func watchPreparation(ctx context.Context, c *client.Client, ids []string, progr
 	return w
 }
 
-// watchUpdate is like watchPreparation for the instances that an update starts.
+// watchUpdate is like watchPreparation for the instances that an update starts. A scheduled run for
+// which the update waits counts as progress, because the leader limits that wait.
 func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparationWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &preparationWatch{cancel: cancel, ended: make(chan struct{})}
@@ -95,6 +97,9 @@ func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparati
 	go func() {
 		defer close(w.ended)
 		defer progress.close()
+		sayWaiting := sync.OnceFunc(func() {
+			c.IO.Remark("waiting for the run of %s to finish, for up to 5 minutes or its run-timeout", u.GetName())
+		})
 		for retry.Pause(ctx, preparationEvery) {
 			// UpdateInstances reports errors. Without an answer there is no progress to see.
 			list, _ := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: u.GetName()})
@@ -103,8 +108,12 @@ func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparati
 			}
 			var ids []string
 			for _, i := range list.Instances {
-				if i.GetSpec().GetUpdateId() == u.GetUpdateId() && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING {
+				switch isNew := i.GetSpec().GetUpdateId() == u.GetUpdateId(); {
+				case isNew && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING:
 					ids = append(ids, i.GetInstanceId())
+				case !isNew && fact.Live(i.GetStatus()) && fact.InRun(i):
+					sayWaiting()
+					w.advance()
 				}
 			}
 			w.run(ctx, c, ids, progress)
@@ -149,10 +158,14 @@ func (w *preparationWatch) run(ctx context.Context, c *client.Client, ids []stri
 				resp.GetInstance().GetNodeName(), output.Size(now.GetFetchedBytes()), output.Size(now.GetTotalBytes()))
 		}
 		before = now
-		w.mu.Lock()
-		w.progress = time.Now()
-		w.mu.Unlock()
+		w.advance()
 	}
+}
+
+func (w *preparationWatch) advance() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.progress = time.Now()
 }
 
 func (w *preparationWatch) lastProgress() time.Time {

@@ -37,6 +37,7 @@ func (all Drafts) Rewind(ctx context.Context, c *client.Client, provider, name s
 	changed := all[name][n]
 	req := &pb.RestoreDatabaseRequest{
 		ProviderId: provider, Database: name, Target: name, At: changed.before, Replace: true, CallId: database.NewCallID(),
+		RunJobs: true, // in development, their work is wanted again with the rows
 	}
 	var resp *pb.RestoreDatabaseResponse
 	if err := c.Persist(ctx, func(ctx context.Context) (err error) {

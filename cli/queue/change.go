@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/charmbracelet/x/term"
@@ -88,14 +90,64 @@ func Retry(ctx context.Context, c *client.Client) error {
 	return change(ctx, c, req, "retried")
 }
 
-// Purge deletes the dead jobs of a queue, all its jobs, or those with the given ids.
+// Release lets the held jobs of a queue run, or the held jobs and schedules of one app or of all.
+func Release(ctx context.Context, c *client.Client) error {
+	if c.Bool("all") == c.Args().Present() || c.NArg() > 1 {
+		return usage.Errorf(c.Context, "give one APP or QUEUE, or --all")
+	}
+	chosen := func(app string) bool { return c.Bool("all") || app == c.Args().First() }
+	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Brief: true})
+	if err != nil {
+		return err
+	}
+	apps := slices.DeleteFunc(resp.GetApps(), func(a *pb.App) bool { return !chosen(a.GetName()) })
+	queues, err := listed(ctx, c, func(q capability.QueueName) bool { return chosen(q.Database) })
+	if err == nil && len(apps)+len(queues) == 0 && !c.Bool("all") {
+		queues = make([]capability.QueueName, 1)
+		queues[0], err = existing(ctx, c)
+	}
+	if err != nil {
+		return err
+	}
+	released := 0
+	for _, q := range queues {
+		req := &pb.ChangeJobsRequest{Name: q.Full(), Action: pb.ChangeJobsRequest_ACTION_RELEASE, State: pb.JobState_JOB_STATE_HELD}
+		changed, err := changeAll(ctx, c, req, "released")
+		if err != nil {
+			return fmt.Errorf("release the jobs of queue %s: %w", q, err)
+		}
+		released += changed
+	}
+	scheduled, text := []string{}, output.Count(released, "job")+" released"
+	for _, a := range apps {
+		resp, err := client.Ask(ctx, c, c.Schedules.ReleaseSchedules, &pb.ReleaseSchedulesRequest{App: a.GetName()})
+		if err != nil {
+			return fmt.Errorf("release the cron jobs of %s: %w", a.GetName(), client.ExplainOldLeader(err))
+		}
+		if resp.GetReleased() {
+			scheduled = append(scheduled, a.GetName())
+		}
+	}
+	if len(scheduled) > 0 {
+		text += ", and the cron jobs of " + strings.Join(scheduled, ", ")
+	}
+	return c.IO.Result(map[string]any{"released": released, "schedules_of": scheduled}, "%s", text)
+}
+
+// Purge deletes the dead jobs of a queue, its held jobs, all its jobs, or those with the given ids.
 func Purge(ctx context.Context, c *client.Client) error {
 	req := &pb.ChangeJobsRequest{Action: pb.ChangeJobsRequest_ACTION_PURGE, State: pb.JobState_JOB_STATE_DEAD}
-	if c.Bool("all") {
-		if c.Args().Len() > 1 {
-			return usage.Errorf(c.Context, "--all can't be used with the ids of jobs")
+	for flag, state := range map[string]pb.JobState{"all": pb.JobState_JOB_STATE_UNSPECIFIED, "held": pb.JobState_JOB_STATE_HELD} {
+		if !c.Bool(flag) {
+			continue
 		}
-		req.State = pb.JobState_JOB_STATE_UNSPECIFIED
+		if c.Args().Len() > 1 {
+			return usage.Errorf(c.Context, "--%s can't be used with the ids of jobs", flag)
+		}
+		req.State = state
+	}
+	if c.Bool("all") && c.Bool("held") {
+		return usage.Errorf(c.Context, "--all and --held exclude each other")
 	}
 	return change(ctx, c, req, "purged")
 }

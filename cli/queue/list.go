@@ -34,6 +34,9 @@ func List(ctx context.Context, c *client.Client) error {
 	var rows [][]string
 	for _, q := range all {
 		row := []string{q.Name, fmt.Sprint(q.Waiting), fmt.Sprint(q.Running), fmt.Sprint(q.Dead), "", fmt.Sprint(q.Workers)}
+		if q.Held > 0 {
+			row[1] += fmt.Sprintf(" (%d held)", q.Held)
+		}
 		if q.LagSeconds >= 1 {
 			row[4] = output.Lasted(time.Duration(q.LagSeconds * float64(time.Second)))
 		}
@@ -66,7 +69,7 @@ func listJobs(ctx context.Context, c *client.Client) error {
 	}
 	jobs, total := api.FromJobs(resp.GetJobs()), resp.GetQueue().GetDead()
 	if !c.Bool("dead") {
-		total += resp.GetQueue().GetWaiting() + resp.GetQueue().GetRunning()
+		total += resp.GetQueue().GetWaiting() + resp.GetQueue().GetRunning() + resp.GetQueue().GetHeld()
 	}
 	if len(jobs) >= c.Int("limit") && total > uint64(len(jobs)) {
 		defer c.IO.Note("these are %d of %d jobs; --limit shows up to %d of each state", len(jobs), total, MostListed)

@@ -22,6 +22,8 @@ func scheduleFlag() cli.Flag {
 // readSchedule copies --schedule into a spec.
 func readSchedule(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.Schedule = c.String("schedule")
+	keeps := c.IsSet("on-partition") && spec.GetOnPartition() == pb.OnPartition_ON_PARTITION_KEEP
+	spec.KeepsSchedule = keeps && (spec.GetSchedule() != "" || c.Command.Name == "update")
 	if spec.GetSchedule() == "" {
 		return nil
 	}

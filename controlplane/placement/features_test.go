@@ -25,6 +25,7 @@ func TestEachNewFieldOfASpecNeedsAFeature(t *testing.T) {
 		for n := range m.Descriptor().Fields().Len() {
 			switch field := m.Descriptor().Fields().Get(n); {
 			case field.FullName() == "wasmatrix.v1.FileMount.build": // it counts only with writable_files
+			case field.FullName() == "wasmatrix.v1.InstanceSpec.keeps_schedule": // it asks for what older nodes do
 			case !slices.Contains(released, field.FullName()):
 				setField(m, field)
 				if lacks(Candidate{}, spec) == "" && len(NeededByAll(spec)) == 0 {

@@ -79,6 +79,12 @@ func OfData(data Data, records []*pb.Instance, apps []api.App) (all List) {
 				"Dead jobs in queue %s: %d. See why with `wasmatrix queue ls --dead %[1]s`, then retry or purge them",
 				name, q.GetDead()).App = appOf(name)
 		}
+		if q.GetHeld() > 0 {
+			all.Add(level(), Job, name+" held", link,
+				"Held jobs in queue %s: %d. They came with a restore or a load, and may have run before: "+
+					"run them with `wasmatrix queue release %[1]s`, or delete them with `wasmatrix queue purge --held %[1]s`",
+				name, q.GetHeld()).App = appOf(name)
+		}
 		if q.GetWorkers() == 0 && q.GetRunning() == 0 && q.GetLag().AsDuration() > unservedAfter {
 			p := all.Add(level(), Job, name+" unserved", link,
 				"Queue %s has jobs, but no worker: deploy a component with this queue, or purge the jobs", name)

@@ -49,6 +49,21 @@ func OfSchedules(records []*pb.Instance, earlier List, now time.Time) (all List)
 	return all
 }
 
+// OfHeld returns the apps whose schedules a restore has held.
+func OfHeld(records []*pb.Instance, isHeld func(*pb.InstanceSpec) bool) (all List) {
+	held := map[string]*pb.Instance{}
+	for _, i := range records {
+		if fact.Live(i.GetStatus()) && isHeld(i.GetSpec()) {
+			held[i.GetSpec().GetApp()] = cmp.Or(held[i.GetSpec().GetApp()], i)
+		}
+	}
+	for _, app := range slices.Sorted(maps.Keys(held)) {
+		all.Add(Warning, Job, app+" schedules", linkTo(held[app]), "The cron jobs of %s are held since its restore: "+
+			"make sure that the old cluster is off, and run `wasmatrix queue release %[1]s`", app).App = app
+	}
+	return all
+}
+
 // lastRun returns the runs of an instance. Before its first one, it returns those of the instance
 // that it has replaced during a run.
 func lastRun(i *pb.Instance, named []*pb.Instance) *pb.ScheduledRuns {

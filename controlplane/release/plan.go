@@ -97,6 +97,11 @@ func compare(was, will *pb.Component, named []*pb.Instance) *pb.Change {
 		if fact.HeldMemory(c.GetSpecBefore()) != fact.HeldMemory(will.GetSpec()) { // the limit or the kind says it
 			c.Fields = slices.DeleteFunc(c.Fields, func(path string) bool { return path == "memory_unreserved" })
 		}
+		if slices.Contains(c.Fields, "keeps_schedule") { // users know both fields as one setting
+			c.Fields = append(slices.DeleteFunc(c.Fields, func(path string) bool {
+				return path == "keeps_schedule" || path == "on_partition"
+			}), "on_partition")
+		}
 		missing := int(lasting(will)) - len(live)
 		complete := missing == 0 || missing > 0 && proto.Equal(was, will) && haveRun(will.GetSpec(), missing, named)
 		if complete && len(c.GetFields()) == 0 {

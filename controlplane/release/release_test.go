@@ -102,6 +102,9 @@ func (w *world) obey(o rollout.Orders) {
 	for _, s := range o.Starts {
 		for _, i := range w.records(s.Spec.GetName()) {
 			exclusive := fact.StopsOnPartition(s.Spec) || fact.StopsOnPartition(i.GetSpec())
+			if fact.HasSchedule(s.Spec) && fact.HasSchedule(i.GetSpec()) { // the new one gets no claim until the old one has ended
+				exclusive = false
+			}
 			both := exclusive && fact.Live(i.GetStatus()) && !rollout.Runs(i, rollout.Current(&pb.Instance{Spec: s.Spec}))
 			if both || i.GetInstanceId() == s.ID {
 				w.Fatalf("%v starts next to %v", s, i)

@@ -30,6 +30,8 @@ type Change struct {
 	Fence  *pb.RestoreFence
 	// Limited refuses the databases that a token for the app can't use.
 	Limited bool
+	// Undoes says that the app returns to the moment of its pause, so no job has run since.
+	Undoes bool
 	// Details has the survey look into the databases, for people.
 	Details bool
 
@@ -146,6 +148,7 @@ func (c *Change) ChangeDatabase(ctx context.Context, d *pb.DatabaseComparison) (
 		_, err = c.Data.RestoreDatabase(ctx, &pb.RestoreDatabaseRequest{
 			ProviderId: d.GetProviderId(), Database: d.GetName(), At: c.at(), Target: target, Owner: c.App, Replace: true,
 			App: c.from(), Fence: c.Fence,
+			RunJobs: c.Undoes || c.Source != "", // a clone loses its jobs later, unless they are wanted
 		})
 	} else {
 		_, err = c.Data.DeleteDatabase(ctx, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: target, Fence: c.Fence})

@@ -253,7 +253,7 @@ func (r *run) back(ctx context.Context) error {
 			return err
 		}
 		if r.restore.GetSource() == "" {
-			c.At = r.restore.GetUndoAt().AsTime()
+			c.At, c.Undoes = r.restore.GetUndoAt().AsTime(), true
 		}
 		if err := r.apply(ctx, c); err != nil {
 			return err

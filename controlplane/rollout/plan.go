@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -143,6 +144,19 @@ func Next(u *pb.Update, named []*pb.Instance) Step {
 		p.Starts = append(p.Starts, Start{id, spec, all[0]})
 	}
 	return p
+}
+
+// AwaitRuns keeps an update from replacing a schedule during a run, until the update has waited for
+// [fact.RunWithin].
+func (s *Step) AwaitRuns(waited time.Duration) {
+	s.Starts = slices.DeleteFunc(s.Starts, func(start Start) bool {
+		old := start.Sources[0]
+		awaited := fact.InRun(old) && waited < fact.RunWithin(old.GetSpec())
+		if awaited {
+			s.Awaited = append(s.Awaited, old)
+		}
+		return awaited
+	})
 }
 
 // Unproven returns how many new instances of an update may still fail to replace the old ones, and

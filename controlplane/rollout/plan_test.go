@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
@@ -69,6 +71,28 @@ func TestAddedInstancesGetTheNewSettings(t *testing.T) {
 	c.start(Next(u, c.records).Starts[0], pb.InstanceStatus_INSTANCE_STATUS_STARTING)
 	if starts := Next(u, c.records).Starts; len(starts) != 1 || starts[0].Spec.GetModuleHash() != "v2" {
 		t.Errorf("the update would start %v", starts)
+	}
+}
+
+func TestUpdateWaitsForARunUntilItsTimeLimit(t *testing.T) {
+	c := &cluster{}
+	spec := &pb.InstanceSpec{Name: "web", ModuleHash: "v1", Schedule: "@daily", RunTimeout: durationpb.New(time.Hour)}
+	c.start(Start{ID: "old", Spec: spec}, pb.InstanceStatus_INSTANCE_STATUS_RUNNING)
+	for _, one := range []struct {
+		result pb.RunResult
+		waited time.Duration
+		starts int
+	}{
+		{pb.RunResult_RUN_RESULT_RUNNING, time.Hour - 1, 0},
+		{pb.RunResult_RUN_RESULT_RUNNING, time.Hour, 1},
+		{pb.RunResult_RUN_RESULT_SUCCEEDED, 0, 1},
+	} {
+		c.records[0].ScheduledRuns = &pb.ScheduledRuns{LastResult: one.result}
+		step := Next(toVersion(updateID, "v2"), c.records)
+		step.AwaitRuns(one.waited)
+		if len(step.Starts) != one.starts || len(step.Awaited) != 1-one.starts {
+			t.Errorf("after %s of a run that is %s, the step is %+v", one.waited, one.result, step)
+		}
 	}
 }
 

@@ -109,8 +109,7 @@ func JobsWithin(named []*pb.Instance) (longest time.Duration) {
 
 // isAtWork reports whether stopping an instance would interrupt work that nothing does again.
 func isAtWork(i *pb.Instance) bool {
-	return i.GetNodeId() != "" && !i.GetSpec().GetReleaseStep() &&
-		(fact.RunsOnce(i.GetSpec()) || i.GetScheduledRuns().GetLastResult() == pb.RunResult_RUN_RESULT_RUNNING)
+	return i.GetNodeId() != "" && !i.GetSpec().GetReleaseStep() && (fact.RunsOnce(i.GetSpec()) || fact.InRun(i))
 }
 
 // mayOverlap reports whether a new instance may start before the old one has ended. The runs of a

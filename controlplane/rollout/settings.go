@@ -16,7 +16,7 @@ import (
 var fixed = []string{
 	"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin", "private_subjects",
 	"process", "release", "memory_unreserved", "exec", "acts_for", "beside", "preview_of", "unless_exists",
-	"wasi_process", "has_dependencies",
+	"wasi_process", "has_dependencies", "keeps_schedule",
 }
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.
@@ -54,6 +54,9 @@ func change(now, to *pb.InstanceSpec, fields []string) *pb.InstanceSpec {
 	}
 	if slices.Contains(fields, "module_hash") { // leaders of earlier versions would reject a path of its own
 		next.Origin, next.WasiProcess, next.HasDependencies = to.GetOrigin(), to.GetWasiProcess(), to.GetHasDependencies()
+	}
+	if slices.Contains(fields, "on_partition") {
+		next.KeepsSchedule = to.GetKeepsSchedule()
 	}
 	if slices.Contains(fields, "memory_limit_bytes") {
 		next.MemoryUnreserved = false

@@ -39,6 +39,7 @@ func (c Calls) Request(user *pb.User, message any) error {
 	case *pb.StatModuleRequest, *pb.PushModuleRequest, *pb.DescribeFilesRequest, *healthpb.HealthCheckRequest:
 		return nil
 	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
+		*pb.ReleaseSchedulesRequest,
 		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest, *pb.WaitRestoreRequest, *pb.CancelRestoreRequest:
 		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
 	case *pb.StartRestoreRequest:

@@ -90,7 +90,7 @@ func TestEachNameInARequestMustBelongToTheApps(t *testing.T) {
 			&pb.PutKeyRequest{Target: &pb.KeyTarget{ProviderId: "kv", Bucket: app}},
 			&pb.DeleteBlobRequest{Target: &pb.BlobTarget{ProviderId: "blob", Bucket: app}},
 			&pb.SetStoreNamesRequest{App: app}, &pb.SendJobRequest{Name: app + "/mail"},
-			&pb.TriggerRunRequest{Ref: app + ".daily"},
+			&pb.TriggerRunRequest{Ref: app + ".daily"}, &pb.ReleaseSchedulesRequest{App: app},
 		}
 	}
 	for app, allowed := range map[string]bool{"pr-1": true, "bank": false} {

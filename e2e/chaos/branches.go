@@ -26,7 +26,7 @@ func (b *bank) openBranches(ctx context.Context, within time.Duration) error {
 			break
 		}
 		if _, err := n.TryRun("--name", branchOf(n), "--process", "--http", "/"+branchOf(n), "--constraint", "host="+n.Name,
-			"--memory", "128MiB", "--env", "VERSION=0", "--timeout", "5m", "--early-commits",
+			"--memory", "128MiB", "--env", "VERSION=0", "--timeout", "5m", "--early-commits", "--volume", "none",
 			"--capability", "sql=sql:read,sql:write,sql:database:"+bankName, b.branch); err != nil {
 			return err
 		}

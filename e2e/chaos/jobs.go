@@ -54,8 +54,8 @@ func (r *run) startJobs(ctx context.Context, round int) ([]Job, error) {
 		words := []string{"run", "--name", j.Name, "--instance-id", uuid.NewString(), "--schedule", "@every " + jobEvery.String(),
 			"--memory", fmt.Sprintf("%dMiB", guestMemory>>20), "--env", "VERSION=0",
 			"--capability", "http=http:request,http:domain:" + r.traffic.recorder}
-		if j.Once {
-			words = append(words, "--on-partition", "stop")
+		if !j.Once {
+			words = append(words, "--on-partition", "keep")
 		}
 		if err := r.insist(ctx, append(words, r.Job, "--", r.traffic.recorder, j.Name)...); err != nil {
 			return nil, fmt.Errorf("start %s: %w", j.Name, err)

@@ -37,7 +37,7 @@ type ScheduledRun struct {
 	Executed bool
 }
 
-// Repeats returns the runs that took place twice. Without on_partition stop, that is allowed during
+// Repeats returns the runs that took place twice. With on_partition keep, that is allowed during
 // faults, drains and updates.
 func (j Job) Repeats(round int, history []Event) (found []Violation) {
 	first := map[int64]ScheduledRun{}

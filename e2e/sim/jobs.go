@@ -31,9 +31,7 @@ func (l *load) startJobs(ctx context.Context, random *rand.Rand) error {
 	}
 	for _, name := range jobNames {
 		spec := &pb.InstanceSpec{Name: name, ModuleHash: module, MemoryLimitBytes: 1 << 20, Schedule: "@every " + jobEvery.String()}
-		if name == "once" {
-			spec.OnPartition = pb.OnPartition_ON_PARTITION_STOP
-		}
+		spec.KeepsSchedule = name != "once"
 		if err := l.startGroup(ctx, random, 1, spec); err != nil {
 			return err
 		}

@@ -143,7 +143,7 @@ func (g *Group) LoadPart(
 	if at == 0 && len(part) > fileVersions {
 		copy(part[fileVersions:], "\x01\x01")
 	}
-	r.Keep, r.recordUntil = first[0] != 0, time.Now()
+	r.Keep, r.HoldJobs, r.recordUntil = first[0] != 0, r.HoldJobs && at == 0, time.Now()
 	return d.replace(ctx, &r, func() (*pages.Changes, error) {
 		content := pages.NewChanges(nil, d.seat.State.dir)
 		content.Truncate(size)

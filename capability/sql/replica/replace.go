@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -17,6 +18,8 @@ type Replacement struct {
 	Keep bool
 	// Owner gets a database that is created, whatever its quota is.
 	Owner string
+	// HoldJobs holds the jobs of the new content, except those that still wait in the database.
+	HoldJobs bool
 	// Check is called with the turn, before the commit. Its error ends the replacement. It may be nil.
 	Check func() error
 
@@ -55,6 +58,9 @@ func (d *database) replaceInTurn(ctx context.Context, r *Replacement, content *p
 	result, settled, err := d.settled(ctx, r)
 	if !settled && content.Size() > 0 {
 		err = d.mayCreate(Limits{Owner: r.Owner})
+	}
+	if !settled && err == nil && r.HoldJobs && d.provider == capability.QueueDatabases {
+		err = d.holdJobs(ctx, content)
 	}
 	if !settled && err == nil && r.Check != nil {
 		err = r.Check()

@@ -74,6 +74,41 @@ func Read(
 	return c.guard(ctx, func() error { return use(c.texts) })
 }
 
+// Edit is like [Read], but the statements may write, in one transaction and without triggers. It
+// returns what they have changed, or nil. The file stays as it is, and the caller must close the
+// changes.
+func Edit(
+	ctx context.Context, file pages.Reader, dir string, use func(query func(string, ...string) ([]string, error)) error,
+) (*pages.Changes, error) {
+	c, err := Open(ctx, edited{readOnly{file}}, dir, NewBudget(NewCores(1)))
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	err = c.guard(ctx, func() error {
+		if _, err := c.db.Config(sqlite3.DBCONFIG_ENABLE_TRIGGER, false); err != nil {
+			return err
+		}
+		if err := c.exec("BEGIN"); err != nil {
+			return err
+		}
+		if err := use(c.texts); err != nil {
+			return err
+		}
+		return c.exec("COMMIT")
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c.Committed(), nil
+}
+
+// edited is the source for a file whose changes the caller takes.
+type edited struct{ readOnly }
+
+func (edited) Write() error     { return nil }
+func (edited) Grow(int64) error { return nil }
+
 // readOnly is the source for a file that doesn't change.
 type readOnly struct{ file pages.Reader }
 

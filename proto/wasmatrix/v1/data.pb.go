@@ -1421,8 +1421,10 @@ type RestoreDatabaseRequest struct {
 	// The owner of another target, if that is created. See Database.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The call is one of many for the databases of this app, which share one pass over the history.
-	App           string        `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
-	Fence         *RestoreFence `protobuf:"bytes,9,opt,name=fence,proto3" json:"fence,omitempty"`
+	App   string        `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
+	Fence *RestoreFence `protobuf:"bytes,9,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The jobs keep their states. Otherwise, those that don't wait in the target are held.
+	RunJobs       bool `protobuf:"varint,10,opt,name=run_jobs,json=runJobs,proto3" json:"run_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1518,6 +1520,13 @@ func (x *RestoreDatabaseRequest) GetFence() *RestoreFence {
 		return x.Fence
 	}
 	return nil
+}
+
+func (x *RestoreDatabaseRequest) GetRunJobs() bool {
+	if x != nil {
+		return x.RunJobs
+	}
+	return false
 }
 
 // RestoreFence names the restore or clone for which a call changes data. The call changes nothing
@@ -4312,7 +4321,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"wholeBytes\"_\n" +
 	"\x14LoadDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x123\n" +
-	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xa6\x02\n" +
+	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xc1\x02\n" +
 	"\x16RestoreDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -4323,7 +4332,9 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\acall_id\x18\x06 \x01(\fR\x06callId\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x10\n" +
 	"\x03app\x18\b \x01(\tR\x03app\x120\n" +
-	"\x05fence\x18\t \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\"S\n" +
+	"\x05fence\x18\t \x01(\v2\x1a.wasmatrix.v1.RestoreFenceR\x05fence\x12\x19\n" +
+	"\brun_jobs\x18\n" +
+	" \x01(\bR\arunJobs\"S\n" +
 	"\fRestoreFence\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1d\n" +
 	"\n" +

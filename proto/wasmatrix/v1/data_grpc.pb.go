@@ -87,7 +87,7 @@ type DataServiceClient interface {
 	ListJobs(ctx context.Context, in *ListJobsRequest, opts ...grpc.CallOption) (*ListJobsResponse, error)
 	// SendJob adds a job to a queue.
 	SendJob(ctx context.Context, in *SendJobRequest, opts ...grpc.CallOption) (*SendJobResponse, error)
-	// ChangeJobs retries or purges jobs.
+	// ChangeJobs retries, releases or purges jobs.
 	ChangeJobs(ctx context.Context, in *ChangeJobsRequest, opts ...grpc.CallOption) (*ChangeJobsResponse, error)
 	// ExportKeys returns the replicated keys of all providers, as they were at one moment.
 	ExportKeys(ctx context.Context, in *ExportKeysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportKeysResponse], error)
@@ -480,7 +480,7 @@ type DataServiceServer interface {
 	ListJobs(context.Context, *ListJobsRequest) (*ListJobsResponse, error)
 	// SendJob adds a job to a queue.
 	SendJob(context.Context, *SendJobRequest) (*SendJobResponse, error)
-	// ChangeJobs retries or purges jobs.
+	// ChangeJobs retries, releases or purges jobs.
 	ChangeJobs(context.Context, *ChangeJobsRequest) (*ChangeJobsResponse, error)
 	// ExportKeys returns the replicated keys of all providers, as they were at one moment.
 	ExportKeys(*ExportKeysRequest, grpc.ServerStreamingServer[ExportKeysResponse]) error

@@ -459,7 +459,10 @@ type NodeAgentServiceQueryInstanceRequest struct {
 	// Set instead of instance_id by a leader that is about to rely on these instances. The agent
 	// answers once their records are on disk and known to a majority of the voters. It no longer
 	// gives up those that it returns as live.
-	InstanceIds   []string `protobuf:"bytes,3,rep,name=instance_ids,json=instanceIds,proto3" json:"instance_ids,omitempty"`
+	InstanceIds []string `protobuf:"bytes,3,rep,name=instance_ids,json=instanceIds,proto3" json:"instance_ids,omitempty"`
+	// Set with instance_id and fence by a leader that is about to move a schedule. The instance starts
+	// no run for this long.
+	DelayRuns     *durationpb.Duration `protobuf:"bytes,4,opt,name=delay_runs,json=delayRuns,proto3" json:"delay_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -515,6 +518,13 @@ func (x *NodeAgentServiceQueryInstanceRequest) GetInstanceIds() []string {
 	return nil
 }
 
+func (x *NodeAgentServiceQueryInstanceRequest) GetDelayRuns() *durationpb.Duration {
+	if x != nil {
+		return x.DelayRuns
+	}
+	return nil
+}
+
 type NodeAgentServiceQueryInstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Includes the current resource usage.
@@ -522,7 +532,9 @@ type NodeAgentServiceQueryInstanceResponse struct {
 	// The records for instance_ids, without unknown ids.
 	Instances []*Instance `protobuf:"bytes,2,rep,name=instances,proto3" json:"instances,omitempty"`
 	// Set while the module of instance is fetched or compiled.
-	Preparation   *Preparation `protobuf:"bytes,4,opt,name=preparation,proto3" json:"preparation,omitempty"`
+	Preparation *Preparation `protobuf:"bytes,4,opt,name=preparation,proto3" json:"preparation,omitempty"`
+	// The answer to delay_runs: a run is in progress, or is being claimed.
+	InRun         bool `protobuf:"varint,5,opt,name=in_run,json=inRun,proto3" json:"in_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -576,6 +588,13 @@ func (x *NodeAgentServiceQueryInstanceResponse) GetPreparation() *Preparation {
 		return x.Preparation
 	}
 	return nil
+}
+
+func (x *NodeAgentServiceQueryInstanceResponse) GetInRun() bool {
+	if x != nil {
+		return x.InRun
+	}
+	return false
 }
 
 type NodeAgentServiceListInstancesRequest struct {
@@ -1419,16 +1438,19 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\x04hold\x18\x05 \x01(\bR\x04hold\x12>\n" +
 	"\rfinish_within\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\ffinishWithin\"\\\n" +
 	"$NodeAgentServiceStopInstanceResponse\x124\n" +
-	"\tinstances\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\"\x95\x01\n" +
+	"\tinstances\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\"\xcf\x01\n" +
 	"$NodeAgentServiceQueryInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12)\n" +
 	"\x05fence\x18\x02 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12!\n" +
-	"\finstance_ids\x18\x03 \x03(\tR\vinstanceIds\"\xce\x01\n" +
+	"\finstance_ids\x18\x03 \x03(\tR\vinstanceIds\x128\n" +
+	"\n" +
+	"delay_runs\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tdelayRuns\"\xe5\x01\n" +
 	"%NodeAgentServiceQueryInstanceResponse\x122\n" +
 	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\x124\n" +
 	"\tinstances\x18\x02 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\x12;\n" +
-	"\vpreparation\x18\x04 \x01(\v2\x19.wasmatrix.v1.PreparationR\vpreparation\"\x8e\x01\n" +
+	"\vpreparation\x18\x04 \x01(\v2\x19.wasmatrix.v1.PreparationR\vpreparation\x12\x15\n" +
+	"\x06in_run\x18\x05 \x01(\bR\x05inRun\"\x8e\x01\n" +
 	"$NodeAgentServiceListInstancesRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12 \n" +
 	"\fhave_boot_id\x18\x02 \x01(\tR\n" +
@@ -1583,61 +1605,62 @@ var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	28, // 10: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
 	24, // 11: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
 	22, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	24, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	24, // 14: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	29, // 15: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	22, // 16: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
-	24, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	30, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
-	31, // 19: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	32, // 20: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
-	33, // 21: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	22, // 22: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
-	34, // 23: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
-	34, // 24: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
-	26, // 25: wasmatrix.v1.ChangeGrantsRequest.proof:type_name -> wasmatrix.v1.Proof
-	34, // 26: wasmatrix.v1.ChangeGrantsRequest.proven:type_name -> wasmatrix.v1.Grant
-	24, // 27: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
-	22, // 28: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 29: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
-	24, // 30: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
-	35, // 31: wasmatrix.v1.ExchangeExecRequest.call:type_name -> wasmatrix.v1.ContinueExecRequest
-	36, // 32: wasmatrix.v1.ExchangeExecResponse.answer:type_name -> wasmatrix.v1.ContinueExecResponse
-	0,  // 33: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
-	4,  // 34: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
-	6,  // 35: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
-	16, // 36: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
-	14, // 37: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
-	18, // 38: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
-	20, // 39: wasmatrix.v1.NodeAgentService.ExchangeExec:input_type -> wasmatrix.v1.ExchangeExecRequest
-	8,  // 40: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
-	10, // 41: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
-	12, // 42: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
-	37, // 43: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
-	38, // 44: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
-	39, // 45: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
-	40, // 46: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	41, // 47: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
-	3,  // 48: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 49: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 50: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	17, // 51: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	15, // 52: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
-	19, // 53: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
-	21, // 54: wasmatrix.v1.NodeAgentService.ExchangeExec:output_type -> wasmatrix.v1.ExchangeExecResponse
-	9,  // 55: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 56: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 57: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	42, // 58: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	43, // 59: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	44, // 60: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	45, // 61: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	46, // 62: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
-	48, // [48:63] is the sub-list for method output_type
-	33, // [33:48] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	28, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.delay_runs:type_name -> google.protobuf.Duration
+	24, // 14: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	24, // 15: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	29, // 16: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	22, // 17: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
+	24, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	30, // 19: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
+	31, // 20: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	32, // 21: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
+	33, // 22: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	22, // 23: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
+	34, // 24: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
+	34, // 25: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
+	26, // 26: wasmatrix.v1.ChangeGrantsRequest.proof:type_name -> wasmatrix.v1.Proof
+	34, // 27: wasmatrix.v1.ChangeGrantsRequest.proven:type_name -> wasmatrix.v1.Grant
+	24, // 28: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
+	22, // 29: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
+	22, // 30: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
+	24, // 31: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
+	35, // 32: wasmatrix.v1.ExchangeExecRequest.call:type_name -> wasmatrix.v1.ContinueExecRequest
+	36, // 33: wasmatrix.v1.ExchangeExecResponse.answer:type_name -> wasmatrix.v1.ContinueExecResponse
+	0,  // 34: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
+	4,  // 35: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
+	6,  // 36: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
+	16, // 37: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
+	14, // 38: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
+	18, // 39: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
+	20, // 40: wasmatrix.v1.NodeAgentService.ExchangeExec:input_type -> wasmatrix.v1.ExchangeExecRequest
+	8,  // 41: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
+	10, // 42: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
+	12, // 43: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
+	37, // 44: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
+	38, // 45: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
+	39, // 46: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
+	40, // 47: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
+	41, // 48: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
+	3,  // 49: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 50: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 51: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 52: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 53: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	19, // 54: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
+	21, // 55: wasmatrix.v1.NodeAgentService.ExchangeExec:output_type -> wasmatrix.v1.ExchangeExecResponse
+	9,  // 56: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 57: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 58: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	42, // 59: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	43, // 60: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	44, // 61: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	45, // 62: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	46, // 63: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
+	49, // [49:64] is the sub-list for method output_type
+	34, // [34:49] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_node_agent_proto_init() }

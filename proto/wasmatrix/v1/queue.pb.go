@@ -32,6 +32,9 @@ const (
 	JobState_JOB_STATE_RUNNING     JobState = 2
 	// All its attempts have failed. It stays until somebody retries or purges it.
 	JobState_JOB_STATE_DEAD JobState = 3
+	// A restore or a load has brought it, so it may have run already. It stays until somebody
+	// releases or purges it.
+	JobState_JOB_STATE_HELD JobState = 4
 )
 
 // Enum value maps for JobState.
@@ -41,12 +44,14 @@ var (
 		1: "JOB_STATE_WAITING",
 		2: "JOB_STATE_RUNNING",
 		3: "JOB_STATE_DEAD",
+		4: "JOB_STATE_HELD",
 	}
 	JobState_value = map[string]int32{
 		"JOB_STATE_UNSPECIFIED": 0,
 		"JOB_STATE_WAITING":     1,
 		"JOB_STATE_RUNNING":     2,
 		"JOB_STATE_DEAD":        3,
+		"JOB_STATE_HELD":        4,
 	}
 )
 
@@ -86,6 +91,8 @@ const (
 	ChangeJobsRequest_ACTION_RETRY ChangeJobsRequest_Action = 1
 	// They are deleted. The guests of running ones are interrupted.
 	ChangeJobsRequest_ACTION_PURGE ChangeJobsRequest_Action = 2
+	// Held ones wait for their time again. The others stay as they are.
+	ChangeJobsRequest_ACTION_RELEASE ChangeJobsRequest_Action = 3
 )
 
 // Enum value maps for ChangeJobsRequest_Action.
@@ -94,11 +101,13 @@ var (
 		0: "ACTION_UNSPECIFIED",
 		1: "ACTION_RETRY",
 		2: "ACTION_PURGE",
+		3: "ACTION_RELEASE",
 	}
 	ChangeJobsRequest_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
 		"ACTION_RETRY":       1,
 		"ACTION_PURGE":       2,
+		"ACTION_RELEASE":     3,
 	}
 )
 
@@ -324,6 +333,7 @@ type Queue struct {
 	Lag *durationpb.Duration `protobuf:"bytes,6,opt,name=lag,proto3" json:"lag,omitempty"`
 	// The instances that ask for its jobs.
 	Workers       uint32 `protobuf:"varint,7,opt,name=workers,proto3" json:"workers,omitempty"`
+	Held          uint64 `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +413,13 @@ func (x *Queue) GetLag() *durationpb.Duration {
 func (x *Queue) GetWorkers() uint32 {
 	if x != nil {
 		return x.Workers
+	}
+	return 0
+}
+
+func (x *Queue) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
 	}
 	return 0
 }
@@ -684,8 +701,8 @@ func (x *ListJobsRequest) GetId() string {
 
 type ListJobsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The running ones, the waiting ones in their order, and then the dead ones, newest first. Only
-	// operators get data.
+	// The running ones, the waiting and the held ones in their order, and then the dead ones, newest
+	// first. Only operators get data.
 	Jobs          []*Job `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	Queue         *Queue `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1241,7 +1258,7 @@ const file_wasmatrix_v1_queue_proto_rawDesc = "" +
 	"last_error\x18\b \x01(\tR\tlastError\x123\n" +
 	"\asent_at\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x06sentAt\x121\n" +
 	"\x06due_at\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\"\xc9\x01\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\"\xdd\x01\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\x04R\awaiting\x12\x18\n" +
@@ -1250,7 +1267,8 @@ const file_wasmatrix_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x05 \x01(\x04R\tsizeBytes\x12+\n" +
 	"\x03lag\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03lag\x12\x18\n" +
-	"\aworkers\x18\a \x01(\rR\aworkers\"\x8b\x01\n" +
+	"\aworkers\x18\a \x01(\rR\aworkers\x12\x12\n" +
+	"\x04held\x18\b \x01(\x04R\x04held\"\x8b\x01\n" +
 	"\x0eSendJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1269,16 +1287,17 @@ const file_wasmatrix_v1_queue_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\tR\x02id\"d\n" +
 	"\x10ListJobsResponse\x12%\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x11.wasmatrix.v1.JobR\x04jobs\x12)\n" +
-	"\x05queue\x18\x02 \x01(\v2\x13.wasmatrix.v1.QueueR\x05queue\"\xed\x01\n" +
+	"\x05queue\x18\x02 \x01(\v2\x13.wasmatrix.v1.QueueR\x05queue\"\x81\x02\n" +
 	"\x11ChangeJobsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12>\n" +
 	"\x06action\x18\x02 \x01(\x0e2&.wasmatrix.v1.ChangeJobsRequest.ActionR\x06action\x12\x10\n" +
 	"\x03ids\x18\x03 \x03(\tR\x03ids\x12,\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x16.wasmatrix.v1.JobStateR\x05state\"D\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x16.wasmatrix.v1.JobStateR\x05state\"X\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fACTION_RETRY\x10\x01\x12\x10\n" +
-	"\fACTION_PURGE\x10\x02\"B\n" +
+	"\fACTION_PURGE\x10\x02\x12\x12\n" +
+	"\x0eACTION_RELEASE\x10\x03\"B\n" +
 	"\x12ChangeJobsResponse\x12\x18\n" +
 	"\achanged\x18\x01 \x01(\x04R\achanged\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"s\n" +
@@ -1313,12 +1332,13 @@ const file_wasmatrix_v1_queue_proto_rawDesc = "" +
 	"\boutcomes\x18\x04 \x03(\v2\x18.wasmatrix.v1.JobOutcomeR\boutcomes\x12\x18\n" +
 	"\aleaving\x18\x05 \x01(\bR\aleaving\"B\n" +
 	"\fReportedJobs\x122\n" +
-	"\arevoked\x18\x01 \x03(\v2\x18.wasmatrix.v1.JobAttemptR\arevoked*g\n" +
+	"\arevoked\x18\x01 \x03(\v2\x18.wasmatrix.v1.JobAttemptR\arevoked*{\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11JOB_STATE_WAITING\x10\x01\x12\x15\n" +
 	"\x11JOB_STATE_RUNNING\x10\x02\x12\x12\n" +
-	"\x0eJOB_STATE_DEAD\x10\x03B\xae\x01\n" +
+	"\x0eJOB_STATE_DEAD\x10\x03\x12\x12\n" +
+	"\x0eJOB_STATE_HELD\x10\x04B\xae\x01\n" +
 	"\x10com.wasmatrix.v1B\n" +
 	"QueueProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 

@@ -122,6 +122,97 @@ func (x *TriggerRunResponse) GetInstance() *Instance {
 	return nil
 }
 
+// ReleaseSchedulesRequest names an app.
+type ReleaseSchedulesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSchedulesRequest) Reset() {
+	*x = ReleaseSchedulesRequest{}
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSchedulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSchedulesRequest) ProtoMessage() {}
+
+func (x *ReleaseSchedulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSchedulesRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseSchedulesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReleaseSchedulesRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+// ReleaseSchedulesResponse confirms a ReleaseSchedulesRequest.
+type ReleaseSchedulesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the schedules were held until this call.
+	Released      bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSchedulesResponse) Reset() {
+	*x = ReleaseSchedulesResponse{}
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSchedulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSchedulesResponse) ProtoMessage() {}
+
+func (x *ReleaseSchedulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSchedulesResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseSchedulesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReleaseSchedulesResponse) GetReleased() bool {
+	if x != nil {
+		return x.Released
+	}
+	return false
+}
+
 // Claim is the right to start one run of a schedule.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -138,7 +229,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -150,7 +241,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -163,7 +254,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Claim) GetScheduleId() string {
@@ -204,7 +295,7 @@ type ClaimRunRequest struct {
 
 func (x *ClaimRunRequest) Reset() {
 	*x = ClaimRunRequest{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +307,7 @@ func (x *ClaimRunRequest) String() string {
 func (*ClaimRunRequest) ProtoMessage() {}
 
 func (x *ClaimRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +320,7 @@ func (x *ClaimRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRunRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRunRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ClaimRunRequest) GetInstanceId() string {
@@ -251,14 +342,16 @@ type ClaimRunResponse struct {
 	// Set if the run must not start, because this claim was first.
 	Earlier *Claim `protobuf:"bytes,1,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	// Set if too few voters have a version that keeps claims.
-	Unsupported   bool `protobuf:"varint,2,opt,name=unsupported,proto3" json:"unsupported,omitempty"`
+	Unsupported bool `protobuf:"varint,2,opt,name=unsupported,proto3" json:"unsupported,omitempty"`
+	// Set with earlier, if the reason is that the schedules of the app are held.
+	Held          bool `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClaimRunResponse) Reset() {
 	*x = ClaimRunResponse{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -270,7 +363,7 @@ func (x *ClaimRunResponse) String() string {
 func (*ClaimRunResponse) ProtoMessage() {}
 
 func (x *ClaimRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -283,7 +376,7 @@ func (x *ClaimRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRunResponse.ProtoReflect.Descriptor instead.
 func (*ClaimRunResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClaimRunResponse) GetEarlier() *Claim {
@@ -300,6 +393,13 @@ func (x *ClaimRunResponse) GetUnsupported() bool {
 	return false
 }
 
+func (x *ClaimRunResponse) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
 type KeepClaimRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Claim         *Claim                 `protobuf:"bytes,1,opt,name=claim,proto3" json:"claim,omitempty"`
@@ -309,7 +409,7 @@ type KeepClaimRequest struct {
 
 func (x *KeepClaimRequest) Reset() {
 	*x = KeepClaimRequest{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -321,7 +421,7 @@ func (x *KeepClaimRequest) String() string {
 func (*KeepClaimRequest) ProtoMessage() {}
 
 func (x *KeepClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -334,7 +434,7 @@ func (x *KeepClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepClaimRequest.ProtoReflect.Descriptor instead.
 func (*KeepClaimRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeepClaimRequest) GetClaim() *Claim {
@@ -354,7 +454,7 @@ type KeepClaimResponse struct {
 
 func (x *KeepClaimResponse) Reset() {
 	*x = KeepClaimResponse{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +466,7 @@ func (x *KeepClaimResponse) String() string {
 func (*KeepClaimResponse) ProtoMessage() {}
 
 func (x *KeepClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +479,7 @@ func (x *KeepClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepClaimResponse.ProtoReflect.Descriptor instead.
 func (*KeepClaimResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeepClaimResponse) GetEarlier() *Claim {
@@ -399,7 +499,7 @@ type KeptClaims struct {
 
 func (x *KeptClaims) Reset() {
 	*x = KeptClaims{}
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +511,7 @@ func (x *KeptClaims) String() string {
 func (*KeptClaims) ProtoMessage() {}
 
 func (x *KeptClaims) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_schedule_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +524,7 @@ func (x *KeptClaims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptClaims.ProtoReflect.Descriptor instead.
 func (*KeptClaims) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_schedule_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KeptClaims) GetClaims() []*Claim {
@@ -444,7 +544,11 @@ const file_wasmatrix_v1_schedule_proto_rawDesc = "" +
 	"\n" +
 	"trigger_id\x18\x02 \x01(\tR\ttriggerId\"H\n" +
 	"\x12TriggerRunResponse\x122\n" +
-	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"\xae\x01\n" +
+	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"+\n" +
+	"\x17ReleaseSchedulesRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\"6\n" +
+	"\x18ReleaseSchedulesResponse\x12\x1a\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xae\x01\n" +
 	"\x05Claim\x12\x1f\n" +
 	"\vschedule_id\x18\x01 \x01(\tR\n" +
 	"scheduleId\x12\x16\n" +
@@ -455,20 +559,22 @@ const file_wasmatrix_v1_schedule_proto_rawDesc = "" +
 	"\x0fClaimRunRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12)\n" +
-	"\x05claim\x18\x02 \x01(\v2\x13.wasmatrix.v1.ClaimR\x05claim\"c\n" +
+	"\x05claim\x18\x02 \x01(\v2\x13.wasmatrix.v1.ClaimR\x05claim\"w\n" +
 	"\x10ClaimRunResponse\x12-\n" +
 	"\aearlier\x18\x01 \x01(\v2\x13.wasmatrix.v1.ClaimR\aearlier\x12 \n" +
-	"\vunsupported\x18\x02 \x01(\bR\vunsupported\"=\n" +
+	"\vunsupported\x18\x02 \x01(\bR\vunsupported\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\bR\x04held\"=\n" +
 	"\x10KeepClaimRequest\x12)\n" +
 	"\x05claim\x18\x01 \x01(\v2\x13.wasmatrix.v1.ClaimR\x05claim\"B\n" +
 	"\x11KeepClaimResponse\x12-\n" +
 	"\aearlier\x18\x01 \x01(\v2\x13.wasmatrix.v1.ClaimR\aearlier\"9\n" +
 	"\n" +
 	"KeptClaims\x12+\n" +
-	"\x06claims\x18\x01 \x03(\v2\x13.wasmatrix.v1.ClaimR\x06claims2\x98\x02\n" +
+	"\x06claims\x18\x01 \x03(\v2\x13.wasmatrix.v1.ClaimR\x06claims2\x86\x03\n" +
 	"\x0fScheduleService\x12Z\n" +
 	"\n" +
-	"TriggerRun\x12\x1f.wasmatrix.v1.TriggerRunRequest\x1a .wasmatrix.v1.TriggerRunResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12T\n" +
+	"TriggerRun\x12\x1f.wasmatrix.v1.TriggerRunRequest\x1a .wasmatrix.v1.TriggerRunResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12l\n" +
+	"\x10ReleaseSchedules\x12%.wasmatrix.v1.ReleaseSchedulesRequest\x1a&.wasmatrix.v1.ReleaseSchedulesResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12T\n" +
 	"\bClaimRun\x12\x1d.wasmatrix.v1.ClaimRunRequest\x1a\x1e.wasmatrix.v1.ClaimRunResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12S\n" +
 	"\tKeepClaim\x12\x1e.wasmatrix.v1.KeepClaimRequest\x1a\x1f.wasmatrix.v1.KeepClaimResponse\"\x05\xa2\xbb\x18\x01\x06B\xb1\x01\n" +
 	"\x10com.wasmatrix.v1B\rScheduleProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
@@ -485,36 +591,40 @@ func file_wasmatrix_v1_schedule_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_schedule_proto_rawDescData
 }
 
-var file_wasmatrix_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_wasmatrix_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_wasmatrix_v1_schedule_proto_goTypes = []any{
-	(*TriggerRunRequest)(nil),     // 0: wasmatrix.v1.TriggerRunRequest
-	(*TriggerRunResponse)(nil),    // 1: wasmatrix.v1.TriggerRunResponse
-	(*Claim)(nil),                 // 2: wasmatrix.v1.Claim
-	(*ClaimRunRequest)(nil),       // 3: wasmatrix.v1.ClaimRunRequest
-	(*ClaimRunResponse)(nil),      // 4: wasmatrix.v1.ClaimRunResponse
-	(*KeepClaimRequest)(nil),      // 5: wasmatrix.v1.KeepClaimRequest
-	(*KeepClaimResponse)(nil),     // 6: wasmatrix.v1.KeepClaimResponse
-	(*KeptClaims)(nil),            // 7: wasmatrix.v1.KeptClaims
-	(*Instance)(nil),              // 8: wasmatrix.v1.Instance
-	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*TriggerRunRequest)(nil),        // 0: wasmatrix.v1.TriggerRunRequest
+	(*TriggerRunResponse)(nil),       // 1: wasmatrix.v1.TriggerRunResponse
+	(*ReleaseSchedulesRequest)(nil),  // 2: wasmatrix.v1.ReleaseSchedulesRequest
+	(*ReleaseSchedulesResponse)(nil), // 3: wasmatrix.v1.ReleaseSchedulesResponse
+	(*Claim)(nil),                    // 4: wasmatrix.v1.Claim
+	(*ClaimRunRequest)(nil),          // 5: wasmatrix.v1.ClaimRunRequest
+	(*ClaimRunResponse)(nil),         // 6: wasmatrix.v1.ClaimRunResponse
+	(*KeepClaimRequest)(nil),         // 7: wasmatrix.v1.KeepClaimRequest
+	(*KeepClaimResponse)(nil),        // 8: wasmatrix.v1.KeepClaimResponse
+	(*KeptClaims)(nil),               // 9: wasmatrix.v1.KeptClaims
+	(*Instance)(nil),                 // 10: wasmatrix.v1.Instance
+	(*timestamppb.Timestamp)(nil),    // 11: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_schedule_proto_depIdxs = []int32{
-	8,  // 0: wasmatrix.v1.TriggerRunResponse.instance:type_name -> wasmatrix.v1.Instance
-	9,  // 1: wasmatrix.v1.Claim.due_at:type_name -> google.protobuf.Timestamp
-	9,  // 2: wasmatrix.v1.Claim.claimed_at:type_name -> google.protobuf.Timestamp
-	2,  // 3: wasmatrix.v1.ClaimRunRequest.claim:type_name -> wasmatrix.v1.Claim
-	2,  // 4: wasmatrix.v1.ClaimRunResponse.earlier:type_name -> wasmatrix.v1.Claim
-	2,  // 5: wasmatrix.v1.KeepClaimRequest.claim:type_name -> wasmatrix.v1.Claim
-	2,  // 6: wasmatrix.v1.KeepClaimResponse.earlier:type_name -> wasmatrix.v1.Claim
-	2,  // 7: wasmatrix.v1.KeptClaims.claims:type_name -> wasmatrix.v1.Claim
+	10, // 0: wasmatrix.v1.TriggerRunResponse.instance:type_name -> wasmatrix.v1.Instance
+	11, // 1: wasmatrix.v1.Claim.due_at:type_name -> google.protobuf.Timestamp
+	11, // 2: wasmatrix.v1.Claim.claimed_at:type_name -> google.protobuf.Timestamp
+	4,  // 3: wasmatrix.v1.ClaimRunRequest.claim:type_name -> wasmatrix.v1.Claim
+	4,  // 4: wasmatrix.v1.ClaimRunResponse.earlier:type_name -> wasmatrix.v1.Claim
+	4,  // 5: wasmatrix.v1.KeepClaimRequest.claim:type_name -> wasmatrix.v1.Claim
+	4,  // 6: wasmatrix.v1.KeepClaimResponse.earlier:type_name -> wasmatrix.v1.Claim
+	4,  // 7: wasmatrix.v1.KeptClaims.claims:type_name -> wasmatrix.v1.Claim
 	0,  // 8: wasmatrix.v1.ScheduleService.TriggerRun:input_type -> wasmatrix.v1.TriggerRunRequest
-	3,  // 9: wasmatrix.v1.ScheduleService.ClaimRun:input_type -> wasmatrix.v1.ClaimRunRequest
-	5,  // 10: wasmatrix.v1.ScheduleService.KeepClaim:input_type -> wasmatrix.v1.KeepClaimRequest
-	1,  // 11: wasmatrix.v1.ScheduleService.TriggerRun:output_type -> wasmatrix.v1.TriggerRunResponse
-	4,  // 12: wasmatrix.v1.ScheduleService.ClaimRun:output_type -> wasmatrix.v1.ClaimRunResponse
-	6,  // 13: wasmatrix.v1.ScheduleService.KeepClaim:output_type -> wasmatrix.v1.KeepClaimResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
+	2,  // 9: wasmatrix.v1.ScheduleService.ReleaseSchedules:input_type -> wasmatrix.v1.ReleaseSchedulesRequest
+	5,  // 10: wasmatrix.v1.ScheduleService.ClaimRun:input_type -> wasmatrix.v1.ClaimRunRequest
+	7,  // 11: wasmatrix.v1.ScheduleService.KeepClaim:input_type -> wasmatrix.v1.KeepClaimRequest
+	1,  // 12: wasmatrix.v1.ScheduleService.TriggerRun:output_type -> wasmatrix.v1.TriggerRunResponse
+	3,  // 13: wasmatrix.v1.ScheduleService.ReleaseSchedules:output_type -> wasmatrix.v1.ReleaseSchedulesResponse
+	6,  // 14: wasmatrix.v1.ScheduleService.ClaimRun:output_type -> wasmatrix.v1.ClaimRunResponse
+	8,  // 15: wasmatrix.v1.ScheduleService.KeepClaim:output_type -> wasmatrix.v1.KeepClaimResponse
+	12, // [12:16] is the sub-list for method output_type
+	8,  // [8:12] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
 	8,  // [8:8] is the sub-list for extension extendee
 	0,  // [0:8] is the sub-list for field type_name
@@ -533,7 +643,7 @@ func file_wasmatrix_v1_schedule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_schedule_proto_rawDesc), len(file_wasmatrix_v1_schedule_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,9 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ScheduleService_TriggerRun_FullMethodName = "/wasmatrix.v1.ScheduleService/TriggerRun"
-	ScheduleService_ClaimRun_FullMethodName   = "/wasmatrix.v1.ScheduleService/ClaimRun"
-	ScheduleService_KeepClaim_FullMethodName  = "/wasmatrix.v1.ScheduleService/KeepClaim"
+	ScheduleService_TriggerRun_FullMethodName       = "/wasmatrix.v1.ScheduleService/TriggerRun"
+	ScheduleService_ReleaseSchedules_FullMethodName = "/wasmatrix.v1.ScheduleService/ReleaseSchedules"
+	ScheduleService_ClaimRun_FullMethodName         = "/wasmatrix.v1.ScheduleService/ClaimRun"
+	ScheduleService_KeepClaim_FullMethodName        = "/wasmatrix.v1.ScheduleService/KeepClaim"
 )
 
 // ScheduleServiceClient is the client API for ScheduleService service.
@@ -33,6 +34,9 @@ const (
 type ScheduleServiceClient interface {
 	// TriggerRun starts a run now, and returns. A retry with the same id starts no second one.
 	TriggerRun(ctx context.Context, in *TriggerRunRequest, opts ...grpc.CallOption) (*TriggerRunResponse, error)
+	// ReleaseSchedules lets the schedules of an app run, which a restore from a snapshot or a backup
+	// has held.
+	ReleaseSchedules(ctx context.Context, in *ReleaseSchedulesRequest, opts ...grpc.CallOption) (*ReleaseSchedulesResponse, error)
 	// ClaimRun gives a run to the first instance that asks for it. That instance may ask again.
 	ClaimRun(ctx context.Context, in *ClaimRunRequest, opts ...grpc.CallOption) (*ClaimRunResponse, error)
 	// KeepClaim stores a claim on the disk of the called voter. It is never forwarded.
@@ -51,6 +55,16 @@ func (c *scheduleServiceClient) TriggerRun(ctx context.Context, in *TriggerRunRe
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TriggerRunResponse)
 	err := c.cc.Invoke(ctx, ScheduleService_TriggerRun_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *scheduleServiceClient) ReleaseSchedules(ctx context.Context, in *ReleaseSchedulesRequest, opts ...grpc.CallOption) (*ReleaseSchedulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseSchedulesResponse)
+	err := c.cc.Invoke(ctx, ScheduleService_ReleaseSchedules_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +100,9 @@ func (c *scheduleServiceClient) KeepClaim(ctx context.Context, in *KeepClaimRequ
 type ScheduleServiceServer interface {
 	// TriggerRun starts a run now, and returns. A retry with the same id starts no second one.
 	TriggerRun(context.Context, *TriggerRunRequest) (*TriggerRunResponse, error)
+	// ReleaseSchedules lets the schedules of an app run, which a restore from a snapshot or a backup
+	// has held.
+	ReleaseSchedules(context.Context, *ReleaseSchedulesRequest) (*ReleaseSchedulesResponse, error)
 	// ClaimRun gives a run to the first instance that asks for it. That instance may ask again.
 	ClaimRun(context.Context, *ClaimRunRequest) (*ClaimRunResponse, error)
 	// KeepClaim stores a claim on the disk of the called voter. It is never forwarded.
@@ -102,6 +119,9 @@ type UnimplementedScheduleServiceServer struct{}
 
 func (UnimplementedScheduleServiceServer) TriggerRun(context.Context, *TriggerRunRequest) (*TriggerRunResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TriggerRun not implemented")
+}
+func (UnimplementedScheduleServiceServer) ReleaseSchedules(context.Context, *ReleaseSchedulesRequest) (*ReleaseSchedulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseSchedules not implemented")
 }
 func (UnimplementedScheduleServiceServer) ClaimRun(context.Context, *ClaimRunRequest) (*ClaimRunResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ClaimRun not implemented")
@@ -144,6 +164,24 @@ func _ScheduleService_TriggerRun_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ScheduleServiceServer).TriggerRun(ctx, req.(*TriggerRunRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ScheduleService_ReleaseSchedules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseSchedulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ScheduleServiceServer).ReleaseSchedules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ScheduleService_ReleaseSchedules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ScheduleServiceServer).ReleaseSchedules(ctx, req.(*ReleaseSchedulesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -194,6 +232,10 @@ var ScheduleService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TriggerRun",
 			Handler:    _ScheduleService_TriggerRun_Handler,
+		},
+		{
+			MethodName: "ReleaseSchedules",
+			Handler:    _ScheduleService_ReleaseSchedules_Handler,
 		},
 		{
 			MethodName: "ClaimRun",

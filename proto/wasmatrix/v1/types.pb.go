@@ -560,7 +560,8 @@ type InstanceSpec struct {
 	MemoryLimitBytes uint64 `protobuf:"varint,6,opt,name=memory_limit_bytes,json=memoryLimitBytes,proto3" json:"memory_limit_bytes,omitempty"`
 	// Labels that the node must have.
 	Constraints map[string]string `protobuf:"bytes,7,rep,name=constraints,proto3" json:"constraints,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	OnPartition OnPartition       `protobuf:"varint,8,opt,name=on_partition,json=onPartition,proto3,enum=wasmatrix.v1.OnPartition" json:"on_partition,omitempty"`
+	// An instance with a schedule stops whatever this says, unless it has keeps_schedule.
+	OnPartition OnPartition `protobuf:"varint,8,opt,name=on_partition,json=onPartition,proto3,enum=wasmatrix.v1.OnPartition" json:"on_partition,omitempty"`
 	// What the guest may use when it starts. Instance.grants has the current grants.
 	Grants []*Grant `protobuf:"bytes,9,rep,name=grants,proto3" json:"grants,omitempty"`
 	// The guest's share of the CPU when guests compete for it, in thousandths of a core. The node
@@ -680,8 +681,11 @@ type InstanceSpec struct {
 	WasiProcess bool `protobuf:"varint,66,opt,name=wasi_process,json=wasiProcess,proto3" json:"wasi_process,omitempty"`
 	// The module contains the components on which it depends.
 	HasDependencies bool `protobuf:"varint,67,opt,name=has_dependencies,json=hasDependencies,proto3" json:"has_dependencies,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The schedule continues without a leader, so a run can happen twice. ON_PARTITION_KEEP doesn't
+	// say that, because stored specs have it as their default.
+	KeepsSchedule bool `protobuf:"varint,68,opt,name=keeps_schedule,json=keepsSchedule,proto3" json:"keeps_schedule,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -1116,6 +1120,13 @@ func (x *InstanceSpec) GetWasiProcess() bool {
 func (x *InstanceSpec) GetHasDependencies() bool {
 	if x != nil {
 		return x.HasDependencies
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetKeepsSchedule() bool {
+	if x != nil {
+		return x.KeepsSchedule
 	}
 	return false
 }
@@ -3690,7 +3701,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfc\x13\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa3\x14\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3758,7 +3769,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x0ewritable_files\x18@ \x01(\bR\rwritableFiles\x12#\n" +
 	"\runless_exists\x18A \x01(\tR\funlessExists\x12!\n" +
 	"\fwasi_process\x18B \x01(\bR\vwasiProcess\x12)\n" +
-	"\x10has_dependencies\x18C \x01(\bR\x0fhasDependencies\x1a6\n" +
+	"\x10has_dependencies\x18C \x01(\bR\x0fhasDependencies\x12%\n" +
+	"\x0ekeeps_schedule\x18D \x01(\bR\rkeepsSchedule\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
