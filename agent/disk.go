@@ -150,7 +150,8 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 	case dialect != capability.SQLite && d.Path == "" && d.writer == 0:
 		return nil
 	case dialect != capability.SQLite:
-		return capability.Errorf(capability.InvalidRequest, "it needs the provider sql with its default backend")
+		return capability.Errorf(capability.InvalidRequest,
+			"a volume needs the provider sql with its default backend; with another one, set `volume: none`")
 	}
 	if d.writer != 0 {
 		if err := d.writer.Take(ctx, d.tables(checking)); err != nil {

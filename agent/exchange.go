@@ -66,12 +66,13 @@ func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exc
 		x.request = new(*request)
 		x.request.Body = x.upload
 	}
-	ctx := request.Context()                          // ends with the response
-	if r.goesOn || r.process != nil && !x.isCheck() { // see abandon and Outlast
+	ctx := request.Context() // ends with the response
+	mayOutlast := r.goesOn || r.pooled && !x.isCheck()
+	if mayOutlast || r.process != nil && !x.isCheck() { // see abandon and Outlast
 		ctx = context.WithoutCancel(ctx)
 	}
 	x.ctx, x.cancel = context.WithCancelCause(ctx)
-	if r.goesOn {
+	if mayOutlast {
 		x.unwatch = context.AfterFunc(request.Context(), x.abandon)
 	}
 	return x
@@ -90,8 +91,8 @@ func (x *exchange) abandon() {
 	}
 }
 
-// OutlastClient lets a script go on if its client leaves, as it would after its response. Scripts
-// call it when they listen for that.
+// OutlastClient lets a guest go on if its client leaves, as a script would after its response.
+// Scripts call it when they listen for that.
 func (x *exchange) OutlastClient() { x.outlasts.Store(true) }
 
 // Outlast implements [live.Visitor].

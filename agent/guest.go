@@ -127,8 +127,11 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	s.MemoryLimit, s.Fuel, s.Classes = spec.GetMemoryLimitBytes(), spec.GetFuel(), i.classes
 	s.ChargedTo, s.Reserved = i.owner(), fact.ReservedMemory(spec) > 0
 	s.OutOfMemory, s.Links, s.Components = i.outOfMemory, i.links, &i.components
-	if spec.GetProcess() || s.Request != nil && i.pooled {
+	switch {
+	case spec.GetProcess():
 		s.LosesFile = i.losesFile
+	case i.pooled:
+		s.RefusesFile = i.refusesFile
 	}
 	s.LosesDatabase, s.Remark = i.losesDatabase, i.out.remarkOnce
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
@@ -139,11 +142,19 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	return s
 }
 
-// losesFile says in the log that a Go server expects a disk.
+// refusesFile says in the log why a pool can't write a file.
+func (i *instance) refusesFile(name string) {
+	if !i.lostFile.Swap(true) {
+		i.out.remark("the program can't change %q, because a pool keeps no files; "+
+			"write temporary files to /tmp, or set `process: true` and a `volume`", i.shown(name))
+	}
+}
+
+// losesFile says in the log that a process expects a disk.
 func (i *instance) losesFile(name string) {
 	if !i.lostFile.Swap(true) {
 		i.out.remark("the program has written %q, which is lost when its guest ends; "+
-			"files last with `process: true`, below the path of `volume`", i.shown(name))
+			"only files below the path of `volume` last", i.shown(name))
 	}
 }
 

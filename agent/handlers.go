@@ -98,6 +98,7 @@ func newRequests(i *instance, module *wasm.Module, env map[string]string) *reque
 	return &requests{
 		module: module, env: env, out: i.out, assets: i.assets, spin: fact.SpinRoutesOf(spec), memory: budget.Account{App: i.owner()},
 		limit: spec.GetRunTimeout().AsDuration(), after: afterResponse, open: true, active: map[*exchange]struct{}{},
+		pooled: i.pooled,
 	}
 }
 
@@ -260,6 +261,9 @@ func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Bu
 	}))
 	if err != nil {
 		return hs.unanswered(x, i.notBegun(err))
+	}
+	if r.pooled { // net/http never stops a handler
+		x.OutlastClient()
 	}
 	x.guest.Store(guest)
 	hs.guests.begin(i, guest)

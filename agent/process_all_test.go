@@ -350,7 +350,9 @@ func (p leased) awaitsFiles() {
 		}
 	}
 	defer p.stores.hang()()
-	p.answers("fs.writeSync(fs.openSync('open', 'w'), 'part')", "4")
+	if got, err := p.ask(http.MethodGet, "fs.writeSync(fs.openSync('open', 'w'), 'part')"); got != "4" {
+		p.t.Errorf("a reader that writes to an open file got %q, %v", got, err)
+	}
 	if got, err := p.ask(http.MethodGet, "fs.appendFileSync('log', ' second'), fs.readFileSync('log')"); got != "first second" {
 		p.t.Errorf("a reader that writes a log got %q, %v", got, err)
 	}

@@ -45,6 +45,7 @@ type requests struct {
 	spin    []fact.SpinRoute  // nil unless the instance is a component of a Spin app
 	out     *output
 	goesOn  bool          // guests may go on after their response
+	pooled  bool          // they are those of an ordinary Go server
 	limit   time.Duration // until the response must begin; 0 for no limit
 	after   time.Duration // how long a guest may go on after its response
 	memory  budget.Account

@@ -12,8 +12,9 @@ type File struct {
 	Components []Component // in the order of the file
 	// Migrations names a directory with SQL files. It has no words if the app has none.
 	Migrations Value
-	// PrivateSubjects keeps the messages of all components within the app.
-	PrivateSubjects bool
+	// PrivateSubjects keeps the messages of all components within the app. It is nil if the file
+	// doesn't say.
+	PrivateSubjects *bool
 }
 
 // Component is a part of an app.

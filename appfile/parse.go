@@ -91,7 +91,9 @@ func (p *parser) file(root *yaml.Node) *File {
 		case key == "migrations":
 			f.Migrations = Value{Setting: key, Words: p.words(Setting{Name: key}, e), Place: p.place(e.value)}
 		case key == "private-subjects":
-			f.PrivateSubjects = slices.Contains(p.words(Setting{Name: key, Read: p.Boolean}, e), "true")
+			if words := p.words(Setting{Name: key, Read: p.Boolean}, e); len(words) > 0 {
+				f.PrivateSubjects = new(slices.Contains(words, "true"))
+			}
 		case key == "$schema", strings.HasPrefix(key, "x-"): // for editors, and for anchors
 		default:
 			p.unknown(e.key, []string{"app", "components", "migrations", "private-subjects"},

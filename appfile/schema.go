@@ -48,7 +48,8 @@ func Schema(settings []Setting) ([]byte, error) {
 				"allOf":       []object{ref("value")},
 			},
 			"private-subjects": object{
-				"description": "true keeps the messages of the components within the app", "allOf": []object{ref("value")},
+				"description": "false shares the messages of the components with other apps; by default, they stay within the app",
+				"allOf":       []object{ref("value")},
 			},
 			"components": object{
 				"description": "the parts of the app; their instances are named APP.COMPONENT",

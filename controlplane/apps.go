@@ -205,7 +205,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		if err := a.checkStored(ctx, h, target); err != nil {
 			return nil, err
 		}
-		next.Components, next.RollbackTo, next.Provenance = target.GetComponents(), target.GetNumber(), target.GetProvenance()
+		h.RollBack(next, target)
 	}
 	return next, a.complete(ctx, h, next)
 }

@@ -124,6 +124,8 @@ func (b *board) restores(t *testing.T, current rig.Product) {
 	} {
 		n := current.New(t).Node("new")
 		n.Start(append([]string{"--join-token", "", "--bootstrap-from"}, from.flags...)...)
+		waitPosts(t, n, `"old"`)
+		n.JSON(new(any), "queue", "release", "--timeout", "1m", "board")
 		waitPosts(t, n, from.posts)
 		hasPost(t, n, "old")
 		n.Kill()

@@ -50,7 +50,7 @@ func randomComponents(random *rand.Rand) (all []string) {
 		count := fmt.Sprint("count: ", 1+random.IntN(3), ", ")
 		web := fmt.Sprintf(`%shttp: "${APP_NAME:-shop}.test/%d", %s`, count, routes[n], answersOne)
 		kinds := []string{
-			web, web + ", capability: {kv: [kv:write, kv:read]}", `schedule: "@yearly"`, `schedule: "@yearly", on-partition: stop`,
+			web, web + ", capability: {kv: [kv:write, kv:read]}", `schedule: "@yearly"`, `schedule: "@yearly", on-partition: keep`,
 			count + "args: forever", count + "args: forever, on-partition: stop",
 		}
 		all = append(all, fmt.Sprintf("c%d: env: V=%d, %s", n, random.IntN(2), kinds[random.IntN(len(kinds))]))

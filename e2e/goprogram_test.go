@@ -20,15 +20,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/sqlserver"
 )
 
-func TestOrdinaryGoServerRunsUnchanged(t *testing.T) {
+func TestOrdinaryGoServerRunsInAPool(t *testing.T) {
 	t.Parallel()
 	project, err := filepath.Abs(filepath.Join("testdata", "board"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	seed, server := filepath.Join(project, "cmd", "seed"), filepath.Join(project, "cmd", "server")
-	const grant = "--capability=sql=sql:read,sql:write"
-	n := product.Precompiled(t, "run", grant, seed).Precompiled(t, "run", grant, "--http", "/", server).Form(t, 1).Any()
+	const grant, asPool = "--capability=sql=sql:read,sql:write", "--process=false"
+	n := product.Precompiled(t, "run", grant, seed).Precompiled(t, "run", grant, asPool, "--http", "/", server).Form(t, 1).Any()
 	listener, err := net.Listen("tcp", n.IP+":0")
 	if err != nil {
 		t.Fatal(err)
@@ -40,12 +40,13 @@ func TestOrdinaryGoServerRunsUnchanged(t *testing.T) {
 	address := listener.Addr().String()
 	const sql = "sql: [sql:read, sql:write]"
 	file := filepath.Join(t.TempDir(), "wasmatrix.yaml")
-	err = os.WriteFile(file, fmt.Appendf(nil, `app: shop
+	text := fmt.Sprintf(`app: shop
 components:
   seed: {module: %q, release-step: true, capability: {%s}}
-  web: {module: %q, http: /, capability: {%[2]s, http: [http:request, "http:domain:%[4]s"], tcp: ["tcp:connect:%[4]s"]}}
-`, seed, sql, server, address), 0o600)
-	if err != nil {
+  web: {module: %q, process: false, http: /,
+    capability: {%[2]s, http: [http:request, "http:domain:%[4]s"], tcp: ["tcp:connect:%[4]s"]}}
+`, seed, sql, server, address)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if r := n.CLI("deploy", file); r.Err() != nil {
@@ -63,6 +64,9 @@ components:
 		{"/mattn?q=second&parent=none", "orphan"},
 		{"/modernc?q=first", "duplicate"},
 		{"/modernc?q=second&parent=none", "stored"},
+		{"/second", "/cache.db would be the same database as /board.db"},
+		{"/upload?q=/tmp/part", "saved"},
+		{"/upload?q=avatar.png", "ead-only file system"},
 		{"/get?q=http://" + address, "from outside"},
 		{"/own-client?q=http://" + address, "from outside"},
 		{"/get?q=" + url.QueryEscape("http://localhost:3000/zone?q=UTC"), "UTC"},
@@ -77,21 +81,46 @@ components:
 	if r := n.CLI("sql", "shop", "SELECT group_concat(title) FROM posts"); !strings.Contains(r.Stdout, "first,second,seeded") {
 		t.Errorf("the app's database has %s%s", r.Stdout, r.Stderr)
 	}
+	awaitOutput(t, n, "shop.web", "because a pool keeps no files")
+	left, err := http.Get("http://" + n.Ingress() + "/slow")
+	if err != nil || left.Body.Close() != nil {
+		t.Fatal(err)
+	}
+	rig.Wait(t, "the handler to finish without its client", time.Minute, func() error {
+		titles := n.CLI("sql", "shop", "SELECT title FROM posts").Stdout
+		return rig.Want(titles, strings.Contains(titles, "finished"), true)
+	})
+	if err := os.WriteFile(file, []byte(strings.Replace(text, "process: false, ", "", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustRefuse(t, n, "component web runs as a pool, but a Go server is a process by default", "deploy", "--yes", file)
 
 	for want, flags := range map[string][]string{
 		"the configuration is wrong": {"--env", "BROKEN=1", "--capability", "sql=sql:read"},
 		"capability: {sql:":          nil,
 	} {
-		args := slices.Concat([]string{"run", "--addr", n.Addr(), "--http", "/broken"}, flags, []string{server})
+		args := slices.Concat([]string{"run", "--addr", n.Addr(), asPool, "--http", "/broken"}, flags, []string{server})
 		out, err := exec.CommandContext(t.Context(), product.Client, args...).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "the server doesn't start") || !strings.Contains(string(out), want) {
 			t.Errorf("a server that exits at once gives %v, want %q:\n%s", err, want, out)
 		}
 	}
-	n.Run("--name", "plain", "--http", "/zone/plain", "--capability", "sql=sql:read", server)
+	n.Run("--name", "plain", asPool, "--http", "/zone/plain", "--capability", "sql=sql:read", server)
 	if r := n.CLI("update", "--env", "A=b", "plain", server); r.Err() != nil {
 		t.Errorf("an update without --http doesn't build a server: %v", r.Err())
 	}
+}
+
+func TestDevRunsAGoServerWithoutARouteAsAProcess(t *testing.T) {
+	t.Parallel()
+	app := initApp(t, "go")
+	app.run("rm wasmatrix.yaml")
+	app.devWith("--capability sql=sql:read,sql:write .", func(string, *transcript) {
+		said := app.run("wasmatrix inspect -o json $(wasmatrix ps -q)")
+		if !strings.Contains(said, `"process": true`) || !strings.Contains(said, `"volume": "/"`) {
+			t.Error(said)
+		}
+	})
 }
 
 func TestDevRebuildsAGoProgram(t *testing.T) {
@@ -142,8 +171,8 @@ func TestLargeGoServerKeepsItsConnectionToPostgreSQL(t *testing.T) {
 	t.Parallel()
 	n := product.Form(t, 1).Any()
 	postgres := sqlserver.Postgres(t)
-	n.Run("--http", "/", "--env", "DATABASE_URL="+postgres.URL(sqlserver.Database), "--capability", "tcp=tcp:connect:"+postgres.Addr,
-		"../runtime/testdata/sockets/drivers/go/ordinary")
+	n.Run("--process=false", "--http", "/", "--env", "DATABASE_URL="+postgres.URL(sqlserver.Database),
+		"--capability", "tcp=tcp:connect:"+postgres.Addr, "../runtime/testdata/sockets/drivers/go/ordinary")
 	_, first := exchange(t, n, request(t, http.MethodGet, "/", nil))
 	_, second := exchange(t, n, request(t, http.MethodGet, "/", nil))
 	if !strings.HasPrefix(first, "42 from ") || second != first {

@@ -56,7 +56,7 @@ func VolumeOwner(step *pb.InstanceSpec, components []*pb.Component) (*pb.Instanc
 	owners = slices.DeleteFunc(owners, func(s *pb.InstanceSpec) bool { return s.GetModuleHash() != step.GetModuleHash() })
 	if len(owners) != 1 {
 		return nil, fmt.Errorf("several processes have a volume at %s: give the step the module of only one of them, "+
-			"or give the volumes different paths", step.GetVolume())
+			"or give the others another path or `volume: none`", step.GetVolume())
 	}
 	return owners[0], nil
 }

@@ -131,7 +131,7 @@ func validateVolume(s *pb.InstanceSpec) error {
 	case !Lasts(s) && !PausesProcess(s):
 		return errors.New("a --volume is for a process that runs all the time and its release steps, not for a schedule or a task")
 	case !validMount(where):
-		return fmt.Errorf("--volume %q: want an absolute path such as /data, or / for all files", where)
+		return fmt.Errorf("--volume %q: want an absolute path such as /data, / for all files, or none", where)
 	case strings.Contains(where, ":"):
 		return fmt.Errorf("--volume %q: give only the path in the guest; `wasmatrix volume put` copies files there", where)
 	case strings.HasPrefix(where+"/", "/tmp/"):

@@ -103,6 +103,8 @@ type Build struct {
 
 // Tool holds the table tool.wasmatrix, which Spin ignores.
 type Tool struct {
+	PrivateSubjects *bool // only for an app; nil if it is not set
+
 	Host     Text // of all routes
 	Settings []appfile.Value
 }

@@ -46,7 +46,7 @@ func (r *reader) app(root *tree.Node) *App {
 	r.table(root, "spin_manifest_version", "application", "variables", "trigger", "component")
 	about := r.need(root, "application", `{ name = "NAME" }`)
 	r.table(about, "name", "version", "description", "authors", "targets", "trigger", "tool")
-	app := &App{Name: r.text(r.need(about, "name", `"NAME"`)), Tool: r.tool(about)}
+	app := &App{Name: r.text(r.need(about, "name", `"NAME"`)), Tool: r.tool(about, "private-subjects")}
 	for _, settings := range r.entries(about.Get("trigger")) {
 		if settings.Key == HTTP { // the settings of other types matter only with such a trigger
 			r.table(settings, "base")

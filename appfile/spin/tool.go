@@ -15,11 +15,14 @@ var (
 	guestSettings = []string{"memory", "cpu", "cpu-hard", "fuel", "run-timeout", "scratch", "constraint", "capability"}
 )
 
-// tool reads the table tool.wasmatrix of an app or a component.
-func (r *reader) tool(owner *tree.Node) (t Tool) {
+// tool reads the table tool.wasmatrix of an app or a component. more are its other known keys.
+func (r *reader) tool(owner *tree.Node, more ...string) (t Tool) {
 	n := owner.Get("tool").Get("wasmatrix")
 	known := slices.Concat(httpSettings, guestSettings)
-	r.table(n, append(known, "host")...)
+	r.table(n, slices.Concat(known, more, []string{"host"})...)
+	if given := n.Get("private-subjects"); given != nil {
+		t.PrivateSubjects = new(r.boolean(given))
+	}
 	t.Host = r.text(n.Get("host"))
 	for _, s := range r.Settings {
 		if given := n.Get(s.Name); given != nil && slices.Contains(known, s.Name) {

@@ -52,6 +52,7 @@ type translator struct {
 func Translate(app *App, opts Options) (*Translation, error) {
 	t := &translator{Options: opts, app: app}
 	t.File, t.Origins = &appfile.File{App: appfile.FitName(app.Name.Value)}, map[string]Component{}
+	t.File.PrivateSubjects = app.Tool.PrivateSubjects
 	switch {
 	case app.Name.Value == "":
 		t.Reject(app.Name.Place, "the app's name is empty")

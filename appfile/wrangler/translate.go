@@ -201,7 +201,7 @@ var (
 
 func (t *translator) readTool() {
 	n := t.config.Get("wasmatrix")
-	known := slices.Concat(routeSettings, requestSettings, guestSettings, []string{"route", "without", "data"})
+	known := slices.Concat(routeSettings, requestSettings, guestSettings, []string{"route", "without", "data", "private-subjects"})
 	for _, e := range t.entries(n) {
 		if !slices.Contains(known, e.Key) && len(t.Problems) < appfile.MaxProblems {
 			t.Reject(e.Place, "unknown key %.40q in wasmatrix%s", e.Key, t.suggest(e.Key, known))
@@ -218,6 +218,12 @@ func (t *translator) readTool() {
 		if given != nil {
 			t.tool = append(t.tool, appfile.Value{Setting: s.Name, Words: given.Words(s, &t.Report), Place: given.Place})
 		}
+	}
+	if given := n.Get("private-subjects"); given != nil {
+		if given.Kind != tree.Bool {
+			t.Reject(given.Place, "private-subjects must be true or false")
+		}
+		t.File.PrivateSubjects = new(given.Text == "true")
 	}
 	for _, names := range n.Get("without").OneOrMore() {
 		t.Without = slices.Concat(t.Without, strings.Fields(strings.ReplaceAll(t.text(names), ",", " ")))

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // access is something with a name that a component may use. The name may end with a star.
@@ -184,6 +185,31 @@ func (r *Resolved) keyBuckets() (all []*pb.Bucket) {
 		}
 	}
 	return all
+}
+
+// scopeSubjects keeps the messages of an app within it, unless its file says otherwise. It returns
+// an error if that would cut off whoever exchanges messages with the current release.
+func (r *Resolved) scopeSubjects() error {
+	private := r.source.PrivateSubjects
+	if private == nil {
+		private = new(usesSubjects(r.Components)) // other apps need no new instances for it
+		if *private && usesSubjects(r.deployed().GetComponents()) {
+			return rpc.Errorf(rpc.InvalidRequest,
+				"%s shares its subjects with other apps and NATS clients, but its file doesn't say so. "+
+					"Nothing was changed; set private-subjects to true to keep its messages within the app, or to false to share them",
+				r.source.App)
+		}
+	}
+	for _, c := range r.Components {
+		c.Spec.PrivateSubjects = *private
+	}
+	return nil
+}
+
+// usesSubjects reports whether components use subjects that private-subjects would make private.
+func usesSubjects(components []*pb.Component) bool {
+	all := slices.Concat(subjectsOf(components, capability.Publish), subjectsOf(components, capability.Subscribe))
+	return slices.ContainsFunc(all, func(s subject) bool { return !capability.Reserved(s.pattern) })
 }
 
 // sharedSubjects names the other apps whose guests would get the app's messages, or send it theirs.

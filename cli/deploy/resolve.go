@@ -39,6 +39,8 @@ type Resolved struct {
 
 	withOwnSQLite []*pb.Component // WASI processes that import no interface for replicated databases
 
+	autoProcesses []appfile.Component // Go servers without the setting process
+
 	workdirs   map[string]string // those of [upload.Program], by component
 	provenance *pb.Provenance
 	apps       []*pb.App                      // all that the cluster has
@@ -136,6 +138,12 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			return nil, err
 		}
 	}
+	if problems := r.formerPools(); len(problems) > 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
+	}
+	if err := r.scopeSubjects(); err != nil {
+		return nil, err
+	}
 	if a.preview != nil {
 		if err := r.adaptToPreview(ctx, c); err != nil {
 			return nil, err
@@ -156,6 +164,21 @@ func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 		return resp.GetDatabases(), err
 	})
 	return client.ExplainOldLeader(err)
+}
+
+// formerPools names the Go servers that would become processes although the app file doesn't say
+// so. Those have one copy, write times in another format, and keep their SQLite files apart.
+func (r *Resolved) formerPools() (problems appfile.Problems) {
+	for _, c := range r.autoProcesses {
+		if slices.ContainsFunc(r.deployed().GetComponents(), func(was *pb.Component) bool {
+			return was.GetName() == c.Name && fact.KindOf(was.GetSpec()) == fact.Handler
+		}) {
+			problems = append(problems, appfile.Problem{Place: c.Place, Message: fmt.Sprintf(
+				"component %s runs as a pool, but a Go server is a process by default. Add `process: true` to run it as on a host, "+
+					"or `process: false` to keep the pool; see docs/reference/go.md. Nothing was changed", c.Name)})
+		}
+	}
+	return problems
 }
 
 // explain turns an error of the cluster into a mistake of the app file, if it names a setting.
@@ -203,9 +226,8 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			r.modules[key] = file
 		}
 		req.Spec.ModuleHash = r.modules[key].Hash
-		if one.Text("process") == "" && r.modules[key].IsPool {
-			c.IO.Remark("%s runs as a pool: several guests share no memory, keep no files, and pause between requests. "+
-				"`process: true` runs it as on a host, and `process: false` ends this note", one.Name)
+		if req.AutoProcess {
+			r.autoProcesses = append(r.autoProcesses, one.Component)
 		}
 		if req.Spec.GetProcess() && req.Project == "" && jsbuild.Is(req.Module) {
 			c.IO.Remark("%s runs as a bundle, so it can't read its project or load code by a computed path. "+

@@ -138,7 +138,7 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 		return c, err
 	}
 	req.Timeless = true // another checkout of the same files changes nothing
-	req.Spec.Name, req.Spec.PrivateSubjects = fact.ComponentName(a.App, from.Name), a.PrivateSubjects
+	req.Spec.Name = fact.ComponentName(a.App, from.Name)
 	if req.Private = a.Private; req.Module != "" || req.Static != "" {
 		req.Spec.ModuleHash = upload.HashPrefix + strings.Repeat("0", 64) // until the module is read
 	}
@@ -152,11 +152,14 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 			return c, errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
 		}
 	}
+	if err := spec.ChooseVolume(flags, req.Spec); err != nil {
+		return c, err
+	}
 	whole := fact.WithDefaults(req.Spec)
 	if fact.RunsObjects(whole) && from.Text("count") == "" {
 		count = usualVoters
 	}
-	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), fact.ValidateCopies(whole, count))
+	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), req.CheckCopies(count))
 }
 
 // addForGuest checks the settings for guests that are no flags, and adds the directories of mkdir.

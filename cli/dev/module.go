@@ -194,6 +194,12 @@ func (d *devModule) replace(ctx context.Context) error {
 			return err
 		}
 		defer file.Close()
+		if file.IsPool && !spec.AsksForPool(d.client.Context) && len(req.Spec.GetHttp()) == 0 {
+			if err := d.client.Set("http", "/"); err != nil { // with a route, the server is a process
+				return err
+			}
+			return d.replace(ctx)
+		}
 		module, req.Spec.ModuleHash, req.Spec.Origin = append(module, file), file.Hash, file.Origin()
 	}
 	if err := d.prepareHTTP(req.Spec, module); err != nil {

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -8,7 +9,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -17,7 +20,7 @@ func processFlags() []cli.Flag {
 		&cli.BoolFlag{
 			Name: "process", EnvVars: flags.Env("process"),
 			Usage: "run a Go or Node.js program, or a WASI server, as one long-running guest " +
-				"that handles all requests; its default memory limit is 512MiB",
+				"that handles all requests; a Go server is one unless this is false; its default memory limit is 512MiB",
 		},
 		&cli.StringFlag{
 			Name: "project", EnvVars: flags.Env("project"),
@@ -29,7 +32,8 @@ func processFlags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),
-			Usage: "give a process a persistent, replicated volume at `PATH`; / persists everything except /tmp",
+			Usage: "give a process a persistent, replicated volume at `PATH`; / persists everything except /tmp; " +
+				"a process with sql:write has / unless this is none",
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
 			Usage: "maximum `SIZE` of the volume"},
@@ -46,6 +50,45 @@ func processFlags() []cli.Flag {
 			Usage: "let a process continue while its SQLite commits are stored; its output waits for them",
 		},
 	}
+}
+
+// noVolume is the value of --volume for a process that keeps no files.
+const noVolume = "none"
+
+// AsksForPool reports whether some flags say that a Go server isn't a process.
+func AsksForPool(c *cli.Context) bool {
+	return c.IsSet("process") && !c.Bool("process") || c.Bool("http-reuse") || len(c.StringSlice("warm")) > 0
+}
+
+// chooseProcess sets --process for a Go server, which is written for one long run. It reports
+// whether it has done so. An update keeps the kind of its instances.
+func chooseProcess(c *cli.Context, module string) (bool, error) {
+	if c.Command.Name == "update" || c.IsSet("process") || AsksForPool(c) || len(c.StringSlice("http")) == 0 ||
+		!gobuild.IsOrdinary(module) {
+		return false, nil
+	}
+	return true, c.Set("process", "true") //nolint:wrapcheck // it fails only for an unknown flag
+}
+
+// ChooseVolume gives a process with rows a volume, unless it names one or none. Those rows may name
+// its uploads. All other settings of the spec must be complete.
+func ChooseVolume(c *cli.Context, spec *pb.InstanceSpec) error {
+	if c.String("volume") == "" && fact.WritesAlone(spec) {
+		spec.Volume = "/"
+	}
+	if c.IsSet("volume-size") && spec.GetVolume() == "" {
+		return usage.Errorf(c, "--volume-size needs a --volume")
+	}
+	return nil
+}
+
+// CheckCopies returns an error if so many instances must not run at once.
+func (r *Request) CheckCopies(count int) error {
+	err := fact.ValidateCopies(r.Spec, count)
+	if err != nil && r.AutoProcess {
+		return fmt.Errorf("%w. A Go server is a process by default: remove --count, or set --process to false for a pool", err)
+	}
+	return err //nolint:wrapcheck // it is the whole reason
 }
 
 // readProject returns the directory of --project, or "".
@@ -71,17 +114,14 @@ func readProject(c *cli.Context) (string, error) {
 // readProcess copies the settings of a process into a spec. The cluster has other defaults for it
 // than the flags.
 func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
-	if c.String("volume") != "" {
-		spec.Volume = path.Clean(c.String("volume"))
+	if where := c.String("volume"); where != "" && !strings.EqualFold(where, noVolume) {
+		spec.Volume = path.Clean(where)
 	}
 	if file := strings.TrimSpace(c.String("database")); file != "" {
 		spec.DatabaseFile = path.Clean(file)
 	}
 	spec.EarlyCommits, spec.WritableFiles = c.Bool("early-commits"), c.Bool("writable-files")
 	if c.IsSet("volume-size") {
-		if spec.GetVolume() == "" && c.Command.Name != "update" {
-			return usage.Errorf(c, "--volume-size needs a --volume")
-		}
 		spec.VolumeBytes, err = flags.Size(c, "volume-size")
 	}
 	if spec.Process = c.Bool("process"); !spec.GetProcess() {

@@ -30,7 +30,7 @@ func Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name: "on-partition", Value: "keep", EnvVars: flags.Env("on-partition"),
 			Usage: "`WHAT` to do when the node loses contact with the leader: keep running, or stop before a replacement may " +
-				"start; a long-running process defaults to stop",
+				"start; schedules and long-running processes default to stop",
 		},
 		&cli.GenericFlag{
 			Name: "max-retries", Value: flags.Natural(), EnvVars: flags.Env("max-retries"),
@@ -74,6 +74,7 @@ type Request struct {
 	Updated     *pb.InstanceSpec // decides how a program is built for an update; else nil
 	Owner       *pb.InstanceSpec // has the settings of the process whose volume a release step uses; else nil
 	Migrated    bool             // the app has migrations for its database
+	AutoProcess bool             // the module is a Go server, which has become a process by default
 	Asked       bool             // the cluster was asked to start the instances
 }
 
@@ -87,8 +88,16 @@ func ForRun(c *cli.Context) (*Request, error) {
 	if c.Bool("attach") && !c.IsSet("restart") && !clusterDecides {
 		req.Spec.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_NEVER
 	}
-	req.IDs, err = instanceIDs(c)
-	return req, err
+	if err := ChooseVolume(c, req.Spec); err != nil {
+		return nil, err
+	}
+	if req.IDs, err = instanceIDs(c); err != nil {
+		return nil, err
+	}
+	if err := req.CheckCopies(len(req.IDs)); err != nil {
+		return nil, usage.Errorf(c, "%s", err)
+	}
+	return req, nil
 }
 
 var policies = map[string]pb.PolicyType{
@@ -101,6 +110,10 @@ var policies = map[string]pb.PolicyType{
 // ids.
 func Read(c *cli.Context, command string, words []string) (*Request, error) {
 	module, args, err := moduleAndArgs(c, command, words)
+	if err != nil {
+		return nil, err
+	}
+	autoProcess, err := chooseProcess(c, module)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +175,7 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 	if spec.Grants, err = ParseGrants(c, c.StringSlice("capability")); err != nil {
 		return nil, err
 	}
-	req := &Request{Module: module, Spec: spec, Directories: directories, OmitDev: c.Bool("omit-dev")}
+	req := &Request{Module: module, Spec: spec, Directories: directories, OmitDev: c.Bool("omit-dev"), AutoProcess: autoProcess}
 	if req.Project, err = readProject(c); err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func IsHash(s string) bool { return hashPattern.MatchString(s) }
 
 // File is a module on the local disk, or a packed directory.
 type File struct {
-	IsPool bool // it is a Go server that was built without --process
+	IsPool bool // it was built from a Go program that has turned out to be a server
 
 	*os.File
 

@@ -118,7 +118,7 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 	}
 	file, err := OpenModule(target)
 	if err == nil {
-		file.Shown, file.IsPool = NameFor(p.Path), !jsbuild.Is(p.Path) && p.Kind == gobuild.Server && gobuild.IsPool(target)
+		file.Shown, file.IsPool = NameFor(p.Path), !jsbuild.Is(p.Path) && p.Kind == gobuild.Detect && gobuild.IsPool(target)
 	}
 	return file, err
 }

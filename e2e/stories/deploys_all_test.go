@@ -146,6 +146,7 @@ components:
     capability: {messaging: "msg:publish:orders.paid", sql: "sql:read"}}`)
 	p.types("wasmatrix secret set key 1 && APP=live wasmatrix deploy && wasmatrix queue send live/mail invoice", 0, "")
 	p.types("wasmatrix sql --dump live copy.db && wasmatrix sql --load staging copy.db", 0, "1 waiting job … --without-jobs")
+	p.types("wasmatrix queue ls && wasmatrix queue release staging", 0, `staging/mail +0 .1 held. … 1 job released`)
 	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0,
 		`live/mail +1  … staging/mail +0 `)
 	p.types("APP=staging wasmatrix deploy", 0,

@@ -122,6 +122,7 @@ var doors = []door{
 	{name: "CatalogService/RemoveModule", who: "operator admin voter"},
 
 	{name: "ScheduleService/TriggerRun", who: "operator admin voter token:own"},
+	{name: "ScheduleService/ReleaseSchedules", who: "operator admin voter token:own"},
 	{name: "ScheduleService/ClaimRun", who: "agent:own voter"},
 	{name: "ScheduleService/KeepClaim", who: "voter"},
 

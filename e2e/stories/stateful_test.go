@@ -36,6 +36,19 @@ func TestProcessKeepsItsMemoryBetweenRequests(t *testing.T) {
 	serves(t, p.node, "/", "200 0 new in /monday/tuesday")
 }
 
+// The rows stayed, but the uploads that they named were gone, and later ones were lost.
+func TestRollbackKeepsTheVolumeOfAProcessWithRows(t *testing.T) {
+	p := newProject(t)
+	for _, volume := range []string{"none, env: {VERSION: old}", "/data"} {
+		p.has("main.js", diaryServer, "wasmatrix.yaml", "app: diary\ncomponents: {web: {module: main.js, process: true, http: /, "+
+			"capability: {sql: [sql:write]}, volume: "+volume+"}}")
+		p.types("wasmatrix deploy --yes", 0, "")
+	}
+	serves(t, p.node, "/monday", "new in /monday")
+	p.types("wasmatrix app rollback diary", 0, "copy of release 1")
+	serves(t, p.node, "/", "200 0 new in /monday")
+}
+
 func TestVolumeFollowsItsProcessToAnotherHost(t *testing.T) {
 	t.Parallel()
 	c := formVoters(t, 3)

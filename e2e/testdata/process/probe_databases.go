@@ -33,6 +33,11 @@ func init() {
 		content := get(d + "copy.db")
 		return say(len(content), strings.Count(content, "deleted"), wordsIn("file:"+d+"copy.db?mode=ro"))
 	})
+	same("database-after-link", func() string {
+		d := newDir()
+		return say(os.MkdirAll(d+"releases/7", 0o700), os.Symlink("releases/7", d+"current"),
+			withWord(d+"current/../a.db", "inner").Close(), wordsIn(d+"releases/a.db"), get(d+"a.db"))
+	})
 	same("database-restore", func() string {
 		d := newDir()
 		opened := withWord(d+"a.db", "saved")

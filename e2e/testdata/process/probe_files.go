@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -36,6 +38,32 @@ func init() {
 	same("file-absolute-link", func() string {
 		d := newDir()
 		return say(os.Symlink(must(filepath.Abs(put(d+"target", "found"))), d+"link"), get(d+"link"), modeOf(d+"link"))
+	})
+	same("file-parent-of-link", func() string {
+		d, start := must(filepath.Abs(newDir()))+"/", must(os.Getwd())
+		defer os.Chdir(start)
+		put(d+"notes", "outer")
+		return say(os.MkdirAll(d+"releases/7", 0o700), os.Symlink("releases/7", d+"current"), get(put(d+"current/../notes", "inner")),
+			get(d+"notes"), get(d+"missing/../notes"), get(d+"notes/."), get("/../.."+d+"notes"), os.MkdirAll(d+"current/../8/.", 0o700),
+			os.Chdir(d+"current"), filepath.Base(must(syscall.Getwd())), os.Remove(d+"current"), get("../notes"),
+			os.Rename("../notes", "../8/notes"), get(d+"releases/8/notes"), os.RemoveAll("../8"), get(d+"notes"), cause(os.Chdir("")))
+	})
+	same("file-listing-during-changes", func() string {
+		d, visits := newDir(), map[string]int{}
+		for n := range 300 {
+			put(d+say(n), "")
+		}
+		dir := must(os.Open(d))
+		defer dir.Close()
+		for range 1000 {
+			names, err := dir.Readdirnames(1)
+			if err != nil {
+				break
+			}
+			visits[names[0]]++
+			must(0, os.Rename(put(d+"../next-of-listing", ""), d+names[0]))
+		}
+		return say(len(visits), slices.Max(slices.Collect(maps.Values(visits))))
 	})
 	same("file-modes", func() string {
 		d := newDir()

@@ -9,14 +9,15 @@ migrations: migrations
 components:
   api:
     module: . # a directory with a Go program, which dev and deploy build
-    process: false # run a pool of copies, since all state is in the database; true runs one long-running process
+    process: true # main runs once, as on a server; if its host fails, it starts on another one
+    volume: / # the cluster replicates the files that the program writes, except those in /tmp
+    database: /app.db # this SQLite file is the app's database
     args: [-migrate=false] # the cluster applies the migrations
     http: /api # the component answers this path and those below it
-    count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write]
 
   page:
     static: public # the nodes serve these files
     http: /
-    count: 2
+    count: 2 # instances, which the cluster spreads over its hosts

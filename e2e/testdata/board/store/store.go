@@ -11,10 +11,10 @@ import (
 	codes "modernc.org/sqlite/lib"
 )
 
-// Mattn and Modernc are two files outside of wasmatrix.
+// Mattn and Modernc open the same file.
 var (
-	Mattn   = open("sqlite3", "./data/board.db?_foreign_keys=on&_journal_mode=WAL")
-	Modernc = open("sqlite", "file:/var/lib/other.sqlite?_pragma=foreign_keys(0)&_pragma=busy_timeout(5000)")
+	Mattn   = open("sqlite3", "./board.db?_foreign_keys=on&_journal_mode=WAL")
+	Modernc = open("sqlite", "file:/board.db?_pragma=busy_timeout(5000)")
 )
 
 func open(driver, name string) *sql.DB {

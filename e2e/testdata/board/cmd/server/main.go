@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"io"
 	"log"
@@ -60,6 +61,26 @@ func routes() http.Handler {
 			_, err = insert.Exec(title, r.FormValue("parent"))
 		}
 		return store.Describe(err), nil
+	})
+	handle("/second", func(*http.Request, string) (any, error) {
+		db, err := sql.Open("sqlite", "cache.db")
+		if err != nil {
+			return nil, err
+		}
+		defer db.Close()
+		return "opened", db.Ping()
+	})
+	handle("/upload", func(_ *http.Request, name string) (any, error) { return "saved", os.WriteFile(name, nil, 0o600) })
+	mux.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, "begun")
+		http.NewResponseController(w).Flush()
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if _, err := fmt.Fprintln(w, "waiting"); err != nil || http.NewResponseController(w).Flush() != nil {
+				break // the client has left
+			}
+		}
+		time.Sleep(100 * time.Millisecond)
+		store.Mattn.Exec("INSERT INTO posts (title) VALUES ('finished')")
 	})
 	handle("/get", func(_ *http.Request, url string) (any, error) { return read(http.Get(url)) })
 	handle("/own-client", func(_ *http.Request, url string) (any, error) {
