@@ -63,6 +63,8 @@ var figures = []figure{
 	{"wasi/power", wasiLosesPower},
 	{"process/poll", restartBesidePoll},
 	{"appends", appendToLogs},
+	{"uploads", besideUploads},
+	{"heads", longHeads},
 	{"pocketbase", pocketBase},
 	{"binary", binarySize},
 	{"idle", idleNodes},
@@ -161,7 +163,7 @@ func main() {
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figures sql/tenants and objects/many")
 	versions := flag.Int("versions", 20, "`number` of versions that the figure pocketbase deploys")
 	blobMiB := flag.Int("blob", 5120, "size of the data in the figures blobs/memory and blobs/s3/large, in `MiB`")
-	against := flag.String("against", "", "`binary` of another version, for rented, work, streams, sql/against, backup and logs")
+	against := flag.String("against", "", "`binary` of another version, for the figures that compare with one")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")

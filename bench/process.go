@@ -30,7 +30,7 @@ func processes(b *bench) {
 	}
 	ready := b.product.Precompiled(b, "run", "--process", source) // as nodes do in the background
 	node, other := ready.Form(b, 1).Any(), b.formed(1).Any()
-	process, pool := run(node, "--process", "--volume", "/"), run(other)
+	process, pool := run(node, "--process", "--volume", "/"), run(other, "--process=false")
 	native := startNative(b, source, node.IP+":3000")
 	for _, path := range []string{"/json", "/query", "/insert"} {
 		var own, pooled []time.Duration

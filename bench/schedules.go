@@ -20,14 +20,14 @@ func manySchedules(b *bench) {
 	hash, client := b.warm(c, b.small()), b.dial(c.Leader())
 	for n, kind := range []struct {
 		what string
-		on   pb.OnPartition
+		keep bool
 	}{
-		{"1,000 schedules due in the same second, until the last has run", pb.OnPartition_ON_PARTITION_UNSPECIFIED},
-		{"the same with `--on-partition stop`", pb.OnPartition_ON_PARTITION_STOP},
+		{"1,000 schedules due in the same second, until the last has run", false},
+		{"the same with `--on-partition keep`", true},
 	} {
 		name, due := fmt.Sprint("job", n), time.Now().UTC().Add(70*time.Second).Truncate(time.Minute)
 		req := &pb.StartInstanceRequest{Spec: &pb.InstanceSpec{
-			Name: name, ModuleHash: hash, MemoryLimitBytes: mib, OnPartition: kind.on, Schedule: due.Format("4 15 * * *"),
+			Name: name, ModuleHash: hash, MemoryLimitBytes: mib, KeepsSchedule: kind.keep, Schedule: due.Format("4 15 * * *"),
 		}}
 		for range count {
 			req.InstanceIds = append(req.InstanceIds, uuid.Must(uuid.NewV7()).String())

@@ -15,12 +15,12 @@ const releaseWithoutShortPaths = "9a529c85"
 // notSlower is the least speed of any script, compared to the other version.
 const notSlower = 0.97
 
-// otherVersion returns version 0.6, or the one that -against names.
-func otherVersion(b *bench) rig.Product {
+// otherVersion returns the version of a commit, or the one that -against names.
+func otherVersion(b *bench, commit string) rig.Product {
 	if b.against != "" {
 		return rig.NewProduct(b.against)
 	}
-	other, err := rig.BuildRevision(releaseWithoutShortPaths, b.TempDir())
+	other, err := rig.BuildRevision(commit, b.TempDir())
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func reportGain(b *bench, what string, least float64, path string, ours, other o
 
 // speedOfScripts compares the ordinary handlers with the other version.
 func speedOfScripts(b *bench) {
-	other := otherVersion(b)
+	other := otherVersion(b, releaseWithoutShortPaths)
 	for _, v := range []variant{{name: "fresh"}, reused} {
 		args := slices.Concat(v.flags, []string{"--memory", "128MiB", filepath.Join(javaScriptDir(b), "all.js")})
 		ours, theirs := observeInNode(b, b.product, args...), observeInNode(b, other, args...)
@@ -66,7 +66,7 @@ func speedOfScripts(b *bench) {
 
 // speedOfFrameworks compares the frameworks' pages with the other version.
 func speedOfFrameworks(b *bench) {
-	f, other := rig.InstallFrameworks(b), otherVersion(b)
+	f, other := rig.InstallFrameworks(b), otherVersion(b, releaseWithoutShortPaths)
 	var fresh, lasting []float64
 	for _, app := range workerFrameworks {
 		dir := f.Build(b, app)

@@ -71,7 +71,7 @@ func workInGo(b *bench) {
 	module := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
 	handlers := slices.Concat(computingInGo, queryingInGo)
 	warm := variant{name: "warm"}
-	for _, h := range handlers {
+	for _, h := range computingInGo { // a guest that has queried can't be warm
 		warm.flags = append(warm.flags, "--warm", h.path)
 	}
 	servers := inNodes(b, module, []variant{warm, reused}, "--capability", "sql=sql:read")
