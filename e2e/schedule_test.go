@@ -107,7 +107,10 @@ func TestUpdateLetsARunFinish(t *testing.T) {
 	n := product.Form(t, 1).Any()
 	id := n.Run("--name", "job", "--schedule", "@yearly", actor(t), "--", "sleep", "5000")[0].InstanceID
 	n.JSON(new(any), "trigger", "job")
-	tells(t, n, 0, "waiting for the run of job", "update", "--timeout", "3s", "--env", "A=1", "job")
+	r := n.CLI("update", "-o", "table", "--timeout", "3s", "--env", "A=1", "job")
+	if r.Code != 0 || !strings.Contains(r.Stderr, "waiting for the run of job") {
+		t.Errorf("the update has ended with %+v", r)
+	}
 	var old job
 	n.JSON(&old, "inspect", id)
 	if old.Runs.Succeeded != 1 || old.Runs.Failed > 0 {

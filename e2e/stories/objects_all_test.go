@@ -165,7 +165,8 @@ func TestObjectsBelongToTheirApp(t *testing.T) {
 	p.types("wasmatrix object ls chat", 0, `Room +a .* -\n … Room +late `)
 	prints(t, p.node, "[]", "object", "ls", "--name", "gone", "chat")
 	p.types("wasmatrix app restore chat --yes --to "+before+" && wasmatrix app clone chat silent --to "+before, 0, "")
-	p.types("wasmatrix object ls silent", 0, `Room +a .* -\n`) // a copy for staging has run the alarms of production
+	p.types("wasmatrix sql silent"+strings.TrimPrefix(database, "chat")+ // a copy for staging ran the alarms of production
+		` "SELECT 'alarm ' || (user_version OR application_id) FROM pragma_user_version, pragma_application_id, _cf_KV"`, 0, "alarm 0")
 	p.types("wasmatrix app clone --old-alarms chat staging --to "+before, 0, "")
 	serves(t, p.node, "/a", "200 loud 10 rang in a")
 	answers(t, p.node, "/late", "200 loud undefined")
