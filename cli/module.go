@@ -38,7 +38,10 @@ func moduleCommand() *cli.Command {
 					"The command prints IMAGE with its digest. Credentials come from `docker login`.\n\n" +
 					"    wasmatrix module push hello.wasm\n" +
 					"    wasmatrix module push hello.wasm ghcr.io/example/hello:1.2",
-				Flags:  client.Flags(),
+				Flags: client.Flags(&cli.BoolFlag{
+					Name: "process", EnvVars: flags.Env("process"),
+					Usage: "build source code for a long-running process; a Go server needs this flag, with false for a pool",
+				}),
 				Action: client.Action(pushModule),
 			},
 			{

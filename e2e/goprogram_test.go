@@ -105,7 +105,10 @@ components:
 			t.Errorf("a server that exits at once gives %v, want %q:\n%s", err, want, out)
 		}
 	}
-	n.Run("--name", "plain", asPool, "--http", "/zone/plain", "--capability", "sql=sql:read", server)
+	mustRefuse(t, n, "is a Go server: add --process", "module", "push", server)
+	var pushed copiedModule
+	n.JSON(&pushed, "module", "push", asPool, server)
+	n.Run("--name", "plain", "--http", "/zone/plain", "--capability", "sql=sql:read", pushed.ModuleHash)
 	if r := n.CLI("update", "--env", "A=b", "plain", server); r.Err() != nil {
 		t.Errorf("an update without --http doesn't build a server: %v", r.Err())
 	}
@@ -119,6 +122,10 @@ func TestDevRunsAGoServerWithoutARouteAsAProcess(t *testing.T) {
 		said := app.run("wasmatrix inspect -o json $(wasmatrix ps -q)")
 		if !strings.Contains(said, `"process": true`) || !strings.Contains(said, `"volume": "/"`) {
 			t.Error(said)
+		}
+		hash := app.run("wasmatrix module push --process . 2>&1 | grep -o 'sha256:[0-9a-f]*'")
+		if !strings.Contains(said, strings.TrimSpace(hash)) {
+			t.Errorf("module push --process has built another module, %s", hash)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -196,9 +197,18 @@ func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, targe
 }
 
 // OpenOrBuild opens a module's file, or builds a program: one in Go as a server if it can be one.
+// The flag --process decides how a server is built, and those who run the module can't change that.
 func OpenOrBuild(ctx context.Context, c *client.Client, module string) (*File, error) {
-	if IsProgram(module) {
-		return new(Builder).Open(ctx, c, Program{Path: module, Kind: gobuild.Detect})
+	if !IsProgram(module) {
+		return OpenModule(module)
 	}
-	return OpenModule(module)
+	if c.Bool("process") {
+		return new(Builder).Open(ctx, c, Program{Path: module, Kind: gobuild.Process})
+	}
+	file, err := new(Builder).Open(ctx, c, Program{Path: module, Kind: gobuild.Detect})
+	if err == nil && file.IsPool && !c.IsSet("process") {
+		return nil, errors.Join(usage.Errorf(c.Context, "%s is a Go server: add --process to build it for `process: true`, "+
+			"as on a host, or --process=false for a pool; see docs/reference/go.md", module), file.Close())
+	}
+	return file, err
 }
