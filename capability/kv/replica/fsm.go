@@ -231,16 +231,16 @@ func (f *fsm) sweep(w *working, now int64, most int) (a answer, err error) {
 	}
 	for _, path := range paths {
 		s, err := w.find(path)
-		if err == nil {
-			err = w.put(s, nil)
-		}
 		if err != nil {
 			return a, err
 		}
 		at, key, _ := split(path)
+		w.usage.applied(CallID{}, at, -s.size(key)) // first, so a write that finds no expired key finds its room
+		if err := w.put(s, nil); err != nil {
+			return a, err
+		}
 		// No restore brings an expired key back, and a segment couldn't hold the values of a sweep.
 		f.past.note(at, key, record{Revision: s.Revision, Expires: s.Expires})
-		w.usage.applied(CallID{}, at, -s.size(key))
 	}
 	f.backlog.swept += int64(len(paths))
 	return answer{Number: uint64(len(paths))}, nil

@@ -319,10 +319,10 @@ func (s *Store) claim(ctx context.Context, at *seat, c *command) error {
 			return s.group.readError(err)
 		}
 		err = at.State.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
-		if err == nil || !more || !at.State.expiredKeys() {
+		if err == nil || !more {
 			return ended(err)
 		}
-		more = sweep(ctx, at)
+		more = sweep(ctx, at) // if it finds nothing, the upkeep may just have removed the keys
 	}
 }
 

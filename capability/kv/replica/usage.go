@@ -115,10 +115,13 @@ func (f *fsm) growth(c *command) (more int64, err error) {
 		if err != nil {
 			return err
 		}
+		if !s.live(f.now()) { // a sweep may free its room at any moment, which must count only once
+			s = slot{}
+		}
 		size := len(c.Value)
 		if c.Op == opIncrement {
 			text := []byte("0")
-			if s.live(f.now()) {
+			if s.stored {
 				text = s.Value
 			}
 			sum, err := decimal.Add(text, c.By)
