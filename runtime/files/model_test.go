@@ -6,12 +6,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -261,6 +263,56 @@ func TestFilesBehaveLikeLinux(t *testing.T) {
 		purge(w.T, w.guest)
 		w.finish(f)
 	})
+}
+
+// Opening an empty file with O_TRUNC left its time as it was, so a heartbeat file looked stale.
+func TestOperationsRenewTheSameTimesAsOnLinux(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		f := New(Config{Limit: 4 * mib, Dir: t.TempDir()})
+		w := &twins{T: rt, dir: t.TempDir(), guest: f.Root()}
+		defer w.finish(f)
+		for range rapid.IntRange(50, 200).Draw(rt, "steps") {
+			w.walk(w.age)
+			w.step()
+			w.walk(w.compareAge)
+		}
+	})
+}
+
+// walk visits all paths, apart from symbolic links.
+func (w *twins) walk(visit func(path string) error) {
+	err := fs.WalkDir(os.DirFS(w.dir), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.Type() == fs.ModeSymlink {
+			return err
+		}
+		return visit(path)
+	})
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+var longAgo = time.Unix(1e9, 0)
+
+func (w *twins) age(path string) error {
+	return errors.Join(
+		w.guest.SetTimesAt(path, false, Unchanged, longAgo.UnixNano()),
+		os.Chtimes(filepath.Join(w.dir, path), longAgo, longAgo))
+}
+
+func (w *twins) compareAge(path string) error {
+	linux, err := os.Stat(filepath.Join(w.dir, path))
+	if err != nil {
+		return err
+	}
+	info, err := w.guest.Lookup(path, false)
+	if err != nil {
+		return err
+	}
+	if got, want := time.Unix(0, info.Modified), linux.ModTime(); got.Equal(longAgo) != want.Equal(longAgo) {
+		return fmt.Errorf("%s was modified at %s, and on Linux at %s", path, got, want)
+	}
+	return nil
 }
 
 // purge deletes everything in a directory while it lists the entries.

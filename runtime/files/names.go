@@ -63,7 +63,7 @@ func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
 	}
 	file := f.hold(n)
 	n.ofSQLite = n.ofSQLite || isJournal(at.name)
-	if truncate && (n.data.size > 0 || n.database != nil) {
+	if truncate {
 		if err := file.SetSize(0); err != nil {
 			file.Close()
 			return nil, err
