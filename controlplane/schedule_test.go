@@ -1,7 +1,11 @@
 package controlplane
 
 import (
+	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -48,4 +52,20 @@ func TestTriggerReachesOnlyTheOneLiveInstanceOfASchedule(t *testing.T) {
 		r.hasNotCalled("StartRun")
 		r.accepts(&pb.TriggerRunRequest{Ref: r.runs(specOf("blog", hourly)), TriggerId: onceID})
 	}
+}
+
+func TestMoveFailsIfItsCallerLeavesDuringARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, job := servesShop(t), web("a", "n1", running)
+		defer r.shortTerm()()
+		proto.Merge(job.GetSpec(), hourly)
+		job.ScheduledRuns = &pb.ScheduledRuns{LastResult: pb.RunResult_RUN_RESULT_RUNNING}
+		r.s.ledger.Heard(job)
+		r.others.down.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if err := r.mover.awaitRun(ctx, job); err == nil || !strings.Contains(err.Error(), "is still in progress") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

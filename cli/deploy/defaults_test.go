@@ -35,6 +35,7 @@ func TestGoServersAreProcessesAndRowsComeWithAVolume(t *testing.T) {
 		{"server", "http: /, volume: None" + writes, `process true, volume ""`},
 		{"server", "http: /, volume: none, volume-size: 1GiB" + writes, "needs a --volume"},
 		{"server", "http: /, count: 2" + writes, "set --process to false for a pool"},
+		{"server", "http: /, process: false, volume: /data", "only a process has a --volume"},
 		{"server", "http: /, process: false, count: 2" + writes, `process false, volume ""`},
 		{"server", "http: /, http-reuse: true", `process false, volume ""`},
 		{"server", "http: /, warm: /", `process false, volume ""`},

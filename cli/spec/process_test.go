@@ -16,3 +16,14 @@ func TestOmitDevNeedsAProject(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestProcessWithAVolumeHasOneCopy(t *testing.T) {
+	app := &cli.App{Flags: Flags(), Action: func(c *cli.Context) error {
+		_, err := ForRun(c)
+		return err
+	}}
+	err := app.Run([]string{"run", "--process", "--volume", "/data", "--count", "2", "shop.wasm"})
+	if err == nil || !strings.Contains(err.Error(), "would have 2 copies") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,9 +1,12 @@
 package process_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
@@ -33,3 +36,23 @@ func TestUncachedFileStopsOnlyItsReader(t *testing.T) {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }
+
+func TestSynchronousWriteFailsIfTheVolumeCannotStoreIt(t *testing.T) {
+	t.Parallel()
+	disk := jstest.ColdVolume(t)
+	disk.Volume = failingSyncs{disk.Volume}
+	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{
+		Spec: runtime.Spec{Process: &runtime.Process{Guest: live.New(), Disk: disk}},
+		Source: `import fs from 'node:fs';
+			for (const flag of ['a', 'as']) {
+				try { console.log(fs.writeSync(fs.openSync('/data/log', flag), 'text')) } catch (e) { console.log(e.code) }
+			}`,
+	})
+	if want := "4\nEIO\n"; output != want {
+		t.Errorf("got %q, want %q", output, want)
+	}
+}
+
+type failingSyncs struct{ files.Volume }
+
+func (failingSyncs) Sync(context.Context) error { return errors.New("no quorum") }

@@ -55,6 +55,13 @@ run({
     assert.throws(() => cp.spawn('node', ['-e', ''], { env: { LARGE: 'x'.repeat(1 << 20) } }), { code: 'E2BIG' });
   },
 
+  async 'a child gets no pipe that its parent has closed'() {
+    const first = cp.spawn('node', ['-e', '']);
+    const stale = { _handle: first.stdout._handle };
+    await once(first, 'close');
+    assert.throws(() => cp.spawn('node', ['-e', ''], { stdio: [stale] }), /can't have \d+ as its stream 0/);
+  },
+
   async 'connections to children have a limit'() {
     const server = spawn(() => require('net').createServer().listen(4000, () => process.send(0)));
     await next(server);
