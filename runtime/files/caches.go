@@ -161,7 +161,7 @@ func (f *FS) dropOtherBuilds(top *node, digests map[string]string) {
 	}
 }
 
-// removeCache deletes the directory of a build that the release doesn't have. The volume may lack it.
+// removeCache deletes the directory of a build that the release lacks, if the volume has it.
 func (f *FS) removeCache(dir *node, name string) error {
 	if dir == nil || dir.kind != Directory || len(dir.packed) > 0 {
 		return nil
