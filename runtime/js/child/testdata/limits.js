@@ -63,10 +63,17 @@ run({
   },
 
   async 'connections to children have a limit'() {
-    const server = spawn(() => require('net').createServer().listen(4000, () => process.send(0)));
+    const server = spawn(() => {
+      const greet = (socket) => socket.on('error', () => {}).write('!'); // the client may have left
+      require('net').createServer(greet).listen(4000, () => process.send(0));
+    });
     await next(server);
     const all = [];
-    const connect = () => once(all[all.push(require('node:net').connect(4000)) - 1], 'connect');
+    const connect = () => {
+      const count = all.push(require('node:net').connect(4000));
+      // On a busy machine, the server falls behind. Waiting for it keeps its backlog below 511.
+      return once(all.at(-1), count % 256 ? 'connect' : 'data');
+    };
     await assert.rejects(async () => {
       while (all.length < 5000) await connect();
     }, /4096 pipes and connections/);
