@@ -38,14 +38,7 @@ have_wasi_libc() {
 }
 
 have_wasi_rust() {
-	local rustc triple
-	for rustc in rustc /usr/bin/rustc; do
-		command -v "$rustc" >/dev/null || continue
-		for triple in wasm32-wasip1 wasm32-wasi; do
-			compgen -G "$("$rustc" --print sysroot)/lib/rustlib/$triple/lib/libstd-*.rlib" >/dev/null && return 0
-		done
-	done
-	return 1
+	command -v rustc >/dev/null && [[ -d $(rustc --print target-libdir --target wasm32-wasip1) ]]
 }
 
 have_chromium() {
@@ -75,7 +68,7 @@ missing() {
 	command -v wasm-ld >/dev/null || echo lld
 	have_wasi_libc || echo wasi-libc
 	command -v gcc >/dev/null || command -v clang >/dev/null || echo 'a C compiler'
-	have_wasi_rust || echo 'rustc for wasm32-wasi'
+	have_wasi_rust || echo 'Rust for wasm32-wasip1 (https://rustup.rs)'
 	command -v npm >/dev/null || echo npm
 	command -v cargo >/dev/null || echo cargo
 	python3 -c 'import ensurepip' 2>/dev/null || echo python3-venv
@@ -125,7 +118,7 @@ tools() {
 	if ! command -v ansible >/dev/null && [[ ! -x $dir/ansible/bin/ansible ]]; then
 		echo 'setup: installing Ansible into bin/.tools'
 		python3 -m venv "$dir/ansible"
-		"$dir/ansible/bin/pip" install --quiet 'ansible-core>=2.16,<2.20'
+		"$dir/ansible/bin/pip" install --quiet 'ansible-core>=2.22,<2.23'
 	fi
 	if ! command -v nomad >/dev/null && [[ ! -x $dir/nomad/bin/nomad ]] && command -v micromamba >/dev/null; then
 		echo 'setup: installing Nomad into bin/.tools'
@@ -149,6 +142,10 @@ if [[ ${1:-} == --generate ]]; then
 		wasm_tools
 		exit
 	fi
+fi
+
+if ! have_wasi_rust && command -v rustup >/dev/null; then
+	rustup target add wasm32-wasip1
 fi
 
 lacks=$(missing "$@" | paste -sd, -)
@@ -189,7 +186,7 @@ if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
 	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace sudo python3-venv \
-		rustc cargo libstd-rust-dev-wasm32 redis-server etcd-server knot postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
+		redis-server etcd-server knot postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
 	have_registry || server_from_apt docker-registry docker-registry.service
 	have_ssh_hosts || [[ -x /usr/sbin/sshd ]] || server_from_apt openssh-server ssh.service ssh.socket
 elif command -v dnf >/dev/null; then

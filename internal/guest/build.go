@@ -2,7 +2,6 @@ package guest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -42,22 +41,23 @@ func BuildC(ctx context.Context, file string, flags ...string) (string, error) {
 	})
 }
 
+const rustTarget = "wasm32-wasip1"
+
 // BuildRust builds a Rust file and the crate wasmatrix with rustc. Neither has dependencies.
 func BuildRust(ctx context.Context, file string, flags ...string) (string, error) {
-	rustc, target, err := findRust(ctx)
-	if err != nil {
+	if err := checkRust(ctx); err != nil {
 		return "", err
 	}
-	version, err := output(ctx, rustc, "--version")
+	version, err := output(ctx, "rustc", "--version")
 	if err != nil {
 		return "", err
 	}
 	compile := func(args ...string) error {
-		args = append([]string{"--edition", "2021", "-O", "-D", "warnings", "--target", target}, args...)
-		return run(exec.CommandContext(ctx, rustc, args...))
+		args = append([]string{"--edition", "2024", "-O", "-D", "warnings", "--target", rustTarget}, args...)
+		return run(exec.CommandContext(ctx, "rustc", args...))
 	}
-	return cached(version+target+" with names"+strings.Join(flags, " "), "rust", file, func(tmp, sdk, out string) error {
-		crate, err := cached(version+target, "rust", filepath.Join(sdk, "src"), func(_, _, out string) error {
+	return cached(version+" with names"+strings.Join(flags, " "), "rust", file, func(tmp, sdk, out string) error {
+		crate, err := cached(version, "rust", filepath.Join(sdk, "src"), func(_, _, out string) error {
 			return compile("--crate-type", "rlib", "--crate-name", "wasmatrix", "-o", out, filepath.Join(sdk, "src", "lib.rs"))
 		})
 		if err != nil {
@@ -71,24 +71,16 @@ func BuildRust(ctx context.Context, file string, flags ...string) (string, error
 	})
 }
 
-// findRust returns a compiler with the standard library for WASI. The first one in the path may
-// lack it while the distribution's has it. Compilers before 1.78 call the target wasm32-wasi.
-func findRust(ctx context.Context) (rustc, target string, err error) {
-	for _, rustc := range []string{"rustc", "/usr/bin/rustc"} {
-		sysroot, err := output(ctx, rustc, "--print", "sysroot")
-		if err != nil {
-			continue
-		}
-		for _, target := range []string{"wasm32-wasip1", "wasm32-wasi"} {
-			found, err := filepath.Glob(filepath.Join(strings.TrimSpace(sysroot), "lib", "rustlib", target, "lib", "libstd-*.rlib"))
-			if err == nil && len(found) > 0 {
-				return rustc, target, nil
-			}
-		}
+// checkRust returns an error unless rustc has the standard library for WASI.
+func checkRust(ctx context.Context) error {
+	libraries, err := output(ctx, "rustc", "--print", "target-libdir", "--target", rustTarget)
+	if err == nil {
+		_, err = os.Stat(strings.TrimSpace(libraries))
 	}
-	return "", "", errors.New(
-		"building Rust guests needs rustc with the standard library for wasm32-wasip1; run make setup to install them",
-	)
+	if err != nil {
+		return fmt.Errorf("building Rust guests needs rustc with the target %s; run make setup: %w", rustTarget, err)
+	}
+	return nil
 }
 
 // BuildAssemblyScript builds an AssemblyScript file with the compiler version in

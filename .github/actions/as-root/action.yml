@@ -15,7 +15,7 @@ runs:
         cache: false # root has caches of its own
     - uses: actions/setup-node@v5
       with:
-        node-version: 22
+        node-version: 26
     - shell: bash
       env:
         COMMAND: ${{ inputs.run }}

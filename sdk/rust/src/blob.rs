@@ -50,7 +50,7 @@ impl Info {
             etag: text(all[2]),
             content_type: text(all[3]),
             modified: SystemTime::UNIX_EPOCH + Duration::from_millis(decimal(all[4])),
-            metadata: all[5..].chunks_exact(2).map(|f| (text(f[0]), text(f[1]))).collect(),
+            metadata: all[5..].as_chunks().0.iter().map(|[name, value]| (text(name), text(value))).collect(),
         }
     }
 }

@@ -121,8 +121,10 @@ impl Exchange {
 fn fields() -> Vec<(String, String)> {
     let list = result();
     items(&list)
-        .chunks_exact(2)
-        .map(|f| (text(f[0]), text(f[1])))
+        .as_chunks()
+        .0
+        .iter()
+        .map(|[name, value]| (text(name), text(value)))
         .collect()
 }
 

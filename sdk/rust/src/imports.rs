@@ -4,7 +4,7 @@ use std::time::Duration;
 
 #[rustfmt::skip]
 #[link(wasm_import_module = "wasmatrix")]
-extern "C" {
+unsafe extern "C" {
     pub fn result_len() -> i32;
     pub fn result_read(to: *mut u8, from: u32, len: u32) -> i32;
     pub fn result_number() -> i64;
@@ -114,7 +114,7 @@ pub fn append_item(list: &mut Vec<u8>, item: &[u8]) {
 
 /// Rounds up, because 0 would mean no limit.
 pub fn milliseconds(d: Duration) -> i64 {
-    let ms = (d.as_nanos() + 999_999) / 1_000_000;
+    let ms = d.as_nanos().div_ceil(1_000_000);
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 

@@ -18,8 +18,8 @@
 //! Each function takes the id of a capability, for which the instance needs a grant: `wasmatrix run
 //! --capability kv=kv:read,kv:write guest.wasm`. Grants can change while the guest runs.
 //!
-//! Build guests for `wasm32-wasip1` (`wasm32-wasi` before Rust 1.78). A guest has a single thread,
-//! which calls block. The crate has no dependencies.
+//! Build guests for `wasm32-wasip1`. A guest has a single thread, which calls block. The crate has
+//! no dependencies.
 #![deny(missing_docs)]
 
 pub mod blob;

@@ -26,7 +26,7 @@ use crate::Result;
 macro_rules! handle {
     ($handler:path) => {
         /// Answers one HTTP request.
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         pub extern "C" fn wasmatrix_http_handle() {
             $crate::serve::run($handler)
         }
@@ -102,7 +102,7 @@ impl Request {
 }
 
 fn pairs(fields: &[&[u8]]) -> Vec<(String, String)> {
-    fields.chunks_exact(2).map(|f| (text(f[0]), text(f[1]))).collect()
+    fields.as_chunks().0.iter().map(|[name, value]| (text(name), text(value))).collect()
 }
 
 impl Read for Request {

@@ -114,10 +114,10 @@ impl WebSocket {
         let began = Instant::now();
         self.message_first = !self.message_first;
         loop {
-            if !self.message_first || self.closed.is_some() {
-                if let Some(event) = self.of_client() {
-                    return Ok(event);
-                }
+            if (!self.message_first || self.closed.is_some())
+                && let Some(event) = self.of_client()
+            {
+                return Ok(event);
             }
             if let Some(event) = self.of_subscriptions()?.or_else(|| self.of_client()) {
                 if self.rung {
@@ -265,7 +265,7 @@ fn take_frame(frames: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
 }
 
 #[link(wasm_import_module = "wasi_snapshot_preview1")]
-extern "C" {
+unsafe extern "C" {
     fn poll_oneoff(subscriptions: *const [u64; 6], events: *mut [u64; 4], count: u32, occurred: *mut u32) -> i32;
 }
 
