@@ -145,6 +145,9 @@ linters:
       # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
       - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
         linters: [gochecknoinits, revive, staticcheck]
+      # Logs and histories are stored in the format S2, so its successor would be a new data format.
+      - text: 'SA1019: github.com/klauspost/compress/s2\.'
+        linters: [staticcheck]
       # Command-line programs, including guests, print output and exit with a code. Package atomicfile syncs.
       - path: ^(main\.go|cli/|bench/|examples/|internal/atomicfile/|.*/testdata/)
         linters: [forbidigo]

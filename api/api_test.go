@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"encoding/json"
 	"flag"
 	"os"
@@ -108,7 +107,7 @@ func TestJSONMatchesTheGoldenFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got = append(bytes.ReplaceAll(got, []byte(`\ufffd`), []byte("\ufffd")), '\n') // Go 1.26 escapes it
+			got = append(got, '\n')
 			golden := filepath.Join("testdata", name+".json")
 			if *update {
 				if err := os.WriteFile(golden, got, 0o600); err != nil {

@@ -171,6 +171,6 @@ func (g *gossip) livingOthers() []Member {
 	all := slices.DeleteFunc(g.overview.members(), func(m Member) bool {
 		return m.NodeID == g.cfg.NodeID || m.State != stateAlive
 	})
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // not used for security
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
 }

@@ -52,7 +52,7 @@ func (f *finder) checkCopied(ctx context.Context) error {
 	for _, addr := range f.peers.addresses() {
 		asked = append(asked, addr)
 	}
-	rand.Shuffle(len(asked), func(i, j int) { asked[i], asked[j] = asked[j], asked[i] }) //nolint:gosec // not secret
+	rand.Shuffle(len(asked), func(i, j int) { asked[i], asked[j] = asked[j], asked[i] })
 	asked = asked[:min(len(asked), maxAskedAtStart)]
 
 	var work sync.WaitGroup

@@ -106,8 +106,8 @@ func (j *joiner) missing() []string { return j.roster.absent(j.peers.addresses()
 // dead one, but it is enough if a few find it when it returns.
 func (j *joiner) turns(targets []string) []string {
 	alive := max(1, j.roster.alive())
-	targets = slices.DeleteFunc(targets, func(string) bool { return rand.N(alive) >= dialers })    //nolint:gosec // not secret
-	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] }) //nolint:gosec // not secret
+	targets = slices.DeleteFunc(targets, func(string) bool { return rand.N(alive) >= dialers }) //nolint:gosec // not secret
+	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	return targets
 }
 

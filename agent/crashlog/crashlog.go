@@ -93,9 +93,7 @@ func capture(path string) error {
 	if err != nil {
 		return err
 	}
-	// Go 1.26 has this setting, but rejects it in a go:debug line.
-	settings := strings.TrimPrefix(os.Getenv("GODEBUG")+",tracebacklabels=1", ",")
-	return errors.Join(debug.SetCrashOutput(f, debug.CrashOptions{}), f.Close(), os.Setenv("GODEBUG", settings))
+	return errors.Join(debug.SetCrashOutput(f, debug.CrashOptions{}), f.Close())
 }
 
 // read reads the newest reports, and deletes the others.
@@ -121,7 +119,7 @@ func (l Log) read(dir string) error {
 var (
 	// firstGoroutine skips goroutine 0, which is the stack of Go's scheduler.
 	firstGoroutine = regexp.MustCompile(`(?m)^goroutine [1-9].*$`)
-	// runningGuest matches the labels as Go 1.26 and 1.27 print them.
+	// runningGuest matches the labels as Go 1.27 prints them, and Go 1.26 in older reports.
 	runningGuest = regexp.MustCompile(`\[running\b.*\bguest"?: "([^"]+)"`)
 )
 

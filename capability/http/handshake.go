@@ -62,7 +62,7 @@ func tlsSettings(fields []capability.HTTPField) (*tls.Config, error) {
 		switch isNumber := err == nil; {
 		case f.Name == "Server-Name":
 		case f.Name == "Verifier" && f.Value == "guest":
-			cfg.InsecureSkipVerify = true
+			cfg.InsecureSkipVerify = true //nolint:gosec // the guest checks the certificate
 		case f.Name == "Protocol" && slices.Contains([]string{"h2", "http/1.1"}, f.Value):
 			cfg.NextProtos = append(cfg.NextProtos, f.Value)
 		case f.Name == "Min-Version" && isNumber:

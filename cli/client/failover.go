@@ -158,7 +158,7 @@ func (f *failover) change(ctx context.Context) {
 	defer cancel()
 	before, old := f.current()
 	others := slices.DeleteFunc(slices.Clone(f.nodes), func(addr string) bool { return addr == before })
-	rand.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] }) //nolint:gosec // not a secret
+	rand.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] })
 	others = others[:min(len(others), nodesAsked)]
 
 	type answer struct {

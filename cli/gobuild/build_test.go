@@ -205,7 +205,7 @@ func TestProgramForOtherSystemsBuilds(t *testing.T) {
 		t.Fatal(err, unread)
 	}
 	module := build(t, project(t, map[string]string{
-		"go.mod": "module example.com/app\ngo 1.26.0\nrequire " + regexp.MustCompile(`golang.org/x/sys \S+`).FindString(string(ours)),
+		"go.mod": "module example.com/app\ngo 1.27.0\nrequire " + regexp.MustCompile(`golang.org/x/sys \S+`).FindString(string(ours)),
 		"go.sum": string(sums),
 		"main.go": `package main; import ("syscall"; "example.com/app/disk")
 			func main() { println(disk.Free(), syscall.Exec, syscall.Flock(0, syscall.LOCK_EX), &syscall.SysProcAttr{Setpgid: true}) }`,

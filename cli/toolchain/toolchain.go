@@ -15,7 +15,7 @@ var sources = map[string]string{
 	"go":      "get Go from https://go.dev/dl",
 	"cargo":   "get Rust from https://rustup.rs",
 	"cc":      "Rust needs it to link; install the package gcc, or on macOS run `xcode-select --install`",
-	"python3": "get Python 3.10 or later from your package manager or https://www.python.org/downloads",
+	"python3": "get Python 3.15 or later from your package manager or https://www.python.org/downloads",
 	"npm":     "get Node.js from https://nodejs.org",
 	"npx":     "get Node.js from https://nodejs.org",
 }

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"charm.land/cvt"
 	"github.com/charmbracelet/x/ansi"
-	"github.com/charmbracelet/x/vt"
 	"golang.org/x/sys/unix"
 )
 
@@ -29,7 +29,7 @@ type Terminal struct {
 
 	// mu guards what is on the screen.
 	mu     sync.Mutex
-	screen *vt.Emulator
+	screen *cvt.Emulator
 }
 
 // OnTerminal starts a program in a terminal. The program ends with the test.
@@ -43,7 +43,7 @@ func OnTerminal(t T, columns, rows int, cmd *exec.Cmd) *Terminal {
 	if err != nil {
 		t.Fatalf("start %s on a terminal: %v", cmd.Path, err)
 	}
-	x := &Terminal{t: t, keys: keys, exited: make(chan struct{}), screen: vt.NewEmulator(columns, rows)}
+	x := &Terminal{t: t, keys: keys, exited: make(chan struct{}), screen: cvt.NewEmulator(columns, rows)}
 	answered := make(chan struct{})
 	go func() { // answer terminal queries
 		defer close(answered)

@@ -48,7 +48,7 @@ func TestDocumentedGuestsBuild(t *testing.T) {
 
 	// The Go examples are in their own module, like a user's.
 	module := fmt.Sprintf(
-		"module guest\n\ngo 1.26.0\n\nrequire github.com/wasmatrix/wasmatrix v0.0.0\n\nreplace github.com/wasmatrix/wasmatrix => %s\n",
+		"module guest\n\ngo 1.27.0\n\nrequire github.com/wasmatrix/wasmatrix v0.0.0\n\nreplace github.com/wasmatrix/wasmatrix => %s\n",
 		repo,
 	)
 	for page, mode := range map[string]string{

@@ -89,7 +89,7 @@ func (c *Conn) with(options []option, call func() error) error {
 	if len(options) == 0 {
 		return call()
 	}
-	o := options[0]
+	o, rest := options[0], options[1:] //nolint:gosec // it isn't empty
 	before, err := c.db.Config(o.flag)
 	if err == nil {
 		_, err = c.db.Config(o.flag, o.on)
@@ -97,7 +97,7 @@ func (c *Conn) with(options []option, call func() error) error {
 	if err != nil {
 		return err
 	}
-	err = c.with(options[1:], call)
+	err = c.with(rest, call)
 	_, undone := c.db.Config(o.flag, before)
 	return cmp.Or(err, undone)
 }

@@ -1,6 +1,6 @@
 module golibraries
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/PuerkitoBio/goquery v1.14.0

@@ -244,7 +244,7 @@ func (s namespace) sweep(ctx context.Context) error {
 		}
 		more = rest && len(keys) > 0
 	}
-	rand.Shuffle(len(ids), func(a, b int) { ids[a], ids[b] = ids[b], ids[a] }) //nolint:gosec // no secret
+	rand.Shuffle(len(ids), func(a, b int) { ids[a], ids[b] = ids[b], ids[a] })
 	var failures []error
 	for _, id := range ids[:min(len(ids), kvSweep)] {
 		owner, err := s.lookUp(ctx, kvValues+id)

@@ -479,7 +479,7 @@ function openOnce(filename: string, ...rest: unknown[]): Database {
 
 const sqlite3 = {
   ...{ ...modes, ...Object.fromEntries(results.map((name, code) => [name, code])), Database, Statement },
-  ...{ VERSION: '3.54.1', VERSION_NUMBER: 3054001 },
+  ...{ VERSION: '3.55.0', VERSION_NUMBER: 3055000 },
   cached: { Database: openOnce, objects: opened },
   verbose: (): object => sqlite3,
 };

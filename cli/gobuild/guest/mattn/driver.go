@@ -25,7 +25,7 @@ var SQLiteTimestampFormats = slices.Clone(sqlite.Layouts)
 
 // Version returns the version of SQLite on the nodes of the release that has built the program.
 func Version() (text string, number int, sourceID string) {
-	return "3.54.1", 3054001, "2026-10-16 14:45:20 555e07ef33f69a0957d24d8e555b702464a131d6f1607f4c3c1e4551e8e6ca76"
+	return "3.55.0", 3055000, "2026-12-07 14:18:39 c63252be05c68d554991a6c822b67595ea358916c16f2c27d1c611000e56a985"
 }
 
 // Open implements [driver.Driver].

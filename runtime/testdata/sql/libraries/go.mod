@@ -1,6 +1,6 @@
 module libraries
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/pressly/goose/v3 v3.30.2
