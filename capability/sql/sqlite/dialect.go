@@ -54,7 +54,7 @@ func (c *Conn) setDialect(name string, on bool) error {
 }
 
 // likeAt is the index of likeFunc in SQLite's table of functions.
-const likeAt = 133
+const likeAt = 135
 
 // matchBlobs lets LIKE and GLOB follow the dialect. Our SQLite is compiled to answer false for a
 // blob, unless that has been read as text. Replacing the functions instead would keep SQLite from

@@ -19,12 +19,14 @@ import (
 const (
 	// freeMemory is enough for a connection's cache and usual statements. What it needs beyond that
 	// counts against its budget, which is maxMemory, too.
-	freeMemory = 6<<20 + stackSize
+	freeMemory = 6<<20 + stacks
 	maxMemory  = 256 << 20
 	// openMemory is about what a new connection takes.
 	openMemory = 1 << 20
 	// stackSize is enough for statements at SQLite's limits. Only the used part takes memory.
 	stackSize = 2 << 20
+	// stacks includes the library's own stack, which stays unused.
+	stacks = stackSize + 512<<10
 	// stackGuard is larger than any frame, and a multiple of the size of pages.
 	stackGuard = 64 << 10
 	// stopAfter is how long SQLite may take to notice that a statement was canceled.
@@ -68,7 +70,7 @@ func (m *memory) take(ctx context.Context, size int64) error {
 }
 
 // size returns about how many bytes of the node's memory the connection takes.
-func (m *memory) size() int64 { return max(int64(len(m.env.Buf))+m.result-stackSize, openMemory) }
+func (m *memory) size() int64 { return max(int64(len(m.env.Buf))+m.result-stacks, openMemory) }
 
 // await holds up a statement with a large result, until the node has the memory.
 func (m *memory) await(ctx context.Context, cpu *computing) error {
@@ -146,7 +148,7 @@ func (m *memory) isCalledBySchema(call int32) bool {
 	return program != 0 && m.env.Buf[m.pointerAt(program+instructionsAt)+m.pointerAt(call+positionAt)*instructionSize] == pureFunc
 }
 
-// enlargeStack replaces the library's stack of 64 KiB, which ends long before SQLite's own limits.
+// enlargeStack replaces the library's stack of 512 KiB, which ends before SQLite's own limits.
 // An overflow must not reach the heap, so that needs a system that can protect memory.
 func (m *memory) enlargeStack() {
 	bottom := int(m.env.New(stackSize))

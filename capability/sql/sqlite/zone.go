@@ -10,7 +10,7 @@ import (
 
 // localtimeAt is where SQLite's configuration has the flag bLocaltimeFault, and after it the
 // function xAltLocaltime. The library lacks sqlite3_test_control, which would set them.
-const localtimeAt = 0x27788
+const localtimeAt = 0x97f38
 
 // followZone makes 'localtime' and 'utc' use the guest's time zone instead of the node's.
 func (c *Conn) followZone() error {
