@@ -37,8 +37,12 @@ for (const [name, f] of Object.entries(transfers)) {
   );
 }
 
-// Unlike their native forms, these two first remove ".." from the text of the path, as in Node.js.
-const realpath: Callback = (path, options) => names.realpath(resolve(textOf(path)), options);
+// Unlike their native forms, these two accept a slash, "." and ".." after a file, as in Node.js.
+const realpath: Callback = (path, options) => {
+  const [first, ...rest] = absolute(textOf(path) || '.').split(/\/\.\.(?=\/|$)/);
+  const last = rest.reduce((at, next) => resolve(names.realpath(at), `..${next}`), resolve('/', first));
+  return names.realpath(last, options);
+};
 fs.realpath = Object.assign(withCallback(realpath), { native: fs.realpath });
 fs.realpathSync = Object.assign(realpath, { native: fs.realpathSync });
 
