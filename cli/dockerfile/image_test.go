@@ -126,7 +126,7 @@ var scripts = map[string]string{
 	`a=xx; export ` + strings.Repeat(`a=$a$a `, 40):                "it doesn't end",
 	`f() { f | f & }; f`:           "it doesn't end",
 	`while a=x$a$a; do b=; done`:   "it doesn't end",
-	`a='command eval $a'; eval $a`: "it doesn't end",
+	`a='command eval $a'; eval $a`: "maximum nesting level exceeded",
 	`a=xx; : ${b:=$a$a$a$a$a$a$a$a}${c:=$b$b$b$b$b$b$b$b}${d:=$c$c$c$c$c$c$c$c}` +
 		`${e:=$d$d$d$d$d$d$d$d}${f:=$e$e$e}${g:=$f$f}`: "it doesn't end",
 }
