@@ -33,9 +33,9 @@ var transportHooks = []hook{
 		"if WasmatrixPlan != nil { $1 = $0.wasmatrixPlan($1, $2); defer func() { err = wasmatrixDialOf($1).End(err) }() }", "",
 	},
 	{"net/http", "Transport", "dial", "if wasmatrixDialOf($1) != nil { return $0.wasmatrixDial($1, $2, $3) }", ""},
-	{
+	{ // Patch releases of Go have moved the parameter trace.
 		"net/http", "persistConn", "addTLS",
-		"if d := wasmatrixDialOf($1); d != nil && d.ByNode() { return $0.wasmatrixTLS($1, $3) }", "",
+		"if d := wasmatrixDialOf($1); d != nil && d.ByNode() { return $0.wasmatrixTLS($1, trace) }", "",
 	},
 	{"net/http", "persistConn", "shouldRetryRequest", "$2 = wasmatrixForRetry($2)", ""},
 	// Go keeps the connections of such requests apart from the others.
