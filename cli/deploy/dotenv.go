@@ -126,7 +126,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 			}
 		}
 		if c.Text("project") != "" || len(a.secrets) > 0 {
-			severity = asked
+			severity = required
 		}
 		for _, given := range c.Get("files").Words {
 			dir := a.Local(spec.ParseDirectory(given).Dir)
@@ -162,7 +162,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 				"to store its values, add --env-file %[1]s", path), noted})
 		}
 	}
-	if severity == asked {
+	if severity == required {
 		check("--env-file", a.fromFiles, severity)
 	}
 	return all
