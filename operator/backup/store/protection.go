@@ -81,10 +81,11 @@ func (b bucket) destroy(ctx context.Context, key string) (state string, _ error)
 
 // tryPolicy finds out whether the writer may change the bucket's policy, which Ceph allows to each
 // key of the owner. Servers check that before they reject this policy, so nothing changes.
+// Amazon S3 refuses with 405 if the key belongs to another account than the bucket.
 func (b bucket) tryPolicy(ctx context.Context) (state string, _ error) {
 	err := b.client.SetBucketPolicy(ctx, b.name, "not JSON")
 	switch status := minio.ToErrorResponse(err).StatusCode; {
-	case status == http.StatusForbidden, s3client.Unsupported(err):
+	case status == http.StatusForbidden, status == http.StatusMethodNotAllowed, s3client.Unsupported(err):
 		return Protected, nil
 	case err == nil, status == http.StatusBadRequest:
 		return Changeable, nil

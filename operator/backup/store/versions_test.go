@@ -65,6 +65,7 @@ func TestProtectionIsWhatATestObjectShows(t *testing.T) {
 		{answering(http.StatusForbidden, exists), Locked}, {answering(http.StatusForbidden, obeys), Deletable},
 		{answering(http.StatusNotImplemented, exists), Unversioned}, {answering(http.StatusInternalServerError, exists), ""},
 		{policy(http.StatusBadRequest), Changeable}, {policy(http.StatusNotImplemented), Protected}, {policy(http.StatusConflict), ""},
+		{policy(http.StatusMethodNotAllowed), Protected},
 	} {
 		s, err := Open(c.server.Storage)
 		if err != nil {
