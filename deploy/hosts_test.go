@@ -15,16 +15,21 @@ import (
 // modules lists the built-in Ansible modules that the role may use.
 var modules = []string{
 	"ansible.builtin.apt", "ansible.builtin.assert", "ansible.builtin.command", "ansible.builtin.copy", "ansible.builtin.dnf",
-	"ansible.builtin.include_role", "ansible.builtin.service_facts", "ansible.builtin.set_fact", "ansible.builtin.systemd",
-	"ansible.builtin.template", "ansible.builtin.uri",
+	"ansible.builtin.include_tasks", "ansible.builtin.service_facts", "ansible.builtin.set_fact", "ansible.builtin.stat",
+	"ansible.builtin.systemd", "ansible.builtin.template", "ansible.builtin.uri",
 }
 
 // keywords lists the other keys that a task may have.
-var keywords = []string{"changed_when", "delay", "name", "register", "retries", "until", "when"}
+var keywords = []string{"changed_when", "delay", "loop", "name", "register", "retries", "until", "when"}
 
 func TestAnsibleTasksAreWellFormed(t *testing.T) {
 	tasks := 0
-	for _, file := range []string{"ansible/roles/wasmatrix/tasks/main.yml", "ansible/roles/wasmatrix/tasks/restart.yml"} {
+	for _, name := range []string{"main", "update", "restart"} {
+		file := "ansible/roles/wasmatrix/tasks/" + name + ".yml"
+		withoutFacts := strings.ReplaceAll(read(t, file), "ansible_facts", "")
+		if variable := regexp.MustCompile(`ansible_\w+`).FindString(withoutFacts); variable != "" {
+			t.Errorf("%s uses %s, but Ansible stops making variables of facts; use ansible_facts", file, variable)
+		}
 		var all []map[string]any
 		parseYAML(t, file, &all)
 		for _, task := range all {

@@ -5,9 +5,6 @@
       - wasmatrix_join | length > 0
     fail_msg: "set wasmatrix_package and wasmatrix_join; see inventory.example.yml"
 
-- name: List the running services
-  ansible.builtin.service_facts:
-
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ wasmatrix_package }}"
@@ -17,14 +14,16 @@
 - name: Install the package on Debian and Ubuntu
   ansible.builtin.apt:
     deb: "/var/cache/{{ wasmatrix_package | basename }}"
-  when: ansible_os_family == "Debian"
+    allow_downgrade: true
+  when: wasmatrix_package.endswith(".deb")
   register: wasmatrix_deb
 
 - name: Install the package on other distributions
   ansible.builtin.dnf:
     name: "/var/cache/{{ wasmatrix_package | basename }}"
     disable_gpg_check: true # packages are not signed; verify them with the release's checksums.txt
-  when: ansible_os_family != "Debian"
+    allow_downgrade: true
+  when: not wasmatrix_package.endswith(".deb")
   register: wasmatrix_rpm
 
 - name: Write the configuration
@@ -40,13 +39,14 @@
     src: "{{ wasmatrix_join_token }}"
     dest: /etc/wasmatrix/join-token
     mode: "0600"
-  register: wasmatrix_token
+
+- name: List the running services
+  ansible.builtin.service_facts:
 
 # systemd considers a node running once it has joined the cluster.
-- name: Determine what has changed
+- name: Determine whether the node has joined
   ansible.builtin.set_fact:
     wasmatrix_joined: "{{ (ansible_facts.services['wasmatrix.service'] | default({})).state | default('') == 'running' }}"
-    wasmatrix_changed: "{{ wasmatrix_deb is changed or wasmatrix_rpm is changed or wasmatrix_config is changed }}"
 
 # A node that still waits for the others may wait for a wrong address, so it gets the new settings at
 # once. Don't wait for each host: the founding nodes become ready only when enough of them are
@@ -55,13 +55,14 @@
   ansible.builtin.systemd:
     name: wasmatrix
     enabled: true
-    state: "{{ 'restarted' if not wasmatrix_joined and (wasmatrix_changed or wasmatrix_token is changed) else 'started' }}"
+    state: "{{ 'started' if wasmatrix_joined else 'restarted' }}"
     daemon_reload: true
     no_block: true
 
-- name: Determine whether the node needs a restart
+# This counts even if the host's clock has been set back since the node started.
+- name: Note whether this run has changed a running node
   ansible.builtin.set_fact:
-    wasmatrix_restart: "{{ wasmatrix_joined and wasmatrix_changed }}"
+    wasmatrix_changed: "{{ wasmatrix_joined and (wasmatrix_deb is changed or wasmatrix_rpm is changed or wasmatrix_config is changed) }}"
 
 - name: Wait until the node is ready
   ansible.builtin.uri:

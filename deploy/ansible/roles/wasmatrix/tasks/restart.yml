@@ -1,4 +1,5 @@
-# A node also drains when it stops, but then only for its --drain-timeout.
+# A node also drains when it stops, but then only for its --drain-timeout. The restart ends
+# the drain, so a node that an interrupted run leaves drained is still outdated for the next run.
 - name: Move the instances to other nodes
   ansible.builtin.command:
     argv: [wasmatrix, node, drain, --timeout, "{{ wasmatrix_drain_timeout }}", "{{ inventory_hostname }}"]
