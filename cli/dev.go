@@ -17,7 +17,8 @@ func devCommand(build Build) *cli.Command {
 		Usage:     "run an app or a module locally, and reload it on changes",
 		ArgsUsage: "[MODULE|FILE] [-- ARG...]",
 		Description: "Runs a development cluster in this process, on 127.0.0.1, with its data in a\n" +
-			"temporary directory. Other commands of the same user find the cluster.\n\n" +
+			"temporary directory. Other commands of the same user find the cluster. If they\n" +
+			"may also mean your login or a node on this host, they ask; --addr dev answers that.\n\n" +
 			"The command builds and deploys the app FILE. The default is wasmatrix.yaml,\n" +
 			"spin.toml or the Wrangler configuration in this directory. When files change,\n" +
 			"the affected components are rebuilt and redeployed. Errors appear in the\n" +

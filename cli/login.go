@@ -32,8 +32,9 @@ func loginCommand() *cli.Command {
 		Description: "ADDRESS is the RPC address of any node. The token identifies the cluster, so there is no\n" +
 			"certificate to copy. Without --token, the command asks for the token. If the node is down later,\n" +
 			"commands use another node of the cluster.\n\n" +
-			"Other commands then use this cluster, unless --addr or WASMATRIX_ADDR names another one, or a\n" +
-			"node runs on this host and you can open its socket.\n\n" +
+			"Other commands then use this cluster, unless --addr or WASMATRIX_ADDR names another one. If\n" +
+			"`wasmatrix dev` or a node of another cluster runs on this host, they ask which cluster you mean,\n" +
+			"and fail without a terminal. Then --addr login names this one.\n\n" +
 			"    wasmatrix login 10.0.0.5 --token @token.txt\n" +
 			"    wasmatrix login 10.0.0.5 --ssh me@203.0.113.5\n" +
 			"    wasmatrix login",
@@ -60,7 +61,7 @@ func login(cc *cli.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(cc.Set("addr", args[0]), cc.Set("token", token)); err != nil {
+	if err := errors.Join(cc.Set("addr", destination.NodeAddr(args[0])), cc.Set("token", token)); err != nil {
 		return err
 	}
 	return client.Action(signIn)(cc)
@@ -129,14 +130,14 @@ func signIn(ctx context.Context, c *client.Client) error {
 	if len(c.To.SSH) > 0 {
 		s.SSH = hosts
 	}
-	when := whenUsed(ctx, c, s)
 	if err := s.Write(); err != nil {
 		return err
 	}
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, map[string]string{"addr": c.To.Addr, "cluster_id": status.GetClusterId()})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", output.Clean(status.GetClusterId()), when)
+	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", output.Clean(status.GetClusterId()),
+		s.WhenUsed(ctx))
 	return err
 }
 
@@ -153,23 +154,6 @@ func spares(members []*pb.Member, addr string) (all []string) {
 	return all
 }
 
-// whenUsed describes when other commands use a new login. If a cluster on this host comes first, it
-// tells the user so.
-func whenUsed(ctx context.Context, c *client.Client, s *destination.Session) string {
-	if addr := destination.NodeAddr(os.Getenv(flags.EnvName("addr"))); addr != "" && addr != s.Addr {
-		return "when " + flags.EnvName("addr") + " is not set"
-	}
-	here := ""
-	if local, ok := destination.LocalNode(); ok {
-		here = destination.Destination{Addr: local, Login: s}.Here(ctx)
-	}
-	if s.Local = here != ""; s.Local {
-		c.IO.Remark("commands use %s until it ends; to use %s, add --addr %s", here, s, s.Addr)
-		return "when no node runs on this host"
-	}
-	return "from now on"
-}
-
 // reasons explain the choice of a destination.
 var reasons = map[destination.Origin]string{
 	destination.ByAddr:    "--addr or " + flags.EnvName("addr"),
@@ -180,6 +164,9 @@ var reasons = map[destination.Origin]string{
 
 // showDestination prints which cluster commands use.
 func showDestination(ctx context.Context, c *client.Client) error {
+	if choices := c.To.Choices(ctx); len(choices) > 1 {
+		return client.Ambiguous(choices)
+	}
 	if c.To.By == destination.ByDefault && rpc.CodeOf(c.To.FindToken(ctx)) == rpc.CommunicationFailure {
 		return rpc.Errorf(rpc.Unauthenticated, "you are not signed in, and no node runs on this host; "+
 			"use `wasmatrix login ADDRESS`, or start a node with `wasmatrix dev`")
@@ -202,7 +189,7 @@ func showDestination(ctx context.Context, c *client.Client) error {
 		return output.JSON(c.IO.Out, shown)
 	}
 	other := ""
-	if c.To.Login != nil && c.To.By != destination.ByLogin {
+	if c.To.Login != nil && c.To.By != destination.ByLogin && c.To.Name != destination.NameLogin {
 		other = c.To.Login.String()
 	}
 	var targets []string

@@ -58,8 +58,8 @@ type Client struct {
 	Previews     pb.PreviewServiceClient
 	Secrets      pb.SecretServiceClient
 
-	conn      *lazyConn
-	confirmed func() error // calls confirm once
+	conn   *lazyConn
+	chosen func() error // calls choose once
 }
 
 // New returns a client with the default timeout. It can't make calls before it has dialed.
@@ -71,8 +71,9 @@ func New(cc *cli.Context) *Client {
 func Flags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{
-			Name: "addr", DefaultText: "the node on this host, else " + destination.DefaultAddr, EnvVars: flags.Env("addr"),
-			Usage: "RPC `ADDRESS` of any node of the cluster; the default port is 7401",
+			Name: "addr", DefaultText: "the only possible cluster", EnvVars: flags.Env("addr"),
+			Usage: "RPC `ADDRESS` of any node, whose default port is 7401; or local for the node on this host, dev for the " +
+				"development cluster, or login for the last login",
 		},
 		&cli.StringFlag{
 			Name: "token", DefaultText: "from the last login", EnvVars: flags.Env("token"),
@@ -139,9 +140,9 @@ func Interruptible(do func(ctx context.Context, c *Client) error) func(ctx conte
 func (c *Client) Dial(to destination.Destination) {
 	to.Wait = c.Timeout
 	c.To = to
-	c.confirmed = sync.OnceValue(func() error { return c.confirm(c.Context.Context) })
+	c.chosen = sync.OnceValue(func() error { return c.choose(c.Context.Context) })
 	c.conn = &lazyConn{open: func(ctx context.Context) (*grpc.ClientConn, error) {
-		if err := c.confirmed(); err != nil {
+		if err := c.chosen(); err != nil {
 			return nil, err
 		}
 		return c.To.Connect(ctx, c.IO.Remark)
@@ -172,8 +173,8 @@ func (c *Client) Dial(to destination.Destination) {
 // prepare asks the user the questions that precede a call, including those of ssh. Call it before
 // a time limit begins.
 func (c *Client) prepare(ctx context.Context) error {
-	if len(c.To.SSH) == 0 {
-		return c.confirmed()
+	if err := c.chosen(); err != nil || len(c.To.SSH) == 0 {
+		return err
 	}
 	_, err := c.conn.get(ctx)
 	return err

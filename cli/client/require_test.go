@@ -29,7 +29,7 @@ func (c *nodeStates) ListMembers(context.Context, *pb.ListMembersRequest, ...grp
 func TestNodeThatHasNotRegisteredIsNotTakenForAnOldOne(t *testing.T) {
 	require := func(capabilities ...string) error {
 		states := []*pb.Member{{Name: "n1"}, {Name: "n1", Limits: &pb.NodeLimits{}, Capabilities: capabilities}}
-		c := &Client{Timeout: time.Minute, Control: &nodeStates{states: states}, confirmed: func() error { return nil }}
+		c := &Client{Timeout: time.Minute, Control: &nodeStates{states: states}, chosen: func() error { return nil }}
 		return c.RequireFor(t.Context(), &pb.InstanceSpec{ReleaseStep: true})
 	}
 	if err := require(feature.ReleaseSteps.Name); err != nil {

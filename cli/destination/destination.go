@@ -2,7 +2,6 @@ package destination
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/tunnel"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -43,9 +41,12 @@ type Destination struct {
 	SSH   []tunnel.Host // if not empty, connections go through one of these hosts instead
 	Wait  time.Duration // for a node that restarts behind SSH
 	By    Origin
+	Name  string              // for --addr; may be empty if the user has given an address
 	Login *Session            // the last one; nil if there is none
 	Token *identity.UserToken // nil through a node's socket, and for clusters without authentication
 
+	// others are the further clusters on this host. See Choices.
+	others []Destination
 	// tokenless means that the user gave no token for this node. See FindToken.
 	tokenless bool
 	// signedIn means that the token is from the last login.
@@ -53,14 +54,18 @@ type Destination struct {
 }
 
 // Of returns the destination of a command with these values of --addr and --token.
-// Without them, that is the node on this host, then the last login, and then DefaultAddr.
+// Without them, that is a cluster on this host, then the last login, and then DefaultAddr. The user
+// may then mean any of [Destination.Choices].
 func Of(addr, token string) (Destination, error) {
+	if addr == NameLocal || addr == NameDev || addr == NameLogin {
+		return named(addr, token)
+	}
 	last, err := ReadSession()
 	to := Destination{Addr: NodeAddr(addr), By: ByAddr, Login: last}
 	if addr == "" && token == "" {
-		if local, ok := LocalNode(); ok {
-			to.Addr, to.By = local, ByHost
-			return to, nil
+		if here := onThisHost(last); len(here) > 0 {
+			here[0].others = here[1:]
+			return here[0], nil
 		}
 		if last != nil {
 			return last.Destination()
@@ -179,7 +184,7 @@ func (to Destination) Advise(err error) error {
 		return fmt.Errorf("%w; then sign in again with `wasmatrix login %s --token TOKEN`", err, to.Addr)
 	case code != rpc.CommunicationFailure:
 		return err
-	case to.By == ByLogin:
+	case to.By == ByLogin, to.Name == NameLogin:
 		return fmt.Errorf("%w; no node of the last login answers (%s): check the network, or sign in at another node with "+
 			"`wasmatrix login`", err, strings.Join(append([]string{to.Addr}, to.More...), ", "))
 	case to.By == ByDefault:
@@ -188,27 +193,3 @@ func (to Destination) Advise(err error) error {
 	}
 	return fmt.Errorf("%w; is an agent running there? start one with `wasmatrix agent`, or choose another node with --addr", err)
 }
-
-// Here names the cluster of the node on this host, or returns "" if it is that of the last login.
-func (to Destination) Here(ctx context.Context) string {
-	const place = "on this host"
-	ctx, cancel := context.WithTimeout(ctx, hereTimeout)
-	defer cancel()
-	conn, err := rpc.Dial(to.Addr, nil)
-	if err != nil {
-		return clusterAt("", place)
-	}
-	defer conn.Close()
-	token, err := userToken(to.Login.Token)
-	if err == nil {
-		resp, err := pb.NewAccessServiceClient(conn).GetAuthority(ctx, &pb.GetAuthorityRequest{})
-		if err == nil && sha256.Sum256(resp.GetCertificate()) == token.Authority {
-			return ""
-		}
-	}
-	status, _ := pb.NewControlPlaneServiceClient(conn).GetClusterStatus(ctx, &pb.GetClusterStatusRequest{}) // fails without a leader
-	return clusterAt(status.GetClusterName(), place)
-}
-
-// hereTimeout is how long the node on this host may take to describe its cluster.
-const hereTimeout = 2 * time.Second

@@ -38,24 +38,15 @@ func LocalDir() (string, error) {
 	return DataDir()
 }
 
-// LocalNode returns the address of the socket of a node on this host, if it can be opened.
-func LocalNode() (addr string, ok bool) {
-	dir, err := LocalDir()
-	if err != nil {
-		return "", false
-	}
-	if addr = rpc.SocketScheme + rpc.SocketPath(dir); rpc.Listens(addr) {
-		return addr, true
-	}
-	link, ok := DevSocket()
-	return rpc.SocketScheme + link, ok && rpc.Listens(rpc.SocketScheme+link)
-}
+// DevSocket returns the link in a data directory by which commands find `wasmatrix dev`.
+func DevSocket(dir string) string { return filepath.Join(dir, "dev.sock") }
 
-// DevSocket returns where commands look for `wasmatrix dev` if no node runs. ok is false if root
-// has a node on this host: while that restarts, root's commands must not reach another cluster.
-func DevSocket() (path string, ok bool) {
-	dir, err := LocalDir()
-	return filepath.Join(dir, "dev.sock"), err == nil && (os.Geteuid() != 0 || !HasNode(dir))
+// socketOf returns the address of NameLocal or NameDev in a data directory.
+func socketOf(name, dir string) string {
+	if name == NameDev {
+		return rpc.SocketScheme + DevSocket(dir)
+	}
+	return rpc.SocketScheme + rpc.SocketPath(dir)
 }
 
 // HasNode reports whether a directory has the data of a node.

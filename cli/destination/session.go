@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
@@ -22,9 +23,9 @@ type Session struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// SSH lists the hosts of `cluster up`. If there are any, commands connect through them.
 	SSH []tunnel.Host `json:"ssh,omitempty"`
-	// Local means that another cluster on this host has come before this one since the user last
-	// confirmed a change. When that one has ended, the user may not expect commands to come here.
-	Local bool `json:"local,omitempty"`
+	// DevApps are the apps that `wasmatrix dev` has run since the login. When dev has ended, the user
+	// may not expect commands for them to come here.
+	DevApps []string `json:"dev_apps,omitempty"`
 }
 
 // SessionPath returns the name of the file with the last login.
@@ -75,26 +76,42 @@ func (s *Session) Write() error {
 // Destination returns the cluster of the login.
 func (s *Session) Destination() (Destination, error) {
 	token, err := userToken(s.Token)
-	return Destination{Addr: s.Addr, More: s.Nodes, SSH: s.SSH, By: ByLogin, Login: s, Token: token, signedIn: true}, err
+	return Destination{
+		Addr: s.Addr, More: s.Nodes, SSH: s.SSH, By: ByLogin, Name: NameLogin, Login: s, Token: token, signedIn: true,
+	}, err
 }
 
-// SetLocal changes Local and stores it.
-func (s *Session) SetLocal(local bool) error {
-	if s.Local == local {
+// RememberDevApps adds apps to the DevApps of the last login, if there is one.
+func RememberDevApps(apps ...string) error {
+	return changeDevApps(func(known []string) []string {
+		return slices.Compact(slices.Sorted(slices.Values(append(known, apps...))))
+	})
+}
+
+// ForgetDevApp removes an app from the DevApps of the last login.
+func ForgetDevApp(app string) error {
+	return changeDevApps(func(known []string) []string {
+		return slices.DeleteFunc(known, func(name string) bool { return name == app })
+	})
+}
+
+func changeDevApps(change func([]string) []string) error {
+	s, err := ReadSession()
+	if s == nil {
+		return err
+	}
+	apps := change(slices.Clone(s.DevApps))
+	if slices.Equal(apps, s.DevApps) {
 		return nil
 	}
-	s.Local = local
+	s.DevApps = apps
 	return s.Write()
 }
 
-// String names the cluster for the user.
-func (s *Session) String() string { return clusterAt(s.Cluster, "at "+s.Addr) }
-
-// clusterAt names a cluster by its name, which may be unknown, and its place. Many clusters have
-// the same name.
-func clusterAt(name, place string) string {
-	if name == "" {
-		return "the cluster " + place
+// String names the cluster for the user. Many clusters have the same name, so it adds the address.
+func (s *Session) String() string {
+	if s.Cluster == "" {
+		return "the cluster at " + s.Addr
 	}
-	return "cluster " + name + " " + place
+	return "cluster " + s.Cluster + " at " + s.Addr
 }

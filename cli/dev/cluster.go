@@ -160,20 +160,16 @@ func (d *devCluster) socket() string {
 	return rpc.SocketScheme + rpc.SocketPath(filepath.Join(d.dir, firstNode))
 }
 
-// offerSocket lets other commands find the cluster without --addr, by a link beside the place of an
-// installed node's socket. found is false if commands use such a node, or the link can't be
-// created.
+// offerSocket lets other commands find the cluster, by a link beside the place of an installed
+// node's socket. found is false if another `dev` has the link, or if it can't be created.
 func (d *devCluster) offerSocket() (withdraw func(), found bool) {
 	nothing := func() {}
-	if _, taken := destination.LocalNode(); taken {
+	dir, err := destination.LocalDir()
+	link := destination.DevSocket(dir)
+	if err != nil || rpc.Listens(rpc.SocketScheme+link) {
 		return nothing, false
 	}
-	link, ok := destination.DevSocket()
-	if !ok {
-		return nothing, false
-	}
-	dir := filepath.Dir(link)
-	_, err := os.Stat(dir)
+	_, err = os.Stat(dir)
 	made := errors.Is(err, fs.ErrNotExist)
 	if os.MkdirAll(dir, 0o700) != nil {
 		return nothing, false

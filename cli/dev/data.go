@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -101,4 +102,23 @@ func stopLeftovers(ctx context.Context, c *client.Client, app *devApp) error {
 		_, err = client.Ask(ctx, c, c.Control.StopInstance, req)
 	}
 	return err
+}
+
+// rememberApps adds the cluster's apps to the last login, so that commands for them don't go there
+// unasked when this cluster has ended.
+func rememberApps(ctx context.Context, c *client.Client) error {
+	if last, err := destination.ReadSession(); last == nil {
+		return err
+	}
+	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{All: true})
+	if err != nil {
+		return fmt.Errorf("list the apps of this cluster: %w", err)
+	}
+	var apps []string
+	for _, i := range list.Instances {
+		if app, _, _ := strings.Cut(i.GetSpec().GetName(), "."); app != "" {
+			apps = append(apps, app)
+		}
+	}
+	return destination.RememberDevApps(apps...)
 }

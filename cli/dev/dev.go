@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -90,9 +91,12 @@ func Run(c *cli.Context, build agent.Build) (err error) {
 	defer client.Close()
 	withdraw, found := cluster.offerSocket()
 	defer withdraw()
-	if found {
-		client.PrecedeLogin()
+	if app != nil { // in case that this process is killed
+		if err := destination.RememberDevApps(app.app.App); err != nil {
+			return err
+		}
 	}
+	defer func() { err = errors.Join(err, rememberApps(context.WithoutCancel(ctx), client)) }()
 	fate, tokenName := "delete its data", "dev"
 	if data.kept {
 		fate, tokenName = "keep its data in "+c.String("data-dir"), "dev-"+strings.ToLower(rand.Text()[:8]) // earlier tokens remain

@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
-	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/tunnel"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -60,10 +59,8 @@ func (s *setup) signIn(ctx context.Context) error {
 		return fmt.Errorf("%s has left the cluster meanwhile", s.first.target)
 	}
 	login.Addr = login.SSH[0].Addr
-	if _, local := destination.LocalNode(); local || os.Getenv(flags.EnvName("addr")) != "" {
-		login.Local = local
-		s.c.IO.Remark("a node on this machine and %s come before the login; to use this cluster, add --addr %s",
-			flags.EnvName("addr"), login.Addr)
+	if when := login.WhenUsed(ctx); when != destination.AtOnce {
+		s.c.IO.Remark("other commands use this cluster %s", when)
 	}
 	if login.Token != "" {
 		if err := s.store(ctx, login); rpc.CodeOf(err) != rpc.Unauthenticated {

@@ -22,6 +22,9 @@ import (
 
 // Run shows the live view until the user quits.
 func Run(ctx context.Context, c *client.Client, out *os.File) error {
+	if _, err := c.Conn(); err != nil { // its questions need the terminal
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	feed := &feed{client: c, ctx: ctx}
 	model := newModel(feed, c.To.Addr, output.ScreenOf(out).Color)

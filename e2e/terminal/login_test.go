@@ -43,36 +43,60 @@ func TestLoginWorksForEachNode(t *testing.T) {
 	)
 }
 
-// People started programs in the cluster of their login because `wasmatrix dev` had ended, or the
-// other way round.
-func TestUserLearnsWhichOfTwoClustersACommandChanges(t *testing.T) {
+// While `wasmatrix dev` ran, `sql --dump` saved its data in place of production's. After it had
+// ended, a script that reset its data emptied production.
+func TestCommandAsksWhichOfTwoClustersItMeans(t *testing.T) {
 	t.Parallel()
 	u, login := newUser(t), "wasmatrix login --token "+newToken(t, "developer")+" "+cluster.Get("n1").IP
-	run := away("wasmatrix run --name where actor.wasm -- exit")
-	dev := u.starts(away("exec wasmatrix dev --no-open"))
-	dev.Shows("Press Ctrl-C")
-	u.types(
-		line{typed: run, shows: "where"},
-		line{typed: away(login), shows: "commands use cluster wasmatrix on this host until it ends … when no node runs on this host"},
-		line{typed: away("wasmatrix login"), shows: "chosen by: a node runs on this host"},
-		line{typed: away("wasmatrix members"), shows: "dev1"},
-		line{typed: run, shows: "note: this changes cluster wasmatrix on this host … where"},
-	)
-	dev.Type("\x03") // Ctrl+C
-	if code := dev.Exited(); code != 0 {
-		t.Errorf("dev: exit code %d", code)
-	}
-	answers := func(key, want string, code int) {
+	answers := func(typed, question, answer, want string, code int) {
 		t.Helper()
-		x := u.starts(run)
-		x.Shows("Continue? [y/N]")
-		x.Type(key + "\r")
+		x := u.starts(away(typed))
+		x.Shows(question)
+		x.Type(answer + "\r")
 		if got := x.Exited(); got != code || !strings.Contains(x.Screen(), want) {
-			t.Errorf("%q: exit code %d\n%s", key, got, x.Screen())
+			t.Errorf("%s, %q: exit code %d\n%s", typed, answer, got, x.Screen())
 		}
 	}
-	answers("", "nothing was changed", 1)
-	u.types(line{typed: run + " </dev/null", shows: "no node runs on this host any more, so this changes cluster … where"})
-	answers("Y", "where", 0)
-	u.types(line{typed: run, shows: "where"})
+	dev := u.starts(away("exec wasmatrix dev --no-open"))
+	dev.Shows("Press Ctrl-C")
+	const both = "2 clusters are possible; add --addr dev for … or --addr login for cluster"
+	u.types(
+		line{typed: away("wasmatrix run --name where actor.wasm -- exit"), shows: "where"},
+		line{typed: away(login), shows: "other commands use it with --addr login"},
+		line{typed: away("wasmatrix login"), shows: both, code: 1},
+		line{typed: away("wasmatrix members </dev/null"), shows: both, code: 1},
+		line{typed: away("wasmatrix sql --dump where saved.db </dev/null"), shows: both, code: 1},
+		line{typed: away("wasmatrix members --addr dev"), shows: "dev1"},
+		line{typed: away("WASMATRIX_ADDR=login wasmatrix members"), shows: "n1 … n2 … n3"},
+	)
+	answers("wasmatrix members", "Type its name:", "", "no cluster was chosen", 1)
+	answers("wasmatrix members", "Type its name:", "dev", "dev1", 0)
+	answers("wasmatrix members", "Type its name:", "login", "n3", 0)
+	dev.Type("\x03") // Ctrl+C
+	if code := dev.Exited(); code != 0 {
+		t.Errorf("dev: exit code %d\n%s", code, dev.Screen())
+	}
+
+	const change = "wasmatrix kv put where.cache k --value v"
+	u.types(
+		line{typed: away(change + " </dev/null"), shows: "has run where, but has ended, so nothing was changed", code: 1},
+		line{typed: away("wasmatrix members --addr dev"), shows: "`wasmatrix dev` doesn't run", code: 1},
+		line{typed: away("wasmatrix members </dev/null"), shows: "n1 … n2 … n3"},
+		line{typed: away("wasmatrix kv put elsewhere k --value v </dev/null >/dev/null")},
+		line{typed: away(change + " --addr login </dev/null >/dev/null")},
+	)
+	answers(change, "[y/N]", "", "nothing was changed", 1)
+	answers(change, "[y/N]", "y", "", 0)
+	u.types(line{typed: away(change + " </dev/null >/dev/null")})
+}
+
+func TestHostThatIsSignedInToItsOwnClusterIsNotAsked(t *testing.T) {
+	t.Parallel()
+	u, node := newUser(t), cluster.Get("n2")
+	onHost := "unset WASMATRIX_ADDR; export WASMATRIX_DATA_DIR=" + node.DataDir + "; wasmatrix "
+	u.types(
+		line{typed: onHost + "login --token " + newToken(t, "resident") + " " + cluster.Get("n1").IP, shows: "from now on"},
+		line{typed: onHost + "members </dev/null", shows: "n1 … n2 … n3"},
+		line{typed: onHost + "members --addr local", shows: "n1 … n2 … n3"},
+	)
 }
