@@ -70,7 +70,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		inventory: s.inventory, placer: l.placer, recovery: l.recovery,
 	}
 	l.router = &router{
-		term: t, nodes: nodes, cluster: s.cluster, peers: s.peers, ledger: s.ledger, log: log,
+		term: t, nodes: nodes, cluster: s.cluster, peers: s.peers, ledger: s.ledger, log: log, moreHosts: make(chan struct{}, 1),
 		notary: l.notary, recovery: l.recovery, more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{},
 	}
 	l.providers = &providerKeeper{

@@ -48,11 +48,13 @@ type router struct {
 	notary   *notary
 	recovery *recovery
 
-	more   chan struct{} // has a token when the routes should be sent again
-	missed atomic.Bool   // a node did not answer when the routes were last sent
+	more      chan struct{} // has a token when the routes should be sent again
+	moreHosts chan struct{} // has a token when hosts should be stored
+	missed    atomic.Bool   // a node did not answer when the routes were last sent
 
 	mu       sync.Mutex // guards the fields below
 	version  uint64
+	hosts    string                          // the next value of raftfsm.SettingRoutedHosts
 	sent     map[string]*pb.SetRoutesRequest // by node id, the last table that it accepted
 	withheld map[string]bool                 // ids of instances that get no requests, because they are about to stop
 }
@@ -101,6 +103,7 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(rt.keepRoutesOfSick)
+	work.Go(rt.keepHosts)
 	for resent := time.Now(); ; {
 		began, members := time.Now(), rt.cluster.Changed()
 		round := time.NewTimer(routeRound)
@@ -177,7 +180,7 @@ func (rt *router) sendRoutesIf(ctx context.Context, chosen func(cluster.Member) 
 	if incomplete {
 		table.Routes = rt.nodes.withReleasedRoutes(table.GetRoutes())
 	}
-	table.PreviewHosts = previewHosts(rt.nodes.fsm)
+	table.PreviewHosts, table.FormerHosts = previewHosts(rt.nodes.fsm), rt.formerHostsLocked(table.GetRoutes())
 	rt.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
@@ -205,7 +208,11 @@ func (rt *router) has(nodeID string, table *pb.SetRoutesRequest) bool {
 	defer rt.mu.Unlock()
 	sent := rt.sent[nodeID]
 	same := func(a, b *pb.Route) bool { return proto.Equal(a, b) }
+	sameHost := func(a, b *pb.FormerHost) bool {
+		return a.GetHost() == b.GetHost() && slices.Equal(a.GetApps(), b.GetApps())
+	}
 	return sent != nil && slices.EqualFunc(sent.GetRoutes(), table.GetRoutes(), same) &&
+		slices.EqualFunc(sent.GetFormerHosts(), table.GetFormerHosts(), sameHost) &&
 		slices.Equal(sent.GetPreviewHosts(), table.GetPreviewHosts())
 }
 
@@ -215,7 +222,7 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 	defer cancel()
 	_, err := pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
 		Fence: rt.term.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
-		PreviewHosts: table.GetPreviewHosts(),
+		PreviewHosts: table.GetPreviewHosts(), FormerHosts: table.GetFormerHosts(),
 	})
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
@@ -309,6 +316,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
 			route.Secrets = route.GetSecrets() || len(i.GetSpec().GetSecrets()) > 0
+			route.Password = route.GetPassword() || i.GetSpec().GetBasicAuth() != ""
 			route.MaxBodyBytes = max(route.GetMaxBodyBytes(), i.GetSpec().GetHttpMaxBodyBytes())
 			route.Redirects, route.Preview = i.GetSpec().GetRedirect() != "", i.GetSpec().GetPreviewOf() != ""
 			// New static files also have the scripts of old pages, but old ones lack those of new pages.

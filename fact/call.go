@@ -27,7 +27,15 @@ const MaxDepth = 16
 const Internal = "@internal"
 
 // IsInternal reports whether only apps can call a route.
-func IsInternal(r *pb.HTTPRoute) bool { return strings.HasSuffix(r.GetHost(), Internal) }
+func IsInternal(r *pb.HTTPRoute) bool {
+	return strings.HasSuffix(r.GetHost(), Internal) || IsInternalName(r.GetHost())
+}
+
+// IsInternalName reports whether a host is below .internal, where apps call each other. Any client
+// can send such a name in its header Host, so nodes serve no route with it.
+func IsInternalName(host string) bool {
+	return host == "internal" || strings.HasSuffix(host, ".internal")
+}
 
 // URLHost returns the host of a route as it is in URLs.
 func URLHost(r *pb.HTTPRoute) string { return strings.Replace(r.GetHost(), "@", ".", 1) }

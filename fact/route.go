@@ -54,7 +54,7 @@ func GetsCertificate(host string) bool {
 }
 
 func validateRoute(r *pb.HTTPRoute) error {
-	if r.GetHost() != "" && !ValidHost(r.GetHost()) && !IsInternal(r) {
+	if r.GetHost() != "" && !ValidHost(r.GetHost()) && !strings.HasSuffix(r.GetHost(), Internal) {
 		return fmt.Errorf("route %q: want a host such as example.com or *.example.com, without a port", RouteText(r))
 	}
 	if p := strings.TrimPrefix(r.GetPath(), Exact); len(p) > MaxRoutePath || !path.IsAbs(p) || path.Clean(p) != p ||
@@ -69,7 +69,7 @@ func validateRoute(r *pb.HTTPRoute) error {
 // their host is lost.
 func withHTTPDefaults(s *pb.InstanceSpec) {
 	for _, r := range s.GetHttp() {
-		if r.Host = strings.ToLower(r.GetHost()); IsInternal(r) {
+		if r.Host = strings.ToLower(r.GetHost()); strings.HasSuffix(r.GetHost(), Internal) {
 			r.Host = AppOf(s.GetName()) + Internal
 		}
 		if strings.TrimPrefix(r.GetPath(), Exact) != "/" {

@@ -71,6 +71,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = to.admit(r, began)
 	}
 	if err == nil {
+		err = s.checkPrivacy(to, r)
+	}
+	if err == nil {
 		answer.upgrade.place, err = s.shares.admitClient(r, peer, to.app)
 	}
 	if err == nil {
@@ -100,6 +103,10 @@ var asBrowsers = strings.NewReplacer(`"`, "%22", "<", "%3C", ">", "%3E")
 
 var (
 	errNoRoute = &statusError{http.StatusNotFound, "no route matches this host and path"}
+	// errHostOfOthers names no app, because strangers can read it.
+	errHostOfOthers = &statusError{
+		http.StatusNotFound, errNoRoute.text + "; another app has or had this host name, so only a route that names it can serve it",
+	}
 	errNoTable = &statusError{http.StatusServiceUnavailable, "this node does not know the routes yet"}
 )
 
@@ -114,6 +121,9 @@ func (s *Server) route(r *http.Request) (*route, error) {
 	}
 	if to := t.find(r.Host, r.URL.Path); to != nil {
 		return to, nil
+	}
+	if t.find("", r.URL.Path) != nil {
+		return noRoute, errHostOfOthers
 	}
 	return noRoute, errNoRoute
 }

@@ -97,6 +97,25 @@ func (s *Server) overHTTP(apps http.Handler, port string) http.Handler {
 	})
 }
 
+var errPlainPassword = &statusError{
+	http.StatusForbidden, "this site needs a password, which plain HTTP would expose; open it with https:// and its host name. " +
+		"If it has none, give its route one, such as app.example.com/",
+}
+
+// checkPrivacy returns an error if a route would ask for its password over plain HTTP, although the
+// node has HTTPS. The request's URL says how the client has connected, also behind a trusted proxy.
+func (s *Server) checkPrivacy(to *route, r *http.Request) error {
+	if !to.password || r.URL.Scheme == "https" || s.secure == nil && s.automatic == nil {
+		return nil
+	}
+	client := addrOf(r.RemoteAddr)
+	onHost := client.IsLoopback() || s.cfg.IsNode != nil && s.cfg.IsNode(client) // as the end of an SSH tunnel is
+	if onHost && strings.HasSuffix("."+hostName(r.URL.Host), ".localhost") {
+		return nil
+	}
+	return errPlainPassword
+}
+
 // challenge is [Automatic.ProveByHTTP] for any request.
 func (s *Server) challenge(r *http.Request) (answer string, ours bool) {
 	token, ok := strings.CutPrefix(r.URL.Path, challengePath)

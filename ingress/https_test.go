@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -93,6 +94,47 @@ func TestHTTPSAnswersOpenChallenges(t *testing.T) {
 		s.overHTTPS(anApp).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "https://example.com"+challengePath+token, nil))
 		if w.Body.String() != want {
 			t.Errorf("%s: got %q", token, w.Body)
+		}
+	}
+}
+
+func TestNodeWithHTTPSAsksForNoPasswordOverPlainHTTP(t *testing.T) {
+	n, _ := pair(t, func(w http.ResponseWriter, r *http.Request) error {
+		if r.URL.Path == "/open" {
+			w.(*response).Redirect("/")
+		} else {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		return nil
+	})
+	s, at := n.Config.Handler.(*Server), []*pb.RouteTarget{{InstanceId: "i", NodeId: "first"}}
+	s.table.Store(newTable(&pb.SetRoutesRequest{Routes: []*pb.Route{
+		{Route: &pb.HTTPRoute{Path: "/"}, Targets: at, Password: true}, {Route: &pb.HTTPRoute{Path: "/open"}, Targets: at},
+	}}, nil, nil))
+	const stranger, proxy, loopback = "192.0.2.1:1", "192.0.2.2:1", "127.0.0.1:1"
+	s.cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.2/32")}
+	for _, c := range []struct {
+		https              Automatic
+		from, url, claimed string
+		want               int
+	}{
+		{nil, stranger, "http://a.test/", "", 401},
+		{oneChallenge{}, stranger, "https://a.test/", "", 401},
+		{oneChallenge{}, stranger, "http://a.test/", "", 403},
+		{oneChallenge{}, stranger, "http://a.test/open", "", 403},
+		{oneChallenge{}, stranger, "http://a.test/", "https", 403},
+		{oneChallenge{}, proxy, "http://a.test/", "https", 401},
+		{oneChallenge{}, proxy, "https://a.test/", "http", 403},
+		{oneChallenge{}, loopback, "http://shop-1.localhost/", "", 401},
+		{oneChallenge{}, loopback, "http://a.test/", "", 403},
+		{oneChallenge{}, stranger, "http://shop-1.localhost/", "", 403},
+	} {
+		r, w := httptest.NewRequest(http.MethodGet, c.url, nil), httptest.NewRecorder()
+		r.RemoteAddr, s.automatic = c.from, c.https
+		r.Header.Set("X-Forwarded-Proto", c.claimed)
+		s.ServeHTTP(w, r)
+		if w.Code != c.want {
+			t.Errorf("%+v: status %d", c, w.Code)
 		}
 	}
 }

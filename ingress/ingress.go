@@ -134,7 +134,7 @@ func New(cfg Config) (*Server, error) {
 		requests: newNodeLimit(nodeConns, cfg.OtherVersion), calls: newNodeLimit(callConns, cfg.OtherVersion), all: map[Node]*peer{},
 	}
 	s.webSockets = webSockets{
-		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]struct{}{},
+		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]string{},
 		places: share.Pool{Limits: share.WithSpare(maxWebSockets)},
 	}
 	var err error
@@ -166,6 +166,7 @@ func (s *Server) SetRoutes(ctx context.Context, req *pb.SetRoutesRequest) (*pb.S
 	}
 	now := newTable(req, old, s.cfg.Logbook)
 	s.table.Store(now)
+	s.webSockets.dismiss(now.maintenance)
 	if old == nil {
 		close(s.known)
 	} else {

@@ -44,6 +44,10 @@ func (s *Server) follow(w *response, r *http.Request) error {
 		if to.maintenance {
 			return errMaintenance
 		}
+		if err := s.checkPrivacy(to, r); err != nil {
+			return err
+		}
+		w.upgrade.app = to.app
 		if err := s.pass(to, w, redirected(r, target, to.prefix, w)); err != nil {
 			return err
 		}

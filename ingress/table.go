@@ -28,6 +28,9 @@ type table struct {
 	gone          map[string][]*pb.FailedRequest // of removed routes
 	outdated      chan struct{}                  // closed when there is a newer table
 
+	owners      map[string][]string // the apps that have or had a host, by the keys of hosts
+	maintenance map[string]bool     // by app
+
 	previews     map[string]bool // by the host of routes
 	previewHosts []string        // as PREFIX*.DOMAIN
 }
@@ -49,6 +52,7 @@ type route struct {
 	maintenance bool
 	process     bool // requests wait while it has no instance
 	secrets     bool // its guests have some
+	password    bool // its instances ask for one
 }
 
 // target is an instance.
@@ -67,13 +71,16 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		term: req.GetFence().GetTerm(), version: req.GetVersion(), routes: map[string]*route{}, targets: map[string]*target{},
 		hosts: map[string]map[string][]*route{}, names: map[string]*route{}, apps: map[string][]*route{},
 		outdated: make(chan struct{}), previews: map[string]bool{}, previewHosts: req.GetPreviewHosts(),
+		owners: ownersOf(req), maintenance: map[string]bool{},
 	}
 	for _, r := range req.GetRoutes() {
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
 		one.maxBody = int64(min(r.GetMaxBodyBytes(), math.MaxInt64))
-		one.app, one.secrets = fact.AppOf(r.GetName()), r.GetSecrets()
+		one.app, one.secrets, one.password = fact.AppOf(r.GetName()), r.GetSecrets(), r.GetPassword()
+		others, known := t.maintenance[one.app] // while an app resumes, some of its routes serve already
+		t.maintenance[one.app] = one.maintenance && (others || !known)
 		one.log = book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName()})
 		for _, to := range r.GetTargets() {
 			known := t.targets[to.GetInstanceId()]
@@ -107,15 +114,30 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		if t.hosts[host] == nil {
 			t.hosts[host] = map[string][]*route{}
 		}
-		others := t.hosts[host][one.prefix]
-		at, _ := slices.BinarySearchFunc(others, one, func(a, b *route) int { return fact.CompareRoutes(a.route, b.route) })
-		t.hosts[host][one.prefix] = slices.Insert(others, at, one)
+		beside := t.hosts[host][one.prefix]
+		at, _ := slices.BinarySearchFunc(beside, one, func(a, b *route) int { return fact.CompareRoutes(a.route, b.route) })
+		t.hosts[host][one.prefix] = slices.Insert(beside, at, one)
 	}
 	for _, routes := range t.apps {
 		slices.SortStableFunc(routes, func(a, b *route) int { return cmp.Or(b.rank()-a.rank(), fact.CompareRoutes(a.route, b.route)) })
 	}
 	t.gone = t.removed(before)
 	return t
+}
+
+// ownersOf returns the field owners of a table.
+func ownersOf(req *pb.SetRoutesRequest) map[string][]string {
+	owners := map[string][]string{}
+	for _, former := range req.GetFormerHosts() {
+		owners[strings.TrimPrefix(former.GetHost(), "*")] = former.GetApps()
+	}
+	for _, r := range req.GetRoutes() {
+		host, app := strings.TrimPrefix(fact.URLHost(r.GetRoute()), "*"), fact.AppOf(r.GetName())
+		if host != "" && !slices.Contains(owners[host], app) {
+			owners[host] = append(slices.Clip(owners[host]), app)
+		}
+	}
+	return owners
 }
 
 // rank puts internal routes before public ones, and then long prefixes before short ones.
@@ -171,25 +193,30 @@ func (t *table) target(instanceID string) *target {
 }
 
 // find returns the route for a request, or nil. An exact host comes before *.example.com, and that
-// before routes for all hosts. For the same host, the longest path wins.
+// before routes for all hosts. For the same host, the longest path wins. Only the apps with the
+// nearest of these hosts get the request, since it carries their cookies and forms.
 func (t *table) find(host, urlPath string) *route {
 	host = hostName(host)
 	if !strings.HasPrefix(urlPath, "/") {
 		urlPath = "/" + urlPath
 	}
 	urlPath = path.Clean(urlPath)
-	if r := below(t.hosts[host], urlPath); r != nil || t.isPreviewHost(host) {
+	if r := below(t.hosts[host], urlPath, nil); r != nil || t.isPreviewHost(host) {
 		return r
 	}
+	owners := t.owners[host]
 	for n := max(0, len(host)-maxHost); n < len(host); n++ { // clients choose the length
 		if host[n] != '.' {
 			continue
 		}
-		if r := below(t.hosts[host[n:]], urlPath); r != nil {
+		if owners == nil {
+			owners = t.owners[host[n:]]
+		}
+		if r := below(t.hosts[host[n:]], urlPath, owners); r != nil {
 			return r
 		}
 	}
-	return below(t.hosts[""], urlPath)
+	return below(t.hosts[""], urlPath, owners)
 }
 
 // hostOf is [Server.Match] for all names that find leads to a route with a host. t may be nil.
@@ -216,12 +243,13 @@ func hostName(host string) string {
 	return strings.TrimSuffix(strings.ToLower(strings.Trim(host, "[]")), ".")
 }
 
-// below returns the route of a host that fits a clean path best. Clients choose the length of the
-// path, so it looks only at the prefixes that a route can have.
-func below(host map[string][]*route, urlPath string) *route {
+// below returns the route of a host that fits a clean path best. Unless apps is nil, the route
+// belongs to one of them. Clients choose the length of the path, so it looks only at the prefixes
+// that a route can have.
+func below(host map[string][]*route, urlPath string, apps []string) *route {
 	for prefix := urlPath[:min(len(urlPath), fact.MaxRoutePath+1)]; len(host) > 0; {
 		for _, r := range host[prefix] {
-			if fact.Covers(r.route.GetPath(), urlPath) {
+			if fact.Covers(r.route.GetPath(), urlPath) && (apps == nil || slices.Contains(apps, r.app)) {
 				return r
 			}
 		}

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -83,5 +84,48 @@ func TestMostSpecificRouteWins(t *testing.T) {
 	}
 	if got := newTable(&pb.SetRoutesRequest{}, table, nil).find("x", "/"); got != nil {
 		t.Errorf("an empty table has the route %+v", got)
+	}
+}
+
+// tableOf returns a table of routes, which are given as "APP [HOST]/PATH".
+func tableOf(former []*pb.FormerHost, routes ...string) *table {
+	req := &pb.SetRoutesRequest{FormerHosts: former}
+	for _, text := range routes {
+		app, route, _ := strings.Cut(text, " ")
+		host, path, _ := strings.Cut(route, "/")
+		req.Routes = append(req.Routes, &pb.Route{Name: app + ".web", Route: &pb.HTTPRoute{Host: host, Path: "/" + path}})
+	}
+	return newTable(req, nil, nil)
+}
+
+// The app with the route / got the cookies and forms of all other apps.
+func TestHostOfAnAppFallsThroughToNoOtherApp(t *testing.T) {
+	former := []*pb.FormerHost{
+		{Host: "gone.test", Apps: []string{"gone"}}, {Host: "*.old.test", Apps: []string{"gone"}},
+		{Host: "gone.all.test", Apps: []string{"gone"}}, {Host: "was.test", Apps: []string{"toy"}},
+	}
+	table := tableOf(former, "toy /", "toy toy.test/api", "bank bank.test/api", "bank /own", "bank *.bank.test/api",
+		"bank bank.all.test/api", "all *.all.test/", "new new.old.test/")
+	for asked, want := range map[string]string{
+		"any.test/": "toy", "toy.test/": "toy", "was.test/": "toy", "toy.test/own": "toy", "any.test/own": "bank",
+		"bank.test/api": "bank", "bank.test/own": "bank", "bank.test/": "", "BANK.test.:80/": "", "a.b.bank.test/": "",
+		"gone.test/": "", "a.old.test/": "", "old.test/": "toy", "new.old.test/": "new",
+		"any.all.test/": "all", "bank.all.test/": "", "gone.all.test/": "",
+	} {
+		host, path, _ := strings.Cut(asked, "/")
+		if got := cmp.Or(table.find(host, path), noRoute).app; got != want {
+			t.Errorf("%s reaches the app %q, want %q", asked, got, want)
+		}
+	}
+}
+
+// Stored releases have such routes.
+func TestOnlyAppsReachAHostBelowInternal(t *testing.T) {
+	table := tableOf(nil, "users users.internal/", "toy /")
+	if got := table.find("users.internal", "/"); got != nil {
+		t.Errorf("a client reaches %s", got.text)
+	}
+	if table.findInApp("users", "/") == nil || table.find("host.ec2.internal", "/") == nil {
+		t.Error("apps can't call the route, or clients can't use the name of a node")
 	}
 }

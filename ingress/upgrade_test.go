@@ -2,13 +2,16 @@ package ingress
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // processPair is like pair, for the route of a process.
@@ -93,6 +96,57 @@ func TestUpgradeNeedsAProcessAndCannotBypassRoutes(t *testing.T) {
 		for _, n := range nodes {
 			if resp, _ := n.send(t, upgradeTo(protocol)); resp.StatusCode != http.StatusUpgradeRequired {
 				t.Errorf("%s: %s", protocol, resp.Status)
+			}
+		}
+	}
+}
+
+// Clients went on writing to an app while its data was migrated.
+func TestMaintenanceEndsUpgradedConnectionsAtOnce(t *testing.T) {
+	t.Parallel()
+	const handshake = "GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
+		"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+	message := append(websocket.Header{Opcode: websocket.OpText, Final: true, Masked: true, Length: 4}.Append(nil), "late"...)
+	for request, goodbye := range map[string][]byte{
+		handshake: websocket.Frame(websocket.OpClose, inMaintenance.Payload()), upgradeTo("echo"): nil,
+	} {
+		for entry := range 2 {
+			read := make(chan []byte, 1)
+			n := processPair(t, func(w http.ResponseWriter, _ *http.Request) error {
+				conn, err := w.(*response).Upgrade()
+				if err != nil {
+					return err
+				}
+				defer conn.Close()
+				all, err := io.ReadAll(conn)
+				read <- all
+				return err
+			})[entry]
+			conn, err := net.Dial("tcp", n.Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			fmt.Fprint(conn, request)
+			from := bufio.NewReader(conn)
+			if resp, err := http.ReadResponse(from, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
+				t.Fatal(resp, err)
+			}
+			s := n.Config.Handler.(*Server)
+			routes := []*pb.Route{{Route: &pb.HTTPRoute{Path: "/"}, Maintenance: true}}
+			if _, err := s.SetRoutes(t.Context(), &pb.SetRoutesRequest{Version: 1, Routes: routes}); err != nil {
+				t.Fatal(err)
+			}
+			fmt.Fprint(conn, string(message))
+			if err := conn.SetReadDeadline(time.Now().Add(15 * time.Second)); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := io.ReadAll(from); !bytes.Equal(got, goodbye) || err != nil {
+				t.Fatalf("the client got %q, %v", got, err)
+			}
+			conn.Close()
+			if got := <-read; bytes.Contains(got, []byte("late")) {
+				t.Errorf("the guest got %q", got)
 			}
 		}
 	}

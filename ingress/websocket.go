@@ -114,7 +114,7 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 		conn = websocket.NewOpaque(raw, early)
 	}
 	w.begun, w.status, w.upgrade.conn = true, http.StatusSwitchingProtocols, conn
-	all.keep(conn, release)
+	all.keep(conn, w.upgrade.app, release)
 	if to := w.upgrade.route; to != nil {
 		w.server.count(to, w.status, time.Since(w.upgrade.began), false)
 		w.server.countWebSocket(to, conn, w.upgrade.asked)
@@ -183,9 +183,10 @@ type webSockets struct {
 	places share.Pool
 	ended  sync.WaitGroup
 
-	mu       sync.Mutex // guards the fields below
-	open     map[*websocket.Conn]struct{}
-	stopping bool
+	mu          sync.Mutex                 // guards the fields below
+	open        map[*websocket.Conn]string // with their apps
+	maintenance map[string]bool            // by app
+	stopping    bool
 }
 
 // admit takes a place for a client's WebSocket.
@@ -211,22 +212,40 @@ func (all *webSockets) admit(client, app string) (release func(), err error) {
 	}, nil
 }
 
-var nodeStops = websocket.Closing{Code: websocket.Restart, Reason: "the node is stopping"}
+var (
+	nodeStops     = websocket.Closing{Code: websocket.Restart, Reason: "the node is stopping"}
+	inMaintenance = websocket.Closing{Code: websocket.TryAgainLater, Reason: errMaintenance.text}
+)
 
 // keep remembers a connection until it ends, and releases its place then.
-func (all *webSockets) keep(conn *websocket.Conn, release func()) {
+func (all *webSockets) keep(conn *websocket.Conn, app string, release func()) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.stopping {
 		conn.End(nodeStops)
 	}
-	all.open[conn] = struct{}{}
+	if all.maintenance[app] { // it has begun during the handshake
+		conn.Dismiss(inMaintenance)
+	}
+	all.open[conn] = app
 	context.AfterFunc(conn.Context(), func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
 		delete(all.open, conn)
 		release()
 	})
+}
+
+// dismiss closes the connections of the apps that are in maintenance.
+func (all *webSockets) dismiss(maintenance map[string]bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.maintenance = maintenance
+	for conn, app := range all.open {
+		if maintenance[app] {
+			conn.Dismiss(inMaintenance)
+		}
+	}
 }
 
 // close refuses further connections, closes the others gradually, and waits for their end.

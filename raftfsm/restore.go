@@ -39,10 +39,13 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {
+		if key == SettingRoutedHosts {
+			value = saved.GetSettings()[key] + value
+		}
 		// A secret may have been changed because it leaked, so a backup only adds those that are
 		// missing.
 		if isMark(key, value) || strings.HasPrefix(key, secretPrefix) || key == settingAlerts || key == settingBlobStorage ||
-			key == SettingPreviewKey {
+			key == SettingPreviewKey || key == SettingRoutedHosts {
 			if saved.Settings == nil {
 				saved.Settings = map[string]string{}
 			}

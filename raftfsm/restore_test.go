@@ -183,3 +183,11 @@ func TestRestoreKeepsTheAdoptedInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreKeepsTheHostsOfBothStates(t *testing.T) {
+	saved := &pb.Metadata{Settings: map[string]string{SettingRoutedHosts: "saved\n"}}
+	KeepCurrent(&pb.Metadata{Settings: map[string]string{SettingRoutedHosts: "current\n"}}, saved)
+	if got := saved.GetSettings()[SettingRoutedHosts]; got != "saved\ncurrent\n" {
+		t.Errorf("the hosts are %q", got)
+	}
+}

@@ -51,6 +51,10 @@ const (
 // SettingMaintenance returns the setting that marks an app whose routes answer with status 503.
 func SettingMaintenance(app string) string { return "app.maintenance/" + app }
 
+// SettingRoutedHosts is the setting with a line for each host that routes have or had. Each line
+// ends with a line break, and later lines replace earlier ones for the same host.
+const SettingRoutedHosts = "route.hosts"
+
 // SettingHeld returns the setting that marks an app whose schedules a restore has held.
 func SettingHeld(app string) string { return heldPrefix + app }
 

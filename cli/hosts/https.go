@@ -63,7 +63,7 @@ func byCertificate(routes []api.Route) (none, own, wildcard string) {
 	for _, r := range routes {
 		list := &own
 		switch {
-		case strings.HasSuffix(r.Host, fact.Internal):
+		case strings.HasSuffix(r.Host, fact.Internal), fact.IsInternalName(r.Host):
 			continue
 		case !fact.GetsCertificate(r.Host):
 			list = &none

@@ -66,8 +66,12 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 			text = fact.Internal + "/"
 		}
 		host, path, found := strings.Cut(text, "/")
-		if strings.EqualFold(host, "internal") || strings.HasSuffix(strings.ToLower(host), ".internal") {
-			warn(c, "--http %q serves all clients that ask for this host; for other apps only, write %q", text, fact.Internal+"/"+path)
+		if name := strings.TrimSuffix(host, fact.Exact); fact.IsInternalName(strings.ToLower(name)) {
+			if strings.Count(name, ".") > 1 || name[0] == '*' {
+				return usage.Errorf(c, "--http %q: no client can reach a host below .internal; choose another host, or write %q "+
+					"for the calls of other apps", text, fact.Internal+"/"+path)
+			}
+			host = fact.Internal + host[len(name):]
 		}
 		if !found {
 			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)

@@ -47,6 +47,8 @@ func ValidateRules(of string, rules *pb.PreviewRules) error {
 		return fmt.Errorf("the rules exceed %d KiB; leave some out", maxRulesBytes>>10)
 	case !fact.ValidHost(domain) || domain[0] == '*' || len(domain) > maxDomain:
 		return fmt.Errorf("domain %.80q: want a name such as preview.example.com, without a scheme or a port", domain)
+	case fact.IsInternalName(domain):
+		return fmt.Errorf("domain %q: no client can reach a host below .internal; choose a name such as preview.example.com", domain)
 	case TTL(rules) < time.Minute || TTL(rules) > longestTTL:
 		return fmt.Errorf("ttl %s: want a minute to 365 days", TTL(rules))
 	case rules.GetPublic() && rules.GetBasicAuth() != "":

@@ -49,6 +49,12 @@ func (c *Conn) End(why Closing) {
 	go c.flush() // it ends with the connection at the latest
 }
 
+// Dismiss is like [Conn.End], but the guest reads nothing more of what the client sends.
+func (c *Conn) Dismiss(why Closing) {
+	c.dismissed.Store(true)
+	c.End(why)
+}
+
 // fail ends the connection because of a violation, and tells the client why.
 func (c *Conn) fail(violation error, why Closing) {
 	c.mu.Lock()

@@ -51,6 +51,7 @@ type Conn struct {
 	sent        atomic.Int64 // bytes
 	silentSince atomic.Int64 // when the pending read of raw began, after began; 0 without one
 	began       time.Time
+	dismissed   atomic.Bool
 
 	mu          sync.Mutex // guards the fields below
 	timer       *time.Timer
@@ -112,6 +113,16 @@ func (l *listening) Read(p []byte) (int, error) {
 func (c *Conn) Read(p []byte) (n int, err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
+	for {
+		n, err = c.read(p)
+		if !c.dismissed.Load() || n == 0 {
+			return n, err
+		}
+	}
+}
+
+// read is Read for a client that isn't dismissed. The caller holds the lock for reading.
+func (c *Conn) read(p []byte) (n int, err error) {
 	if c.opaque {
 		return c.readOpaque(p)
 	}

@@ -109,7 +109,9 @@ type SetRoutesRequest struct {
 	// Grows during a leader's term, so that nodes can ignore a table that arrives late.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The hosts that previews have or had, as PREFIX*.DOMAIN. Only routes with exactly their name serve them.
-	PreviewHosts  []string `protobuf:"bytes,4,rep,name=preview_hosts,json=previewHosts,proto3" json:"preview_hosts,omitempty"`
+	PreviewHosts []string `protobuf:"bytes,4,rep,name=preview_hosts,json=previewHosts,proto3" json:"preview_hosts,omitempty"`
+	// The hosts that routes had, and no longer have.
+	FormerHosts   []*FormerHost `protobuf:"bytes,5,rep,name=former_hosts,json=formerHosts,proto3" json:"former_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,6 +174,66 @@ func (x *SetRoutesRequest) GetPreviewHosts() []string {
 	return nil
 }
 
+func (x *SetRoutesRequest) GetFormerHosts() []*FormerHost {
+	if x != nil {
+		return x.FormerHosts
+	}
+	return nil
+}
+
+// FormerHost is the host of earlier routes. Routes for several hosts serve it only if they belong to one of its apps.
+type FormerHost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Apps          []string               `protobuf:"bytes,2,rep,name=apps,proto3" json:"apps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerHost) Reset() {
+	*x = FormerHost{}
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerHost) ProtoMessage() {}
+
+func (x *FormerHost) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerHost.ProtoReflect.Descriptor instead.
+func (*FormerHost) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FormerHost) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *FormerHost) GetApps() []string {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
 type SetRoutesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -180,7 +242,7 @@ type SetRoutesResponse struct {
 
 func (x *SetRoutesResponse) Reset() {
 	*x = SetRoutesResponse{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +254,7 @@ func (x *SetRoutesResponse) String() string {
 func (*SetRoutesResponse) ProtoMessage() {}
 
 func (x *SetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +267,7 @@ func (x *SetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*SetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{4}
 }
 
 // Route is a route with the instances that serve it.
@@ -231,14 +293,16 @@ type Route struct {
 	// Its app is a preview.
 	Preview bool `protobuf:"varint,11,opt,name=preview,proto3" json:"preview,omitempty"`
 	// The largest http_max_body_bytes of its instances.
-	MaxBodyBytes  uint64 `protobuf:"varint,12,opt,name=max_body_bytes,json=maxBodyBytes,proto3" json:"max_body_bytes,omitempty"`
+	MaxBodyBytes uint64 `protobuf:"varint,12,opt,name=max_body_bytes,json=maxBodyBytes,proto3" json:"max_body_bytes,omitempty"`
+	// One of its instances asks for a password.
+	Password      bool `protobuf:"varint,13,opt,name=password,proto3" json:"password,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +314,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +327,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Route) GetRoute() *HTTPRoute {
@@ -350,6 +414,13 @@ func (x *Route) GetMaxBodyBytes() uint64 {
 	return 0
 }
 
+func (x *Route) GetPassword() bool {
+	if x != nil {
+		return x.Password
+	}
+	return false
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -364,7 +435,7 @@ type RouteTarget struct {
 
 func (x *RouteTarget) Reset() {
 	*x = RouteTarget{}
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +447,7 @@ func (x *RouteTarget) String() string {
 func (*RouteTarget) ProtoMessage() {}
 
 func (x *RouteTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_ingress_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +460,7 @@ func (x *RouteTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTarget.ProtoReflect.Descriptor instead.
 func (*RouteTarget) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_ingress_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RouteTarget) GetInstanceId() string {
@@ -427,13 +498,18 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x1awasmatrix/v1/ingress.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\".\n" +
 	"\x13CloseIngressRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x16\n" +
-	"\x14CloseIngressResponse\"\xa9\x01\n" +
+	"\x14CloseIngressResponse\"\xe6\x01\n" +
 	"\x10SetRoutesRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12#\n" +
-	"\rpreview_hosts\x18\x04 \x03(\tR\fpreviewHosts\"\x13\n" +
-	"\x11SetRoutesResponse\"\xdc\x03\n" +
+	"\rpreview_hosts\x18\x04 \x03(\tR\fpreviewHosts\x12;\n" +
+	"\fformer_hosts\x18\x05 \x03(\v2\x18.wasmatrix.v1.FormerHostR\vformerHosts\"4\n" +
+	"\n" +
+	"FormerHost\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04apps\x18\x02 \x03(\tR\x04apps\"\x13\n" +
+	"\x11SetRoutesResponse\"\xf8\x03\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -448,7 +524,8 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\asecrets\x18\n" +
 	" \x01(\bR\asecrets\x12\x18\n" +
 	"\apreview\x18\v \x01(\bR\apreview\x12$\n" +
-	"\x0emax_body_bytes\x18\f \x01(\x04R\fmaxBodyBytes\x1a:\n" +
+	"\x0emax_body_bytes\x18\f \x01(\x04R\fmaxBodyBytes\x12\x1a\n" +
+	"\bpassword\x18\r \x01(\bR\bpassword\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
@@ -475,33 +552,35 @@ func file_wasmatrix_v1_ingress_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_ingress_proto_rawDescData
 }
 
-var file_wasmatrix_v1_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_wasmatrix_v1_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_wasmatrix_v1_ingress_proto_goTypes = []any{
 	(*CloseIngressRequest)(nil),  // 0: wasmatrix.v1.CloseIngressRequest
 	(*CloseIngressResponse)(nil), // 1: wasmatrix.v1.CloseIngressResponse
 	(*SetRoutesRequest)(nil),     // 2: wasmatrix.v1.SetRoutesRequest
-	(*SetRoutesResponse)(nil),    // 3: wasmatrix.v1.SetRoutesResponse
-	(*Route)(nil),                // 4: wasmatrix.v1.Route
-	(*RouteTarget)(nil),          // 5: wasmatrix.v1.RouteTarget
-	nil,                          // 6: wasmatrix.v1.Route.HeadersEntry
-	(*Fence)(nil),                // 7: wasmatrix.v1.Fence
-	(*HTTPRoute)(nil),            // 8: wasmatrix.v1.HTTPRoute
+	(*FormerHost)(nil),           // 3: wasmatrix.v1.FormerHost
+	(*SetRoutesResponse)(nil),    // 4: wasmatrix.v1.SetRoutesResponse
+	(*Route)(nil),                // 5: wasmatrix.v1.Route
+	(*RouteTarget)(nil),          // 6: wasmatrix.v1.RouteTarget
+	nil,                          // 7: wasmatrix.v1.Route.HeadersEntry
+	(*Fence)(nil),                // 8: wasmatrix.v1.Fence
+	(*HTTPRoute)(nil),            // 9: wasmatrix.v1.HTTPRoute
 }
 var file_wasmatrix_v1_ingress_proto_depIdxs = []int32{
-	7, // 0: wasmatrix.v1.SetRoutesRequest.fence:type_name -> wasmatrix.v1.Fence
-	4, // 1: wasmatrix.v1.SetRoutesRequest.routes:type_name -> wasmatrix.v1.Route
-	8, // 2: wasmatrix.v1.Route.route:type_name -> wasmatrix.v1.HTTPRoute
-	5, // 3: wasmatrix.v1.Route.targets:type_name -> wasmatrix.v1.RouteTarget
-	6, // 4: wasmatrix.v1.Route.headers:type_name -> wasmatrix.v1.Route.HeadersEntry
-	2, // 5: wasmatrix.v1.IngressService.SetRoutes:input_type -> wasmatrix.v1.SetRoutesRequest
-	0, // 6: wasmatrix.v1.IngressService.CloseIngress:input_type -> wasmatrix.v1.CloseIngressRequest
-	3, // 7: wasmatrix.v1.IngressService.SetRoutes:output_type -> wasmatrix.v1.SetRoutesResponse
-	1, // 8: wasmatrix.v1.IngressService.CloseIngress:output_type -> wasmatrix.v1.CloseIngressResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	8, // 0: wasmatrix.v1.SetRoutesRequest.fence:type_name -> wasmatrix.v1.Fence
+	5, // 1: wasmatrix.v1.SetRoutesRequest.routes:type_name -> wasmatrix.v1.Route
+	3, // 2: wasmatrix.v1.SetRoutesRequest.former_hosts:type_name -> wasmatrix.v1.FormerHost
+	9, // 3: wasmatrix.v1.Route.route:type_name -> wasmatrix.v1.HTTPRoute
+	6, // 4: wasmatrix.v1.Route.targets:type_name -> wasmatrix.v1.RouteTarget
+	7, // 5: wasmatrix.v1.Route.headers:type_name -> wasmatrix.v1.Route.HeadersEntry
+	2, // 6: wasmatrix.v1.IngressService.SetRoutes:input_type -> wasmatrix.v1.SetRoutesRequest
+	0, // 7: wasmatrix.v1.IngressService.CloseIngress:input_type -> wasmatrix.v1.CloseIngressRequest
+	4, // 8: wasmatrix.v1.IngressService.SetRoutes:output_type -> wasmatrix.v1.SetRoutesResponse
+	1, // 9: wasmatrix.v1.IngressService.CloseIngress:output_type -> wasmatrix.v1.CloseIngressResponse
+	8, // [8:10] is the sub-list for method output_type
+	6, // [6:8] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_ingress_proto_init() }
@@ -517,7 +596,7 @@ func file_wasmatrix_v1_ingress_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_ingress_proto_rawDesc), len(file_wasmatrix_v1_ingress_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
