@@ -246,13 +246,16 @@ func (s *Site) notFoundAsset(asked string) (file, int) {
 	return file{}, 0
 }
 
+// errHidesAll is about a rule that Cloudflare ignores as well.
+var errHidesAll = errors.New(`it would hide all files; set "not_found_handling" to "single-page-application" instead`)
+
 // adaptRedirect gives a rule of _redirects the meaning that it has at Cloudflare.
 func adaptRedirect(rule *redirectRule, hasStatus bool) error {
 	if rule.forced = true; !hasStatus {
 		rule.status = http.StatusFound
 	}
 	if page := strings.TrimSuffix(rule.to, ".html"); rule.isFallback() && strings.HasSuffix(page, "/index") {
-		return errors.New(`it would hide all files; set "not_found_handling" to "single-page-application" instead`)
+		return errHidesAll
 	}
 	return nil
 }

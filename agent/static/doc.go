@@ -5,7 +5,8 @@
 // valid across updates that don't change the file.
 //
 // The files _redirects and _headers hold rules in the formats of Netlify and Cloudflare Pages. A
-// site ignores the lines that it can't follow, and [Site.Review] lists them for the command line.
+// site ignores the lines that it can't follow, and [Site.Unsupported] lists them. The command
+// line refuses such a site.
 //
 // The assets of a Workers app bring their own rules for paths, in [RoutingFile]. [Site.Takes] then
 // decides whether the assets or the app's guest answer a request.

@@ -46,10 +46,17 @@ func isHashed(name string) bool {
 }
 
 // outlivesRelease reports whether a file of an earlier release is still served. A missing script
-// breaks an open page, so scripts count if they only might be hashed.
+// breaks an open page, so scripts count if they only might be hashed. Documents, pictures and
+// source maps never count: somebody may have deleted them to take them offline.
 func outlivesRelease(name string) bool {
 	tag, _ := tagOf(path.Base(name))
-	return isHashed(name) || !isPage(name) && tag != "" && (isCode(name) || strings.HasSuffix(path.Dir(name), "assets"))
+	switch path.Ext(name) {
+	case ".js", ".mjs", ".css", ".wasm":
+		return isHashed(name) || tag != ""
+	case ".woff2", ".woff", ".ttf", ".otf":
+		return isHashed(name) || tag != "" && strings.HasSuffix(path.Dir(name), "assets")
+	}
+	return false
 }
 
 // hasHex reports whether a part of a name is a long hexadecimal number with digits and letters.

@@ -52,7 +52,7 @@ func (r *headerRule) add(line string) error {
 	case !ok:
 		return errors.New("write a header as `NAME: VALUE`")
 	case name == "Basic-Auth": // Netlify asks for these passwords; as a header, everybody would see them
-		return errors.New("Basic-Auth does not protect the site; use --basic-auth")
+		return errors.New("the header Basic-Auth " + NoProtection)
 	}
 	if err := fact.ValidateHeader(name, value); err != nil {
 		return err

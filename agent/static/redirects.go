@@ -43,6 +43,9 @@ func (s *Site) readRedirects() error {
 }
 
 func parseRedirect(words []string) (rule redirectRule, err error) {
+	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "Role=") }) {
+		return rule, errors.New("the condition Role " + NoProtection)
+	}
 	if rule.from, err = parsePattern(words[0]); err != nil {
 		return rule, err
 	}
@@ -65,7 +68,7 @@ func parseRedirect(words []string) (rule redirectRule, err error) {
 	}
 	switch {
 	case len(words) > 0:
-		return rule, errors.New("conditions such as Country, Language and Role are not supported")
+		return rule, errors.New("conditions such as Country and Language are not supported; remove the rule, or let a guest decide")
 	case !rule.isRedirect() && absoluteURL.MatchString(rule.to):
 		return rule, errors.New("a site can't pass requests on to another server; give that path a route and a guest of its own")
 	}

@@ -9,7 +9,13 @@ import (
 	"strings"
 )
 
-// Review describes what will not work as the author of the site expects.
+// NoProtection follows the name of a protection that Netlify has.
+const NoProtection = "can't protect pages here; move them to a component with the setting basic-auth, and remove this rule"
+
+// Unsupported describes the rules that the site can't follow. It must not be published with them.
+func (s *Site) Unsupported() []string { return s.unsupported }
+
+// Review describes mistakes that would have the same effect at Netlify or Cloudflare.
 func (s *Site) Review() []string {
 	all := slices.Clone(s.ignored)
 	for _, rule := range s.redirects {
@@ -42,9 +48,6 @@ func (s *Site) reviewFile(name string) string {
 			return fmt.Sprintf("%s is served as an archive, because %s is missing; keep that file, or set Content-Encoding in _headers",
 				name, plain)
 		}
-	case slices.Contains([]string{"wasmatrix.yaml", "wasmatrix.yml", "id_rsa", "id_ed25519"}, path.Base(name)),
-		slices.Contains([]string{".env", ".key", ".p12"}, extension):
-		return fmt.Sprintf("everybody can download %s; if it is private, move it out of the directory", name)
 	}
 	return ""
 }

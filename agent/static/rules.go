@@ -28,7 +28,7 @@ func (s *Site) readRules(name string, take func(line string) error) error {
 	}
 	s.ruleFiles = append(s.ruleFiles, found.Found)
 	if found.Size() > maxRuleBytes {
-		s.ignored = append(s.ignored, fmt.Sprintf("%s is ignored, because it is larger than %d MiB", name, maxRuleBytes>>20))
+		s.unsupported = append(s.unsupported, fmt.Sprintf("%s is larger than %d MiB; remove some rules", name, maxRuleBytes>>20))
 		return nil
 	}
 	text, err := io.ReadAll(transform.NewReader(found.Content(), unicode.BOMOverride(unicode.UTF8.NewDecoder())))
@@ -36,15 +36,17 @@ func (s *Site) readRules(name string, take func(line string) error) error {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	for n, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
-		if n == maxRuleLines {
-			s.ignored = append(s.ignored, fmt.Sprintf("%s: the lines after the first %d are ignored", name, maxRuleLines))
-			break
-		}
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		if err := take(line); err != nil {
+		if n >= maxRuleLines {
+			s.unsupported = append(s.unsupported, fmt.Sprintf("%s has more than %d lines; remove some rules", name, maxRuleLines))
+			break
+		}
+		if err := take(line); errors.Is(err, errHidesAll) {
 			s.ignored = append(s.ignored, fmt.Sprintf("%s:%d is ignored: %s", name, n+1, err))
+		} else if err != nil {
+			s.unsupported = append(s.unsupported, fmt.Sprintf("%s:%d: %s", name, n+1, err))
 		}
 	}
 	return nil

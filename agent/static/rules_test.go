@@ -97,14 +97,16 @@ func TestFallbackIsOnlyForPages(t *testing.T) {
 }
 
 func TestOnlyHashedFilesAreCachedAndOutliveTheirRelease(t *testing.T) {
-	hashed := strings.Fields(`assets/index-DiwrgTda.css assets/index-B_x3-k9Q.js assets/logo-BxK3a9Zq.svg
+	hashed := strings.Fields(`assets/index-DiwrgTda.css assets/index-B_x3-k9Q.js assets/inter-BxK3a9Zq.woff2
 		static/js/main.3f2a1b9c.chunk.js
 		chunk-ABCDEFGH.js main-5XQ2ABCD.js _next/static/x/_buildManifest.js _app/immutable/start.js _nuxt/entry.js
-		main.0123456789abcdef.js assets/index-BxK3a9Zq.js.map`)
+		main.0123456789abcdef.js`)
+	content := strings.Fields("assets/logo-BxK3a9Zq.svg assets/index-BxK3a9Zq.js.map scan-3f2a1b9c.pdf")
 	plain := strings.Fields(`app.js report-20240101.pdf report-20240101b.pdf photo-IMG_1234.jpg icon-512x512.png Inter-SemiBold.woff2
-		jquery-3.7.1.min.js page-1a2b3c4d.html _nuxt/builds/latest.json my-Logo2024.png assets/site.css`)
+		jquery-3.7.1.min.js page-1a2b3c4d.html _nuxt/builds/latest.json my-Logo2024.png assets/site.css
+		assets/salary-overview.pdf`)
 	perhaps := strings.Fields("assets/owl-Carousel.js assets/app-abcdefgh.js assets/Inter-SemiBold.woff2")
-	old := imageOf(t, slices.Concat(hashed, plain, perhaps, []string{"assets/index-DiwrgTda.css.br"})...)
+	old := imageOf(t, slices.Concat(hashed, content, plain, perhaps, []string{"assets/index-DiwrgTda.css.br"})...)
 	before, err := New(old, "")
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +117,10 @@ func TestOnlyHashedFilesAreCachedAndOutliveTheirRelease(t *testing.T) {
 	}
 	for _, name := range hashed {
 		wantAnswers(t, after, answer{"GET /docs/" + name, 200, name, "Cache-Control: " + cacheForever})
+	}
+	for _, name := range content {
+		wantAnswers(t, before, answer{"GET /docs/" + name, 200, name, "Cache-Control: " + cacheForever})
+		wantAnswers(t, after, answer{"GET /docs/" + name, 404, "", ""})
 	}
 	for _, name := range perhaps {
 		wantAnswers(t, after, answer{"GET /docs/" + name, 200, name, "Cache-Control: "})
@@ -214,15 +220,15 @@ func TestHeaders(t *testing.T) {
 		answer{"GET /docs/game.wasm.br", 200, "", "Content-Type: application/wasm"},
 		answer{"GET /docs/_headers", 404, "404.html", ""},
 	)
-	if got := strings.Join(s.Review(), "\n"); !strings.HasPrefix(got, "_headers:8 is ignored") || strings.ContainsAny(got, "\n2") {
+	if got := strings.Join(s.Unsupported(), "\n"); !strings.HasPrefix(got, "_headers:8: ") || strings.ContainsAny(got, "\n2") {
 		t.Errorf("the review is %q", got)
 	}
 }
 
 func TestReviewNamesWhatWillNotWork(t *testing.T) {
 	for file, want := range map[string]string{
-		"_redirects=/a /b 302 Country=de":         "_redirects:1 is ignored: conditions",
-		"_redirects=\n/api/* https://a.test/ 200": "_redirects:2 is ignored: a site can't pass requests on",
+		"_redirects=/a /b 302 Country=de":         "_redirects:1: conditions",
+		"_redirects=\n/api/* https://a.test/ 200": "_redirects:2: a site can't pass requests on",
 		"_redirects=/a /b 299":                    "the status must be",
 		"_redirects=/a":                           "the target must be",
 		"_redirects=/* /none.html 200":            "there is no such file",
@@ -230,9 +236,10 @@ func TestReviewNamesWhatWillNotWork(t *testing.T) {
 		"_headers=/*\n Content-Length: 1":         "only the node can set",
 		"font.woff?v":                             "browsers can't ask for",
 		"app.js.gz":                               "app.js is missing",
-		"prod.env":                                "everybody can download prod.env",
+		"_redirects=/a/* 200! Role=admin":         "the condition Role can't protect",
 	} {
-		if got := siteOf(t, "", file).Review(); len(got) != 1 || !strings.Contains(got[0], want) {
+		s := siteOf(t, "", file)
+		if got := slices.Concat(s.Unsupported(), s.Review()); len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("%q: the review is %q, want %q", file, got, want)
 		}
 	}

@@ -32,7 +32,8 @@ type Site struct {
 	redirects []redirectRule
 	headers   []headerRule
 	ruleFiles []files.Found // they are not served
-	ignored   []string      // describes the lines of these files that have no effect
+	// These describe the lines of those files that have no effect: only here, and at Cloudflare too.
+	unsupported, ignored []string
 }
 
 // New returns a site. fallback is the file that answers for unknown pages, or "". earlier are the

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/wasmatrix/wasmatrix/agent/static"
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -17,27 +18,28 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
-// ignoreFile lists the assets that are left out, in the format of .gitignore.
+// ignoreFile lists the files of a site that are left out, in the format of .gitignore.
 const ignoreFile = ".assetsignore"
 
-// PackAssets packs the static files of a Workers app with their rules, and warns about what will
-// not work. It leaves out the private files.
+// PackAssets packs the static files of a Workers app with their rules. It leaves out the private
+// files.
 func PackAssets(c *client.Client, dir string, routing fact.AssetRouting, private []string) (*File, error) {
 	rules, err := json.Marshal(routing)
 	if err != nil {
 		return nil, fmt.Errorf("encode the rules of %s: %w", dir, err)
 	}
+	extra := &files.Extra{Name: static.RoutingFile, Content: rules}
+	return site{dir: dir, private: private, rules: "/_worker.js", extra: extra}.pack(c) // frameworks put the script there
+}
+
+// readIgnored returns the rules of a site's ignoreFile, followed by more.
+func readIgnored(dir, more string) (ignoreRules, error) {
 	path := filepath.Join(dir, ignoreFile)
 	text, err := textfile.Read(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) { // packing reports that
 		return nil, err
 	}
-	ignored, err := parseIgnored(path, string(text)+"\n/_worker.js\n!/_headers\n!/_redirects") // frameworks put the script there
-	if err != nil {
-		return nil, err
-	}
-	how := files.Packing{Ignore: ignored.match, Extra: &files.Extra{Name: static.RoutingFile, Content: rules}}
-	return packPublic(c, dir, how, "", private)
+	return parseIgnored(path, string(text)+"\n"+more+"\n!/_headers\n!/_redirects")
 }
 
 // ignoreRules are the lines of a file in the format of .gitignore.
@@ -46,6 +48,7 @@ type ignoreRules []ignoreRule
 type ignoreRule struct {
 	paths            *regexp.Regexp
 	keeps, onlyOfDir bool
+	text             string // the pattern as it was written
 }
 
 // ignorePart matches a wildcard or one character.
@@ -58,6 +61,7 @@ func parseIgnored(name, text string) (all ignoreRules, err error) {
 		}
 		var rule ignoreRule
 		line, rule.keeps = strings.CutPrefix(line, "!")
+		rule.text = line
 		if line, rule.onlyOfDir = strings.CutSuffix(line, "/"); !strings.Contains(line, "/") {
 			line = "**/" + line
 		}
@@ -93,4 +97,10 @@ func (all ignoreRules) match(name string, isDir bool) bool {
 		}
 	}
 	return false
+}
+
+// publishes reports whether an exception spells out the path of a file. A pattern doesn't count,
+// because it may be older than the file.
+func (all ignoreRules) publishes(name string) bool {
+	return slices.ContainsFunc(all, func(rule ignoreRule) bool { return rule.keeps && strings.TrimPrefix(rule.text, "/") == name })
 }

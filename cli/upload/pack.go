@@ -29,7 +29,7 @@ func Pack(c *client.Client, req *spec.Request) (packed []*File, err error) {
 	}()
 	req.Spec.Files = nil
 	if req.Static != "" {
-		file, err := packPublic(c, req.Static, files.Packing{}, req.Spec.GetStaticFallback(), req.Private)
+		file, err := site{dir: req.Static, fallback: req.Spec.GetStaticFallback(), private: req.Private}.pack(c)
 		if err != nil {
 			return nil, err
 		}
@@ -89,16 +89,8 @@ func packDirectory(c *client.Client, dir string, how files.Packing) (_ *File, _ 
 	if how.Public && packed.Files == 0 {
 		return nil, nil, rpc.Errorf(rpc.InvalidRequest, "%s has no files to serve; names that begin with a dot don't count", dir)
 	}
-	if out := packed.Outside; len(out) > 0 {
-		who := "the guest"
-		if how.Public {
-			who = "requests"
-		}
-		c.IO.Note("%s can't follow symbolic links that lead out of %s: %s", who, dir, someOf(out))
-	}
-	if links := packed.IntoHidden; len(links) > 0 {
-		c.IO.Note("these links in %s lead to names that begin with a dot, which are not served; replace them by copies, as "+
-			"`cp -RL` does: %s", dir, someOf(links))
+	if len(packed.Outside) > 0 && !how.Public {
+		c.IO.Note("the guest can't follow symbolic links that lead out of %s: %s", dir, someOf(packed.Outside))
 	}
 	file.Hash = HashPrefix + hex.EncodeToString(sum.Sum(nil))
 	return file, packed, nil

@@ -154,11 +154,11 @@ components:
 	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "secret: key\n~ ship\n +private-subjects")
 }
 
-func TestLinksIntoHiddenDirectoriesAreNamed(t *testing.T) {
+func TestLinksIntoHiddenDirectoriesStopTheDeploy(t *testing.T) {
 	p := newProject(t)
 	p.hasPage()
 	p.has("sql/README", "", "public/.pnpm/chart/chart.js", "")
-	p.types("ln -s .pnpm/chart public/chart && wasmatrix deploy --plan", 0, "these links in … : chart\n")
+	p.types("ln -s .pnpm/chart public/chart && wasmatrix deploy --plan", 2, "these links lead … : chart; ")
 }
 
 func TestWhatWasImportedCanBeExported(t *testing.T) {

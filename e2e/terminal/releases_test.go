@@ -145,7 +145,7 @@ func TestSiteKeepsItsSettingsPrivateAndItsOldScripts(t *testing.T) {
 	u := newUser(t)
 	u.writes("site/index.html", "home")
 	u.writes("site/settings", "TOKEN=abc")
-	u.writes("site/_redirects", "/api/* https://api.test/:splat 200")
+	u.writes("site/_redirects", "/old /new")
 	u.writes("site/wasmatrix.yaml", "app: spa\ncomponents: {site: {static: ., http: /spa, count: 3, static-fallback: $PAGE}}")
 	const deploy = "deploy() { rm -f site/*.js; echo $1 >site/app-$1.js; " +
 		"PAGE=index.html wasmatrix deploy site --env-file site/settings; }; "
@@ -155,7 +155,7 @@ func TestSiteKeepsItsSettingsPrivateAndItsOldScripts(t *testing.T) {
 	}
 	u.types(
 		line{typed: "PAGE=none.html wasmatrix deploy site", shows: "wasmatrix.yaml:2:29: … none.html", code: 2},
-		line{typed: deploy + "deploy 1a2b3c4d", shows: "are not served: settings, wasmatrix.yaml … _redirects:1 is ignored"},
+		line{typed: deploy + "deploy 1a2b3c4d", shows: "are not served: settings, wasmatrix.yaml"},
 		line{typed: deploy + "for n in 2 3 4 5 6; do deploy ${n}a2b3c4d; done; deploy 6a2b3c4d", shows: "already (release 6)"},
 		line{typed: get("settings wasmatrix.yaml _redirects app-1a2b3c4d.js app-2a2b3c4d.js app-6a2b3c4d.js"),
 			prints: "404 404 404 404 200 200"},
