@@ -40,9 +40,10 @@ var jobSpec = map[string]struct{ attributes, blocks []string }{
 			"service", "spread", "task", "update", "volume",
 		},
 	},
-	"network": {[]string{"hostname", "mode"}, []string{"dns", "port"}},
-	"port":    {[]string{"host_network", "static", "to"}, nil},
-	"restart": {[]string{"attempts", "delay", "interval", "mode", "render_templates"}, nil},
+	"disconnect": {[]string{"lost_after", "reconcile", "replace", "stop_on_client_after"}, nil},
+	"network":    {[]string{"hostname", "mode"}, []string{"dns", "port"}},
+	"port":       {[]string{"host_network", "static", "to"}, nil},
+	"restart":    {[]string{"attempts", "delay", "interval", "mode", "render_templates"}, nil},
 	"service": {
 		[]string{"address", "address_mode", "name", "on_update", "port", "provider", "tags", "task"},
 		[]string{"check", "meta"},
@@ -119,6 +120,15 @@ func TestNomadJobAllowsGracefulShutdown(t *testing.T) {
 	seconds := regexp.MustCompile(`(?s)kill_timeout += "30s".*"--drain-timeout", "25s"`)
 	if !seconds.MatchString(content) {
 		t.Error("kill_timeout must be 30s, the default maximum of Nomad clients, and --drain-timeout 25s")
+	}
+}
+
+// Without lost_after, Nomad restarts the allocations of all clients that return after missed
+// heartbeats. Nomad rejects it together with stop_on_client_after.
+func TestNomadJobOutlastsMissedHeartbeats(t *testing.T) {
+	block := regexp.MustCompile(`disconnect \{[^}]*`).FindString(read(t, jobFile))
+	if !strings.Contains(block, "lost_after") || strings.Contains(block, "stop_on_client_after") {
+		t.Errorf("the job needs a disconnect block with lost_after, and without stop_on_client_after: %q", block)
 	}
 }
 

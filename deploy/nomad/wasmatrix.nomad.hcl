@@ -85,6 +85,14 @@ job "wasmatrix" {
       port "redirect" { static = var.acme_email == "" ? 0 : 80 } # 0 reserves any free port
     }
 
+    # A client that misses heartbeats may only be cut off from Nomad's servers. By default, Nomad stops
+    # its node when it returns, and so may stop all voters at once. The cluster replaces lost hosts itself.
+    disconnect {
+      lost_after = "24h"
+      replace    = false
+      reconcile  = "keep_original"
+    }
+
     # Restart before the cluster moves the node's instances, and never give up: the cause is often
     # another host that is down.
     restart {
