@@ -45,6 +45,7 @@ func previewsCommand() *cli.Command {
 			&cli.BoolFlag{Name: "schedules", Usage: "run cron jobs in previews"},
 			&cli.BoolFlag{Name: "old-jobs", Usage: "let new previews run the pending jobs copied from production"},
 			&cli.BoolFlag{Name: "old-alarms", Usage: "let new previews run the alarms copied from production"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "let --domain take host names from a wildcard route"},
 		),
 		Action: client.Action(showPreviews),
 	}
@@ -82,7 +83,7 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 	}
 	if !proto.Equal(rules, before) {
 		if domain := preview.Domain(rules); domain != before.GetDomain() && domain != preview.DefaultDomain {
-			if err := noteTakenHosts(ctx, c, preview.Hosts(args[0], rules)); err != nil {
+			if err := confirmTakenHosts(ctx, c, preview.Hosts(args[0], rules)); err != nil {
 				return err
 			}
 		}
@@ -102,16 +103,19 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 	return printPreviews(c, rules, resp.GetPreviews())
 }
 
-// noteTakenHosts warns if a route for several hosts serves those that previews are about to get.
-func noteTakenHosts(ctx context.Context, c *client.Client, hosts string) error {
+// confirmTakenHosts asks if a wildcard route serves the hosts that previews are about to get.
+func confirmTakenHosts(ctx context.Context, c *client.Client, hosts string) error {
 	resp, err := client.Ask(ctx, c, c.Control.ListRoutes, &pb.ListRoutesRequest{})
 	for _, r := range resp.GetRoutes() {
 		suffix, open := strings.CutPrefix(cmp.Or(r.GetRoute().GetHost(), "*"), "*")
-		if open && strings.HasSuffix(hosts, suffix) && !fact.IsInternal(r.GetRoute()) {
-			c.IO.Note("this domain takes %s from the route %s of %s, and lets previews serve them; "+
-				"if such a host is in use, choose another domain", hosts, fact.RouteText(r.GetRoute()), r.GetName())
-			break
+		if !open || !strings.HasSuffix(hosts, suffix) || fact.IsInternal(r.GetRoute()) {
+			continue
 		}
+		taken := fmt.Sprintf("%s from the route %s of %s", hosts, fact.RouteText(r.GetRoute()), r.GetName())
+		if suffix != "" {
+			return c.Confirm("take " + taken + ", and let previews serve these hosts")
+		}
+		c.IO.Note("this domain takes %s, and lets previews serve them; if such a host is in use, choose another domain", taken)
 	}
 	return err
 }

@@ -37,7 +37,8 @@ func backupCommand() *cli.Command {
 			},
 			{
 				Name: "stop", Usage: "save the latest changes, and stop the backup", ArgsUsage: " ",
-				Flags: client.Flags(), Action: client.Action(backup.Stop),
+				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "stop even if the changes can't be saved"}),
+				Action: client.Action(backup.Stop),
 			},
 		},
 	}

@@ -61,7 +61,9 @@ func putDirectory(ctx context.Context, c *client.Client, b blob.Bucket, prefix, 
 		switch {
 		case err != nil, entry.IsDir():
 			return err
-		case !entry.Type().IsRegular():
+		case entry.Type() == fs.ModeSymlink:
+			return fmt.Errorf("%s is a link; remove it, or store a copy of the directory from `cp -RL`", name)
+		case !entry.Type().IsRegular(): // sockets, pipes and devices have no content
 			c.IO.Note("%s is left out, because it is no regular file", name)
 			return nil
 		}

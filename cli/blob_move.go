@@ -40,6 +40,7 @@ func blobMoveCommand() *cli.Command {
 				Name: "history-size", DefaultText: "unchanged; at first unlimited", EnvVars: flags.Env("history-size"),
 				Usage: "keep at most this `SIZE` of deleted and replaced contents in S3, or the word unlimited",
 			},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "accept temporary credentials, or the loss of deleted contents"},
 			&cli.BoolFlag{Name: "detach", EnvVars: flags.Env("detach"), Usage: "don't wait for the end of the move"}),
 		Action: client.Action(client.Interruptible(moveBlobs)),
 	}
@@ -64,20 +65,15 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if req.GetToDisks() {
-		resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
-		if err != nil {
-			return client.ExplainOldLeader(err)
-		}
-		if s := resp.GetStorage(); s.GetS3Bytes() > s.GetSizeBytes() {
-			c.IO.Remark("S3 has %s of deleted contents for undo. What exceeds a tenth of each disk is lost when the move ends; "+
-				"a move to the same URL calls it off", output.Size(uint64(s.GetS3Bytes()-s.GetSizeBytes())))
-		}
+		err = confirmShorterHistory(ctx, c)
+	} else if req.GetTo().GetSessionToken() != "" {
+		err = c.Confirm("store the temporary credentials of AWS_SESSION_TOKEN, although most blobs are unreadable once they expire")
+	}
+	if err != nil {
+		return err
 	}
 	if _, err := client.Ask(ctx, c, c.BlobStorage.MoveBlobs, req); err != nil {
 		return client.ExplainOldLeader(err)
-	}
-	if req.GetTo().GetSessionToken() != "" {
-		c.IO.Remark("these credentials are temporary: when they expire, blobs that aren't cached can't be read")
 	}
 	if !req.GetToDisks() {
 		noteBackup(ctx, c, req.GetTo())
@@ -93,6 +89,34 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 		c.IO.Remark("the cluster goes on without this command; see `wasmatrix blob status`")
 	}
 	return err
+}
+
+// confirmShorterHistory asks if the disks can't keep the deleted contents that S3 has for undo.
+func confirmShorterHistory(ctx context.Context, c *client.Client) error {
+	resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	members, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
+	if err != nil {
+		return err
+	}
+	deleted := resp.GetStorage().GetS3Bytes() - resp.GetStorage().GetSizeBytes()
+	if lost := beyondDisks(deleted, api.FromMembers(members.GetMembers())); lost > 0 {
+		return c.Confirm(fmt.Sprintf("lose at least %s of the deleted contents that S3 keeps for undo, because they get only a "+
+			"tenth of each disk", output.Size(uint64(lost))))
+	}
+	return nil
+}
+
+// beyondDisks returns how many bytes of deleted contents don't fit into the history of some voter.
+func beyondDisks(deleted int64, members []api.Member) (lost int64) {
+	for _, m := range members {
+		if m.Disk != nil && m.Role != "agent" {
+			lost = max(lost, deleted-m.Disk.SizeBytes/10)
+		}
+	}
+	return lost
 }
 
 func readHistorySize(ctx context.Context, c *client.Client, req *pb.MoveBlobsRequest) error {

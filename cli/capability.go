@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func permissionHelp() string {
@@ -45,7 +47,8 @@ func capabilityCommand() *cli.Command {
 				Description: refHelp + " The name must belong to only one instance.\n" +
 					"This affects the guest's next call, and any call that is waiting for a message. Revoking the last http:domain\n" +
 					"also revokes http:request, which would otherwise allow all hosts. Revoking what the instance doesn't have\n" +
-					"changes nothing.\n\n" +
+					"changes nothing. For a single host, bucket or the like, that is an error while the instance has the capability,\n" +
+					"because a wider permission may include it.\n\n" +
 					"    wasmatrix capability revoke web kv=kv:write\n" +
 					"    wasmatrix capability revoke web http",
 				Flags:  client.Flags(),
@@ -101,17 +104,37 @@ func revokeCapability(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	i := before.GetInstance()
+	var unmatched error
 	for n, req := range revoked {
 		resp, err := client.Ask(ctx, c, c.Control.RevokeCapability, req)
 		if err != nil {
 			return err
 		}
 		if slices.EqualFunc(i.GetGrants(), resp.GetInstance().GetGrants(), func(a, b *pb.Grant) bool { return proto.Equal(a, b) }) {
-			c.IO.Note("%s doesn't have %s, so nothing was revoked", args[0], args[1+n])
+			if left := leftBeside(req, i); left != "" {
+				unmatched = errors.Join(unmatched, rpc.Errorf(rpc.InvalidRequest, "%s doesn't have %s, but %s may allow the same; "+
+					"revoke one of these permissions as it is spelled here", args[0], args[1+n], left))
+			} else {
+				c.IO.Note("%s doesn't have %s, so nothing was revoked", args[0], args[1+n])
+			}
 		}
 		i = resp.GetInstance()
 	}
-	return printGrants(c, i)
+	return errors.Join(printGrants(c, i), unmatched)
+}
+
+// leftBeside returns the permissions that an instance has of a capability, if the request is for a
+// single host, bucket or the like. A wider permission, such as a wildcard, may include that one.
+func leftBeside(req *pb.RevokeCapabilityRequest, i *pb.Instance) string {
+	if !slices.ContainsFunc(req.GetPermissions(), func(p string) bool { return strings.Count(p, ":") > 1 }) {
+		return ""
+	}
+	for _, g := range i.GetGrants() {
+		if g.GetCapabilityId() == req.GetCapabilityId() {
+			return strings.Join(g.GetPermissions(), ",")
+		}
+	}
+	return ""
 }
 
 func listCapabilities(ctx context.Context, c *client.Client) error {

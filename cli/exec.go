@@ -23,6 +23,7 @@ func execCommand() *cli.Command {
 		Flags: client.Flags(
 			&cli.BoolFlag{Name: "stdin", Aliases: []string{"i"}, Usage: "read all of standard input, and pass it to the " +
 				"program; up to 3MiB"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "run it even without the paths in the component's arguments"},
 			&cli.GenericFlag{Name: "run-timeout", Value: flags.Duration(fact.ExecTimeout), Usage: "stop the program after this `TIME`"},
 		),
 		Action: client.Action(oneoff.Run),

@@ -12,9 +12,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// confirmBackend lists the data that a new backend would hide from guests, and asks on a
-// terminal. Scripts go on, unless the change would damage a volume that is in use. The caller calls
-// done after the change.
+// confirmBackend lists the data that a new backend would hide from guests, and asks. The caller
+// calls done after the change.
 func confirmBackend(ctx context.Context, c *client.Client, p *pb.Provider, backend string) (done func(), _ error) {
 	done = func() {}
 	loss, volumes := lossOf(ctx, c, p, backend)
@@ -26,13 +25,11 @@ func confirmBackend(ctx context.Context, c *client.Client, p *pb.Provider, backe
 	default:
 		c.IO.Note("%s", loss)
 	}
-	switch what := "change the backend of provider " + p.GetProviderId(); {
-	case len(volumes) > 0:
+	what := "change the backend of provider " + p.GetProviderId()
+	if len(volumes) > 0 {
 		return done, c.Confirm(what + ", and make files unreadable in the volume of " + restore.List(volumes))
-	case c.IO.Interactive():
-		return done, c.Confirm(what)
 	}
-	return done, nil
+	return done, c.Confirm(what + ", and take its data away from guests")
 }
 
 // lossOf describes the data that stays behind, or returns "" if none does. volumes has the running

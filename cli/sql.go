@@ -221,8 +221,8 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	defer file.Close()
-	if file.Doubt != "" {
-		c.IO.Remark("%s", file.Doubt)
+	if err := file.Confirm(c); err != nil {
+		return err
 	}
 	if jobs := file.Jobs(); jobs > 0 {
 		c.IO.Remark("%s has %s; those that don't wait in %s already are held until `wasmatrix queue release %[3]s`, "+
@@ -245,7 +245,7 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 		return fmt.Errorf("load %s: %w", path, err)
 	case resp.GetKept():
 		return createdMeanwhile(name)
-	case file.Doubt != "" && c.IO.JSON: // earlier, it would have disturbed the JSON of an error
+	case file.Doubt != "": // --yes may have been meant for the old data only
 		c.IO.Note("%s", file.Doubt)
 	}
 	if old == nil {

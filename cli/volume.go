@@ -127,8 +127,8 @@ func (l localDatabases) Load(
 		return nil, err
 	}
 	defer file.Close()
-	if file.Doubt != "" {
-		l.c.IO.Remark("%s", file.Doubt)
+	if err := file.Confirm(l.c); err != nil {
+		return nil, err
 	}
 	req, err := begin(file.Size)
 	if err != nil {

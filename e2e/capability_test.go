@@ -363,7 +363,7 @@ func TestCallsToAStoppedProviderFailUntilItRestarts(t *testing.T) {
 	before := len(printed(t, n, id, "increment n = "))
 	n.JSON(&provider{}, "provider", "start", "kv", "--id", "cache")
 	waitPrinted(t, n, id, "increment n = ", before+3)
-	n.JSON(&provider{}, "provider", "update", "cache", "--backend", "raft:")
+	n.JSON(&provider{}, "provider", "update", "cache", "--backend", "raft:", "--yes")
 	waitPrinted(t, n, id, "increment n = 1", 1) // the new backend is empty
 	waitProvider(t, n, "cache", "running")
 }

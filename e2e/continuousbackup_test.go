@@ -253,7 +253,11 @@ func TestAppsDontWaitForAFailingStorage(t *testing.T) {
 	mustRefuse(t, n, "", "backup", "verify", "--timeout", "1s", "--backup-key", key)
 	rig.Wait(t, "a hanging request", time.Minute, func() error { return rig.Want("one", hangs.Load(), true) })
 	wantRows(t, n, "shop", "INSERT INTO t VALUES (4); SELECT count(*) FROM t", "[[4]]")
-	rig.Wait(t, "the stop", time.Minute, func() error { return n.TryJSON(new(any), "backup", "stop", "--timeout", "1s") })
+	rig.Wait(t, "a question", time.Minute, func() error {
+		said := fmt.Sprint(n.TryJSON(new(any), "backup", "stop", "--timeout", "1s"))
+		return rig.Want(said, strings.Contains(said, "may lack the latest changes"), true)
+	})
+	rig.Wait(t, "the stop", time.Minute, func() error { return n.TryJSON(new(any), "backup", "stop", "--yes", "--timeout", "1s") })
 	waitNoBackup(t, c)
 	server.Mend()
 	n.JSON(new(any), "operator", "snapshot", "restore", "--overwrite", "--backup-key", key, url)
@@ -345,7 +349,7 @@ func TestVerifyNamesWhatIsWrongAndChecksTheRest(t *testing.T) {
 		t.Errorf("the sound database was not compared: %s", out)
 	}
 
-	n.JSON(new(any), "backup", "stop")
+	n.JSON(new(any), "backup", "stop", "--yes")
 	spoilOnDisk(t, n, "bank")
 	own, key = startBackup(n, "file://"+t.TempDir())
 	wantProblems(t, n, key, "database sql/bank left out")

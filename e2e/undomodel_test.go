@@ -295,12 +295,12 @@ func (m *undoModel) moveBlobs(string) {
 	if m.inS3 {
 		m.do("blob", "move", m.bucket, "--history-size", "30MiB")
 	} else {
-		m.do("blob", "move", "disks")
+		m.do("blob", "move", "disks", "--yes")
 	}
 }
 
 func (m *undoModel) startBackup(string) {
-	m.do("backup", "stop")
+	m.do("backup", "stop", "--yes")
 	m.backup, m.backupKey = startBackup(m.n, "file://"+m.t.TempDir())
 	waitGood(m.t, m.n, time.Time{})
 }

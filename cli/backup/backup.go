@@ -76,16 +76,28 @@ func Status(ctx context.Context, c *client.Client) error {
 	return show(c, resp.GetStatus(), "")
 }
 
-// Stop brings the backup up to date if it can, and ends it.
+// Stop brings the backup up to date, and ends it. If the storage is broken, the user may end it
+// anyway.
 func Stop(ctx context.Context, c *client.Client) error {
-	// A broken storage must not prevent the stop.
-	flushed, failed := client.Ask(ctx, c, c.Backups.FlushBackup, &pb.FlushBackupRequest{})
+	flushed, err := client.Ask(ctx, c, c.Backups.FlushBackup, &pb.FlushBackupRequest{})
+	if err != nil && rpc.CodeOf(err) != rpc.Timeout && !c.Bool("yes") {
+		return err
+	}
+	why := flushed.GetStatus().GetError()
+	if err != nil {
+		why = err.Error()
+	}
+	if why != "" {
+		if err := c.Confirm(fmt.Sprintf("stop the backup, although it may lack the latest changes (%s)", why)); err != nil {
+			return err
+		}
+	}
 	resp, err := client.Ask(ctx, c, c.Backups.StopBackup, &pb.StopBackupRequest{})
 	if err != nil {
 		return err
 	}
 	if resp.GetStatus().GetUrl() != "" {
-		if failed != nil || flushed.GetStatus().GetError() != "" {
+		if why != "" {
 			defer c.IO.Note("it may lack the changes since it was last good")
 		}
 		defer c.IO.Note("the backup has stopped; its objects stay until you delete them")

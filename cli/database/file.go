@@ -11,6 +11,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -93,6 +94,14 @@ func read(database, name string, from *os.File) (*File, error) {
 			"if the original has one, changes are missing: load the original by its name"
 	}
 	return f, nil
+}
+
+// Confirm asks the user before a file with a doubt is loaded.
+func (f *File) Confirm(c *client.Client) error {
+	if f.Doubt == "" {
+		return nil
+	}
+	return c.Confirm("load a database that may lack its latest changes (" + f.Doubt + ")")
 }
 
 // addLog replaces the content by a copy to which SQLite has applied the write-ahead log.

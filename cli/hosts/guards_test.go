@@ -82,6 +82,17 @@ func TestNewNodesExposeAppsNoFurtherThanTheFirst(t *testing.T) {
 	contains(t, s.chooseSettings(), "would serve plain HTTP")
 }
 
+// Events were lost whenever a new node was the leader.
+func TestNewNodesDoNotStartWithoutSharedSettingsUnasked(t *testing.T) {
+	s := &setup{Fleet: scripted()}
+	s.first = s.hosts[0]
+	if err := s.allowMissingSettings(t.Context()); err != nil {
+		t.Error(err)
+	}
+	s.first.config.values = settings{"event-webhook": "https://events.test/"}
+	contains(t, s.allowMissingSettings(t.Context()), "without the settings event-webhook")
+}
+
 func TestUnfitHostsAreRefused(t *testing.T) {
 	for want, f := range map[string]facts{
 		"<nil>":                   {memory: 900 << 20, disk: 2 << 30, systemd: 247},

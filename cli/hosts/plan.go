@@ -53,6 +53,9 @@ func (s *setup) plan(ctx context.Context) (err error) {
 		if err := s.checkEmpty(ctx, empty); err != nil {
 			return err
 		}
+		if err := s.allowMissingSettings(ctx); err != nil {
+			return err
+		}
 	} else if find(s.hosts, s.lacksHTTPS) == nil {
 		return s.checkRunning(ctx)
 	}
@@ -232,6 +235,16 @@ func ingressBind(first *host) string {
 	return "127.0.0.1" // only the user knows the matching address of another host
 }
 
+// allowMissingSettings asks before new nodes start without settings that all nodes should share.
+func (s *setup) allowMissingSettings(ctx context.Context) error {
+	missing := slices.DeleteFunc(slices.Clone(withSecrets), func(key string) bool { return s.first.config.values[key] == nil })
+	if len(missing) == 0 || s.first.empty() && len(s.hosts) == 1 {
+		return nil
+	}
+	return s.allow(ctx, fmt.Sprintf("start new nodes without the settings %s of %s, until you add these to their %s",
+		strings.Join(missing, ", "), s.first.target, configFile))
+}
+
 // chooseSettings combines the flags with the settings of the existing cluster.
 func (s *setup) chooseSettings() error {
 	grows := find(s.hosts, (*host).empty) != nil
@@ -251,8 +264,6 @@ func (s *setup) chooseSettings() error {
 	for key, value := range s.first.config.values {
 		if slices.Contains(inherited, key) {
 			s.shared[key] = value
-		} else if slices.Contains(withSecrets, key) && grows {
-			s.c.IO.Remark("new nodes don't get the setting %s of %s; add it to their %s", key, s.first.target, configFile)
 		}
 	}
 	maps.Copy(s.shared, s.https)

@@ -49,7 +49,7 @@ func Run(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return c.WithFailover(ctx, client.Interruptible(func(ctx context.Context, c *client.Client) error {
-		if err := noteDataPaths(ctx, c, app, component); err != nil {
+		if err := confirmDataPaths(ctx, c, app, component); err != nil {
 			return err
 		}
 		req := &pb.StartExecRequest{App: app, Component: component, RunTimeout: durationpb.New(timeout)}
@@ -76,7 +76,12 @@ func readInput(c *client.Client) (_ *pb.ExecInput, err error) {
 		input.Args = append(input.Args, []byte(arg))
 	}
 	if !c.Bool("stdin") {
-		if info, err := os.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice == 0 {
+		switch info, err := os.Stdin.Stat(); {
+		case err != nil, c.IsSet("stdin"):
+		case info.Mode().IsRegular() && info.Size() > 0:
+			return nil, usage.Errorf(c.Context, "standard input is a file, but the program would get no input; add --stdin, "+
+				"or --stdin=false")
+		case info.Mode()&os.ModeCharDevice == 0: // CI jobs give each command a pipe
 			c.IO.Remark("the program gets no input; to pass on standard input, add --stdin")
 		}
 		return input, nil
@@ -94,9 +99,9 @@ func readInput(c *client.Client) (_ *pb.ExecInput, err error) {
 	return input, nil
 }
 
-// noteDataPaths names the paths in the volume that only the component's own arguments have. Without
-// them, a program would use its default directory, and report success there.
-func noteDataPaths(ctx context.Context, c *client.Client, app, component string) error {
+// confirmDataPaths asks if only the component's own arguments name some paths in the volume.
+// Without them, a program would use its default directory, and report success there.
+func confirmDataPaths(ctx context.Context, c *client.Client, app, component string) error {
 	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: app, Brief: true})
 	if len(resp.GetApps()) == 0 { // StartExec explains an unknown app
 		return client.ExplainOldLeader(err)
@@ -110,8 +115,8 @@ func noteDataPaths(ctx context.Context, c *client.Client, app, component string)
 		for _, arg := range spec.GetArgs() {
 			path := arg[strings.IndexByte(arg, '=')+1:]
 			if strings.HasPrefix(path+"/", strings.TrimSuffix(spec.GetVolume(), "/")+"/") && !strings.Contains(given, path) {
-				c.IO.Remark("%s runs with `%s`, but this command doesn't name %s, so it may use other data", spec.GetName(),
-					strings.Join(spec.GetArgs(), " "), path)
+				return c.Confirm(fmt.Sprintf("run the program without %s, which %s gets in `%s`, so that it may use other data", path,
+					spec.GetName(), strings.Join(spec.GetArgs(), " ")))
 			}
 		}
 	}

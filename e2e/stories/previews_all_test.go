@@ -67,6 +67,8 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 		t.Errorf("the preview has left something:\n%s", left)
 	}
 
+	p.types("wasmatrix run --name tenants --http '*.tenants.test/' --redirect https://shop.test/", 0, "")
+	p.types("wasmatrix app previews shop --domain tenants.test", 1, "take shop-.+ of tenants … add --yes")
 	p.types("wasmatrix app previews shop --public --domain shop.test 2>&1", 0, "takes shop-.+ from the route")
 	p.types("wasmatrix app rm shop && wasmatrix app previews shop", 0, "shop.test … public:? +false")
 	p.types("wasmatrix app previews shop --domain ''", 0, "localhost")

@@ -30,6 +30,15 @@ func TestRevokingAgainIsHarmless(t *testing.T) {
 	)
 }
 
+// The command succeeded, and the guest still reached the host.
+func TestRevokingOneHostOfAWildcardFails(t *testing.T) {
+	t.Parallel()
+	newUser(t).types(
+		line{typed: "wasmatrix run --name wide --capability 'http=http:request,http:domain:*.shop.test' actor.wasm -- forever"},
+		line{typed: "wasmatrix capability revoke wide http=http:domain:pay.shop.test", shows: "may allow the same", code: 1},
+	)
+}
+
 // Changing a backend hid the provider's data without a word.
 func TestChangingABackendNamesTheDataThatStaysBehind(t *testing.T) {
 	t.Parallel()
@@ -44,7 +53,9 @@ func TestChangingABackendNamesTheDataThatStaysBehind(t *testing.T) {
 	x.Exited()
 	u.types(
 		line{typed: get, shows: "kept"},
-		line{typed: update + "memory: </dev/null", shows: "no data is copied … carts (keys"},
+		line{typed: update + "memory: </dev/null", shows: "no data is copied … carts (keys … add --yes", code: 1},
+		line{typed: get, shows: "kept"},
+		line{typed: update + "memory: --yes", shows: "no data is copied"},
 		line{typed: update + "raft: --yes", shows: "deletes them"},
 		line{typed: get, shows: "kept"},
 		line{typed: "wasmatrix provider stop moving"},

@@ -54,6 +54,8 @@ func TestSQLAsPeopleTypeIt(t *testing.T) {
 		line{typed: "ln -s w.db link.db; wasmatrix sql --dump orders link.db", shows: "would apply w.db-wal", code: 1},
 		line{typed: `sqlite3 l.db 'pragma journal_mode=wal; create table t(a)' '.system cp l.db m.db; cp l.db-wal m.db-wal' &&
 			wasmatrix sql --load logged - <m.db && wasmatrix sql logged 'select count(*) n from t'`, shows: "n - 0"},
+		line{typed: "cat l.db | wasmatrix sql --load unlogged -", shows: "may lack its latest changes … add --yes", code: 1},
+		line{typed: "wasmatrix sql --dump logged - | wasmatrix sql --load relogged -", shows: "created database relogged"},
 		line{typed: "cat l.db | wasmatrix sql --load logged -y -", shows: "note: standard input is in WAL mode … replaced database"},
 		line{typed: "echo y | wasmatrix sql --delete piped", shows: "add --yes", code: 1},
 		line{typed: "wasmatrix sql --delete piped -y", shows: "deleted database piped"},
