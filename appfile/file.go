@@ -8,7 +8,9 @@ import (
 
 // File is the content of an app file.
 type File struct {
-	App        string
+	App string
+	// ID tells the project from others whose apps have the same name. It may be empty.
+	ID         string
 	Components []Component // in the order of the file
 	// Migrations names a directory with SQL files. It has no words if the app has none.
 	Migrations Value

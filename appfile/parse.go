@@ -86,6 +86,9 @@ func (p *parser) file(root *yaml.Node) *File {
 			if f.App = name; ok {
 				p.checkName(e.value, "app", name)
 			}
+		case key == "id":
+			id, _ := p.text(key, e.value)
+			f.ID = strings.ToLower(strings.TrimSpace(id))
 		case key == "components":
 			f.Components = p.components(e)
 		case key == "migrations":
@@ -96,8 +99,8 @@ func (p *parser) file(root *yaml.Node) *File {
 			}
 		case key == "$schema", strings.HasPrefix(key, "x-"): // for editors, and for anchors
 		default:
-			p.unknown(e.key, []string{"app", "components", "migrations", "private-subjects"},
-				"only app, components, migrations and private-subjects are at the top; settings belong to a component")
+			p.unknown(e.key, []string{"app", "id", "components", "migrations", "private-subjects"},
+				"only app, id, components, migrations and private-subjects are at the top; settings belong to a component")
 		}
 	}
 	switch {

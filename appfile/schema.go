@@ -43,6 +43,10 @@ func Schema(settings []Setting) ([]byte, error) {
 		"additionalProperties": false, "patternProperties": object{`^(x-|\$schema$)`: object{}},
 		"properties": object{
 			"app": object{"description": "the name of the app", "allOf": []object{ref("value")}},
+			"id": object{
+				"description": "any text that tells this project from others; a deploy stops if the app has another id",
+				"allOf":       []object{ref("value")},
+			},
 			"migrations": object{
 				"description": "a directory with SQL files, which a deploy applies to the app's database first",
 				"allOf":       []object{ref("value")},

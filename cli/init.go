@@ -183,10 +183,10 @@ func printNextSteps(w io.Writer, t scaffold.Template, app, dir string) {
 	if dir != "." {
 		fmt.Fprintf(w, "    cd %s\n", output.Clean(shellPath(dir)))
 	}
-	width := max(len(t.Test), len(t.Deploy))
+	width := max(len(t.Test), len("wasmatrix deploy"))
 	fmt.Fprintf(w, "    %-*s  # run it on this machine\n", width, "wasmatrix dev")
 	fmt.Fprintf(w, "    %-*s  # test it\n", width, t.Test)
-	fmt.Fprintf(w, "    %-*s  # run it on your cluster\n", width, t.Deploy)
+	fmt.Fprintf(w, "    %-*s  # run it on your cluster\n", width, "wasmatrix deploy")
 }
 
 var plainPath = regexp.MustCompile(`^[\pL\pN_./-]+$`)

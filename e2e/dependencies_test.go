@@ -18,7 +18,7 @@ import (
 func sumApp(t *testing.T, dependencies string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	text := "app: sum\ncomponents:\n  sum:\n    module: sum.wasm\n    release-step: true\n" + dependencies
+	text := "app: sum\nid: test\ncomponents:\n  sum:\n    module: sum.wasm\n    release-step: true\n" + dependencies
 	err := os.CopyFS(dir, os.DirFS(guest.Texts(t, "../internal/guest/testdata/dependencies")))
 	if err != nil || os.WriteFile(filepath.Join(dir, "wasmatrix.yaml"), []byte(text), 0o600) != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ const answersOne = `args: [say, "Content-Type: text/plain", say, "", say, 1]`
 // appFile writes an app file. Components are given as "NAME: SETTINGS", and run the actor.
 func appFile(t *testing.T, components ...string) string {
 	t.Helper()
-	lines := []string{"app: ${APP_NAME:-shop}", "components:"}
+	lines := []string{"app: ${APP_NAME:-shop}", "id: test", "components:"}
 	for _, c := range components {
 		name, settings, _ := strings.Cut(c, ": ")
 		lines = append(lines, fmt.Sprintf("  %s: {module: %q, %s}", name, actor(t), settings))

@@ -23,6 +23,7 @@ func jobsApp(t *testing.T, worker string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "wasmatrix.yaml")
 	app := fmt.Sprintf(`app: shop
+id: test
 private-subjects: false
 components:
   api: {module: %[1]q, http: /, count: 3, capability: {sql: [sql:read, sql:write], queue: [queue:send], messaging: [msg:publish]}}

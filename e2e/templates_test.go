@@ -43,8 +43,28 @@ func TestJavaScriptTemplateNeedsOnlyOurBinary(t *testing.T) {
 	t.Parallel()
 	app := initApp(t, "js")
 	app.dev(func(url string) { app.run(app.Test + " " + url) })
-	app.Deploy = "PATH=" + filepath.Dir(product.Client) + " " + app.Deploy
+	app.env = append(app.env, "PATH="+filepath.Dir(product.Client))
 	checkNotes(t, app.deploy())
+}
+
+func TestExamplesDeployWithoutWarnings(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("../examples/*/wasmatrix.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("got the examples %q: %v", files, err)
+	}
+	for _, file := range files {
+		name := filepath.Base(filepath.Dir(file))
+		app := appIn(t, t.TempDir())
+		root, err := filepath.Abs("..")
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The builds write into the example's directory, and need the SDK of the repository.
+		app.run(fmt.Sprintf(`cp -R '%s'/go.* '%[1]s/sdk' . && mkdir examples && cp -R '%[1]s/examples/%s' examples`, root, name))
+		app.env = append(app.env, "WASMATRIX_ADDR="+product.Form(t, 1).Any().Addr())
+		app.deploysQuietly("wasmatrix deploy examples/"+name, name)
+	}
 }
 
 //test:large
@@ -97,6 +117,7 @@ func TestLargePocketBaseTemplateWorks(t *testing.T) {
 			t.Error("PocketBase has printed a warning")
 		}
 	})
+	app.run(app.Test + " " + app.deploy())
 }
 
 // newApp is an app that `wasmatrix init` has created outside of the repository.
@@ -190,21 +211,29 @@ func (a *newApp) deploy() string {
 	a.t.Helper()
 	n := product.Form(a.t, 1).Any()
 	a.env = append(a.env, "WASMATRIX_ADDR="+n.Addr())
-	if said := a.run(a.Deploy); !strings.Contains(said, "Release 1 of my-cafe is running.") {
-		a.t.Fatal(said)
-	}
+	a.deploysQuietly("wasmatrix deploy", "my-cafe")
 	return "http://" + n.IP + ":8080"
 }
 
+// deploysQuietly deploys a new app twice, as a script does, and checks that nothing is noted.
+func (a *newApp) deploysQuietly(command, app string) {
+	a.t.Helper()
+	for _, want := range []string{"Release 1 of " + app + " is running.", app + " runs like this already"} {
+		if said := a.run(command); !strings.Contains(said, want) || strings.Contains(said, "note:") {
+			a.t.Fatalf("want %q and no note in:\n%s", want, said)
+		}
+	}
+}
+
 // deployAfterEdit deploys an app with a build command, and checks that only a changed source makes
-// a plain deploy warn.
+// a plain deploy build.
 func (a *newApp) deployAfterEdit(source string) {
 	a.t.Helper()
 	checkNotes(a.t, a.deploy())
-	if said := a.run("wasmatrix deploy"); strings.Contains(said, " is newer than ") {
+	if said := a.run("wasmatrix deploy"); strings.Contains(said, "building api") {
 		a.t.Errorf("after a build: %s", said)
 	}
-	if said := a.run("echo >>" + source + " && wasmatrix deploy"); !strings.Contains(said, source+" is newer than ") {
+	if said := a.run("echo >>" + source + " && wasmatrix deploy"); !strings.Contains(said, "building api") {
 		a.t.Errorf("after an edit: %s", said)
 	}
 }

@@ -211,7 +211,7 @@ func (m *undoModel) writeMuch(app string) {
 
 // project returns a directory with an app as the model has it, and with further migrations.
 func (m *undoModel) project(app, page string, more ...string) string {
-	const config = "app: %s\nmigrations: migrations\ncomponents:\n  site: {static: site, http: /%[1]s}\n"
+	const config = "app: %s\nid: test\nmigrations: migrations\ncomponents:\n  site: {static: site, http: /%[1]s}\n"
 	files := fstest.MapFS{
 		"site/page": {Data: []byte(page)}, "wasmatrix.yaml": {Data: fmt.Appendf(nil, config, app)}, "migrations": {Mode: fs.ModeDir},
 	}

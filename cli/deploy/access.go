@@ -2,13 +2,11 @@ package deploy
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -77,23 +75,20 @@ func (a access) within(app string) bool {
 	return a.name == app || strings.HasPrefix(a.name, app+".") || strings.HasPrefix(a.name, app+"/")
 }
 
-// foreignAccess names what the app would use of other apps. Only new access is a question.
+// foreignAccess names what the app would begin to use of other apps.
 func (r *Resolved) foreignAccess() (all []caution, err error) {
 	app := r.source.App
 	before := accessOf(app, r.deployed().GetComponents())
 	for _, a := range accessOf(app, r.Components) {
-		if a.within(app) {
+		if a.within(app) || slices.Contains(before, a) {
 			continue
 		}
 		owners, unknown := r.ownersOf(a)
-		if err = cmp.Or(err, unknown); len(owners) == 0 {
-			continue
+		err = cmp.Or(err, unknown)
+		if len(owners) > 0 {
+			text := fmt.Sprintf("%s gets what belongs to %.200s, through %s", app, strings.Join(owners, ", "), a)
+			all = append(all, caution{text, required})
 		}
-		one := caution{fmt.Sprintf("%s gets what belongs to %.200s, through %s", app, strings.Join(owners, ", "), a), asked}
-		if slices.Contains(before, a) {
-			one.level = noted
-		}
-		all = append(all, one)
 	}
 	return all, err
 }
@@ -125,66 +120,6 @@ func (r *Resolved) ownersOf(a access) (owners []string, err error) {
 	}
 	slices.Sort(owners)
 	return slices.DeleteFunc(slices.Compact(owners), func(name string) bool { return name == r.source.App || name == "" }), err
-}
-
-// leftBehind names the databases, keys and blobs that a new app would inherit through its name.
-func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caution, err error) {
-	if r.deployed() != nil {
-		return nil, nil
-	}
-	app := r.source.App
-	var names []string
-	add := func(kind, name string) {
-		if (access{name: name}).within(app) {
-			names = append(names, kind+name)
-		}
-	}
-	works := slices.ContainsFunc(r.Components, func(c *pb.Component) bool { return c.GetSpec().GetQueue() != "" })
-	if works || len(r.providersOf(capability.TypeSQL))+len(r.migrations) > 0 {
-		var databases []*pb.Database
-		databases, err = r.databases()
-		for _, d := range databases {
-			add("database ", d.GetName())
-		}
-	}
-	if err == nil && len(r.providersOf(capability.TypeBlob)) > 0 {
-		var resp *pb.ListBlobBucketsResponse
-		resp, err = client.Ask(ctx, c, c.Blobs.ListBlobBuckets, &pb.ListBlobBucketsRequest{})
-		for _, b := range resp.GetBuckets() {
-			add("the blobs in ", b.GetName())
-		}
-	}
-	if buckets := r.keyBuckets(); err == nil && len(buckets) > 0 {
-		var resp *pb.CheckBucketsResponse
-		resp, err = client.Ask(ctx, c, c.Data.CheckBuckets, &pb.CheckBucketsRequest{Buckets: buckets})
-		for _, b := range resp.GetInUse() {
-			add("the keys in ", b.GetName())
-		}
-	}
-	if len(names) > 0 {
-		all = []caution{{fmt.Sprintf("%s is a new app, but gets data that exists: %.200s", app, strings.Join(names, ", ")), asked}}
-	}
-	return all, err
-}
-
-// keyBuckets returns the buckets of keys of the app and of its components, and the buckets
-// that its grants name.
-func (r *Resolved) keyBuckets() (all []*pb.Bucket) {
-	names := []string{r.source.App}
-	for _, c := range r.Components {
-		names = append(names, fact.ComponentName(r.source.App, c.GetName()))
-	}
-	for _, a := range accessOf(r.source.App, r.Components) {
-		if a.kind == toKeys && !slices.Contains(names, a.name) && !strings.HasSuffix(a.name, "*") {
-			names = append(names, a.name)
-		}
-	}
-	for _, id := range r.providersOf(capability.TypeKV) {
-		for _, name := range names {
-			all = append(all, &pb.Bucket{ProviderId: id, Name: name})
-		}
-	}
-	return all
 }
 
 // scopeSubjects keeps the messages of an app within it, unless its file says otherwise. It returns

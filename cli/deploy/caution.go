@@ -21,8 +21,7 @@ type caution struct {
 type level int
 
 const (
-	noted    level = iota // it goes on
-	asked                 // it asks on a terminal, and goes on in a script
+	noted    level = iota // it harms nobody who overlooks it, so the deploy goes on
 	required              // it asks on a terminal, and needs --yes in a script
 )
 
@@ -34,17 +33,20 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
 		left, leftErr := r.leftBehind(ctx, c)
-		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.changedVolumes(),
-			r.changedProjects(), all)
-		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // a deploy must work while the databases don't
-			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), asked})
+		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.renamedComponents(),
+			r.changedVolumes(), r.changedProjects(), all)
+		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // only new access needs the databases
+			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), required})
 		}
 		r.noteRenamedApp(c)
 	}
+	if !r.source.isDev() {
+		all = slices.Concat(r.otherProject(), all)
+	}
 	all = append(all, r.source.unusedDotEnv(c.StringSlice("env-file"))...)
 	if names := r.source.overridden; len(names) > 0 {
-		all = append(all, caution{"the environment overrides these variables of --env-file; unset them to use the file: " +
-			strings.Join(names, ", "), asked})
+		all = append(all, caution{"the environment overrides these variables of --env-file: " + strings.Join(names, ", ") +
+			"; unset them to use the file, or pass their values with --set", required})
 	}
 	for _, w := range work {
 		if risk := w.Risk(); risk != "" {
@@ -66,13 +68,21 @@ func announce(c *client.Client, all []caution) (texts []string) {
 // confirm announces cautions, and returns an error unless the deploy may go on.
 func (r *Resolved) confirm(ctx context.Context, c *client.Client, all []caution) (texts []string, err error) {
 	agreed := c.Bool("yes") || r.source.isDev()
-	n := slices.IndexFunc(all, func(one caution) bool { return one.level == required })
-	if n >= 0 && !agreed && !c.IO.Interactive() {
-		announce(c, slices.Concat(all[:n], all[n+1:]))
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed; --yes deploys anyway", all[n].text)
+	var notes []caution
+	var stops []string
+	for _, one := range all {
+		if one.level == required {
+			stops = append(stops, one.text)
+		} else {
+			notes = append(notes, one)
+		}
+	}
+	if len(stops) > 0 && !agreed && !c.IO.Interactive() {
+		announce(c, notes)
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed; --yes deploys anyway", strings.Join(stops, "\n"))
 	}
 	texts = announce(c, all)
-	if agreed || !c.IO.Interactive() || !slices.ContainsFunc(all, func(one caution) bool { return one.level != noted }) {
+	if agreed || len(stops) == 0 {
 		return texts, nil
 	}
 	answer := make(chan bool, 1)

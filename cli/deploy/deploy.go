@@ -55,7 +55,8 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if o.preview != nil { // a new copy undoes them
 		o.Undo = nil
 	}
-	if !r.source.isDev() || slices.ContainsFunc(work, func(w *migrations.Work) bool { return w.Risk() != "" }) {
+	risky := slices.ContainsFunc(work, func(w *migrations.Work) bool { return w.Risk() != "" })
+	if risky || !r.source.isDev() && (err != nil || r.hadData(work)) {
 		for _, command := range o.Undo {
 			c.IO.Remark("to undo the migrations, and all writes since: %s", command)
 		}
@@ -73,7 +74,21 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		c.IO.Remark("the migrations that have run stay in the database")
 		err = rpc.FromError(err).With("undo", strings.Join(o.Undo, " && "))
 	}
+	if err != nil && len(work) > 0 && o.Release == nil {
+		r.claimData(ctx, c)
+	}
 	return o, r.explain(err)
+}
+
+// hadData reports whether the migrations have changed an app or a database that existed before.
+func (r *Resolved) hadData(work []*migrations.Work) bool {
+	if r.deployed() != nil {
+		return true
+	}
+	before, err := r.databases() // the cautions have asked
+	return err != nil || slices.ContainsFunc(work, func(w *migrations.Work) bool {
+		return slices.ContainsFunc(before, func(d *pb.Database) bool { return d.GetName() == w.Database })
+	})
 }
 
 // noteUndoWithCode says how to undo a deploy that has both run migrations and replaced a release.

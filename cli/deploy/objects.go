@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // usualVoters is the default count of a component with Durable Objects.
@@ -57,10 +56,7 @@ func (r *Resolved) classesWithoutCode() (problems appfile.Problems) {
 
 // classesOf returns the classes of an app in the cluster.
 func (r *Resolved) classesOf(app string) []fact.Class {
-	if n := slices.IndexFunc(r.apps, func(a *pb.App) bool { return a.GetName() == app }); n >= 0 {
-		return fact.OwnClasses(fact.SpecsOf(r.apps[n].GetComponents())...)
-	}
-	return nil
+	return fact.OwnClasses(fact.SpecsOf(r.app(app).GetComponents())...)
 }
 
 // followForeignClasses binds the classes of other apps by the names under which they are stored.
@@ -82,7 +78,7 @@ func (r *Resolved) absentCallees() (all []caution) {
 	absent := map[string]bool{}
 	for _, permission := range permissionsOf(r.Components) {
 		if app, ok := strings.CutPrefix(permission, capability.HTTPApp); ok && app != r.source.App && !strings.HasSuffix(app, "*") {
-			absent["app "+app] = !slices.ContainsFunc(r.apps, func(a *pb.App) bool { return a.GetName() == app })
+			absent["app "+app] = r.app(app) == nil
 		}
 	}
 	for _, spec := range fact.SpecsOf(r.Components) {

@@ -65,7 +65,6 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	if r.source.IsTranslated() || len(r.source.givenSecrets()) > 0 {
 		p.addGrants(r)
 	}
-	noteRenamedComponents(c, next)
 	if c.IO.JSON {
 		err = output.JSON(c.IO.Out, p)
 	} else {

@@ -2,12 +2,7 @@ package deploy
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"os/exec"
-	"path"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,17 +11,22 @@ import (
 )
 
 // deployed returns the app as the cluster has it, or nil.
-func (r *Resolved) deployed() *pb.App {
-	if n := slices.IndexFunc(r.apps, func(app *pb.App) bool { return app.GetName() == r.source.App }); n >= 0 {
+func (r *Resolved) deployed() *pb.App { return r.app(r.source.App) }
+
+// app returns an app of the cluster, or nil.
+func (r *Resolved) app(name string) *pb.App {
+	if n := slices.IndexFunc(r.apps, func(app *pb.App) bool { return app.GetName() == name }); n >= 0 {
 		return r.apps[n]
 	}
 	return nil
 }
 
-// earlierProvenance returns what the deploy of the current release has recorded, or else that of
-// the newest one. It returns nil for a new app, and for one of version 0.3.
-func (r *Resolved) earlierProvenance() *pb.Provenance {
-	app := r.deployed()
+// earlierProvenance returns what the app's last deploy has recorded, or nil.
+func (r *Resolved) earlierProvenance() *pb.Provenance { return provenanceOf(r.deployed()) }
+
+// provenanceOf returns what the deploy of the current release has recorded, or else that of the
+// newest one. It returns nil for a new app, and for one of version 0.3.
+func provenanceOf(app *pb.App) *pb.Provenance {
 	for _, release := range app.GetReleases() {
 		if release.GetNumber() == app.GetCurrent() || app.GetCurrent() == 0 {
 			return release.GetProvenance()
@@ -35,37 +35,7 @@ func (r *Resolved) earlierProvenance() *pb.Provenance {
 	return nil
 }
 
-// project describes where an app comes from, in the same words in each clone of its repository.
-func (a *Source) project(ctx context.Context) string {
-	if a.image != nil {
-		return "image " + path.Join(a.image.Registry, a.image.Repository)
-	}
-	dir := a.dir
-	if a.worker != nil {
-		dir = a.worker.project
-	}
-	git := func(args ...string) string {
-		cmd := exec.CommandContext(ctx, "git", args...) //nolint:gosec // the arguments are below
-		cmd.Dir = dir
-		out, _ := cmd.Output() // there may be no repository
-		return strings.TrimSpace(string(out))
-	}
-	if remote := git("config", "--get", "remote.origin.url"); remote != "" {
-		return "repository " + path.Join(repositoryOf(remote), git("rev-parse", "--show-prefix"))
-	}
-	absolute, _ := filepath.Abs(dir) // the app file was read there
-	return "directory " + filepath.Base(absolute)
-}
-
-// remoteParts matches the host and the path of a git remote, without its user, password and port.
-var remoteParts = regexp.MustCompile(`(?s)^(?:[\w+]+://)?(?:.*@)?([^/:]*)(?::\d+/|[:/])?([^?]*)`)
-
-func repositoryOf(remote string) string {
-	m := remoteParts.FindStringSubmatch(strings.ToLower(remote))
-	return strings.TrimSuffix(path.Join(m[1], m[2]), ".git")
-}
-
-// reviewProvenance compares where the app comes from, and its flags, with the last deploy.
+// reviewProvenance compares the flags of a Worker with those of the last deploy.
 func (r *Resolved) reviewProvenance(c *client.Client) (all []caution) {
 	was, is := r.earlierProvenance(), r.provenance
 	if was == nil {
@@ -80,11 +50,13 @@ func (r *Resolved) reviewProvenance(c *client.Client) (all []caution) {
 				"hold %[1]s for all deploys", flag, list(was), list(is))
 		}
 	}
-	note("without", was.GetWithout(), is.GetWithout())
 	note("route", was.GetRoutes(), is.GetRoutes())
-	if was.GetProject() != "" && was.GetProject() != is.GetProject() {
-		all = append(all, caution{level: asked, text: fmt.Sprintf("%s was deployed from the %s; the %s would replace it, and get "+
-			"its data and secrets", r.source.App, was.GetProject(), is.GetProject())})
+	added := slices.DeleteFunc(slices.Clone(was.GetWithout()), func(name string) bool {
+		return slices.Contains(is.GetWithout(), name) || name == "migrations" // those have a check of their own
+	})
+	if len(added) > 0 {
+		all = append(all, caution{fmt.Sprintf("the last release had --without %s, so this deploy would add what that left out; "+
+			"repeat the flag, or set `without` in the key wasmatrix of the file", strings.Join(added, ",")), required})
 	}
 	return all
 }

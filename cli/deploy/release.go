@@ -156,7 +156,6 @@ func CarryOutRelease(
 	if !c.IO.JSON && r.GetCause() == 0 {
 		fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
 	}
-	noteRenamedComponents(c, r)
 	if r, err = awaitRelease(ctx, c, r); err != nil {
 		return nil, false, unknownResult(ctx, c, req.GetApp(), err)
 	}

@@ -12,31 +12,38 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // Buckets have the names of components, and databases those of apps. So a new name hides the data.
 
-// noteRenamedComponents warns if a release removes a component with keys, and adds another one.
-func noteRenamedComponents(c *client.Client, r *pb.Release) {
-	hasKeys := func(s *pb.InstanceSpec) bool {
-		return slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool { return isOfType(g, capability.TypeKV) })
+// renamedComponents names the components with keys that a release removes while it adds others.
+func (r *Resolved) renamedComponents() (all []caution) {
+	before := r.deployed().GetComponents()
+	added := withKeys(r.Components, before)
+	if len(added) == 0 || r.source.IsTranslated() { // Spin and Workers apps name all their buckets
+		return nil
 	}
-	var added []string
-	for _, component := range r.GetComponents() {
-		if hasKeys(component.GetSpec()) && slices.ContainsFunc(r.GetChanges(), func(change *pb.Change) bool {
-			return change.GetComponent() == component.GetName() && change.GetKind() == pb.Change_KIND_ADDED
-		}) {
-			added = append(added, component.GetName())
+	granted := accessOf(r.source.App, r.Components)
+	for _, name := range withKeys(before, r.Components) {
+		bucket := fact.ComponentName(r.source.App, name)
+		if !slices.ContainsFunc(granted, func(a access) bool { return a.kind == toKeys && a.covers(bucket) }) {
+			all = append(all, caution{fmt.Sprintf("the keys of %s stay in the bucket %s, and are not visible to %s; to keep using "+
+				"them, keep the name %[1]s, or grant kv:bucket:%[2]s and open that bucket in the guest",
+				name, bucket, strings.Join(added, ", ")), required})
 		}
 	}
-	for _, change := range r.GetChanges() {
-		if len(added) > 0 && change.GetKind() == pb.Change_KIND_REMOVED && hasKeys(change.GetSpecBefore()) {
-			c.IO.Remark("the keys of %s stay in the bucket %s, and are not visible to %s; to keep using them, keep the name %[1]s, "+
-				"or grant kv:bucket:%[2]s and open that bucket in the guest",
-				change.GetComponent(), fact.ComponentName(r.GetApp(), change.GetComponent()), strings.Join(added, ", "))
+	return all
+}
+
+// withKeys returns the names of the components that may use keys, except for those among others.
+func withKeys(components, others []*pb.Component) (names []string) {
+	for _, c := range components {
+		hasKeys := slices.ContainsFunc(c.GetSpec().GetGrants(), func(g *pb.Grant) bool { return isOfType(g, capability.TypeKV) })
+		if hasKeys && !slices.ContainsFunc(others, func(other *pb.Component) bool { return other.GetName() == c.GetName() }) {
+			names = append(names, c.GetName())
 		}
 	}
+	return names
 }
 
 // noteRenamedApp warns if a new app with data looks like another one with a new name. It is only
@@ -64,8 +71,8 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 			if d.GetName() == name {
 				return
 			}
-			if !strings.Contains(d.GetName(), ".") && r.mayHaveBeen(d.GetName()) && // no app has a name with a dot
-				!slices.ContainsFunc(r.apps, func(app *pb.App) bool { return app.GetName() == d.GetName() }) {
+			// No app has a name with a dot.
+			if !strings.Contains(d.GetName(), ".") && r.mayHaveBeen(d.GetName()) && r.app(d.GetName()) == nil {
 				old = append(old, d.GetName())
 			}
 		}
@@ -91,8 +98,7 @@ func (r *Resolved) mayReplace(app *pb.App) bool {
 			return false
 		}
 		was, is := had.GetSpec(), r.Components[at].GetSpec()
-		related = related || was.GetModuleHash() == is.GetModuleHash() &&
-			slices.EqualFunc(was.GetFiles(), is.GetFiles(), func(a, b *pb.FileMount) bool { return a.GetFilesHash() == b.GetFilesHash() })
+		related = related || was.GetModuleHash() == is.GetModuleHash() && sameFiles(was, is)
 	}
 	return related
 }
@@ -110,10 +116,10 @@ func (r *Resolved) inheritStores(ctx context.Context, c *client.Client) error {
 	if len(w.options.Earlier.Stores) > 0 || r.deployed().GetCurrent() > 0 || len(w.Stores) == 0 {
 		return nil
 	}
-	kept, err := client.Ask(ctx, c, c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: r.source.App})
-	if err != nil && !rpc.UnknownMethod(err) { // earlier versions keep none
-		return fmt.Errorf("ask for the names of the data that %s has already: %w", r.source.App, err)
+	kept, err := r.keptRecord(ctx, c)
+	if err != nil {
+		return err
 	}
-	w.options.Earlier.Stores = storenames.Inherited(kept.GetStores(), w.HasObjects)
+	w.options.Earlier.Stores = storenames.Inherited(kept, w.HasObjects)
 	return nil
 }

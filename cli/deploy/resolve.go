@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -42,6 +41,7 @@ type Resolved struct {
 	autoProcesses []appfile.Component // Go servers without the setting process
 
 	workdirs   map[string]string // those of [upload.Program], by component
+	project    project           // nil in dev
 	provenance *pb.Provenance
 	apps       []*pb.App                      // all that the cluster has
 	databases  func() ([]*pb.Database, error) // likewise; it asks the cluster once
@@ -104,9 +104,6 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 		case errors.As(err, &placed):
 			problems = append(problems, placed...)
 		case rpc.CodeOf(err) == rpc.InvalidRequest, rpc.CodeOf(err) == rpc.ModuleNotFound:
-			if errors.Is(err, fs.ErrNotExist) && from.Text("build") != "" && c.Command.Name == "deploy" && !c.Bool("build") {
-				err = fmt.Errorf("%w; to build it, add --build", err)
-			}
 			place := from.Get("module").Place
 			if from.Text("static") != "" {
 				place = from.Get("static").Place
@@ -157,7 +154,8 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Brief: true})
 	if r.apps, r.provenance = resp.GetApps(), (&pb.Provenance{Workdirs: r.workdirs}); !r.source.isDev() {
-		r.provenance.Project = strings.ToValidUTF8(r.source.project(ctx), "?")
+		r.project = r.source.project(ctx)
+		r.provenance.Project = r.project.record()
 	}
 	r.databases = sync.OnceValues(func() ([]*pb.Database, error) {
 		resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})

@@ -45,9 +45,7 @@ func KeepChangedFlag() cli.Flag {
 func (r *Resolved) checkShipped(ctx context.Context, c *client.Client) ([]string, error) {
 	running := r.deployed()
 	if p := r.source.preview; p != nil && running.GetCurrent() == 0 { // its volumes are copies
-		if n := slices.IndexFunc(r.apps, func(app *pb.App) bool { return app.GetName() == p.of }); n >= 0 {
-			running = r.apps[n]
-		}
+		running = r.app(p.of)
 	}
 	notes, fresh := hiddenShippedFiles(ctx, c, r.source.App, r.Components, running)
 	if len(fresh) > 0 && !c.Bool("keep-changed") {
@@ -72,9 +70,12 @@ func hiddenShippedFiles(
 			continue
 		}
 		conflicts, err := conflictsOf(ctx, c, app, s, before[s.GetName()])
-		if err != nil { // a deploy must work while the databases don't
+		if err != nil {
 			text := fmt.Sprintf("can't check whether the volume of %s hides shipped files: %s", s.GetName(), err)
 			all = append(all, caution{text: text})
+			if !sameFiles(s, before[s.GetName()]) { // other deploys must work while the databases don't
+				fresh = append(fresh, text)
+			}
 		}
 		for _, text := range conflictNotes(s.GetName(), conflicts) {
 			all = append(all, caution{text: text})
@@ -83,6 +84,12 @@ func hiddenShippedFiles(
 		fresh = append(fresh, conflictNotes(s.GetName(), conflicts)...)
 	}
 	return all, fresh
+}
+
+// sameFiles reports whether two instances are shipped with the same files.
+func sameFiles(a, b *pb.InstanceSpec) bool {
+	same := func(a, b *pb.FileMount) bool { return a.GetFilesHash() == b.GetFilesHash() }
+	return slices.EqualFunc(a.GetFiles(), b.GetFiles(), same)
 }
 
 func conflictsOf(ctx context.Context, c *client.Client, app string, s, running *pb.InstanceSpec) ([]volumes.Conflict, error) {

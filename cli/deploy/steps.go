@@ -59,18 +59,19 @@ func failedStep(r *pb.Release) *pb.Step {
 // stepsWithoutVolume names the steps that run the program of a process without its volume. Giving
 // it to them would pause a server that they may call, so the app file must ask for that.
 func (r *Resolved) stepsWithoutVolume() (all []caution) {
-	modules := map[string]string{}
+	modules, volumes := map[string]string{}, map[string]string{}
 	for _, c := range r.source.Components {
-		modules[c.Name] = path.Clean(c.Text("module"))
+		modules[c.Name], volumes[c.Name] = path.Clean(c.Text("module")), c.Text("volume")
 	}
 	for _, step := range r.Components {
-		if !step.GetSpec().GetReleaseStep() || step.GetSpec().GetVolume() != "" || step.GetCount() == 0 {
+		if !step.GetSpec().GetReleaseStep() || step.GetCount() == 0 || step.GetSpec().GetVolume()+volumes[step.GetName()] != "" {
 			continue
 		}
 		for _, c := range r.Components {
 			if volume := fact.OwnVolume(c.GetSpec()); volume != "" && modules[c.GetName()] == modules[step.GetName()] {
 				all = append(all, caution{fmt.Sprintf("the step %s doesn't see the files of %s, and may open other databases; "+
-					"to share them, give it `process: true` and `volume: %s`", step.GetName(), c.GetName(), volume), noted})
+					"give it `process: true` and `volume: %s` to share them, or else `volume: none`",
+					step.GetName(), c.GetName(), volume), required})
 			}
 		}
 	}

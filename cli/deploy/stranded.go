@@ -38,12 +38,8 @@ func (r *Resolved) stranded() (all []caution, err error) {
 		case added < 0:
 			all = append(all, caution{text: fmt.Sprintf("%s no longer uses %s%s; the data stays in the cluster", app, what, old.name)})
 		default:
-			one := caution{text: fmt.Sprintf(`%s no longer uses %s%s; if the binding was renamed, add "data": {%q: %[3]q} to the key `+
-				"wasmatrix", app, what, old.name, w.Bound[after[added].String()])}
-			if r.earlierProvenance() == nil && after[added] != own { // no record says whether both have the same id
-				one.level = required
-			}
-			all = append(all, one)
+			all = append(all, caution{fmt.Sprintf(`%s no longer uses %s%s; if the binding was renamed, add "data": {%q: %[3]q} `+
+				"to the key wasmatrix", app, what, old.name, w.Bound[after[added].String()]), required})
 		}
 	}
 	return all, nil
@@ -126,10 +122,10 @@ func (r *Resolved) changedVolumes() (all []caution) {
 		case was == "" || was == paths[c.GetName()]:
 		case paths[c.GetName()] == "":
 			all = append(all, caution{fmt.Sprintf("%s no longer uses its volume; the files stay for a component of that name",
-				name), asked})
+				name), required})
 		default:
 			all = append(all, caution{fmt.Sprintf("the files of %s move from %s to %s, but its SQLite files keep their paths; "+
-				"`wasmatrix volume get` and `put` move those", name, was, paths[c.GetName()]), asked})
+				"`wasmatrix volume get` and `put` move those", name, was, paths[c.GetName()]), required})
 		}
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -35,21 +36,33 @@ func isSQLInterface(name string) bool {
 // because it brings its own SQLite.
 func (r *Resolved) settingsWithoutEffect() (all []caution) {
 	for _, c := range r.withOwnSQLite {
-		note := func(setting, advice string) {
+		note := func(severity level, setting, advice string) {
 			all = append(all, caution{fmt.Sprintf("%s doesn't apply to %s: a WASI server brings its own SQLite, "+
-				"whose databases are plain files in its volume; %s", setting, c.GetName(), advice), noted})
+				"whose databases are plain files in its volume; %s", setting, c.GetName(), advice), severity})
 		}
 		if len(r.migrations) > 0 && fact.Lasts(c.GetSpec()) {
-			note("`migrations`", "to migrate those, let the program do it at its start or in a release step")
+			note(r.levelOfMigrations(), "`migrations`", "to migrate those, let the program do it at its start or in a release step")
 		}
 		if c.GetSpec().GetEarlyCommits() {
-			note("`early-commits`", "`PRAGMA synchronous=OFF` has the same effect there, because responses wait for commits")
+			note(noted, "`early-commits`", "`PRAGMA synchronous=OFF` has the same effect there, because responses wait for commits")
 		}
 		if c.GetSpec().GetDatabaseFile() != "" && !slices.ContainsFunc(fact.SpecsOf(r.Components), hasReplicatedFiles) {
-			note("`database`", "remove the setting")
+			note(noted, "`database`", "remove the setting")
 		}
 	}
 	return all
+}
+
+// levelOfMigrations returns required if no component would see what the migrations do. Their author
+// then expects them to change the database of a WASI server.
+func (r *Resolved) levelOfMigrations() level {
+	for _, c := range r.Components {
+		own := slices.ContainsFunc(r.withOwnSQLite, func(other *pb.Component) bool { return other.GetName() == c.GetName() })
+		if !own && slices.ContainsFunc(c.GetSpec().GetGrants(), func(g *pb.Grant) bool { return isOfType(g, capability.TypeSQL) }) {
+			return noted
+		}
+	}
+	return required
 }
 
 func hasReplicatedFiles(s *pb.InstanceSpec) bool { return s.GetProcess() && !s.GetWasiProcess() }

@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
@@ -35,3 +36,6 @@ func appName(directory string) string {
 	}
 	return strings.TrimRight(name[:min(len(name), maxName-len(hash))], "-_") + hash
 }
+
+// newID returns the id of a new project. Directories such as server give many apps the same name.
+func newID() string { return strings.ToLower(rand.Text()[:12]) }

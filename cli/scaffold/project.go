@@ -209,7 +209,8 @@ func (p *project) appFile() (text string) {
 	for _, note := range slices.Concat(p.Notes, copyData) {
 		text += "# " + strings.Join(strings.FieldsFunc(strings.ToValidUTF8(note, "?"), isUnprintable), " ") + "\n"
 	}
-	text += fmt.Sprintf("app: %q\nprivate-subjects: true\n", p.App)
+	text += fmt.Sprintf("app: %q\nid: %q # tells this project from others with the same name\nprivate-subjects: true\n",
+		p.App, newID())
 	if p.migrations != "" {
 		text += "migrations: " + scalar(p.migrations) + " # each deploy applies the pending ones\n"
 	}

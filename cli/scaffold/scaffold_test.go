@@ -85,15 +85,12 @@ func TestTemplatesAgreeWithTheirFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, command := range []string{template.Test, template.Deploy} {
+		for _, command := range []string{template.Test, "wasmatrix deploy"} {
 			if !strings.Contains(string(files["README.md"]), "`"+command) {
 				t.Errorf("%s: the README lacks %q", template.Name, command)
 			}
 		}
 		app := string(files["wasmatrix.yaml"])
-		if builds := strings.Contains(app, "build:"); builds != strings.Contains(template.Deploy, "--build") {
-			t.Errorf("%s: has a build command: %t, but deploys with %q", template.Name, builds, template.Deploy)
-		}
 		direct, _, _ := strings.Cut(template.Needs, ";") // the build runs the others
 		for word := range strings.FieldsSeq(direct) {
 			if strings.Contains(app, "build:") && !strings.Contains(app, word) {

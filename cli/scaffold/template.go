@@ -1,7 +1,6 @@
 package scaffold
 
 import (
-	"bytes"
 	"embed"
 	"errors"
 	"fmt"
@@ -21,8 +20,8 @@ type Template struct {
 	Name string
 	// Needs is a shell command with the tools that the build uses, for package toolchain.
 	Needs string
-	// Test and Deploy are the commands that the user types for these steps.
-	Test, Deploy string
+	// Test is the command that the user types to test the app.
+	Test string
 
 	parts   []string // directories in _templates
 	hasShim bool
@@ -32,23 +31,23 @@ type Template struct {
 var Templates = []Template{
 	{
 		Name: "go", parts: []string{"common", "notes", "go"},
-		Needs: "go build", Test: "go test ./...", Deploy: "wasmatrix deploy",
+		Needs: "go build", Test: "go test ./...",
 	},
-	{Name: "js", parts: []string{"common", "notes", "js"}, Test: "sh test.sh", Deploy: "wasmatrix deploy"},
+	{Name: "js", parts: []string{"common", "notes", "js"}, Test: "sh test.sh"},
 	{
 		Name: "rust", parts: []string{"common", "notes", "rust"},
-		Needs: "cargo build --target wasm32-wasip2", Test: "cargo test", Deploy: "wasmatrix deploy --build",
+		Needs: "cargo build --target wasm32-wasip2", Test: "cargo test",
 	},
 	{
 		Name: "axum", parts: []string{"common", "notes", "axum"}, hasShim: true,
-		Needs: "cargo build --target wasm32-wasip2; " + toolchain.CForWASI, Test: "cargo test", Deploy: "wasmatrix deploy --build",
+		Needs: "cargo build --target wasm32-wasip2; " + toolchain.CForWASI, Test: "cargo test",
 	},
 	{
 		Name: "python", parts: []string{"common", "notes", "python"},
-		Needs: "python3 -m venv", Test: ".venv/bin/python -m unittest", Deploy: "wasmatrix deploy --build",
+		Needs: "python3 -m venv", Test: ".venv/bin/python -m unittest",
 	},
-	{Name: "static", parts: []string{"common", "static"}, Test: "sh test.sh", Deploy: "wasmatrix deploy"},
-	{Name: "pocketbase", parts: []string{"pocketbase"}, Needs: "go build", Test: "sh test.sh", Deploy: "wasmatrix deploy"},
+	{Name: "static", parts: []string{"common", "static"}, Test: "sh test.sh"},
+	{Name: "pocketbase", parts: []string{"pocketbase"}, Needs: "go build", Test: "sh test.sh"},
 }
 
 // Find returns the template with a name, and reports whether there is one.
@@ -62,7 +61,7 @@ func Find(name string) (Template, bool) {
 
 // files returns the contents of an app's files by their paths, which have slashes.
 func (t Template) files(app string) (map[string][]byte, error) {
-	all := map[string][]byte{}
+	all, fill := map[string][]byte{}, strings.NewReplacer("{{app}}", app, "{{id}}", newID())
 	add := func(from embed.FS, root, to string) error {
 		return fs.WalkDir(from, root, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
@@ -70,7 +69,7 @@ func (t Template) files(app string) (map[string][]byte, error) {
 			}
 			content, err := from.ReadFile(path)
 			name := strings.TrimSuffix(strings.TrimPrefix(path, root+"/"), ".embed")
-			all[to+name] = bytes.ReplaceAll(content, []byte("{{app}}"), []byte(app))
+			all[to+name] = []byte(fill.Replace(string(content)))
 			return err
 		})
 	}

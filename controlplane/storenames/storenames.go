@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -17,17 +18,32 @@ const (
 	Bucket = "stores"
 	// MaxBytes is the greatest size of a record, which may combine those of two releases.
 	MaxBytes = 256 << 10
+	// Project is the key of a record that says which project the data belongs to. No binding has a
+	// space in its name.
+	Project = "deployed from"
 )
 
-// Of returns the record of the current release, or else of the newest one that has any.
-func Of(h release.History) map[string]string {
+// Of returns the stores of the current release, or else of the newest one that has any.
+func Of(h release.History) map[string]string { return provenanceOf(h).GetStores() }
+
+// WithProject returns a record that also names the project of an app's releases.
+func WithProject(record map[string]string, h release.History) map[string]string {
+	whole := map[string]string{}
+	maps.Copy(whole, record)
+	if project := provenanceOf(h).GetProject(); project != "" {
+		whole[Project] = project
+	}
+	return whole
+}
+
+func provenanceOf(h release.History) *pb.Provenance {
 	chosen := h.Current()
 	for _, r := range h {
 		if r.GetProvenance() != nil {
 			chosen = cmp.Or(chosen, r)
 		}
 	}
-	return chosen.GetProvenance().GetStores()
+	return chosen.GetProvenance()
 }
 
 // At returns the record for the data of an earlier time. That release may have had other classes.
@@ -55,12 +71,13 @@ func Renamed(record map[string]string, from, to string) map[string]string {
 // Inherited returns what a Worker without a release takes from a kept record. It may be another
 // project with the same name, so it gets the classes only if it has objects and one was renamed.
 func Inherited(record map[string]string, hasObjects bool) map[string]string {
-	for key, classes := range record {
+	stores := maps.Clone(record)
+	delete(stores, Project)
+	for key, classes := range stores {
 		if hasObjects && isAboutClasses(key) && strings.Contains(classes, "@") {
-			return record
+			return stores
 		}
 	}
-	stores := maps.Clone(record)
 	maps.DeleteFunc(stores, func(key, _ string) bool { return isAboutClasses(key) })
 	return stores
 }

@@ -100,7 +100,7 @@ func TestReleaseMigratesFirstAndIsUndoneIfItFails(t *testing.T) {
 	n, app := deployBoard(t, 1).Any(), t.TempDir()
 	must(t, os.CopyFS(app, os.DirFS(board)))
 	write(t, app, "migrations/2.sql", "INSERT INTO posts VALUES ('migrated');")
-	run(t, n, "deploy", "--set", "VERSION=2", app)
+	run(t, n, "deploy", "--yes", "--set", "VERSION=2", app) // the copy is outside of the repository
 	serves(t, n, "/api/version", "200 2")
 	serves(t, n, "/api/posts", `["migrated"]`)
 

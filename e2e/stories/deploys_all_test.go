@@ -17,6 +17,7 @@ func TestFailedDeployKeepsTheSecrets(t *testing.T) {
 	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "wasmatrix": {"count": 1}}`)
 	version("old", "KEY=old")
 	p.types("KEY=mine "+deploy+" --plan", 0, "the environment overrides … KEY")
+	p.types("KEY=mine "+deploy, 1, "the environment overrides … KEY … Nothing was changed")
 	p.types(deploy, 0, "stored the variable KEY")
 	version("other", "KEY=new\nMORE=1")
 	p.types(deploy, 1, "was undone")
@@ -78,11 +79,12 @@ func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
 	binds("OLD", "files")
 	p.types("wasmatrix deploy", 0, "runs like this already")
 	binds("NEW", "files")
-	p.types("wasmatrix deploy --without NEW", 0, "--without differs … no longer uses the blobs in shop.OLD")
-	p.types("wasmatrix deploy", 0, "which had NEW")
+	p.types("wasmatrix deploy --without NEW", 0, "no longer uses the blobs in shop.OLD")
+	p.types("wasmatrix deploy", 1, "the last release had --without NEW")
+	p.types("wasmatrix deploy --yes", 0, "")
 	serves(t, p.node, "/", "200 kept")
-	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "the directory copy would replace it")
-	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: the blobs in shop.OLD")
+	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "/copy would replace it")
+	p.types("wasmatrix app rm shop && wasmatrix deploy --plan copy", 0, "data that exists: the blobs in shop.OLD")
 	p.types("wasmatrix app clone shop twin && sed -i s/shop/twin/ wrangler.json && wasmatrix deploy", 0, "Release 1 of twin")
 	serves(t, p.node, "/", "200 kept")
 }
@@ -101,7 +103,8 @@ func TestJobsOfOneWorkerReachAnother(t *testing.T) {
 	p.types("wasmatrix deploy mail.json", 0, `\+ queue-mail\nRelease 2 of mailer is running.\n$`)
 	advice := p.types("wasmatrix deploy --plan api.json", 0, `"data": {"MAIL": "mailer/mail"}`)
 	p.has("api.json", producer+`, "wasmatrix": {`+advice+"}}")
-	p.types("wasmatrix deploy api.json", 0, "api gets what belongs to mailer, through queue:send:mailer/mail")
+	p.types("wasmatrix deploy api.json", 1, "api gets what belongs to mailer, through queue:send:mailer/mail")
+	p.types("wasmatrix deploy --yes api.json >/dev/null 2>&1 && wasmatrix deploy api.json", 0, "api.js\napi runs like this")
 	serves(t, p.node, "/", "200 sent")
 	prints(t, p.node, "second attempt", "logs", "mailer")
 	p.has("mail.json", `{"name": "mailer", "main": "api.js", "route": "mail.test/*"}`)
@@ -125,7 +128,8 @@ func TestCompatibilityDateChangesTheAPIs(t *testing.T) {
 	}
 	p.has("a.js", "export default Object.freeze({ queue() { console.log('fetch') } })")
 	p.types("wasmatrix deploy", 1, "no handler fetch")
-	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: database shop, the keys in shop.KEYS")
+	p.types("wasmatrix app rm shop && mkdir b && mv a.js wrangler.json b && wasmatrix deploy b", 1,
+		"data that exists: database shop, the keys in shop.KEYS")
 }
 
 func TestNewAppIsToldOfTheKeysOfItsComponents(t *testing.T) {
@@ -134,7 +138,8 @@ func TestNewAppIsToldOfTheKeysOfItsComponents(t *testing.T) {
 		"wasmatrix.yaml", "app: shop\ncomponents:\n  api: {module: a.js, http: /, capability: {kv: [kv:read, kv:write]}}")
 	p.types("wasmatrix deploy", 0, "")
 	serves(t, p.node, "/", "200 stored")
-	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: the keys in shop.api")
+	p.types("wasmatrix app rm shop && mkdir b && mv a.js *.yaml b && wasmatrix deploy b", 1,
+		"data that exists: the keys in shop.api")
 }
 
 func TestDeployNamesWhatStagesShare(t *testing.T) {
@@ -149,9 +154,10 @@ components:
 	p.types("wasmatrix queue ls && wasmatrix queue release staging", 0, `staging/mail +0 .1 held. … 1 job released`)
 	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0,
 		`live/mail +1  … staging/mail +0 `)
-	p.types("APP=staging wasmatrix deploy", 0,
+	p.types("APP=staging wasmatrix deploy", 1, "data that exists: database staging … belongs to live … Nothing was changed")
+	p.types("APP=staging wasmatrix deploy --yes", 0,
 		"data that exists: database staging … belongs to live, through secret: key … share the messages of orders.paid")
-	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "secret: key\n~ ship\n +private-subjects")
+	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "^bundling a.js\n~ ship\n +private-subjects")
 }
 
 func TestLinksIntoHiddenDirectoriesStopTheDeploy(t *testing.T) {

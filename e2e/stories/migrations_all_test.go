@@ -40,7 +40,7 @@ func TestUndoReachesBackBeforeAllTriesOfADeploy(t *testing.T) {
 	p := newProject(t)
 	p.hasPage()
 	p.has("sql/1.sql", "CREATE TABLE items (price);")
-	first := p.types("wasmatrix deploy", 0, undoCommand)
+	first := p.types("wasmatrix deploy -o json", 0, `wasmatrix sql --restore shop --to [^"]+`)
 	p.has("sql/2.sql", "INSERT INTO items VALUES (5);")
 	p.types("wasmatrix deploy", 0, "Release 1 keeps running")
 	p.has("sql/3.sql", "UPDATE items SET price = 6;", "sql/4.sql", "DELETE FORM items;", "public/index.html", "new")

@@ -47,13 +47,13 @@ components:
 	get := "curl -s http://" + u.node.IP + ":8080/life/api"
 	u.types(
 		line{typed: "wasmatrix deploy", shows: "wasmatrix.yaml: no such file", code: 2},
-		line{typed: "wasmatrix deploy life", shows: "life/wasmatrix.yaml:4:13: … add --build", code: 2},
+		line{typed: "wasmatrix deploy life --build=false", shows: "life/wasmatrix.yaml:4:13: … no such file", code: 2},
 		line{typed: "wasmatrix deploy life --build --plan --exit-code", shows: "+ api + site + task … Everything fits.", code: 3},
 		line{typed: "wasmatrix deploy life",
 			prints: "+ api + site + task Release 1 of life is running. http://…/life/api http://…/life"},
 		line{typed: "cp -r life copy; cd copy; touch -t 200101010000 public/*; wasmatrix deploy --yes",
-			shows: "from the directory life … already (release 1)"},
-		line{typed: "wasmatrix deploy life --plan --exit-code --set WROD=x", shows: "WROD: the app file has no such variable"},
+			shows: "from the directory /…/life; … already (release 1)"},
+		line{typed: "wasmatrix deploy life --plan --exit-code --set WROD=x", shows: "WROD: the app file has no such variable", code: 2},
 		line{typed: "SIZE=32MiB wasmatrix deploy life --yes --env-file vars",
 			shows: "~ api env WORD: changed memory: 8MiB → 32MiB Release 2"},
 		line{typed: "wasmatrix deploy life --set CODE=7", code: 1,

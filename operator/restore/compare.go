@@ -36,11 +36,11 @@ func CompareSaved(
 	return cmp.Or(file.err, ctx.Err())
 }
 
-// StoreNames returns what a file has about the names of a Worker's stores.
+// StoreNames returns what a file has about the project of an app, and a Worker's stores.
 func StoreNames(f *snapshotfile.File, app string) (map[string]string, error) {
 	for _, saved := range f.Snapshot.GetApps() {
 		if saved.GetName() == app {
-			return storenames.Of(saved.GetReleases()), nil
+			return storenames.WithProject(storenames.Of(saved.GetReleases()), saved.GetReleases()), nil
 		}
 	}
 	kept := &pb.GetStoreNamesResponse{}

@@ -1,6 +1,7 @@
 # `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
 # The settings of a component are the flags of `wasmatrix run --help`.
 app: "{{app}}" # also the name of the database
+id: "{{id}}" # tells this project from others with the same name
 private-subjects: true # messages that the app publishes don't reach other apps or stages
 
 # SQL files. Each runs once, before the new version starts.
@@ -9,7 +10,7 @@ migrations: migrations
 components:
   api:
     module: app.wasm
-    # dev and `deploy --build` run these commands. dev repeats them when a file changes.
+    # dev and deploy run these commands when a file has changed.
     build: |
       test -x .venv/bin/pip || python3 -m venv .venv
       . .venv/bin/activate

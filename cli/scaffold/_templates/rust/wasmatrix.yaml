@@ -1,6 +1,7 @@
 # `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
 # The settings of a component are the flags of `wasmatrix run --help`.
 app: "{{app}}" # also the name of the database
+id: "{{id}}" # tells this project from others with the same name
 private-subjects: true # messages that the app publishes don't reach other apps or stages
 
 # SQL files. Each runs once, before the new version starts.
@@ -9,7 +10,7 @@ migrations: migrations
 components:
   api:
     module: target/wasm32-wasip2/release/app.wasm
-    # dev and `deploy --build` run this command. dev repeats it when a watched file changes.
+    # dev and deploy run this command when a watched file has changed.
     build: cargo build --release --target wasm32-wasip2 --target-dir target
     watch: [src, wit, Cargo.toml, Cargo.lock]
     http: /api # the component answers this path and those below it

@@ -1,6 +1,7 @@
 # `wasmatrix dev` runs this site on your machine, and `wasmatrix deploy` on a cluster.
 # The settings of a component are the flags of `wasmatrix run --help`.
 app: "{{app}}"
+id: "{{id}}" # tells this project from others with the same name
 
 components:
   site:
