@@ -27,7 +27,8 @@ func deployCommand() *cli.Command {
 			"      site: {static: public, http: /}\n\n" +
 			"IMAGE is a Spin app that `spin registry push` has written, as REGISTRY/REPOSITORY:TAG or with\n" +
 			"@sha256:DIGITS. The image determines the app's name and permissions; --plan shows both.\n\n" +
-			"Migrations and release steps run first. If one of them fails, nothing is replaced.\n\n" +
+			"The build commands run if a source is newer than their results. Migrations and release steps come next.\n" +
+			"If one of them fails, nothing is replaced.\n\n" +
 			"The command starts, replaces or stops the components that changed, waits until that is done, and prints\n" +
 			"the URLs. If a component fails, the whole release is rolled back. The cluster finishes the release even\n" +
 			"if the command is interrupted. If another deploy of the app is in progress, the command waits for it.\n" +
@@ -43,14 +44,17 @@ func deployCommand() *cli.Command {
 				Name: "exit-code", EnvVars: flags.Env("exit-code"),
 				Usage: "with --plan, exit with 3 if there are differences",
 			},
-			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
+			&cli.BoolFlag{
+				Name: "build", EnvVars: flags.Env("build"),
+				Usage: "run the build commands even if their results are up to date; --build=false never runs them",
+			},
 			&cli.StringSliceFlag{
 				Name: "baseline", Usage: "record the migrations up to `FILE` as applied, without running them; repeat for each database",
 			},
 			&cli.StringFlag{
 				Name: "preview", Usage: "deploy the preview APP-`NAME`, with a copy of the data and a URL of its own",
 			},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before changing or taking over data"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "deploy even if that changes, leaves or takes over data"},
 			deploy.KeepChangedFlag(),
 		}, slices.Concat(deploy.VariableFlags(), deploy.WorkerFlags())...)...),
 		Action: client.Action(client.Interruptible(deployApp)),
@@ -71,18 +75,14 @@ func deployApp(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	if err := a.CheckUnused(c.Context); err != nil {
+		return err
+	}
 	if err := deploy.CheckSecrets(ctx, c, a); err != nil {
 		return err
 	}
-	if c.Bool("build") {
-		for _, component := range a.Builders() {
-			if err := a.Build(ctx, component, c.IO.Err); err != nil {
-				return err
-			}
-		}
-	} else {
-		a.NoteStale(c.IO)
-		a.NoteUnused(c.IO)
+	if err := a.BuildIfNeeded(ctx, c); err != nil {
+		return err
 	}
 	resolved, err := deploy.Resolve(ctx, c, a)
 	if err != nil {

@@ -41,10 +41,10 @@ func Settings() []appfile.Setting {
 			Name: "app-secrets", Kind: appfile.List,
 			Help: "variables that the guest needs from the secrets APP.VARIABLE; deploy --env-file stores their values",
 		},
-		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component, for deploy --build and dev"},
+		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component; deploy and dev run it after a change"},
 		{Name: "build-tags", Kind: appfile.List, Help: "build tags for a Go program, in addition to those of GOFLAGS"},
 		{Name: "mkdir", Kind: appfile.List, Help: "absolute paths of directories that exist when the guest starts"},
-		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make dev run build; by default, all"},
+		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make deploy and dev run build; by default, all"},
 		{
 			Name: "release-step", Read: flags.Boolean,
 			Help: "run the module to its end once for each release, after the migrations and before anything is replaced",

@@ -141,11 +141,18 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	return a, nil
 }
 
-// NoteUnused names the variables of --set that have no effect. A preview knows them only later.
-func (a *Source) NoteUnused(out output.IO) {
-	if a.preview == nil {
-		noteUnused(out, a.Unused)
+// CheckUnused returns an error for variables of --set that have no effect. With a misspelled name,
+// the app would get a default instead, such as the name of production.
+func (a *Source) CheckUnused(c *cli.Context) error {
+	builds := len(a.Builders()) > 0
+	if len(a.Unused) == 0 || a.preview != nil || builds && c.Bool("build") { // a preview sets them in env
+		return nil
 	}
+	advice := "correct the name, or remove the flag"
+	if builds {
+		advice = "correct the name, or add --build if a build command reads it"
+	}
+	return usage.Errorf(c, "--set %s: the app file has no such variable; %s", strings.Join(a.Unused, ", "), advice)
 }
 
 func noteUnused(out output.IO, names []string) {

@@ -227,9 +227,7 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 	}
 	file, err := upload.PackAssets(c, a.Local(w.Assets.Dir), w.Assets.Routing, a.Private)
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) && len(a.Builders()) > 0 && c.Command.Name == "deploy" {
-			err = fmt.Errorf("%w; to build them, add --build", err)
-		} else if errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) && len(a.Builders()) == 0 {
 			err = fmt.Errorf("%w; build the app first, for example with `npm run build`", err)
 		}
 		return rpc.Errorf(rpc.InvalidRequest, "%w", appfile.Problems{{Place: w.Assets.Place, Message: "assets: " + err.Error()}})

@@ -4,7 +4,7 @@ package terminal
 
 import "testing"
 
-func TestDeployNotesAStaleModule(t *testing.T) {
+func TestDeployBuildsAStaleModule(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
 	u.writes("src/main.c", "// the source")
@@ -15,15 +15,19 @@ components:
     build: mkdir -p out; test -e out/job.wasm || cp actor.wasm out/job.wasm
     schedule: "@yearly"
 `)
-	const notes = "wasmatrix deploy 2>&1 | grep newer; echo end"
+	const builds = "wasmatrix deploy 2>&1 | grep -c building; echo end"
 	u.types(
-		line{typed: "wasmatrix deploy --build", shows: "Release 1 of stale is running."},
-		line{typed: "touch -t 200101010000 src/main.c; touch -t 200201010000 out/job.wasm; touch src/.swap; " + notes, prints: "end"},
-		line{typed: "touch app.db app.sqlite3-wal; " + notes, prints: "end"},
-		line{typed: "touch src/main.c; " + notes,
-			prints: "note: src/main.c is newer than out/job.wasm; to build the module again, run `wasmatrix deploy --build` end"},
-		// Like make and cargo, this build has nothing to do.
-		line{typed: "wasmatrix deploy --build >/dev/null; " + notes, prints: "end"},
+		line{typed: "wasmatrix deploy", shows: "building job … Release 1 of stale is running."},
+		line{typed: "touch -t 200101010000 src/main.c; touch -t 200201010000 out/job.wasm; " + builds, prints: "0 end"},
+		line{typed: "wasmatrix deploy --build", shows: "building job"},
+		line{typed: "touch src/main.c; wasmatrix deploy --build=false", prints: "stale runs like this already (release 1)."},
+		line{typed: builds, prints: "1 end"},
+		// Like make and cargo, that build had nothing to do.
+		line{typed: builds, prints: "0 end"},
+		line{typed: "wasmatrix deploy --set FLAGS=-O2", shows: "FLAGS: the app file has no such variable … add --build", code: 2},
+		line{typed: "wasmatrix deploy --set FLAGS=-O2 --build", shows: "building job"},
+		line{typed: "sed -i 's/mkdir -p out/exit 1/' *.yaml; touch -t 200001010000 out/job.wasm; wasmatrix deploy", code: 1,
+			shows: "the build of job failed … src/main.c is newer than out/job.wasm … --build=false"},
 		line{typed: "wasmatrix app rm stale"},
 	)
 }
