@@ -174,7 +174,7 @@ func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 
 	n.Install(rig.Product{Node: old.Node, Client: product.Client})
 	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'mixed'"})
-	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
+	n.JSON(new(any), "deploy", "--timeout", "2m", "--route=/", secrets, dir)
 	if r := n.CLI("token", "create", "--app", "shop"); !strings.Contains(r.Stderr, "upgrade all nodes") {
 		t.Errorf("an old leader has created a token for an app: %v", r.Err())
 	}
@@ -185,14 +185,14 @@ func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	c.WaitFormed(1)
 	waitServes(t, n, "/", "mixed,a#b")
 	binds("MAIN", "")
-	r := n.CLI("deploy", "--timeout", "2m", secrets, dir)
+	r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir)
 	if r.Code != 1 || !strings.Contains(r.Stderr, "if the binding was renamed") {
 		t.Errorf("a deploy that would hide the database: %v", r.Err())
 	}
 	binds("MAIN", `, "data": {"MAIN": "shop"}`)
 	addToApp(t, dir, map[string]string{"migrations/3.sql": "INSERT INTO t VALUES ('new')"})
 	for range 2 {
-		if r := n.CLI("deploy", "--timeout", "2m", secrets, dir); r.Code != 0 || !strings.Contains(r.Stderr, "keeps its route") {
+		if r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir); r.Code != 0 {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		waitServes(t, n, "/", "mixed,new,a#b")

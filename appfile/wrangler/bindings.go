@@ -62,8 +62,8 @@ func (t *translator) bindService(binding string, n *tree.Node) {
 		to["props"] = json.RawMessage(props.AppendJSON(nil))
 	}
 	if app == "" && to["entrypoint"] == nil && !t.HasEntrypoints { // the smaller library is enough
-		if t.bind(binding, script.Service, Component); to["props"] != nil {
-			t.note(n.Get("props").Place, "props has no effect, since the script has no class that extends WorkerEntrypoint")
+		if t.bind(binding, script.Service, Component); to["props"] != nil && !t.Draft {
+			t.lack("props", n.Get("props").Place, "props for a script without a class that extends WorkerEntrypoint")
 		}
 		return
 	}

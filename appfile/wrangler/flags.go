@@ -74,7 +74,7 @@ func (t *translator) noteFlags() {
 	switch _, err := time.Parse(time.DateOnly, date); {
 	case date == "":
 	case err != nil:
-		t.note(given.Place, "compatibility_date %.40q is not a date, so the wrong changes may apply; write it as YYYY-MM-DD", date)
+		t.Reject(given.Place, "compatibility_date %.40q is not a date; write it as YYYY-MM-DD", date)
 	case date < standardSince:
 		t.note(given.Place, "URL and other APIs follow today's standards, and not Cloudflare's behavior of %s", date)
 	case date != given.Text:

@@ -16,7 +16,7 @@ var (
 	// inherited keys apply to all environments that don't have their own.
 	inherited = strings.Fields(`name main compatibility_date compatibility_flags node_compat route routes workers_dev tsconfig
 		jsx_factory jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs
-		addresses pages_build_output_dir migrations exports keep_names wasmatrix`)
+		addresses pages_build_output_dir migrations exports keep_names access wasmatrix`)
 	// own keys apply only where they stand.
 	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services hyperdrive ratelimits
 		images durable_objects`)
@@ -38,13 +38,10 @@ var harmless = map[string]string{
 
 // withoutEffect says what happens instead, for the keys that a deploy names unless they are off.
 var withoutEffect = map[string]string{
-	"access":                  "nothing checks who sends a request; basic-auth in the key wasmatrix sets a password",
 	"cache":                   "each request reaches the script",
 	"find_additional_modules": "the bundle has only the files that imports name",
 	"keep_vars":               "each deploy replaces all variables, and keeps the secrets",
 	"limits":                  "cpu, fuel and run-timeout in the key wasmatrix set limits",
-	"logfwdr":                 "its bindings are undefined",
-	"federated_credentials":   "requests get no credentials",
 	"logpush":                 "`wasmatrix logs` has the output",
 }
 
@@ -70,8 +67,7 @@ var knownKeys = slices.Concat(inherited, own, slices.Sorted(maps.Keys(withoutEff
 // noteWithoutEffect names the keys, flags and variables that would change the app at Cloudflare.
 func (t *translator) noteWithoutEffect() {
 	for _, e := range t.config.Items {
-		off := isEmpty(e) || isFalse(e) || isFalse(e.Get("enabled"))
-		if instead := withoutEffect[e.Key]; instead != "" && !off {
+		if instead := withoutEffect[e.Key]; instead != "" && !isOff(e) {
 			t.note(e.Place, "%s has no effect: %s", e.Key, instead)
 		}
 	}
@@ -90,5 +86,7 @@ func (t *translator) noteWithoutEffect() {
 		}
 	}
 }
+
+func isOff(n *tree.Node) bool { return isEmpty(n) || isFalse(n) || isFalse(n.Get("enabled")) }
 
 func isFalse(n *tree.Node) bool { return n != nil && strings.EqualFold(n.Text, "false") }

@@ -19,6 +19,7 @@ var lacking = map[string]string{
 	"containers": "containers", "connect": "incoming sockets", "site": "Workers Sites", "unsafe": "unsafe bindings",
 	"tail_consumers": "Tail Workers", "streaming_tail_consumers": "Tail Workers", "secrets_store_secrets": "the Secrets Store",
 	"wasm_modules": "wasm_modules", "text_blobs": "text_blobs", "data_blobs": "data_blobs",
+	"logfwdr": "log forwarders", "federated_credentials": "federated credentials",
 }
 
 // lack is a part of the app that wasmatrix doesn't support.
@@ -40,6 +41,14 @@ func (t *translator) leftOut(name string) bool {
 func (t *translator) lack(name string, at appfile.Place, what string) {
 	if !t.leftOut(name) {
 		t.missing = append(t.missing, lack{name, at, what})
+	}
+}
+
+// rejectAccess stops an app that Cloudflare Access protects. Development needs no protection.
+func (t *translator) rejectAccess() {
+	if n := t.config.Get("access"); !isOff(n) && !t.leftOut(n.Key) && !t.Local {
+		t.Reject(n.Place, "wasmatrix doesn't support Cloudflare Access, so everybody could reach the app; protect it in another way, "+
+			"such as basic-auth in the key wasmatrix, and add --without access")
 	}
 }
 

@@ -143,7 +143,7 @@ func (t *translator) readClassMigrations() *classes {
 		}
 		for _, r := range t.list(m.Get("transferred_classes")) {
 			if all.create(t.need(r, "to"), tagOf(m)); n > applied {
-				t.note(r.Place, noTransfers)
+				t.lackTransfer(r.Place)
 			}
 		}
 		if n == applied {
@@ -155,8 +155,11 @@ func (t *translator) readClassMigrations() *classes {
 
 func tagOf(migration *tree.Node) string { return cmp.Or(migration.Get("tag"), &tree.Node{}).Text }
 
-const noTransfers = "wasmatrix transfers no objects between apps, so the class begins empty in its new app; " +
-	"script_name binds that of the old one"
+func (t *translator) lackTransfer(at appfile.Place) {
+	if !t.Draft {
+		t.lack("transfers", at, "moving objects between apps, so the class would begin empty; script_name binds that of the old app")
+	}
+}
 
 // readClassExports reads the key that replaces migrations.
 func (t *translator) readClassExports(all *classes) {
@@ -164,7 +167,7 @@ func (t *translator) readClassExports(all *classes) {
 	for _, e := range t.entries(t.config.Get("exports")) {
 		switch kind, state := t.text(e.Get("type")), t.text(e.Get("state")); {
 		case kind == "workflow":
-			t.note(e.Place, "wasmatrix lacks Workflows, so %.40s never runs", e.Key)
+			t.lack(e.Key, e.Place, lacking["workflows"])
 		case kind != "durable-object":
 			if cache := e.Get("cache"); cache != nil && !isFalse(cache.Get("enabled")) {
 				t.note(cache.Place, "cache has no effect: %s", withoutEffect["cache"])
@@ -175,7 +178,7 @@ func (t *translator) readClassExports(all *classes) {
 			all.rename(e.Key, t.need(e, "renamed_to"))
 		default:
 			if live = append(live, e.Key); strings.Contains(state, "transfer") {
-				t.note(e.Place, noTransfers)
+				t.lackTransfer(e.Place)
 			}
 		}
 	}

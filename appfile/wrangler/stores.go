@@ -169,7 +169,8 @@ func (t *translator) readDatabases() {
 		case first < 0:
 			t.Databases = append(t.Databases, d)
 		case cleanPath(d.Dir) != cleanPath(t.Databases[first].Dir):
-			t.note(d.Place, "these migrations don't run: database %s gets only those of %.80s", d.Name, t.Databases[first].Dir)
+			t.Reject(d.Place, "database %s gets the migrations of %.80s already; put all of its migrations into one directory",
+				d.Name, t.Databases[first].Dir)
 		}
 	}
 	unnamed = slices.DeleteFunc(unnamed, func(u Database) bool {

@@ -47,7 +47,10 @@ type Options struct {
 	Connects bool
 	// HasEntrypoints says that it has classes that other Workers may call.
 	HasEntrypoints bool
-	Earlier        Earlier
+	// Draft says that neither the script nor the last release is known yet. What depends on them is
+	// no error then.
+	Draft   bool
+	Earlier Earlier
 	// Without names bindings and other parts to leave out.
 	Without []string
 	// Routes replace those of the file.
@@ -62,7 +65,7 @@ type Options struct {
 type Earlier struct {
 	Stores      map[string]string // as in its translation; nil if it has recorded none
 	Permissions []string          // of all its components
-	KeepsRoute  bool              // version 0.3 has given it the route /
+	Routes      []string          // those that it had from Options.Routes
 }
 
 // Translation is a Worker as an app file, and what such a file can't say. Its paths are relative to
@@ -88,10 +91,12 @@ type Translation struct {
 	Bound map[string]string
 	// Producers has the queues that the app sends to, by binding.
 	Producers map[string]capability.QueueName
-	// OtherRoutes are those that replace wrangler's, from the options or the key wasmatrix.
+	// OtherRoutes are those that aren't from the file: Options.Routes, or else the earlier ones.
 	OtherRoutes []string
-	// UsualRoute and KeptRoute say why the app has the route / without asking for it.
-	UsualRoute, KeptRoute bool
+	// DroppedRoutes are the earlier ones that the routes of the file replace.
+	DroppedRoutes []string
+	// UsualRoute says that the app has the route / without asking for it.
+	UsualRoute bool
 	// Unwanted has the names of Options.Without and of the key wasmatrix, and LeftOut those of them
 	// that the file has.
 	Unwanted, LeftOut []string
@@ -168,6 +173,7 @@ func Translate(name string, text []byte, opts Options) (*Translation, error) {
 			"the Worker has no route, cron trigger or consumer, so nothing would run; --route publishes it")
 	}
 	t.checkAssigned()
+	t.rejectAccess()
 	t.noteWithoutEffect()
 	t.rejectLacking()
 	if err := t.Err(); err != nil {

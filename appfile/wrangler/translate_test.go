@@ -125,9 +125,8 @@ var translations = []struct {
 			"worker bindings: [{Q queue mail}]", "queue-mail queue: mail", "queue-mail attempts: 4", "queue-mail backoff: 30s",
 			"queue-mail concurrency: 2", "queue-b attempts: 1", "worker capability: http=http:request queue=queue:send",
 		}},
-	{"long retry_delay", start + `queues.consumers = [{queue = "a", retry_delay = 600}]`, Options{},
-		[]string{"queue-a backoff: 60s",
-			"note w.toml:3:35: retry_delay is reduced to 60 seconds; for a longer delay, call retry({delaySeconds})"}},
+	{"long retry_delay", start + `queues.consumers = [{queue = "a", retry_delay = 600}]`, Options{Without: []string{"retry_delay"}},
+		[]string{"queue-a backoff: 60s"}},
 	{"batches", start + `queues.producers = [{binding = "Q", queue = "a", delivery_delay = 9}]
 		queues.consumers = [{queue = "a", max_batch_size = "3", dead_letter_queue = "b"}, {queue = "b", max_batch_timeout = 1}]`,
 		Options{}, []string{"worker bindings: [{Q queue a 9}]", "queue-a consumer: {3 5 b}", "queue-b consumer: {10 1 }", "!note"}},
@@ -171,15 +170,13 @@ var translations = []struct {
 		"worker http: @internal/", "!worker http: /",
 	}},
 	{"no handler", start + hourly, Options{NoFetch: true}, []string{"!worker http", "!note"}},
-	{"published by 0.3", start + "workers_dev = false", Options{Earlier: Earlier{KeepsRoute: true}}, []string{
-		"worker http: /",
-		"note w.toml:3:1: workers_dev is false, but the app keeps its route / for all hosts; a deploy with --without worker ends that",
-	}},
+	{"earlier route", start, Options{Earlier: Earlier{Routes: []string{"a.com/"}}}, []string{"worker http: a.com/", "!note"}},
+	{"access in development", start + "access.dev.aud = 'a'", Options{Local: true}, []string{"!note"}},
+	{"access that is off", start + "access.enabled = false", Options{}, []string{"!note"}},
+	{"without access", start + "access.enabled = true", Options{Without: []string{"access"}}, []string{"!note"}},
 	{"node by date", start + `compatibility_date = "2026-08-04"`, Options{}, []string{`worker node true, cron ""`}},
 	{"date with slashes", start + `compatibility_date = "2026/1/15"`, Options{},
 		[]string{"!node true", `note w.toml:3:1: compatibility_date "2026/1/15" is read as 2026-01-15`}},
-	{"no date", start + `compatibility_date = "today"`, Options{},
-		[]string{`note w.toml:3:1: compatibility_date "today" is not a date, so the wrong changes may apply; write it as YYYY-MM-DD`}},
 	{"no node", start + "compatibility_date = '2026-08-04'\ncompatibility_flags = ['no_nodejs_compat']", Options{},
 		[]string{"!node true", "!note"}},
 	{"without effect", start + "cache.enabled = true\nlogpush = false\ncompatibility_flags = ['url_original']", Options{}, []string{
@@ -242,6 +239,15 @@ var mistakes = map[string]string{
 	start + "vars.A = 1\nr2_buckets = [{binding='A'}]":               `4:16: env.A is set twice`,
 	start + `assets = {directory = ".", html_handling = "x"}`:        `3:28: html_handling "x": must be one of`,
 	start + `assets = {directory = ".", run_worker_first = ["api"]}`: `3:28: run_worker_first "api"`,
+	start + `access.enabled = true`:                                  `3:1: .*Cloudflare Access.*--without access`,
+	start + `compatibility_date = "today"`:                           `3:1: .* is not a date`,
+	start + `queues.consumers = [{queue = "a", retry_delay = 61}]`:   `3:35: retry_delay: .*60 seconds`,
+	start + `exports.Flow.type = "workflow"`:                         `Flow: .*Workflows`,
+	start + `exports.A.type = "durable-object"
+exports.A.state = "expecting-transfer"`: `transfers: .*begin empty`,
+	start + `services = [{binding = "S", service = "shop", props.a = 1}]`: `props: `,
+	start + `d1_databases = [{binding = "A", database_name = "one", migrations_dir = "a"},
+{binding = "B", database_name = "one", migrations_dir = "b"}]`: `4:.* into one directory`,
 	start + `ai.binding = "AI"
 workflows = [{binding = "FLOW", name = "flow", class_name = "Flow"}]
 vectorize = [{binding = "INDEX", index_name = "index"}]

@@ -39,10 +39,25 @@ func (t *translator) addRoutes(c *appfile.Component, exact bool) bool {
 		c.Add("http", c.Place, "/")
 		return !t.NoFetch
 	}
+	t.addRoutesOfFile(c, exact)
+	given := c.Get("http").Words
+	switch {
+	case len(given) > 0:
+		t.DroppedRoutes = slices.DeleteFunc(slices.Clone(t.Earlier.Routes), func(r string) bool { return slices.Contains(given, r) })
+	case len(t.Earlier.Routes) > 0:
+		t.OtherRoutes = t.Earlier.Routes
+		c.Add("http", c.Place, t.OtherRoutes...)
+	default:
+		return t.addUsualRoute(c)
+	}
+	return true
+}
+
+// addRoutesOfFile adds the routes of the key wasmatrix, or else wrangler's.
+func (t *translator) addRoutesOfFile(c *appfile.Component, exact bool) {
 	if n := slices.IndexFunc(t.tool, func(v appfile.Value) bool { return v.Setting == "http" }); n >= 0 {
-		t.OtherRoutes = t.tool[n].Words
 		c.Add("http", t.tool[n].Place, t.tool[n].Words...)
-		return true
+		return
 	}
 	for _, n := range slices.Concat(t.config.Get("route").OneOrMore(), t.list(t.config.Get("routes"))) {
 		pattern, whole := n.Text, false
@@ -63,28 +78,21 @@ func (t *translator) addRoutes(c *appfile.Component, exact bool) bool {
 			}
 		}
 	}
-	return c.Get("http").Words != nil || t.addUsualRoute(c)
 }
 
 // addUsualRoute lets a Worker without routes answer for all hosts, in place of its address at
 // workers.dev. It reports whether the Worker gets that route.
 func (t *translator) addUsualRoute(c *appfile.Component) bool {
-	why, at := "the script has no handler fetch", c.Place
-	switch n := t.config.Get("workers_dev"); {
-	case isFalse(n):
-		why, at = "workers_dev is false", n.Place
-	case !t.NoFetch:
-		t.UsualRoute = true
-		c.Add("http", c.Place, "/")
-		return true
+	if t.NoFetch {
+		return false
 	}
-	if t.KeptRoute = t.Earlier.KeepsRoute; t.KeptRoute {
-		t.note(at, "%s, but the app keeps its route / for all hosts; a deploy with --without %s ends that", why, Component)
-		c.Add("http", c.Place, "/")
-	} else if !t.NoFetch {
-		t.note(at, "%s, so the app has no public route; --route gives it one", why)
+	if n := t.config.Get("workers_dev"); isFalse(n) && !t.Draft {
+		t.note(n.Place, "workers_dev is false, so the app has no public route; --route gives it one")
+		return false
 	}
-	return t.KeptRoute
+	t.UsualRoute = true
+	c.Add("http", c.Place, "/")
+	return true
 }
 
 // convertRoute returns our routes for one of Cloudflare. whole says that it is a custom domain, and
@@ -186,7 +194,7 @@ func (t *translator) addConsumers() {
 			at, most := n.Get("retry_delay").Place, int(fact.MaxBackoff.Seconds())
 			c.Add("backoff", at, fmt.Sprint(min(delay, most), "s"))
 			if delay > most {
-				t.note(at, "retry_delay is reduced to %d seconds; for a longer delay, call retry({delaySeconds})", most)
+				t.lack("retry_delay", at, fmt.Sprintf("more than %d seconds here; for a longer delay, call retry({delaySeconds})", most))
 			}
 		}
 		settings := t.settings

@@ -33,7 +33,7 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
 		left, leftErr := r.leftBehind(ctx, c)
-		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, r.renamedComponents(),
+		all = slices.Concat(r.forgottenFlags(), left, foreign, r.sharedSubjects(), stranded, r.renamedComponents(),
 			r.changedVolumes(), r.changedProjects(), all)
 		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // only new access needs the databases
 			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), required})

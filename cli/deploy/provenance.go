@@ -1,12 +1,8 @@
 package deploy
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -33,30 +29,4 @@ func provenanceOf(app *pb.App) *pb.Provenance {
 		}
 	}
 	return nil
-}
-
-// reviewProvenance compares the flags of a Worker with those of the last deploy.
-func (r *Resolved) reviewProvenance(c *client.Client) (all []caution) {
-	was, is := r.earlierProvenance(), r.provenance
-	if was == nil {
-		return nil
-	}
-	note := func(flag string, was, is []string) {
-		list := func(words []string) string {
-			return cmp.Or(strings.Join(slices.Sorted(slices.Values(words)), ","), "none")
-		}
-		if list(was) != list(is) {
-			c.IO.Remark("--%s differs from the last release, which had %s; this deploy has %s. The key wasmatrix of the file can "+
-				"hold %[1]s for all deploys", flag, list(was), list(is))
-		}
-	}
-	note("route", was.GetRoutes(), is.GetRoutes())
-	added := slices.DeleteFunc(slices.Clone(was.GetWithout()), func(name string) bool {
-		return slices.Contains(is.GetWithout(), name) || name == "migrations" // those have a check of their own
-	})
-	if len(added) > 0 {
-		all = append(all, caution{fmt.Sprintf("the last release had --without %s, so this deploy would add what that left out; "+
-			"repeat the flag, or set `without` in the key wasmatrix of the file", strings.Join(added, ",")), required})
-	}
-	return all
 }

@@ -283,7 +283,7 @@ func (r *Resolved) handlerOf(one appComponent) string {
 		return "queue"
 	case fact.HasSchedule(spec):
 		return "scheduled"
-	case fact.ServesHTTP(spec) && (w == nil || w.Assets == nil && !w.KeptRoute):
+	case fact.ServesHTTP(spec) && (w == nil || w.Assets == nil):
 		return "fetch"
 	}
 	return ""

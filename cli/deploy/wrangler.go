@@ -51,7 +51,8 @@ func WorkerFlags() []cli.Flag {
 		},
 		&cli.StringSliceFlag{
 			Name: "route", EnvVars: flags.Env("route"),
-			Usage: "serve a Workers app at `[HOST]/PATH` instead of the routes in the Wrangler configuration; repeatable",
+			Usage: "serve a Workers app at `[HOST]/PATH` instead of the routes in the Wrangler configuration; repeatable. " +
+				"If that has none, later deploys keep these routes",
 		},
 	}
 }
@@ -95,7 +96,7 @@ func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[st
 	opts := wrangler.Options{
 		Settings: Settings(), Similar: usage.Similar, Without: flags.SplitCommas(c.StringSlice("without")), Getenv: os.Getenv,
 		Routes: c.StringSlice("route"), Local: c.Command.Name == "dev", Variables: map[string]string{}, Rename: a.preview.rename,
-		Earlier: wrangler.Earlier{KeepsRoute: true}, // so that the builds and secrets are known before the cluster is asked
+		Draft: true, // so that the builds and secrets are known before the cluster is asked
 	}
 	if opts.Environment, opts.EnvironmentBy, err = a.environmentOf(c, w.project); err != nil {
 		return err
@@ -151,19 +152,16 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	a, w, was := r.source, r.source.worker, r.earlierProvenance()
-	atRoot := r.deployed().GetCurrent() > 0 && slices.ContainsFunc(r.deployed().GetComponents(), func(c *pb.Component) bool {
-		return slices.ContainsFunc(c.GetSpec().GetHttp(), func(route *pb.HTTPRoute) bool { return fact.RouteText(route) == "/" })
-	})
+	w.options.Draft = false
 	w.options.Earlier = wrangler.Earlier{
-		Stores: was.GetStores(), Permissions: permissionsOf(r.deployed().GetComponents()),
-		KeepsRoute: atRoot && (was == nil || was.GetKeptRoute()),
+		Stores: was.GetStores(), Permissions: permissionsOf(r.deployed().GetComponents()), Routes: was.GetRoutes(),
 	}
 	if first := a.Components[0]; len(a.Scripts) > 0 {
 		program := upload.Program{Path: a.Local(first.Text("module")), Script: a.Scripts[first.Name]}
 		found := r.builder.Script(ctx, c, program).Settings
 		w.options.Connects, w.options.HasEntrypoints = found.Connects(), slices.Contains(found.Modules, script.Objects)
 		hasOtherWork := len(a.Components) > 1 || w.HasObjects || w.options.HasEntrypoints
-		w.options.NoFetch = (w.UsualRoute || w.KeptRoute) && w.Assets == nil && hasOtherWork &&
+		w.options.NoFetch = w.UsualRoute && w.Assets == nil && hasOtherWork &&
 			r.builder.LacksHandler(ctx, c, program, "fetch")
 	}
 	if a.preview != nil && !a.preview.isReady() { // its data isn't cloned yet
@@ -175,7 +173,7 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	is := r.provenance
-	is.Without, is.Routes, is.Stores, is.KeptRoute = w.Unwanted, w.OtherRoutes, w.Stores, w.KeptRoute
+	is.Without, is.Routes, is.Stores = w.Unwanted, w.OtherRoutes, w.Stores
 	if was.GetKeptSyntax() || was == nil && r.deployed().GetCurrent() > 0 {
 		is.KeptSyntax = a.keepSyntax(c.IO)
 	}
@@ -234,6 +232,30 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 	}
 	r.assets, r.packed = file.Hash, append(r.packed, file)
 	return nil
+}
+
+// forgottenFlags compares the --route and --without of a Worker with those of the last deploy.
+func (r *Resolved) forgottenFlags() (all []caution) {
+	w := r.source.worker
+	if w == nil {
+		return nil
+	}
+	if len(w.DroppedRoutes) > 0 {
+		all = append(all, caution{level: required, text: fmt.Sprintf("the routes of the file would replace %s of the last deploy; "+
+			"to keep that, repeat --route, or set route in the key wasmatrix", strings.Join(w.DroppedRoutes, ", "))})
+	}
+	dropped := slices.DeleteFunc(slices.Clone(r.earlierProvenance().GetWithout()), func(name string) bool {
+		options := w.options
+		options.Without = append(slices.Clone(options.Without), name)
+		before, err := wrangler.Translate(w.path, w.text, options) // it fails if nothing else would run
+		exists := err != nil || slices.Contains(before.LeftOut, name) || r.secrets[name] != ""
+		return !exists || slices.Contains(w.Unwanted, name) || name == "migrations" // those have a check of their own
+	})
+	if len(dropped) > 0 {
+		all = append(all, caution{level: required, text: fmt.Sprintf("the app would get %s, which the last deploy has left out; "+
+			"to keep that, repeat --without, or set without in the key wasmatrix", strings.Join(dropped, ", "))})
+	}
+	return all
 }
 
 // addWorker is like add for a component of a Worker.

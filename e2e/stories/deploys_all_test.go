@@ -80,7 +80,7 @@ func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
 	p.types("wasmatrix deploy", 0, "runs like this already")
 	binds("NEW", "files")
 	p.types("wasmatrix deploy --without NEW", 0, "no longer uses the blobs in shop.OLD")
-	p.types("wasmatrix deploy", 1, "the last release had --without NEW")
+	p.types("wasmatrix deploy", 1, "would get NEW, which the last deploy has left out")
 	p.types("wasmatrix deploy --yes", 0, "")
 	serves(t, p.node, "/", "200 kept")
 	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "/copy would replace it")
