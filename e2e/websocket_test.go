@@ -280,6 +280,33 @@ func TestWebSocketsEndWithTheCodeOfTheirCause(t *testing.T) {
 	lasting.endsWith(websocket.StatusInternalError)
 }
 
+func TestMaintenanceClosesWebSocketsOnAllNodes(t *testing.T) {
+	t.Parallel()
+	c := product.WithJavaScript(t).Form(t, 2)
+	deployFiles(t, c.Any(), t.TempDir(), map[string]string{
+		"wasmatrix.yaml": "{app: chat, components: {web: {module: a.js, http: /}}}",
+		"a.js": `export default { fetch() {
+			const [client, server] = Object.values(new WebSocketPair());
+			server.accept();
+			server.addEventListener('message', (event) => server.send(event.data));
+			return new Response(null, { status: 101, webSocket: client }) } }`,
+	})
+	clients := []socket{socketTo(t, c.Nodes()[0], "/"), socketTo(t, c.Nodes()[1], "/")}
+	for _, s := range clients {
+		s.echoes("before")
+	}
+	if err := c.Any().CLI("app", "maintenance", "chat", "on").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range clients {
+		s.endsWith(websocket.StatusTryAgainLater)
+	}
+	if err := c.Any().CLI("app", "maintenance", "chat", "off").Err(); err != nil {
+		t.Fatal(err)
+	}
+	socketTo(t, c.Any(), "/").echoes("after")
+}
+
 //test:nightly
 func TestDrainSendsClientsBehindAProxyToTheNextInstance(t *testing.T) {
 	t.Parallel()

@@ -95,6 +95,10 @@ func TestClusterObtainsACertificateForARoute(t *testing.T) {
 	rig.Wait(t, "HTTPS", patience, func() error {
 		return contains(answer(browser.Get("https://board.example.test/")), "200 <h1>The board")
 	})
+	run(t, n, "secret", "set", "logins", "kim:hunter2")
+	run(t, n, "run", "--name", "staff", "--http", "/", "--basic-auth", "logins", "--static", board+"/public")
+	plain := "http://" + net.JoinHostPort(n.IP, strconv.Itoa(pebble.HTTPPort))
+	must(t, contains(answer(http.Get(plain)), "403 this site needs a password, which plain HTTP would expose"))
 }
 
 func TestGuestHasOnlyItsMemoryAndItsGrants(t *testing.T) {
