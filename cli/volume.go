@@ -40,7 +40,7 @@ func volumeCommand() *cli.Command {
 					"other files are kept. SQLite files become databases, except for backups and uploads.\n" +
 					"The process is stopped during the copy.\n\n" +
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
-				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
+				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "don't ask about databases or hidden files"}),
 				Action: client.Action(forInstances("", putVolume)),
 			},
 			{
@@ -158,7 +158,7 @@ func removeFromVolume(ctx context.Context, c *client.Client) error {
 
 func clusterOfVolumes(c *client.Client) (volumes.Cluster, error) {
 	conn, err := c.Conn()
-	return volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: c.IO.Remark}, err
+	return volumes.Cluster{Conn: conn, Timeout: c.Timeout, Remark: c.IO.Remark, Confirm: c.Confirm}, err
 }
 
 // reportCopy runs a copy, and shows its progress and its result.

@@ -23,6 +23,9 @@ type Cluster struct {
 	Memory *ram.Budget
 	// Remark shows a note to the user.
 	Remark func(format string, args ...any)
+	// Confirm returns an error unless the user wants what the text says. If it is nil, the remarks
+	// are enough, because the user is watching.
+	Confirm func(what string) error
 	// Progress shows how far a copy is. It may be nil.
 	Progress func(*Copied)
 }

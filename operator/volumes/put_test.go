@@ -270,6 +270,16 @@ func TestLargeDatabaseAndHiddenFilesAreNamedBeforeTheAppStops(t *testing.T) {
 	}
 }
 
+func TestCopyThatAShippedFileHidesNeedsConsent(t *testing.T) {
+	t.Parallel()
+	s := &stores{}
+	s.release.ship(t, map[string]string{"config": "shipped"})
+	c := startShop(t, s)
+	c.Confirm = func(what string) error { return errors.New("refused to " + what) }
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"config": {}, "note": {}}), "may not see (/data/config)")
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"note": {}}), "<nil>", "file /data/note")
+}
+
 // creator finds no database that exists already.
 type creator struct{ user }
 

@@ -53,7 +53,7 @@ func (d *disk) isDirectory(ctx context.Context, name string) bool {
 	return known["/"+name].GetDirectory()
 }
 
-// meetShipped finds the shipped files that a copy replaces, and names those that hide a part of it.
+// meetShipped finds the shipped files that a copy replaces, and asks if others hide a part of it.
 func (d *disk) meetShipped(ctx context.Context, items []item) error {
 	isDirectory := map[string]bool{}
 	for _, it := range items {
@@ -80,16 +80,18 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 	}
 	d.replaces = map[string]string{}
 	advise := false
+	var hidden []string
 	for _, at := range paths {
 		switch file := known[at]; {
 		case file == nil, file.GetDirectory() && isDirectory[at] && !file.GetTemporary(), files.IsTemporary(at + "/"):
 		case file.GetTemporary():
 			d.cluster.Remark("the app can't rely on the copy at %s, because that directory belongs to the build", at)
+			hidden = append(hidden, at)
 		case d.spec.GetWritableFiles() && d.contains(at):
 			d.replaces[at] = file.GetDigest()
 		default:
 			d.cluster.Remark("the app won't see the copy at %s, because a shipped file hides it", at)
-			advise = advise || d.contains(at)
+			advise, hidden = advise || d.contains(at), append(hidden, at)
 		}
 	}
 	if advise {
@@ -98,6 +100,9 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 	if len(d.replaces) > 0 {
 		d.cluster.Remark("these copies take the place of shipped files: %.300s",
 			strings.Join(slices.Sorted(maps.Keys(d.replaces)), ", "))
+	}
+	if len(hidden) > 0 && d.cluster.Confirm != nil {
+		return d.cluster.Confirm(fmt.Sprintf("copy files that the app may not see (%.300s)", strings.Join(hidden, ", ")))
 	}
 	return nil
 }
