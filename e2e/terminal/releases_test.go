@@ -168,6 +168,7 @@ func TestDevKeepsItsData(t *testing.T) {
 	u.writes("sql/1.sql", "CREATE TABLE accounts (name); INSERT INTO accounts VALUES ('first');")
 	u.writes("wasmatrix.yaml", "app: kept\nmigrations: sql\ncomponents: {site: {static: ., http: /}}")
 	u.writes("index.html", "home")
+	u.writes(".assetsignore", "/actor.wasm\n/node") // they have links that lead elsewhere
 	for _, want := range []string{"2", "3"} {
 		x := u.starts(away("exec wasmatrix dev --no-open --data-dir data"))
 		x.Shows("note: serving ")
