@@ -65,6 +65,8 @@ type Release struct {
 	Cause   string   `json:"cause,omitempty"`
 	Removal bool     `json:"removal"`
 	Changes []Change `json:"changes"`
+	// The names of the secrets to which it gives other values.
+	Secrets []string `json:"secrets,omitempty"`
 	// Why and where it failed, and which components could not return to what ran before.
 	ErrorCode        string   `json:"error_code"`
 	Error            string   `json:"error"`
@@ -127,6 +129,7 @@ func FromRelease(r *pb.Release) Release {
 		FailedInstanceID: r.GetFailure().GetInstanceId(), NotUndone: append([]string{}, r.GetNotUndone()...),
 		CanceledBy: r.GetCanceledBy(), FailedTasks: map[string]string{},
 		RestoredTo: timeOf(r.GetRestoredTo()), WithRelease: r.GetWithRelease(), RestoreError: r.GetRestoreError(),
+		Secrets: r.GetSecrets(),
 	}
 	for _, task := range r.GetTasks() {
 		if task.GetError() != "" {

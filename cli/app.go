@@ -54,11 +54,14 @@ func appCommand() *cli.Command {
 			},
 			renamed(logsCommand(), "logs", "APP", "show the output of an app, like `wasmatrix logs`"),
 			previewsCommand(),
+			previewPasswordCommand(),
 			{
 				Name: "rollback", Usage: "deploy an earlier release again", ArgsUsage: "APP [RELEASE]",
 				Description: "Without RELEASE, the command deploys the last successful release that differs from the current one. Data\n" +
 					"is not rolled back. A rollback is a new release, so a second one undoes the first. The modules and files\n" +
-					"of five successful releases are kept. The exit codes are those of `wasmatrix deploy`.",
+					"of five successful releases are kept. The exit codes are those of `wasmatrix deploy`.\n\n" +
+					"Secrets that later deploys have changed get their earlier values back, for up to 7 days. A value from\n" +
+					"`wasmatrix secret set` stays.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(rollBackApp)),
 			},
 			{
@@ -97,7 +100,7 @@ func appCommand() *cli.Command {
 			{
 				Name: "restore", Usage: "restore an app's data to a point in time", ArgsUsage: "APP",
 				Description: "Restores the app's databases, key-value data, blobs and volumes. The app is stopped during the restore.\n" +
-					"Secrets don't change, and the code changes only with --with-release.\n\n" +
+					"The code, and the secrets that deploys have set, change only with --with-release.\n\n" +
 					"The command lists the changes before it asks for confirmation, and afterwards prints how to undo them.\n" +
 					"If the command is interrupted, the cluster finishes the restore. An interrupted restore with --from is\n" +
 					"undone instead.",
@@ -119,8 +122,9 @@ func appCommand() *cli.Command {
 			},
 			{
 				Name: "erase-history", Usage: "erase deleted and overwritten data of an app from the history", ArgsUsage: "APP",
-				Description: "Current data is kept. Afterwards, you can restore earlier states only from a snapshot or a backup.",
-				Flags:       client.Flags(yes()), Action: client.Action(appdata.EraseHistory),
+				Description: "Current data is kept. Afterwards, you can restore earlier states only from a snapshot or a backup.\n" +
+					"The earlier values of the app's secrets are erased, too.",
+				Flags: client.Flags(yes()), Action: client.Action(appdata.EraseHistory),
 			},
 		},
 	}

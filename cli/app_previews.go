@@ -51,6 +51,40 @@ func previewsCommand() *cli.Command {
 	}
 }
 
+func previewPasswordCommand() *cli.Command {
+	return &cli.Command{
+		Name: "preview-password", Usage: "print the password of a preview", ArgsUsage: "APP NAME",
+		Description: "NAME is as in `wasmatrix deploy --preview NAME`, and the user name is preview. The password opens a copy\n" +
+			"of the app's data, so the command needs a token that can deploy the preview. Don't run it in a CI job.",
+		Flags: client.Flags(), Action: client.Action(showPreviewPassword),
+	}
+}
+
+// previewLogin is the JSON output of app preview-password.
+type previewLogin struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+func showPreviewPassword(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP", "NAME")
+	if err != nil {
+		return err
+	}
+	resp, err := client.Ask(ctx, c, c.Previews.OpenPreview, &pb.OpenPreviewRequest{App: args[0], Name: args[1], DryRun: true})
+	app := resp.GetPreview().GetApp()
+	switch {
+	case err != nil:
+		return client.ExplainOldLeader(err)
+	case resp.GetPreview().GetState() != pb.Preview_STATE_READY:
+		return rpc.Errorf(rpc.AppNotFound, "there is no preview %s; list them with `wasmatrix app previews %s`", app, args[0])
+	case resp.GetRules().GetBasicAuth() != "" || resp.GetPassword() == "":
+		return rpc.Errorf(rpc.InvalidRequest, "the logins of %s are in the secret %s, which no command prints; ask whoever has set it",
+			app, cmp.Or(resp.GetRules().GetBasicAuth(), preview.PasswordOf(app)))
+	}
+	return c.IO.Result(previewLogin{preview.User, resp.GetPassword()}, "%s", resp.GetPassword())
+}
+
 // previewList is the JSON output of app previews.
 type previewList struct {
 	Domain     string            `json:"domain"`

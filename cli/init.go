@@ -125,8 +125,15 @@ func adoptProject(c *cli.Context, dir string) error {
 	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. It runs %s.\nCheck its arguments and grants, and run `wasmatrix dev`.\n",
 		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app.App, output.Clean(runs))
 	deploy, copyData := app.Commands()
+	if len(app.Unset) > 0 {
+		fmt.Fprintf(c.App.Writer, "\nWrite production's values of these variables into %s, and keep that file out of git: %s\n",
+			scaffold.ProductionEnvFile, output.Clean(strings.Join(app.Unset, ", ")))
+	}
 	if len(app.Builds)+len(app.EnvFiles)+len(copyData) > 0 {
 		fmt.Fprintf(c.App.Writer, "\nTo deploy it, run this in its directory:\n\n    %s\n", output.Clean(deploy))
+	}
+	if strings.Contains(deploy, "--env-file") {
+		fmt.Fprint(c.App.Writer, "\nThe cluster keeps the values, so later deploys need no --env-file.\n")
 	}
 	if len(copyData) > 0 {
 		fmt.Fprint(c.App.Writer, "\nThe app starts without its uploads and databases. To copy them in, run this after the deploy:\n\n")

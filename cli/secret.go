@@ -23,6 +23,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -57,9 +58,15 @@ func secretCommand() *cli.Command {
 				Flags: client.Flags(), Action: client.Action(setSecret),
 			},
 			{
+				Name: "undo", Usage: "give a secret its previous value again", ArgsUsage: "NAME",
+				Description: "The cluster keeps replaced values for up to 7 days, and never shows them. The command works like\n" +
+					"`wasmatrix secret set` with that value, so a second undo takes back the first.",
+				Flags: client.Flags(), Action: client.Action(undoSecret),
+			},
+			{
 				Name: "import", Usage: "create or change a secret for each line of a .env file", ArgsUsage: "FILE",
 				Description: "FILE has lines KEY=VALUE, as for `deploy --env-file`; - is standard input. Each key becomes the name of a\n" +
-					"secret. Empty values are skipped. If a line is invalid, nothing is changed.\n\n" +
+					"secret. If a line is invalid, refers to another variable, or empties a secret, nothing is changed.\n\n" +
 					"    wasmatrix secret import production.env",
 				Flags: client.Flags(), Action: client.Action(importSecrets),
 			},
@@ -95,6 +102,29 @@ func setSecret(ctx context.Context, c *client.Client) error {
 	if err := storeSecret(ctx, c, name, value); err != nil {
 		return err
 	}
+	return showRenewal(ctx, c, name)
+}
+
+func undoSecret(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "NAME")
+	if err != nil {
+		return err
+	}
+	if _, err := secretStatus(ctx, c, args[0]); err != nil {
+		return err
+	}
+	if err := c.Require(ctx, feature.EarlierSecrets); err != nil {
+		return err
+	}
+	req := &pb.SetSecretRequest{Name: args[0], Undo: true, Version: uuid.NewString()}
+	if _, err := client.Ask(ctx, c, c.Secrets.SetSecret, req); err != nil {
+		return err
+	}
+	return showRenewal(ctx, c, args[0])
+}
+
+// showRenewal waits until the instances have the value of a secret, and prints its status.
+func showRenewal(ctx context.Context, c *client.Client, name string) error {
 	secret, err := awaitSecret(ctx, c, name)
 	if err != nil {
 		return err
@@ -121,7 +151,8 @@ func awaitSecret(ctx context.Context, c *client.Client, name string) (api.Secret
 	}
 	if id := status.GetFailedInstanceId(); id != "" {
 		return api.Secret{}, rpc.Errorf(rpc.InvalidRequest, "secret %s is stored, but a guest failed with it: %s; %d of %d instances "+
-			"keep the earlier value until they move or their node restarts: see `wasmatrix logs %s`, and set the secret again",
+			"keep the earlier value until they move or their node restarts: see `wasmatrix logs %s`, and set the secret again, "+
+			"or run `wasmatrix secret undo %[1]s`",
 			name, status.GetError(), status.GetOutdated(), status.GetInstances(), id).With("instance_id", id)
 	}
 	if n := status.GetOutdated(); n > 0 {

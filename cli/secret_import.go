@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -25,6 +26,9 @@ import (
 func importSecrets(ctx context.Context, c *client.Client) error {
 	values, err := readSecretsFile(c)
 	if err != nil {
+		return err
+	}
+	if err := skipEmpty(ctx, c, values); err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(values))
@@ -45,7 +49,28 @@ func importSecrets(ctx context.Context, c *client.Client) error {
 	return view.SecretTable(c.IO.Out, all)
 }
 
-// readSecretsFile returns the valid secrets in the file of the command line, by name.
+// skipEmpty removes the empty values. It returns an error if a secret would keep its value instead.
+func skipEmpty(ctx context.Context, c *client.Client, values map[string]string) error {
+	stored, err := c.FetchSecrets(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, s := range stored {
+		if value, inFile := values[s.GetName()]; inFile && value == "" {
+			return rpc.Errorf(rpc.InvalidRequest, "%s is empty, but the secret would keep its value; delete that line, or run "+
+				"`wasmatrix secret rm %[1]s`. Nothing was changed", s.GetName())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if values[name] == "" {
+			c.IO.Remark("%s is empty, so it is skipped", name)
+			delete(values, name)
+		}
+	}
+	return nil
+}
+
+// readSecretsFile returns the valid and the empty secrets in the file of the command line, by name.
 func readSecretsFile(c *client.Client) (map[string]string, error) {
 	path := c.Args().First()
 	if c.NArg() != 1 || strings.Contains(path, "=") { // this error quotes nothing, because it may be a value
@@ -65,15 +90,20 @@ func readSecretsFile(c *client.Client) (map[string]string, error) {
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	empty := true
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if values[name] == "" {
-			c.IO.Remark("%s is empty, so it is skipped", name)
-			delete(values, name)
-		} else if err := fact.ValidateSecret(name, values[name]); err != nil {
+			continue
+		}
+		empty = false
+		if err := fact.ValidateSecret(name, values[name]); err != nil {
 			return nil, usage.Errorf(c.Context, "%s: %.64s: %s", path, name, err)
 		}
+		if why := deploy.Misread(text, values, name); why != "" {
+			return nil, usage.Errorf(c.Context, "%s: %s", path, why)
+		}
 	}
-	if len(values) == 0 {
+	if empty {
 		return nil, usage.Errorf(c.Context, "%s has no line KEY=VALUE with a value", path)
 	}
 	return values, nil

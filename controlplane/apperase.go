@@ -38,6 +38,13 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 		if a.server.Supports(feature.PreviewErasure) == nil { // an older voter erases them after its upgrade
 			resp.Previews = slices.Sorted(maps.Keys(erasure.GetPreviews()))
 		}
+		apps := []string{req.GetApp()}
+		for _, p := range (&previewService{server: a.server}).previewsOf(req.GetApp()) {
+			apps = append(apps, p.GetApp())
+		}
+		if err := a.server.secrets.erase(l.ctx, apps...); err != nil {
+			return err
+		}
 		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
 			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept
 		})

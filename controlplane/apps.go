@@ -47,6 +47,7 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 		return nil, err
 	}
 	resp := &pb.PlanReleaseResponse{}
+	next.Secrets = req.GetSecrets()
 	if h.Plan(next, a.server.apps.records) {
 		resp.Release = release.Shown(next)
 	}
@@ -113,18 +114,19 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		h.Repeat(next, a.server.apps.records, l.notary.proven, false)
 		return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
 	}
+	staged, kept, err := s.apps.secretsFor(h, next, req.GetSecrets())
+	if err != nil {
+		return nil, err
+	}
 	if !h.PlanProven(next, a.server.apps.records, l.notary.proven) {
 		err := a.keepProvenance(l, h.Current(), req.GetProvenance())
-		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true}, err
+		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true, KeptSecrets: kept}, err
 	}
 	if err := l.rollouts.fit(next); err != nil {
 		return nil, l.placer.unplaced(err)
 	}
-	if err := a.stageSecrets(l.ctx, req); err != nil {
-		return nil, err
-	}
 	// The token is held until the result is known, so that no other release gets the same number.
-	return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
+	return &pb.StartReleaseResponse{Release: release.Shown(next), KeptSecrets: kept}, l.rollouts.putWithSecrets(next, staged)
 }
 
 // restart stores the next release as a restart of a component, or of all for "".

@@ -111,7 +111,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.rollouts = &rollouts{
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, local: s.local, ledger: s.ledger, plans: t.plans, usage: s.usage,
-		updating: s.updating, log: log, historyTime: s.cfg.HistoryTime, data: s.dataClient,
+		updating: s.updating, log: log, historyTime: s.cfg.HistoryTime, data: s.dataClient, secrets: s.secrets,
 		apps: s.apps, notary: l.notary, recovery: l.recovery, router: l.router, starter: l.starter, stopper: l.stopper,
 		evictor: l.evictor, moreTasks: make(chan struct{}, 1), controls: map[string]*releaseControl{},
 	}

@@ -1,43 +1,88 @@
 package controlplane
 
 import (
-	"context"
+	"maps"
+	"slices"
+	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/controlplane/secrethistory"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// A release can bring new values for secrets. They are staged: only its own instances get them,
-// until it has succeeded. So the instances that run after a failure have never seen them.
+// A release can bring new values for secrets, and a rollback earlier ones. They are staged: only
+// its own instances get them, until it has succeeded. So the instances that run after a failure
+// have never seen them.
 
-// stageSecrets stores the values that a release changes. It must come before the release itself.
-func (a *appService) stageSecrets(ctx context.Context, req *pb.StartReleaseRequest) error {
-	all, staged := a.server.fsm.Secrets(), &pb.StagedSecrets{App: req.GetApp(), ReleaseId: req.GetReleaseId()}
-	for _, s := range req.GetSecrets() {
-		switch old, err := all[s.GetName()], validSecret(s); {
-		case err != nil:
-			return err
-		case old == nil:
-			return rpc.Errorf(rpc.InvalidRequest, "the secret %s doesn't exist; deploy again", s.GetName())
-		case old.GetValue() != s.GetValue():
-			all[s.GetName()] = &pb.Secret{Name: s.GetName(), Value: s.GetValue(), Version: s.GetVersion(), ChangedAt: timestamppb.Now()}
-			staged.Secrets = append(staged.Secrets, all[s.GetName()])
+// secretsFor returns the values that a deploy or a rollback changes, and names them in the release.
+// For a rollback, it also returns the names of the secrets that can't go back.
+func (x *appIndex) secretsFor(
+	h release.History, next *pb.Release, given []*pb.SetSecretRequest,
+) (_ *pb.StagedSecrets, kept []string, err error) {
+	all := x.fsm.Secrets()
+	staged := &pb.StagedSecrets{App: next.GetApp(), ReleaseId: next.GetReleaseId(), Replaces: map[string]string{}}
+	if next.GetRollbackTo() == 0 {
+		staged.Secrets, err = changedSecrets(all, given)
+	} else if next.GetScaled() == "" {
+		var target *pb.Release
+		if target, err = h.Target(next.GetRollbackTo()); err == nil {
+			staged.Secrets, kept = h.SecretsAt(target, all)
+		}
+		for _, s := range staged.GetSecrets() {
+			s.Version = rollout.Derive(next.GetReleaseId(), "secret "+s.GetName())
 		}
 	}
-	if len(staged.GetSecrets()) == 0 {
-		return nil
+	if err != nil || len(staged.GetSecrets()) == 0 {
+		return nil, kept, err
 	}
-	if err := secretsFit(all); err != nil {
-		return err
+	for _, s := range staged.GetSecrets() {
+		name := s.GetName()
+		s.ReleaseId, staged.Replaces[name] = next.GetReleaseId(), all[name].GetVersion()
+		next.Secrets = append(next.Secrets, name)
 	}
-	cmd, err := raftfsm.PutStagedSecrets(staged)
-	if err != nil {
-		return err
+	slices.Sort(next.Secrets)
+	return staged, kept, nil
+}
+
+// changedSecrets returns those values of a deploy that differ from the stored ones.
+func changedSecrets(all map[string]*pb.Secret, given []*pb.SetSecretRequest) (changed []*pb.Secret, _ error) {
+	after := maps.Clone(all)
+	for _, s := range given {
+		switch old, err := all[s.GetName()], validSecret(s); {
+		case err != nil:
+			return nil, err
+		case old == nil:
+			return nil, rpc.Errorf(rpc.InvalidRequest, "the secret %s doesn't exist; deploy again", s.GetName())
+		case secrethistory.Guards(old, s.GetValue()) && !s.GetReplaceGuarded():
+			return nil, rpc.Errorf(rpc.InvalidRequest, "the deploy would overwrite the secret %s, which was set in another way; "+
+				"deploy without that value, or store it first with `wasmatrix secret set %[1]s`", s.GetName())
+		case old.GetValue() != s.GetValue():
+			after[s.GetName()] = &pb.Secret{Name: s.GetName(), Value: s.GetValue(), Version: s.GetVersion(), Deployed: true}
+			changed = append(changed, after[s.GetName()])
+		}
 	}
-	return a.server.cluster.Apply(ctx, cmd)
+	if len(changed) == 0 {
+		return nil, nil
+	}
+	return changed, secretsFit(after)
+}
+
+// putWithSecrets tries once to store a release, after its staged values, which may be nil.
+func (ro *rollouts) putWithSecrets(r *pb.Release, staged *pb.StagedSecrets) error {
+	if staged != nil {
+		cmd, err := raftfsm.PutStagedSecrets(staged)
+		if err != nil {
+			return err
+		}
+		if err := ro.cluster.Apply(ro.term.ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return ro.put(r)
 }
 
 // stagedFor returns the values that an instance gets from a release that is going well.
@@ -47,23 +92,54 @@ func (x *appIndex) stagedFor(spec *pb.InstanceSpec) []*pb.Secret {
 		x.history(spec.GetApp()).Find(staged.GetReleaseId()).GetState() != pb.UpdateState_UPDATE_STATE_RUNNING {
 		return nil
 	}
-	return staged.GetSecrets()
+	return x.stillDue(staged)
+}
+
+// stillDue returns the staged values whose secrets haven't changed since the release began. A value
+// that somebody has set meanwhile wins.
+func (x *appIndex) stillDue(staged *pb.StagedSecrets) []*pb.Secret {
+	return slices.DeleteFunc(slices.Clone(staged.GetSecrets()), func(s *pb.Secret) bool {
+		version, known := staged.GetReplaces()[s.GetName()] // leaders up to version 0.7 record none
+		return known && version != x.fsm.Secret(s.GetName()).GetVersion()
+	})
 }
 
 // endSecrets stores the staged values of a release that has succeeded, and discards all others of
-// its app. It returns false if the leadership ends.
+// its app. After a removal, nothing can return to earlier values, so they go, too. It returns false
+// if the leadership ends.
 func (r *releaseRollout) endSecrets(state pb.UpdateState) bool {
-	staged := r.fsm.StagedSecrets(r.release.GetApp())
+	app, succeeded := r.release.GetApp(), state == pb.UpdateState_UPDATE_STATE_SUCCEEDED
+	for succeeded && r.release.GetRemoval() {
+		err := r.secrets.erase(r.term.ctx, app)
+		if err == nil {
+			break
+		}
+		r.log.Warn("could not delete the earlier values of an app's secrets; retrying", "err", err)
+		if !retry.Pause(r.term.ctx, time.Second) {
+			return false
+		}
+	}
+	staged := r.fsm.StagedSecrets(app)
 	if staged == nil {
 		return true
 	}
-	if state == pb.UpdateState_UPDATE_STATE_SUCCEEDED && staged.GetReleaseId() == r.release.GetReleaseId() {
-		for _, s := range staged.GetSecrets() {
-			if !store(r.term, r.log, raftfsm.PutSecret, s) {
-				return false
-			}
-			clusterEvent(r.term.ctx, r.local, "secret.set", "", s.GetName(), nil)
-		}
+	if succeeded && staged.GetReleaseId() == r.release.GetReleaseId() && !r.storeSecrets(staged) {
+		return false
 	}
-	return store(r.term, r.log, raftfsm.PutStagedSecrets, &pb.StagedSecrets{App: staged.GetApp()})
+	return store(r.term, r.log, raftfsm.PutStagedSecrets, &pb.StagedSecrets{App: app})
+}
+
+func (r *releaseRollout) storeSecrets(staged *pb.StagedSecrets) bool {
+	done, err := r.secrets.beginChange(r.term.ctx)
+	if err != nil {
+		return false
+	}
+	defer done()
+	for _, s := range r.apps.stillDue(staged) {
+		if !store(r.term, r.log, raftfsm.PutSecret, r.secrets.replaced(r.fsm.Secrets(), s)) {
+			return false
+		}
+		clusterEvent(r.term.ctx, r.local, "secret.set", "", s.GetName(), nil)
+	}
+	return true
 }

@@ -138,6 +138,13 @@ func (rs *restoreService) plan(
 	if plan.Release, err = rs.releaseAt(ctx, l, h, at); err != nil && req.GetWithRelease() {
 		return nil, fmt.Errorf("%s can't return to the release of that moment: %w", c.App, err)
 	}
+	if then, err := h.Target(plan.GetRelease()); plan.GetRelease() != 0 && err == nil {
+		returning, kept := h.SecretsAt(then, rs.server.fsm.Secrets())
+		for _, s := range returning {
+			plan.Secrets = append(plan.Secrets, s.GetName())
+		}
+		plan.KeptSecrets = kept
+	}
 	if req.GetUpload() {
 		return plan, nil
 	}

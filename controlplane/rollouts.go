@@ -43,6 +43,7 @@ type rollouts struct {
 	updating chan struct{}
 	log      *slog.Logger
 	apps     *appIndex
+	secrets  *secretService
 	notary   *notary
 	recovery *recovery
 	router   *router

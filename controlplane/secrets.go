@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,8 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/renewal"
+	"github.com/wasmatrix/wasmatrix/controlplane/secrethistory"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -45,9 +48,6 @@ type secretService struct {
 // SetSecret implements the RPC of that name.
 func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest) (*pb.SetSecretResponse, error) {
 	s, name := c.server, req.GetName()
-	if err := validSecret(req); err != nil {
-		return nil, err
-	}
 	done, err := c.beginChange(ctx)
 	if err != nil {
 		return nil, err
@@ -58,29 +58,115 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 		return nil, err
 	}
 	all := s.fsm.Secrets()
-	switch {
-	case all[name].GetVersion() == req.GetVersion():
+	old := all[name]
+	if old != nil && old.GetVersion() == req.GetVersion() {
 		return &pb.SetSecretResponse{Changed: true}, nil
-	case all[name].GetValue() == req.GetValue() && statuses[name].GetError() == "": // after a failure, it means "try again"
+	}
+	if req.GetUndo() {
+		if len(old.GetEarlier()) == 0 {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "secret %.64s has no earlier value; the cluster keeps one for up to 7 days, "+
+				"so set the value with `wasmatrix secret set`", name)
+		}
+		req.Value = old.GetEarlier()[0].GetValue()
+	}
+	if err := validSecret(req); err != nil {
+		return nil, err
+	}
+	switch {
+	case old != nil && req.GetDeployed(): // only a release replaces a value for a deploy
 		return &pb.SetSecretResponse{}, nil
+	case old.GetValue() == req.GetValue() && statuses[name].GetError() == "": // after a failure, it means "try again"
+		return &pb.SetSecretResponse{}, c.guard(ctx, old)
 	case len(all) == 0:
 		if err := s.Supports(feature.Secrets); err != nil { // an older leader would start guests without them
 			return nil, err
 		}
 	}
-	all[name] = &pb.Secret{Name: name, Value: req.GetValue(), Version: req.GetVersion(), ChangedAt: timestamppb.Now()}
+	all[name] = c.replaced(all, &pb.Secret{
+		Name: name, Value: req.GetValue(), Version: req.GetVersion(), Deployed: req.GetDeployed(),
+	})
 	if err := secretsFit(all); err != nil {
 		return nil, err
 	}
-	cmd, err := raftfsm.PutSecret(all[name])
-	if err != nil {
-		return nil, err
-	}
-	if err := s.cluster.Apply(ctx, cmd); err != nil {
+	if err := c.put(ctx, all[name]); err != nil {
 		return nil, err
 	}
 	clusterEvent(ctx, s.local, "secret.set", "", name, nil)
 	return &pb.SetSecretResponse{Changed: true}, nil
+}
+
+// guard records that somebody has set the current value by hand. Deploys then ask before they
+// replace it, and rollbacks keep it.
+func (c *secretService) guard(ctx context.Context, s *pb.Secret) error {
+	if secrethistory.ByHand(s) {
+		return nil
+	}
+	s.Deployed, s.ReleaseId = false, ""
+	return c.put(ctx, s)
+}
+
+// replaced returns the record of a secret that gets another value now.
+func (c *secretService) replaced(all map[string]*pb.Secret, next *pb.Secret) *pb.Secret {
+	next = secrethistory.Replace(all, next)
+	next.ChangedAt = timestamppb.Now()
+	if c.server.Supports(feature.EarlierSecrets) != nil { // an older leader would send them to the nodes
+		next.Earlier = nil
+	}
+	return next
+}
+
+// put tries once to store a secret.
+func (c *secretService) put(ctx context.Context, s *pb.Secret) error {
+	cmd, err := raftfsm.PutSecret(s)
+	if err != nil {
+		return err
+	}
+	return c.server.cluster.Apply(ctx, cmd)
+}
+
+// forget stores what shorten returns for each secret with earlier values, unless that is nil.
+func (c *secretService) forget(ctx context.Context, shorten func(*pb.Secret) *pb.Secret) error {
+	done, err := c.beginChange(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for _, s := range c.server.fsm.Secrets() {
+		if len(s.GetEarlier()) == 0 {
+			continue
+		}
+		if left := shorten(s); left != nil {
+			if err := c.put(ctx, left); err != nil {
+				return fmt.Errorf("delete earlier values of the secret %s: %w", s.GetName(), err)
+			}
+		}
+	}
+	return nil
+}
+
+// erase deletes the earlier values of the secrets that are named after some apps.
+func (c *secretService) erase(ctx context.Context, apps ...string) error {
+	return c.forget(ctx, func(s *pb.Secret) *pb.Secret {
+		if !slices.ContainsFunc(apps, func(app string) bool { return fact.NamedAfter(app, s.GetName()) }) {
+			return nil
+		}
+		return secrethistory.Current(s)
+	})
+}
+
+// expire deletes the values that were replaced before the history of the data begins.
+func (c *secretService) expire(ctx context.Context) error {
+	before := c.server.cfg.Clock.Limit(time.Now()).Add(-history.Kept)
+	return c.forget(ctx, func(s *pb.Secret) *pb.Secret { return secrethistory.Expire(s, before) })
+}
+
+// CompareSecret implements the RPC of that name.
+func (c *secretService) CompareSecret(ctx context.Context, req *pb.CompareSecretRequest) (*pb.CompareSecretResponse, error) {
+	if _, err := c.current(ctx); err != nil {
+		return nil, err
+	}
+	s := c.server.fsm.Secret(req.GetName())
+	return &pb.CompareSecretResponse{Differs: s.GetValue() != req.GetValue(), Guarded: secrethistory.Guards(s, req.GetValue())}, nil
 }
 
 func validSecret(req *pb.SetSecretRequest) error {
@@ -96,7 +182,7 @@ func validSecret(req *pb.SetSecretRequest) error {
 func secretsFit(all map[string]*pb.Secret) error {
 	size := 0
 	for _, secret := range all {
-		size += proto.Size(secret)
+		size += proto.Size(secrethistory.Current(secret))
 	}
 	if size > allSecretBytes {
 		return rpc.Errorf(rpc.ResourceExhausted, "the secrets would exceed %d MiB: remove some with `wasmatrix secret rm`",
@@ -212,7 +298,7 @@ func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStat
 func (c *secretService) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
 	all, staged := map[string]*pb.Secret{}, c.server.apps.stagedFor(spec)
 	for _, name := range fact.SecretsOf(spec) {
-		all[name] = c.server.fsm.Secret(name)
+		all[name] = secrethistory.Current(c.server.fsm.Secret(name))
 	}
 	for _, s := range staged {
 		if all[s.GetName()] != nil {
@@ -225,7 +311,8 @@ func (c *secretService) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret,
 	return all, nil
 }
 
-// renewer has instances take the new values of their secrets, during one leadership.
+// renewer has instances take the new values of their secrets during one leadership, and deletes
+// expired values.
 type renewer struct {
 	server *Server
 	lead   *lead
@@ -249,6 +336,9 @@ func (r renewer) run() {
 				look = renewalLook
 			}
 			again = time.After(look)
+			if err := s.secrets.expire(ctx); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn("could not delete expired values of secrets; retrying", "err", err)
+			}
 			for name := range view.Next(s.orderable) {
 				if _, taken := busy.LoadOrStore(name, true); !taken {
 					work.Go(func() { r.renewAll(name); busy.Delete(name) })

@@ -173,8 +173,11 @@ func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
 
 	n.Install(rig.Product{Node: old.Node, Client: product.Client})
-	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'mixed'"})
-	n.JSON(new(any), "deploy", "--timeout", "2m", "--route=/", secrets, dir)
+	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'mixed'", "live.env": "KEY=',a#b'"})
+	if r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir); !strings.Contains(r.Stderr, "too old to compare") {
+		t.Errorf("a deploy that may overwrite a secret: %v", r.Err())
+	}
+	n.JSON(new(any), "deploy", "--timeout", "2m", "--route=/", "--yes", secrets, dir)
 	if r := n.CLI("token", "create", "--app", "shop"); !strings.Contains(r.Stderr, "upgrade all nodes") {
 		t.Errorf("an old leader has created a token for an app: %v", r.Err())
 	}

@@ -278,6 +278,9 @@ func (a *newApp) initAndDeploy(grants string) string {
 	if err := os.WriteFile(filepath.Join(a.dir, "wasmatrix.yaml"), []byte(edited), 0o600); err != nil {
 		a.t.Fatal(err)
 	}
+	if strings.Contains(deploy, ".env.production.local") {
+		a.run("cp .env .env.production.local")
+	}
 	a.run(cmp.Or(deploy, "wasmatrix deploy")) // init names only a command with flags
 	return "http://" + n.IP + ":8080"
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	g "maragu.dev/gomponents"
@@ -95,6 +96,10 @@ func (v *visit) startRestore(req *pb.StartRestoreRequest) (started *pb.StartRest
 // askToRestore asks about the exact time of a plan, because "5m" means another one later.
 func askToRestore(v *visit, plan *pb.RestorePlan) g.Node {
 	then, undone := plan.GetAt().AsTime(), plan.GetUndoneMigrations()
+	secrets := "Its secrets stay as they are."
+	if names := plan.GetSecrets(); len(names) > 0 {
+		secrets = "With the release, these secrets get their earlier values: " + strings.Join(names, ", ") + "."
+	}
 	return g.Group{
 		card("plan", "What changes", h.P(mix("The data returns to ", at(&then), ", ", ago(&then), " ago.")),
 			showPlan(plan, v.classes())),
@@ -102,7 +107,7 @@ func askToRestore(v *visit, plan *pb.RestorePlan) g.Node {
 			g.If(len(undone) > 0, said("warn", "This undoes migrations: ", commas(undone, foreignCode), ". ",
 				either(plan.GetRelease() != 0, "The current code may need them, so return to the release of that time, too.",
 					"Code that needs them fails until the next deploy."))),
-			planEffects(plan), empty("The app is stopped meanwhile. Its secrets stay as they are."),
+			planEffects(plan), empty("The app is stopped meanwhile. "+secrets),
 			form("", hidden("id", v.callID()), hidden("to", then.Format(time.RFC3339Nano)),
 				g.If(plan.GetRelease() != 0, checkbox("with-release", fmt.Sprint("Also return to release ", plan.GetRelease()),
 					g.If(len(undone) > 0 || v.field("with-release") != "", h.Checked()))),

@@ -48,8 +48,9 @@ type translator struct {
 	spent     int // bytes, see spend
 }
 
-// Translate converts an app. The error is of the type [appfile.Problems].
-func Translate(app *App, opts Options) (*Translation, error) {
+// Translate converts an app. stored has the names of the secrets that the cluster has. The error is
+// of the type [appfile.Problems].
+func Translate(app *App, opts Options, stored ...string) (*Translation, error) {
 	t := &translator{Options: opts, app: app}
 	t.File, t.Origins = &appfile.File{App: appfile.FitName(app.Name.Value)}, map[string]Component{}
 	t.File.PrivateSubjects = app.Tool.PrivateSubjects
@@ -65,7 +66,7 @@ func Translate(app *App, opts Options) (*Translation, error) {
 	if err := t.Err(); err != nil {
 		return nil, err
 	}
-	t.resolveVariables()
+	t.resolveVariables(stored)
 	triggers := t.triggers()
 	for _, c := range app.Components {
 		t.component(t.withDependencies(c), triggers[c.ID.Value])

@@ -44,19 +44,21 @@ var (
 func nameIn(expression string) string { return strings.TrimSpace(expression[2 : len(expression)-2]) }
 
 // resolveVariables finds the values of the app's variables. The default of a secret variable is in
-// the manifest, and a secret can't be empty, so these stay plain values.
-func (t *translator) resolveVariables() {
+// the manifest, and a secret can't be empty, so these stay plain values. A stored secret comes
+// before the default.
+func (t *translator) resolveVariables(stored []string) {
 	t.variables = map[string]variable{}
 	for _, declared := range t.app.Variables {
 		name := declared.Name.Value
 		t.checkVariableName(name, declared.Name.Place)
 		v := variable{Variable: declared}
 		v.value, v.known = t.Lookup(name)
+		secret := t.File.App + "." + name
 		switch {
-		case !v.known && v.Default != nil:
+		case !v.known && v.Default != nil && (!v.Secret || !slices.Contains(stored, secret)):
 			v.value, v.known = *v.Default, true
 		case v.Secret && (v.value != "" || !v.known):
-			v.secret = t.File.App + "." + name
+			v.secret = secret
 		}
 		t.variables[name] = v
 	}

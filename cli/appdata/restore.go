@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -77,6 +79,10 @@ func (p *plan) restore(
 	if number != 0 { // otherwise the flag stays, because a deploy may end before the restore begins
 		req.WithRelease = true
 		what = fmt.Sprintf("its code to release %d and its data", number)
+		if names := planned.GetSecrets(); len(names) > 0 {
+			what = fmt.Sprintf("its code and the secrets %s to release %d, and its data", strings.Join(names, ", "), number)
+		}
+		deploy.NoteKeptSecrets(p.c, planned.GetKeptSecrets())
 	}
 	if p.c.Bool("plan") {
 		return p.report(result{Release: number}, "This would stop %s, and return %s to %s", p.App, what, moment.Exactly(p.At))

@@ -61,8 +61,8 @@ func (c *Client) confirmAfterDev() error {
 
 // readers are the commands that change nothing in a cluster, by their last word.
 var readers = []string{
-	"ca", "debug", "events", "get", "inspect", "login", "logs", "ls", "members", "ps", "releases", "routes", "save", "status", "top",
-	"ui", "verify",
+	"ca", "debug", "events", "get", "inspect", "login", "logs", "ls", "members", "preview-password", "ps", "releases", "routes",
+	"save", "status", "top", "ui", "verify",
 }
 
 // changedDevApp returns the app of `wasmatrix dev` that the command may change in the cluster of

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -23,6 +24,16 @@ type appSecret struct {
 	variable string
 	place    appfile.Place
 	advice   string // how to give the deploy a value
+	howToEnd string // how to deploy without the secret
+	inFile   string // its name in an env file, if that isn't variable
+	emptied  bool   // the deploy has an empty value for it
+	optional bool   // the app runs without it
+	idle     bool   // the current release doesn't use its stored value
+
+	// These come from [Source.compareSecrets].
+	same    bool // the cluster has that value
+	guarded bool // the user must agree to the change
+	unknown bool // the cluster hasn't compared it
 }
 
 // absentSecrets returns the app's own secrets that the cluster doesn't have.
@@ -37,26 +48,88 @@ func (a *Source) absentSecrets(ctx context.Context, c *client.Client) ([]appSecr
 }
 
 // CheckOwnSecrets returns an error if some of the app's own secrets have no value, with the name
-// of one of them.
+// of one of them. It is an error, too, if the deploy empties one that has a value: a secret can't
+// be empty, and a variable that CI has failed to fill must not switch a password off.
 func (a *Source) CheckOwnSecrets(ctx context.Context, c *client.Client) (lacks string, err error) {
 	absent, err := a.absentSecrets(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	var problems appfile.Problems
-	for _, s := range absent {
-		if s.value == "" {
-			lacks, problems = s.name, append(problems, appfile.Problem{
-				Place: s.place,
-				Message: fmt.Sprintf("variable %s is required; %s, or run `wasmatrix secret set %s`",
-					s.variable, s.advice, s.name),
-			})
+	var report appfile.Report
+	for _, s := range a.secrets {
+		switch stored := !slices.Contains(absent, s); {
+		case stored && s.emptied:
+			report.Reject(s.place, "variable %s is empty, but the app would keep the value of the secret %s; to end it, %s; "+
+				"to keep it, pass no value", s.variable, s.name, s.howToEnd)
+		case !stored && s.value == "" && !s.optional && a.preview == nil: // a preview runs without those that it lacks
+			lacks = s.name
+			report.Reject(s.place, "variable %s is required; %s, or run `wasmatrix secret set %s`", s.variable, s.advice, s.name)
 		}
 	}
-	if len(problems) > 0 {
-		return lacks, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
+	if err := report.Err(); err != nil {
+		return lacks, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	return "", nil
+}
+
+// compareSecrets asks the cluster what the values of a deploy would change. If the token may not
+// know, it marks them as unknown.
+func (a *Source) compareSecrets(ctx context.Context, c *client.Client) error {
+	absent, err := a.absentSecrets(ctx, c)
+	if err != nil {
+		return err
+	}
+	refused := false
+	for n := range a.secrets {
+		s := &a.secrets[n]
+		if s.value == "" || slices.Contains(absent, *s) {
+			continue
+		}
+		if refused {
+			s.unknown = true
+			continue
+		}
+		resp, err := client.Ask(ctx, c, c.Secrets.CompareSecret, &pb.CompareSecretRequest{Name: s.name, Value: s.value})
+		switch {
+		case err == nil:
+			s.same, s.guarded, s.unknown = !resp.GetDiffers(), resp.GetGuarded(), false
+		case rpc.UnknownMethod(err): // an older leader records no origins
+			s.guarded, s.unknown = true, true
+		case rpc.CodeOf(err) == rpc.PermissionDenied:
+			s.unknown, refused = true, true
+		default:
+			return fmt.Errorf("compare the secret %s: %w", s.name, err)
+		}
+	}
+	return nil
+}
+
+// secretNames returns the names of the secrets with a value for which a condition holds.
+func (a *Source) secretNames(matches func(appSecret) bool) (names []string) {
+	for _, s := range a.givenSecrets() {
+		if matches(s) {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+// changingSecrets returns the names of the secrets that are known to get a new value.
+func (a *Source) changingSecrets() []string {
+	return a.secretNames(func(s appSecret) bool { return !s.same && !s.unknown })
+}
+
+// overwrittenSecrets names the secrets whose values a deploy must not replace without asking.
+func (a *Source) overwrittenSecrets() (all []caution) {
+	if names := a.secretNames(func(s appSecret) bool { return s.guarded && !s.unknown }); len(names) > 0 && !a.isDev() {
+		all = append(all, caution{"the deploy overwrites secrets that were set in another way, such as `secret set`: " +
+			strings.Join(names, ", ") + "; to keep the stored values, deploy without these variables", required})
+	}
+	if names := a.secretNames(func(s appSecret) bool { return s.guarded && s.unknown }); len(names) > 0 {
+		all = append(all, caution{"the deploy may overwrite secrets, and the leader is too old to compare them: " +
+			strings.Join(names, ", ") + "; to keep the stored values, deploy without these variables", required})
+	}
+	return all
 }
 
 // planRelease asks what a release would change. It leaves out the secrets that only the deploy
@@ -66,7 +139,7 @@ func (r *Resolved) planRelease(ctx context.Context, c *client.Client) (*pb.PlanR
 	if err != nil {
 		return nil, err
 	}
-	req := proto.CloneOf(&pb.PlanReleaseRequest{App: r.source.App, Components: r.Components})
+	req := proto.CloneOf(&pb.PlanReleaseRequest{App: r.source.App, Components: r.Components, Secrets: r.source.changingSecrets()})
 	for _, component := range req.GetComponents() {
 		maps.DeleteFunc(component.GetSpec().GetSecrets(), func(_, name string) bool {
 			return slices.ContainsFunc(absent, func(s appSecret) bool { return s.name == name })
@@ -85,7 +158,9 @@ func (a *Source) givenSecrets() []appSecret {
 func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest, o *Outcome) error {
 	given := r.source.givenSecrets()
 	for _, s := range given {
-		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{Name: s.name, Value: s.value, Version: uuid.NewString()})
+		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{
+			Name: s.name, Value: s.value, Version: uuid.NewString(), Deployed: true, ReplaceGuarded: s.guarded,
+		})
 	}
 	created, err := r.createSecrets(ctx, c, req.GetSecrets())
 	if err == nil {
@@ -97,7 +172,7 @@ func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req
 		}
 		return err
 	}
-	// The leader has stored them, unless no component has changed or it has an earlier version.
+	// This asks which ones the release has stored. A leader of version 0.7 stores the others only now.
 	for n, s := range req.GetSecrets() {
 		resp, err := client.Ask(ctx, c, c.Secrets.SetSecret, s)
 		if err != nil {

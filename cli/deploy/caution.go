@@ -43,7 +43,7 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 	if !r.source.isDev() {
 		all = slices.Concat(r.otherProject(), all)
 	}
-	all = append(all, r.source.unusedDotEnv(c.StringSlice("env-file"))...)
+	all = append(all, r.source.variableCautions(c.Context)...)
 	if names := r.source.overridden; len(names) > 0 {
 		all = append(all, caution{"the environment overrides these variables of --env-file: " + strings.Join(names, ", ") +
 			"; unset them to use the file, or pass their values with --set", required})

@@ -49,6 +49,9 @@ func changeLines(out output.Screen, r *pb.Release) string {
 			}
 			b.WriteString("\n    " + output.Clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))
 		}
+		for _, name := range r.GetChanges()[n].GetSecrets() {
+			b.WriteString("\n    secret " + output.Clean(name) + ": changed")
+		}
 		b.WriteString("\n")
 	}
 	return b.String()

@@ -33,7 +33,10 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if err := r.openPreview(ctx, c); err != nil {
 		return o, err
 	}
-	o.preview = r.previewed()
+	o.preview = r.previewed(c.IO)
+	if err := r.source.compareSecrets(ctx, c); err != nil {
+		return o, err
+	}
 	work, err := r.planMigrations(ctx, c)
 	if err != nil {
 		return o, err

@@ -16,7 +16,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // hasAppSecrets matches an app file with that setting. The setting decides the syntax of
@@ -52,7 +51,7 @@ func (a *Source) declareAppSecrets(c *cli.Context, unusedSet map[string]string) 
 	given := map[string]string{}
 	if len(places) > 0 && c.Command.Name == "dev" && !c.IsSet("env-file") {
 		a.Inputs = append(a.Inputs, a.Local(".env"))
-		if given, err = parseEnvFiles(existing(a.dir, ".env"), a.parseProjectEnv); err != nil {
+		if given, err = parseEnvFiles(existing(a.dir, ".env"), a.checked(parseDotEnv)); err != nil {
 			return err
 		}
 	}
@@ -63,30 +62,8 @@ func (a *Source) declareAppSecrets(c *cli.Context, unusedSet map[string]string) 
 			given[variable], _ = a.Variable(variable)
 		}
 	}
-	if err := checkDecrypted(given); err != nil {
-		return err
-	}
-	return a.addSecrets(places, given, "pass it with `--env-file .env` or another file")
-}
-
-// ciphertext matches a value that dotenvx has encrypted.
-var ciphertext = regexp.MustCompile(`^encrypted:B[A-Za-z0-9+/]+=*$`)
-
-// checkDecrypted returns an error if the app would get a ciphertext, which may be public, as
-// its password.
-func checkDecrypted(variables map[string]string) error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool {
-		return !ciphertext.MatchString(variables[name])
-	})
-	if len(names) == 0 {
-		return nil
-	}
-	return rpc.Errorf(rpc.InvalidRequest, "dotenvx has encrypted the values of %s; name each such file in this way: "+
-		"--env-file <(npx @dotenvx/dotenvx decrypt --stdout -f .env)", strings.Join(names, ", "))
-}
-
-func (a *Source) parseProjectEnv(name string, text []byte) (map[string]string, error) {
-	return a.parseEnvOf("dotenv", "dotenv-expand", name, text)
+	return a.addSecrets(places, given, "pass it with `--env-file FILE`",
+		"take %s out of app-secrets, deploy, and run `wasmatrix secret rm %s`")
 }
 
 // assignedBy returns the variables in a component's env and secret.
@@ -103,13 +80,23 @@ func (a *Source) OwnsSecret(name string) bool {
 	return slices.ContainsFunc(a.secrets, func(s appSecret) bool { return s.name == name })
 }
 
+// variableCautions names the values that a deploy would drop or overwrite.
+func (a *Source) variableCautions(c *cli.Context) []caution {
+	all := slices.Concat(a.overwrittenSecrets(), a.returningSecrets(), a.unusedDotEnv(c.StringSlice("env-file")))
+	// A preview also sets the variables in env, so [Source.CheckUnused] can't decide for it.
+	if a.preview != nil && len(a.Unused) > 0 && (!c.Bool("build") || len(a.Builders()) == 0) {
+		all = append(all, caution{"--set " + strings.Join(a.Unused, ", ") + ": the app file has no such variable", required})
+	}
+	return all
+}
+
 // unusedDotEnv names the .env files that a program would read outside of a cluster. Without their
 // variables, it may run without its password.
 func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 	if a.IsTranslated() {
-		return nil
+		return a.unusedSpinVariables()
 	}
-	used, severity := slices.Clone(a.inserted), noted
+	used, readsEnv := slices.Clone(a.inserted), len(a.secrets) > 0
 	var paths, others, minor, mounted []string
 	for _, c := range a.Components {
 		used = append(used, assignedBy(c)...)
@@ -125,9 +112,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 				}
 			}
 		}
-		if c.Text("project") != "" || len(a.secrets) > 0 {
-			severity = required
-		}
+		readsEnv = readsEnv || c.Text("project") != ""
 		for _, given := range c.Get("files").Words {
 			dir := a.Local(spec.ParseDirectory(given).Dir)
 			mounted = slices.Concat(mounted, []string{dir}, existing(dir, upload.EnvFiles(dir)...))
@@ -135,11 +120,11 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 	}
 	check := func(file string, variables map[string]string, severity level) {
 		lost := slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool {
-			return variables[name] == "" || slices.Contains(used, name)
+			return variables[name] == "" || slices.Contains(used, name) || strings.HasPrefix(name, "WASMATRIX_")
 		})
 		if used = append(used, lost...); len(lost) > 0 {
 			all = append(all, caution{fmt.Sprintf("the app runs without these variables of %s: %s; list them in `app-secrets` "+
-				"and deploy with --env-file, or set them in `env`", file, strings.Join(lost, ", ")), severity})
+				"and deploy with --env-file, or set them in `env`, where \"\" leaves one out", file, strings.Join(lost, ", ")), severity})
 		}
 	}
 	seen := map[string]bool{}
@@ -148,22 +133,19 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 			continue
 		}
 		seen[path] = true
+		severity := required
+		if slices.Contains(minor, path) && !isAmong(path, envFiles) {
+			severity = noted
+		}
 		variables, err := upload.PeekAtEnvFile(path)
 		if err != nil {
-			all = append(all, caution{fmt.Sprintf("the app may lack variables of %s: %s", path, err), noted})
+			all = append(all, caution{fmt.Sprintf("the app may lack variables of %s: %s", path, err), severity})
 		}
-		if slices.Contains(minor, path) && !isAmong(path, envFiles) {
-			check(path, variables, noted)
-		} else {
-			check(path, variables, severity)
-		}
-		if slices.Contains(paths, path) && len(a.secrets) > 0 && len(envFiles) == 0 && !a.isDev() {
-			all = append(all, caution{fmt.Sprintf("%s isn't used, so the secrets keep their values; "+
-				"to store its values, add --env-file %[1]s", path), noted})
-		}
+		check(path, variables, severity)
 	}
-	if severity == required {
-		check("--env-file", a.fromFiles, severity)
+	hasGuests := slices.ContainsFunc(a.Components, func(c appfile.Component) bool { return c.Text("module") != "" })
+	if readsEnv || hasGuests && len(a.Builders()) == 0 { // a build gets all variables
+		check("--env-file", a.fromFiles, required)
 	}
 	return all
 }

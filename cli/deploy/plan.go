@@ -27,15 +27,20 @@ type planned struct {
 	// What the user may not want, such as access to the data of another app.
 	Cautions []string `json:"cautions,omitempty"`
 	// Only Spin and Workers apps, and deploys that bring secrets, have these: the permissions by
-	// component and provider, and the names of the secrets that would be stored.
+	// component and provider, and the names of the secrets that would get a new value.
 	Grants  map[string]map[string][]string `json:"grants,omitempty"`
 	Secrets []string                       `json:"secrets,omitempty"`
+	// The secrets that may get a new value. Comparing them needs a token that can set them.
+	UncomparedSecrets []string `json:"uncompared_secrets,omitempty"`
 }
 
 // Plan prints what a deploy would change. It returns an error if that doesn't fit.
 func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	if p := r.source.preview; p != nil && !p.isReady() {
 		return r.planNewPreview(c)
+	}
+	if err := r.source.compareSecrets(ctx, c); err != nil {
+		return err
 	}
 	resp, err := r.planRelease(ctx, c)
 	if err != nil {
@@ -56,6 +61,8 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 		App: r.source.App, Changed: next != nil || len(pending) > 0, Changes: api.FromRelease(next).Changes,
 		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{}, Cautions: announce(c, r.cautions(ctx, c, all)),
 	}
+	p.Secrets, p.UncomparedSecrets = r.source.changingSecrets(), r.source.secretNames(func(s appSecret) bool { return s.unknown })
+	p.Changed = p.Changed || len(p.Secrets) > 0
 	if warning := resp.GetFailoverWarning(); warning != "" {
 		p.Cautions = append(p.Cautions, announce(c, []caution{{warning, noted}})...)
 	}
@@ -75,6 +82,9 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 		return rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
 	case err == nil && p.Changed && c.Bool("exit-code"):
 		return &exit.Error{Code: exit.Different}
+	case err == nil && len(p.UncomparedSecrets) > 0 && c.Bool("exit-code"):
+		return rpc.Errorf(rpc.PermissionDenied, "--exit-code can't tell whether these secrets would change: %s; that needs a token "+
+			"with the role operator, or a plan without their values", strings.Join(p.UncomparedSecrets, ", "))
 	}
 	return err
 }
@@ -88,9 +98,6 @@ func (p *planned) addGrants(r *Resolved) {
 			grants[id] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(grants[id], g.GetPermissions()))))
 		}
 		p.Grants[c.GetName()] = grants
-	}
-	for _, s := range r.source.givenSecrets() {
-		p.Secrets = append(p.Secrets, s.name)
 	}
 }
 
@@ -106,7 +113,10 @@ func (p *planned) grantsText() (text string) {
 		}
 	}
 	for _, name := range p.Secrets {
-		text += "> secret " + name + "\n"
+		text += "> secret " + name + ": new value\n"
+	}
+	for _, name := range p.UncomparedSecrets {
+		text += "> secret " + name + ": not compared\n"
 	}
 	return text
 }
@@ -116,8 +126,8 @@ func (p *planned) text(out output.Screen, next *pb.Release) (text string) {
 		text += "> migration " + output.Clean(name) + "\n"
 	}
 	switch text += changeLines(out, next); {
-	case !p.Changed && len(p.Secrets) > 0:
-		return p.App + " runs like this already, unless a secret has another value. A plan can't compare these values.\n"
+	case !p.Changed && len(p.UncomparedSecrets) > 0:
+		return p.App + " runs like this already, unless a secret has another value. Only an operator can compare these.\n"
 	case !p.Changed:
 		return p.App + " runs like this already.\n"
 	case next == nil:

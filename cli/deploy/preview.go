@@ -3,11 +3,13 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
+	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -39,6 +41,8 @@ type previewed struct {
 	User     string   `json:"user,omitempty"`
 	Password string   `json:"password,omitempty"`
 	LeftOut  []string `json:"left_out"`
+	// The command that prints the password. The deploy itself shows it only on a terminal.
+	PasswordCommand string `json:"password_command,omitempty"`
 }
 
 // previewFrom returns nil unless a command deploys a preview.
@@ -131,7 +135,7 @@ func (r *Resolved) setPreviewVariables(ctx context.Context, c *client.Client, ho
 		env[urlVariable] = own
 		s.Env = env
 	}
-	noteUnused(c.IO, left)
+	a.Unused = left
 }
 
 // openPreview waits until the preview has its data.
@@ -180,7 +184,7 @@ func (r *Resolved) planNewPreview(c *client.Client) (err error) {
 }
 
 // previewed returns nil unless the app is a preview.
-func (r *Resolved) previewed() *previewed {
+func (r *Resolved) previewed(user output.IO) *previewed {
 	p := r.source.preview
 	if p == nil {
 		return nil
@@ -189,7 +193,15 @@ func (r *Resolved) previewed() *previewed {
 	if p.known.GetPassword() != "" && slices.ContainsFunc(r.Components, func(c *pb.Component) bool {
 		return c.GetSpec().GetBasicAuth() == preview.PasswordOf(r.source.App)
 	}) {
-		shown.User, shown.Password = preview.User, p.known.GetPassword()
+		shown.User = preview.User
+		name, err := syntax.Quote(p.name, syntax.LangBash)
+		if err != nil {
+			name = "NAME"
+		}
+		shown.PasswordCommand = "wasmatrix app preview-password " + p.of + " " + name
+		if output.ScreenOf(user.Out).Terminal && os.Getenv("CI") == "" { // some CI systems record a terminal
+			shown.Password = p.known.GetPassword()
+		}
 	}
 	return shown
 }
@@ -201,6 +213,8 @@ func (p *previewed) lines() (all []string) {
 	}
 	if p.Password != "" {
 		all = append(all, fmt.Sprintf("Sign in as %s with the password %s", p.User, p.Password))
+	} else if p.PasswordCommand != "" {
+		all = append(all, fmt.Sprintf("Sign in as %s with the password that this command prints: %s", p.User, p.PasswordCommand))
 	}
 	return append(all, fmt.Sprintf("Without another deploy, the preview is removed with its data at %s.",
 		output.Moment(p.ExpiresAt)))

@@ -150,6 +150,7 @@ func CarryOutRelease(
 	}
 	req.ReleaseId, req.DeployedBy = id.String(), LocalUser()
 	started, err := startRelease(ctx, c, req)
+	NoteKeptSecrets(c, started.GetKeptSecrets())
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
 		return r, false, err
 	}
@@ -166,6 +167,14 @@ func CarryOutRelease(
 		return r, false, releaseFailure(r)
 	}
 	return r, true, nil
+}
+
+// NoteKeptSecrets names the secrets that don't return to their earlier values with a release.
+func NoteKeptSecrets(c *client.Client, names []string) {
+	if len(names) > 0 {
+		c.IO.Remark("these secrets keep their values, because they were set by hand since then, or the earlier values are gone: %s; "+
+			"`wasmatrix secret undo NAME` takes back the last change of one", strings.Join(names, ", "))
+	}
 }
 
 // LocalUser returns the name to record for a caller without a token.

@@ -62,6 +62,9 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			return nil, err
 		}
 	}
+	if err := a.adaptSpin(ctx, c); err != nil {
+		return nil, err
+	}
 	a.noteSpin(c)
 	for _, note := range a.notes {
 		c.IO.Remark("%s", note)

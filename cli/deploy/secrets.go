@@ -17,8 +17,9 @@ import (
 // CheckSecrets returns an error that names all secrets that an app needs and the cluster lacks. It
 // reads no module, so it can come before the builds.
 func CheckSecrets(ctx context.Context, c *client.Client, a *Source) error {
-	if a.preview != nil { // it runs without those that it lacks
-		return nil
+	if a.preview != nil {
+		_, err := a.CheckOwnSecrets(ctx, c)
+		return err
 	}
 	err := a.checkSecrets(ctx, c)
 	if err != nil && rpc.CodeOf(err) == rpc.InvalidRequest { // a token for other apps sees none of them

@@ -21,7 +21,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/oci"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -48,15 +47,17 @@ type Source struct {
 	// Drafts is set only by dev.
 	Drafts migrations.Drafts
 
-	notes      []string          // about the files with variables
-	fromFiles  map[string]string // the variables of --env-file
-	ambiguous  map[string]string // those that dotenv reads in another way, with our own reading
-	overridden []string          // those of them that have another value in the environment
-	inserted   []string          // the variables whose values the app file has taken
+	notes      []string                // about the files with variables
+	fromFiles  map[string]string       // the variables of --env-file
+	overridden []string                // those of them that have another value in the environment
+	inserted   []string                // the variables whose values the app file has taken
+	misread    map[string]misreadValue // by variable
 	secrets    []appSecret
 	preview    *asPreview        // nil unless it is deployed as a preview
 	worker     *worker           // nil unless it is a Workers app
 	spin       *spin.Translation // nil unless it is a Spin app
+	spinApp    *spin.App         // what that was translated from
+	spinSet    map[string]string // the variables of --set for it
 	image      *spinImage        // nil unless that app is in a registry
 }
 
@@ -97,12 +98,10 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	if err != nil {
 		return nil, usage.Errorf(c, "read the app file: %s%s", err, oci.Hint(path))
 	}
-	a := &Source{dir: filepath.Dir(path), ambiguous: map[string]string{}, preview: previewFrom(c)}
+	a := &Source{dir: filepath.Dir(path), preview: previewFrom(c)}
 	parse := appfile.ParseEnv
-	if isWrangler(path, text) {
-		parse = a.parseDotEnv
-	} else if hasAppSecrets.Match(text) {
-		parse = a.parseProjectEnv
+	if isWrangler(path, text) || hasAppSecrets.Match(text) {
+		parse = parseDotEnv
 	}
 	set, err := a.readVariables(c, parse)
 	if err != nil {
@@ -155,12 +154,6 @@ func (a *Source) CheckUnused(c *cli.Context) error {
 	return usage.Errorf(c, "--set %s: the app file has no such variable; %s", strings.Join(a.Unused, ", "), advice)
 }
 
-func noteUnused(out output.IO, names []string) {
-	if len(names) > 0 {
-		out.Remark("--set %s: the app file has no such variable", strings.Join(names, ", "))
-	}
-}
-
 // IsTranslated reports whether the app has the file of another tool: Spin or wrangler.
 func (a *Source) IsTranslated() bool { return a.spin != nil || a.worker != nil }
 
@@ -180,7 +173,7 @@ func (a *Source) readVariables(c *cli.Context, parse envParser) (set map[string]
 	if set, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
 		return nil, err
 	}
-	a.fromFiles, err = parseEnvFiles(c.StringSlice("env-file"), parse)
+	a.fromFiles, err = parseEnvFiles(c.StringSlice("env-file"), a.checked(parse))
 	if unread, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, usage.Errorf(c, "--env-file: %s", unread)
 	} else if err != nil {

@@ -18,6 +18,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -34,24 +36,100 @@ func (a *Source) readSpin(path string, text []byte, set map[string]string) error
 	if err != nil {
 		return err
 	}
-	return a.translateSpin(app, opts)
+	return a.takeSpin(app, set)
 }
 
-func (a *Source) translateSpin(app *spin.App, opts spin.Options) (err error) {
+// takeSpin makes an app file of a Spin app. It removes the variables that the app has from set.
+func (a *Source) takeSpin(app *spin.App, set map[string]string) error {
 	if name := appfile.FitName(app.Name.Value); a.preview != nil && app.Name.Value != "" {
 		app.Name.Value = a.preview.rename(name, name)
 	}
-	if a.spin, err = spin.Translate(app, opts); err != nil {
+	a.spinApp, a.spinSet = app, maps.Clone(set)
+	return a.translateSpin(set, nil)
+}
+
+// translateSpin translates the app, for a cluster that has the secrets with some names.
+func (a *Source) translateSpin(set map[string]string, stored []string) (err error) {
+	if a.spin, err = spin.Translate(a.spinApp, a.spinOptions(set), stored...); err != nil {
 		return err
 	}
-	a.File = a.spin.File
+	a.File, a.secrets = a.spin.File, nil
 	for _, s := range a.spin.Secrets {
+		name := spin.EnvName(s.Variable.Value)
 		a.secrets = append(a.secrets, appSecret{
-			name: s.Name, value: s.Value, variable: s.Variable.Value, place: s.Variable.Place,
-			advice: "set " + spin.EnvName(s.Variable.Value),
+			name: s.Name, value: s.Value, variable: s.Variable.Value, inFile: name, place: s.Variable.Place, advice: "set " + name,
+		})
+	}
+	return a.checkValues()
+}
+
+// adaptSpin translates a Spin app again with the cluster's secrets, so that a secret variable that
+// has got a value doesn't return to its default.
+func (a *Source) adaptSpin(ctx context.Context, c *client.Client) error {
+	if a.spin == nil || !slices.ContainsFunc(a.spinApp.Variables, func(v spin.Variable) bool { return v.Secret }) {
+		return nil
+	}
+	all, err := c.FetchSecrets(ctx, "")
+	if err != nil {
+		return err
+	}
+	var stored []string
+	for _, s := range all {
+		stored = append(stored, s.GetName())
+	}
+	if err := a.translateSpin(maps.Clone(a.spinSet), stored); err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return a.markIdleSecrets(ctx, c, all)
+}
+
+// markIdleSecrets finds the stored secrets that the current release has left out, as it does for
+// an empty value.
+func (a *Source) markIdleSecrets(ctx context.Context, c *client.Client, stored []*pb.SecretStatus) error {
+	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: a.App, Brief: true})
+	if err != nil || len(resp.GetApps()) == 0 || resp.GetApps()[0].GetCurrent() == 0 {
+		return err
+	}
+	app := resp.GetApps()[0]
+	for n, s := range a.secrets {
+		used := slices.ContainsFunc(app.GetComponents(), func(c *pb.Component) bool {
+			return slices.Contains(fact.SecretsOf(c.GetSpec()), s.name)
+		})
+		a.secrets[n].idle = !used && s.value == "" && slices.ContainsFunc(stored, func(other *pb.SecretStatus) bool {
+			return other.GetName() == s.name && other.GetChangedAt().AsTime().Before(app.GetReleases()[0].GetStartedAt().AsTime())
 		})
 	}
 	return nil
+}
+
+// returningSecrets names the variables that would get a value back that a deploy has ended.
+func (a *Source) returningSecrets() (all []caution) {
+	for _, s := range a.secrets {
+		if s.idle {
+			all = append(all, caution{fmt.Sprintf("variable %s gets the value of the secret %s, which the current release doesn't use; "+
+				"pass a value, or run `wasmatrix secret rm %[2]s`", s.variable, s.name), required})
+		}
+	}
+	return all
+}
+
+// unusedSpinVariables names the lines of --env-file that are meant for a Spin app, and set none of
+// its variables. After such a typo, a password would keep its default.
+func (a *Source) unusedSpinVariables() []caution {
+	if a.spin == nil {
+		return nil
+	}
+	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(a.fromFiles)), func(name string) bool {
+		isNamed := func(v spin.Variable) bool { return strings.EqualFold(name, v.Name.Value) }
+		isSet := func(v spin.Variable) bool { return name == spin.EnvName(v.Name.Value) }
+		meant := strings.HasPrefix(name, spin.EnvName("")) || slices.ContainsFunc(a.spinApp.Variables, isNamed)
+		return !meant || slices.ContainsFunc(a.spinApp.Variables, isSet)
+	})
+	if len(lost) == 0 {
+		return nil
+	}
+	return []caution{{"the app runs without these variables of --env-file: " + strings.Join(lost, ", ") +
+		"; write SPIN_VARIABLE_NAME for a variable in [variables]", required}}
 }
 
 func (a *Source) spinOptions(set map[string]string) spin.Options {
@@ -120,7 +198,7 @@ func (r *Resolved) addSpin(ctx context.Context, c *client.Client, one appCompone
 	}
 	at := origin.Files.Mounts[0].Source.Place
 	if len(found) == 0 {
-		c.IO.Note("%s: files: no file matches, so the guest gets none", at)
+		return appfile.Problems{{Place: at, Message: "files: no file matches; build the files, or remove the setting"}}
 	}
 	dir, err := os.MkdirTemp("", "wasmatrix-spin-*")
 	if err != nil {

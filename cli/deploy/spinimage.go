@@ -60,7 +60,7 @@ func Open(ctx context.Context, c *client.Client, given string) (*Source, error) 
 	opts := a.spinOptions(set)
 	app, err := spin.ParseLocked(strings.TrimPrefix(given, oci.Scheme), text, opts)
 	if err == nil {
-		err = a.translateSpin(app.App, opts)
+		err = a.takeSpin(app.App, set)
 	}
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,53 +15,21 @@ import (
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// reference matches what wrangler replaces with other variables in .env files.
-var reference = regexp.MustCompile(`\$[{A-Za-z_]`)
-
-// parseDotEnv reads a file with the variables of a Worker.
-func (a *Source) parseDotEnv(name string, text []byte) (map[string]string, error) {
-	return a.parseEnvOf("wrangler", "wrangler dev", name, text)
-}
-
-// parseEnvOf reads a file for a tool with dotenv's syntax. It notes the values that other commands
-// would read in another way, because a password that is cut at a # fails much later.
-func (a *Source) parseEnvOf(tool, expander, name string, text []byte) (map[string]string, error) {
+// parseDotEnv reads a file with dotenv's syntax. A line that dotenv would skip is an error, because
+// it may be a variable with a typo, or the rest of a key.
+func parseDotEnv(name string, text []byte) (map[string]string, error) {
 	all, skipped, err := wrangler.ParseDotEnv(name, text)
-	if len(skipped) > 0 && len(all) == 0 {
-		return nil, appfile.Problems{{Place: skipped[0], Message: `write KEY=VALUE, KEY="VALUE" or a # comment`}}
-	} else if len(skipped) > 0 {
-		a.notef("%s: lines without KEY=VALUE are skipped", skipped[0])
-	}
-	ours, _ := appfile.ParseEnv(name, text) // without a result, there is nothing to compare
-	for _, variable := range slices.Sorted(maps.Keys(all)) {
-		delete(a.ambiguous, variable) // a later file wins
-		if value, ok := ours[variable]; ok && value != all[variable] {
-			a.ambiguous[variable] = value
-			a.notef(`%s: to %s, # begins a comment, and only \n and \r are escapes; single quotes keep the value of %s as it is`,
-				name, tool, variable)
-		}
-		if strings.HasPrefix(filepath.Base(name), ".env") && reference.MatchString(all[variable]) {
-			a.notef("%s: the $ in %s is plain text here, but `%s` would insert a variable", name, variable, expander)
-		}
+	if len(skipped) > 0 {
+		return nil, appfile.Problems{{
+			Place: skipped[0], Message: `write KEY=VALUE, KEY="VALUE" or a # comment; a value with several lines needs quotes`,
+		}}
 	}
 	return all, err
-}
-
-// keepSyntax gives secrets the values that version 0.3 has read in --env-file. It reports whether
-// later deploys may need that, too.
-func (a *Source) keepSyntax(user output.IO) bool {
-	for n, s := range a.secrets {
-		if value, ok := a.ambiguous[s.variable]; ok && s.value == a.fromFiles[s.variable] {
-			a.secrets[n].value = value
-			user.Remark("%s keeps the meaning that version 0.3 has given it, and not that of wrangler", s.variable)
-		}
-	}
-	return len(a.fromFiles) == 0 || len(a.ambiguous) > 0
 }
 
 // environmentOf returns the environment that the command line or wrangler's variable chooses, and
@@ -102,7 +69,7 @@ func (a *Source) readDevVars(project, environment string) (map[string]string, er
 			a.Inputs = append(a.Inputs, filepath.Join(project, name))
 		}
 		if found := existing(project, names...); len(found) > 0 {
-			return parseEnvFiles(found, a.parseDotEnv)
+			return parseEnvFiles(found, a.checked(parseDotEnv))
 		}
 	}
 	return map[string]string{}, nil
@@ -129,15 +96,38 @@ func (a *Source) declareSecrets(given map[string]string) error {
 			places[variable] = appfile.Place{File: "--env-file"}
 		}
 	}
-	return a.addSecrets(places, given, "add it to an --env-file")
+	err := a.addSecrets(places, given, "add it to an --env-file", "deploy with --without %s, and run `wasmatrix secret rm %s`")
+	for n, s := range a.secrets {
+		_, required := a.worker.Secrets[s.variable]
+		a.secrets[n].optional = s.emptied && !required
+	}
+	return err
 }
 
-// addSecrets gives the app a secret APP.VARIABLE for each variable that has a place.
-func (a *Source) addSecrets(places map[string]appfile.Place, given map[string]string, advice string) error {
+// checkShadowed returns an error if a secret of a Worker would hide a variable of --set. secrets
+// has their names by variable.
+func (a *Source) checkShadowed(secrets map[string]string) error {
+	for _, variable := range slices.Sorted(maps.Keys(a.worker.options.Variables)) {
+		if name := secrets[variable]; name != "" && !a.isDev() {
+			return rpc.Errorf(rpc.InvalidRequest, "--set %s has no effect, because the secret %s replaces that variable; "+
+				"pass the value with --env-file, or run `wasmatrix secret set %[2]s`", variable, name)
+		}
+	}
+	return nil
+}
+
+// addSecrets gives the app a secret APP.VARIABLE for each variable that has a place. howToEnd is a
+// format with the variable and the name of its secret.
+func (a *Source) addSecrets(places map[string]appfile.Place, given map[string]string, advice, howToEnd string) error {
 	var report appfile.Report
 	for _, variable := range slices.Sorted(maps.Keys(places)) {
-		s := appSecret{name: a.App + "." + variable, value: given[variable], variable: variable, place: places[variable]}
-		if s.advice = advice; !fact.ValidName(s.name) {
+		value, isGiven := given[variable]
+		s := appSecret{
+			name: a.App + "." + variable, value: value, emptied: isGiven && value == "", variable: variable, place: places[variable],
+			advice: advice,
+		}
+		s.howToEnd = fmt.Sprintf(howToEnd, variable, s.name)
+		if !fact.ValidName(s.name) && !s.emptied {
 			report.Reject(s.place, "%.80s can't be the name of a secret; want up to 64 letters, digits, dots, dashes or underscores, "+
 				"with a letter or digit at the end", s.name)
 		} else if err := fact.ValidateSecret(s.name, s.value); s.value != "" && err != nil {
@@ -145,5 +135,8 @@ func (a *Source) addSecrets(places map[string]appfile.Place, given map[string]st
 		}
 		a.secrets = append(a.secrets, s)
 	}
-	return report.Err()
+	if err := report.Err(); err != nil {
+		return err
+	}
+	return a.checkValues()
 }

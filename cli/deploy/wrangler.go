@@ -111,15 +111,16 @@ func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[st
 		}
 		maps.Copy(opts.Variables, secrets)
 		secrets = nil
+		a.noteMisread(opts.Variables)
 	}
 	maps.Copy(opts.Variables, set)
 	a.worker, w.options, w.path, w.text = w, opts, path, text
 	if err := a.translate(); err != nil {
 		return err
 	}
-	maps.DeleteFunc(secrets, func(name, value string) bool {
+	maps.DeleteFunc(secrets, func(name, _ string) bool {
 		_, isSet := set[name]
-		return isSet || value == "" || slices.Contains(w.Unwanted, name)
+		return isSet || slices.Contains(w.Unwanted, name)
 	})
 	clear(set)
 	return a.declareSecrets(secrets)
@@ -174,9 +175,6 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 	}
 	is := r.provenance
 	is.Without, is.Routes, is.Stores = w.Unwanted, w.OtherRoutes, w.Stores
-	if was.GetKeptSyntax() || was == nil && r.deployed().GetCurrent() > 0 {
-		is.KeptSyntax = a.keepSyntax(c.IO)
-	}
 	for id, name := range w.options.Earlier.Stores { // a binding that is left out may return
 		if w.Stores[id] == "" && len(w.Stores) < keptStores {
 			w.Stores[id] = name
@@ -207,7 +205,9 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 		c.IO.Remark("the secrets %s.* of production don't reach the preview", a.preview.of)
 	}
 	for _, s := range a.secrets {
-		r.secrets[s.variable] = s.name
+		if !s.optional {
+			r.secrets[s.variable] = s.name
+		}
 	}
 	for _, s := range stored {
 		if variable, ok := strings.CutPrefix(s.GetName(), a.App+"."); ok {
@@ -220,8 +220,8 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 		}
 		delete(r.secrets, name)
 	}
-	if w.Assets == nil {
-		return nil
+	if err := a.checkShadowed(r.secrets); err != nil || w.Assets == nil {
+		return err
 	}
 	file, err := upload.PackAssets(c, a.Local(w.Assets.Dir), w.Assets.Routing, a.Private)
 	if err != nil {

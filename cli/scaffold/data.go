@@ -19,7 +19,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
-const ignoreFile = ".wasmatrixignore"
+const (
+	ignoreFile = ".wasmatrixignore"
+	// ProductionEnvFile is for the values that production needs in place of those in .env. Most
+	// templates for .gitignore have this name.
+	ProductionEnvFile = ".env.production.local"
+)
 
 var (
 	// uploadsName matches what is data unless it has code, and dataName what may also be source.
@@ -31,8 +36,10 @@ var (
 	// withoutData matches the directories of tools, tests and builds.
 	withoutData = regexp.MustCompile(`^(node_modules|\.(git|wasmatrix|yarn|cache|svelte-kit|next|nuxt|output|nx)|` +
 		`tests?|__tests__|fixtures|testdata)$`)
-	localHost = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
-	wildcard  = regexp.MustCompile(`[*?\[\\]`)
+	// forProduction matches the env files that have no values of a developer's machine.
+	forProduction = regexp.MustCompile(`(^|[/._-])prod(uction)?($|[/._-])`)
+	localHost     = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)\b`)
+	wildcard      = regexp.MustCompile(`[*?\[\\]`)
 )
 
 // takeDotEnv lists the variables of EnvFiles as secrets. As with dotenv, other variables win.
@@ -48,6 +55,10 @@ func (p *project) takeDotEnv() error {
 	if err := p.takeOtherEnvFiles(all); err != nil {
 		return err
 	}
+	production, err := p.readEnvFiles(only(p.EnvFiles, forProduction.MatchString))
+	if err != nil {
+		return err
+	}
 	var empty []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if all[name] == "" {
@@ -61,7 +72,11 @@ func (p *project) takeDotEnv() error {
 				maps.DeleteFunc(one.env, func(other, own string) bool { return other == name && own == value })
 			}
 		}
-		if p.server.env[name] == "" && (localHost.MatchString(all[name]) || name == "NODE_ENV" && all[name] != "production") {
+		switch value := production[name]; {
+		case p.server.env[name] != "":
+		case value == "":
+			p.Unset = append(p.Unset, name)
+		case localHost.MatchString(value) || name == "NODE_ENV" && value != "production":
 			p.notef("the value of %s seems to be for development: check it before the deploy", name)
 		}
 	}
@@ -95,7 +110,7 @@ func (p *project) takeOtherEnvFiles(server map[string]string) error {
 	for _, name := range upload.EnvFiles(p.dir) {
 		isKnown := slices.ContainsFunc(known, func(other string) bool { return path.Clean(other) == name })
 		if !isKnown && !auxiliary.MatchString(path.Dir(name)) {
-			p.notef("%s isn't deployed: if the app reads it, list its variables in app-secrets, and add --env-file %[1]s", name)
+			p.notef("%s isn't deployed: if the app reads it, list its variables in app-secrets, and pass their values", name)
 		}
 	}
 	return nil
@@ -315,8 +330,11 @@ func (a *Adopted) Commands() (deploy string, copyData []string) {
 	if len(a.Builds) > 0 {
 		args = append(args, "--build")
 	}
-	for _, name := range a.EnvFiles {
+	for _, name := range only(a.EnvFiles, forProduction.MatchString) {
 		args = append(args, "--env-file", name)
+	}
+	if len(a.Unset) > 0 && !slices.Contains(args, ProductionEnvFile) {
+		args = append(args, "--env-file", ProductionEnvFile)
 	}
 	for _, name := range a.Data {
 		copyData = append(copyData, "wasmatrix volume put "+shellLine([]string{a.App + ".web", "./" + name, a.guestPath(name)}))

@@ -63,7 +63,7 @@ func TestInitFollowsTheStartScript(t *testing.T) {
 		"node -r dotenv/config -r ./a web":    `NODE_OPTIONS: "--require ./a"`,
 		"node --max-http-header-size 9 web":   `NODE_OPTIONS: "--max-http-header-size=9"`,
 		"node --expose-gc web":                "--expose-gc of node is left out",
-		"node --env-file vars web":            "app-secrets: [KEY] … --env-file vars ignored: vars",
+		"node --env-file vars web":            "app-secrets: [KEY] … --env-file .env.production.local ignored: vars",
 		"KEY=$KEY dotenv -e vars -- node web": "reads $KEY … app-secrets: [KEY]",
 		"node --env-file=none web":            "provide that file",
 		"sh start.sh x":                       `args: [x] env: A: "1"`,
@@ -130,7 +130,7 @@ func TestSecretsAndDataStayOutOfTheDeploy(t *testing.T) {
 		".gitignore": "/storage/\ndb.json", "storage/a.js": "", "db.json": "", "data/countries.csv": "", "public/uploads/a.png": "",
 		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": database.SQLiteMagic, "test/a.db": database.SQLiteMagic,
 	})
-	wantInOrder(t, got, `unset: NONE … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env `+
+	wantInOrder(t, got, `unset: NONE … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env.production.local `+
 		`ignored: db.json public/uploads/* storage/* uploads/* … data: [db/main db.json public/uploads storage]`)
 	if strings.Contains(got, "sesame") {
 		t.Errorf("a value is in %s", got)
@@ -161,15 +161,15 @@ func TestDirectoriesOfUploadsExistInTheGuest(t *testing.T) {
 }
 
 func TestServerGetsTheEnvFilesOfItsLoader(t *testing.T) {
-	const one, both = "deploy --env-file .env ignored", "deploy --env-file .env --env-file .env.production ignored"
+	const one, both = "deploy --env-file .env.production.local ignored", "deploy --env-file .env.production ignored"
 	for _, c := range []struct{ loader, start, code, want string }{
 		{"dotenv", "node web", "require('dotenv').config(); process.env.production", ".env.production isn't deployed … " + one},
 		{"dotenv", "node web", "config({ path: `.env.${process.env.NODE_ENV}` })", both},
 		{"dotenv", "node web", "config({ path: '.env.' + mode })", both},
 		{"dotenv", "node web", "config({ path: __dirname + '/.env.production' })", both},
 		{"vite", "dotenv -- node web", "", one},
-		{"dotenv-flow", "node web", "", "deploy --env-file .env --env-file .env.local --env-file .env.production ignored"},
-		{"next", "node web", "", "deploy --env-file .env --env-file .env.production --env-file .env.local ignored"},
+		{"dotenv-flow", "node web", "", both},
+		{"next", "node web", "", both},
 	} {
 		wantInOrder(t, adoptFiles(t, map[string]string{
 			"package.json": fmt.Sprintf(`{"scripts": {"start": %q}, "dependencies": {%q: "1"}}`, c.start, c.loader),
@@ -187,7 +187,7 @@ func TestServerGetsOnlyItsOwnEnvFiles(t *testing.T) {
 			"package.json": fmt.Sprintf(`{"scripts": {"start": %q, "step": "node step"}}`, start), "web.js": "", "step.js": "",
 			".env": "DB=user\nA=1", ".env.admin": "DB=admin\nA=1\nROOT=1", "config/config.env": "PIN=1",
 		}), `secret set shop.step-1.DB … config/config.env isn't deployed … app-secrets: [A, DB] … "step.js" app-secrets: [A] … `+
-			"secret: DB: shop.step-1.DB ROOT: shop.step-1.ROOT wasmatrix deploy --env-file .env ignored:")
+			"secret: DB: shop.step-1.DB ROOT: shop.step-1.ROOT wasmatrix deploy --env-file .env.production.local ignored:")
 	}
 }
 

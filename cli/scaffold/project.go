@@ -121,6 +121,8 @@ type Adopted struct {
 	// databases that exist. Both are relative to the project.
 	Builds, EnvFiles, Data []string
 	HasDatabases           bool // among the Data
+	// Unset has the secrets for which no env file has a value that is meant for production.
+	Unset []string
 
 	guestDir    string            // where the guest expects the project's data; "" stands for /
 	dataTargets map[string]string // the guest's paths for directories of data that are elsewhere

@@ -48,6 +48,7 @@ var (
 	WASIProcesses   = declare("wasi-processes", "components as processes")
 	Dependencies    = declare("dependencies", "the setting dependencies")
 	Scale           = declare("scale", "app scale")
+	EarlierSecrets  = declare("earlier-secrets", "earlier values of secrets")
 	UnlessExists    = declare("unless-exists", "the setting unless-exists")
 )
 

@@ -61,13 +61,13 @@ func (h History) Has(component string) bool {
 }
 
 // Target returns the release with a number for a rollback. For 0, that is the last one that
-// succeeded with other components than the current one, apart from what has been scaled since.
+// succeeded with other components or secrets than the current one, apart from later scaling.
 func (h History) Target(number uint32) (*pb.Release, error) {
 	if number == 0 {
 		h = h.beforeScaling()
 	}
 	r := h.first(func(r *pb.Release) bool {
-		return r.GetNumber() == number || number == 0 && succeeded(r) && !alike(r, h.Current())
+		return r.GetNumber() == number || number == 0 && succeeded(r) && !h.stillRuns(r)
 	})
 	switch {
 	case r == nil && number == 0:

@@ -24,12 +24,13 @@ func (h History) Plan(next *pb.Release, records Records) (needed bool) {
 	current, revoked := h.Current(), h.carryRevoked(next, records)
 	for _, name := range h.Components(next) {
 		named := records(fact.ComponentName(next.GetApp(), name))
-		if c := compare(componentOf(current, name), componentOf(next, name), named); c != nil {
+		will := componentOf(next, name)
+		if c := withSecrets(compare(componentOf(current, name), will, named), will, named, next.GetSecrets()); c != nil {
 			c.Component, c.SpecBefore = name, without(c.GetSpecBefore(), revoked)
 			next.Changes = append(next.Changes, c)
 		}
 	}
-	return len(next.GetChanges()) > 0 || next.GetRemoval() || !alike(next, current)
+	return len(next.GetChanges())+len(next.GetSecrets()) > 0 || next.GetRemoval() || !alike(next, current)
 }
 
 // PlanProven is like [History.Plan], for a release that is carried out. If a component has an
@@ -180,7 +181,7 @@ func Goals(r *pb.Release) []rollout.Goal {
 		if r.GetCause() != 0 {
 			g.Spec = c.GetSpecBefore()
 		}
-		if r.GetCause() == Restart {
+		if g.NewSecrets = len(c.GetSecrets()) > 0; g.NewSecrets || r.GetCause() == Restart {
 			g.Restart = r.GetReleaseId()
 		}
 		if r.GetState() == pb.UpdateState_UPDATE_STATE_UNDOING {

@@ -53,7 +53,7 @@ func (h History) CodeAt(at time.Time) (*pb.Release, error) {
 	switch {
 	case then == nil:
 		return nil, fmt.Errorf("none of the last %d releases ran at that time", Kept)
-	case then == h.first(deployed), alike(then, h.Current()):
+	case then == h.first(deployed), h.stillRuns(then):
 		return nil, nil
 	}
 	return then, nil

@@ -22,6 +22,9 @@ type Goal struct {
 	Undo bool
 	// Restart is the id of the release, if that also replaces instances with the right settings.
 	Restart string
+	// NewSecrets is set if the instances of that release get other values of secrets. An undo keeps
+	// none of them.
+	NewSecrets bool
 	// Awaits reports whether to wait for the work of an old task or schedule, instead of stopping it.
 	// It may be nil.
 	Awaits func(*pb.Instance) bool
@@ -129,7 +132,8 @@ func mayOverlap(old, next *pb.InstanceSpec) bool {
 func (g Goal) fits(i *pb.Instance) bool {
 	switch restarted := i.GetSpec().GetUpdateId() == g.Restart; {
 	case g.Restart == "":
-	case !g.Undo && !restarted, g.Undo && restarted && i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING:
+	case !g.Undo && !restarted,
+		g.Undo && restarted && (g.NewSecrets || i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING):
 		return false
 	}
 	return g.Count > 0 && Runs(i, g.Spec)

@@ -50,7 +50,7 @@ func (c Calls) Request(user *pb.User, message any) error {
 			err = cmp.Or(err, apps.Check("the secret", s.GetName()))
 		}
 		return err
-	case *pb.SetSecretRequest, *pb.RemoveSecretRequest:
+	case *pb.SetSecretRequest, *pb.CompareSecretRequest, *pb.RemoveSecretRequest:
 		return apps.Check("the secret", req.(interface{ GetName() string }).GetName())
 	case *pb.PlanMigrationsRequest, *pb.ApplyMigrationRequest, *pb.SettleMigrationsRequest, *pb.DumpDatabaseRequest,
 		*pb.DeleteDatabaseRequest:

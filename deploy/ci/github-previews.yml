@@ -11,8 +11,8 @@
 #   variable CLUSTER_KNOWN_HOSTS    the line of known_hosts for that host
 #   secret CLUSTER_SSH_KEY          the private key of that user
 #
-# The deploy prints the preview's random password. If your logs are public, first run
-# `wasmatrix app previews APP --basic-auth SECRET`.
+# The log has the preview's URL, but not its password. Reviewers get that on their own machines, with
+# `wasmatrix app preview-password APP NUMBER`.
 name: previews
 
 on:

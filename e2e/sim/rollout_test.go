@@ -124,7 +124,7 @@ func TestNextLeaderContinuesUpdatesAndReleases(t *testing.T) {
 					}
 					first, id := newID(s.random), newID(s.random)
 					_, err = pb.NewSecretServiceClient(s.sim.ask(via)).SetSecret(s.t.Context(),
-						&pb.SetSecretRequest{Name: stagedSecret, Value: "none", Version: newID(s.random)})
+						&pb.SetSecretRequest{Name: stagedSecret, Value: "none", Version: newID(s.random), Deployed: true})
 					s.must(err)
 					s.must(byRelease.ask(s.t.Context(), s.sim.ask(via), first, s.sim.module, 3))
 					s.reaches(via, byRelease, first, succeeded)

@@ -34,18 +34,6 @@ func TestFailedDeployKeepsTheSecrets(t *testing.T) {
 	serves(t, p.node, "/", "200 new")
 }
 
-func TestDeployThatChangesOnlyASecretSaysSo(t *testing.T) {
-	p := newProject(t)
-	const deploy = "wasmatrix deploy --env-file live.env"
-	p.has("wrangler.json", `{"name": "shop", "main": "a.js"}`, "a.js", "export default { fetch: (r, env) => new Response(env.KEY) }")
-	p.types("echo KEY=1 >live.env && "+deploy, 0, "Release 1 of shop is running")
-	p.types("echo KEY=2 >live.env && "+deploy+" --plan", 0, "unless a secret has another value")
-	p.types(deploy, 0, "Release 1 of shop keeps running, and gets the new secrets")
-	serves(t, p.node, "/", "200 2")
-	p.types("echo KEY=3 >live.env && "+deploy+" -o json", 0, `"changed": true`)
-	p.types(deploy, 0, "runs like this already")
-}
-
 func TestReleaseStoresItsSecretsWithoutItsCommand(t *testing.T) {
 	p := newProject(t)
 	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "r2_buckets": [{"binding": "B"}], "wasmatrix": {"http-check": "/"}}`,

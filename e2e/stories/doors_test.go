@@ -143,6 +143,7 @@ var doors = []door{
 	{name: "NodeAgentService/RunSQL", who: "agent:own voter"},
 
 	{name: "SecretService/SetSecret", who: "operator admin voter token:own"},
+	{name: "SecretService/CompareSecret", who: "operator admin voter token:own"},
 	{name: "SecretService/RemoveSecret", who: "operator admin voter token:own"},
 	{name: "SecretService/ListSecrets", who: "viewer operator admin voter token"},
 	{name: "SecretService/FetchSecrets", who: "agent:own voter"},

@@ -25,8 +25,15 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	ci := "export WASMATRIX_TOKEN=" + token + " WASMATRIX_ADDR=" + p.node.RPC() + "; wasmatrix "
 
 	p.has("migrations/2.sql", "INSERT INTO t VALUES (10);")
-	out := p.types(ci+"deploy --preview 7", 0, `the schedule of … 2.sql … http://shop-7.localhost … password \w+`)
-	password, cookie := out[strings.LastIndex(out, " ")+1:], ""
+	log := p.types(ci+"deploy --preview 7 2>&1 && wasmatrix deploy --preview 7 -o json", 0,
+		`(?s).*the schedule of … 2.sql … http://shop-7.localhost … preview-password shop 7 … "password_command".*`)
+	password, cookie := strings.TrimSpace(p.types(ci+"app preview-password shop 7", 0, `^\w{20,}\n$`)), ""
+	if strings.Contains(log, password) {
+		t.Errorf("the log has the password:\n%s", log)
+	}
+	viewer := p.types("wasmatrix token create -q --role viewer", 0, ".+")
+	p.types("WASMATRIX_TOKEN="+viewer+" WASMATRIX_ADDR="+p.node.RPC()+" wasmatrix app preview-password shop 7", 1, "operator")
+	p.types(ci+"app preview-password shop 8", 1, "there is no preview shop-8")
 	gets := func(path, password, sent, want string) {
 		t.Helper()
 		rig.Wait(t, "the preview to answer "+path, patience, func() error {
@@ -51,6 +58,7 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	p.has("key.yaml", "app: shop\ncomponents: {api: {module: a.js, http: /, secret: {KEY: shop.KEY}}}")
 	p.types(ci+"deploy key.yaml", 1, "only for the app shop/previews … --preview NAME")
 	p.types(ci+"deploy --preview eu", 1, "in use for data")
+	p.types(ci+"deploy --preview 7 --env-file live.env --plan", 0, "shop-7.KEY: new value")
 	p.types("wasmatrix deploy --preview ''", 2, "needs a name")
 	p.types("wasmatrix capability grant shop-7.worker sql=sql:database:shop", 1, "is a preview")
 	p.types("wasmatrix update --secret KEY=shop.KEY shop-7.worker", 1, "is a preview")

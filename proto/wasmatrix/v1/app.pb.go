@@ -289,7 +289,9 @@ type Release struct {
 	// For a resume: it starts the components of the release rollback_to, instead of those that ran.
 	WithRelease bool `protobuf:"varint,41,opt,name=with_release,json=withRelease,proto3" json:"with_release,omitempty"`
 	// For a resume: why the restore was undone.
-	RestoreError  string `protobuf:"bytes,42,opt,name=restore_error,json=restoreError,proto3" json:"restore_error,omitempty"`
+	RestoreError string `protobuf:"bytes,42,opt,name=restore_error,json=restoreError,proto3" json:"restore_error,omitempty"`
+	// The sorted names of the secrets to which it gives other values.
+	Secrets       []string `protobuf:"bytes,50,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +550,13 @@ func (x *Release) GetRestoreError() string {
 	return ""
 }
 
+func (x *Release) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 // Provenance is what a deploy records for the next one. The cluster doesn't interpret it.
 type Provenance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -560,7 +569,7 @@ type Provenance struct {
 	Stores map[string]string `protobuf:"bytes,4,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The app has the route / only because version 0.3 gave it that.
 	KeptRoute bool `protobuf:"varint,5,opt,name=kept_route,json=keptRoute,proto3" json:"kept_route,omitempty"`
-	// Likewise, its --env-file is not read as dotenv does.
+	// Only versions up to 0.7 use it.
 	KeptSyntax bool `protobuf:"varint,6,opt,name=kept_syntax,json=keptSyntax,proto3" json:"kept_syntax,omitempty"`
 	// The directories in which Node.js processes start because of PWD, by component. Version 0.6
 	// ignored that variable, except for the members of a workspace, which aren't listed.
@@ -650,10 +659,12 @@ func (x *Provenance) GetWorkdirs() map[string]string {
 
 // StagedSecrets are the values that a release in progress has brought.
 type StagedSecrets struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
-	ReleaseId     string                 `protobuf:"bytes,2,opt,name=release_id,json=releaseId,proto3" json:"release_id,omitempty"`
-	Secrets       []*Secret              `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	App       string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	ReleaseId string                 `protobuf:"bytes,2,opt,name=release_id,json=releaseId,proto3" json:"release_id,omitempty"`
+	Secrets   []*Secret              `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// The versions that they replace, by name. A secret that has changed since then keeps its value.
+	Replaces      map[string]string `protobuf:"bytes,4,rep,name=replaces,proto3" json:"replaces,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -705,6 +716,13 @@ func (x *StagedSecrets) GetReleaseId() string {
 func (x *StagedSecrets) GetSecrets() []*Secret {
 	if x != nil {
 		return x.Secrets
+	}
+	return nil
+}
+
+func (x *StagedSecrets) GetReplaces() map[string]string {
+	if x != nil {
+		return x.Replaces
 	}
 	return nil
 }
@@ -849,9 +867,11 @@ type Change struct {
 	// The settings that differ, as paths of InstanceSpec. Those of maps end with a key: "env.MODE".
 	Fields []string `protobuf:"bytes,3,rep,name=fields,proto3" json:"fields,omitempty"`
 	// What ran before. It is deleted when the release ends.
-	SpecBefore    *InstanceSpec `protobuf:"bytes,4,opt,name=spec_before,json=specBefore,proto3" json:"spec_before,omitempty"`
-	CountBefore   uint32        `protobuf:"varint,5,opt,name=count_before,json=countBefore,proto3" json:"count_before,omitempty"`
-	Count         uint32        `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
+	SpecBefore  *InstanceSpec `protobuf:"bytes,4,opt,name=spec_before,json=specBefore,proto3" json:"spec_before,omitempty"`
+	CountBefore uint32        `protobuf:"varint,5,opt,name=count_before,json=countBefore,proto3" json:"count_before,omitempty"`
+	Count       uint32        `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
+	// The names of its secrets that get other values. Its instances are replaced for that.
+	Secrets       []string `protobuf:"bytes,20,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,6 +946,13 @@ func (x *Change) GetCount() uint32 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *Change) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
 }
 
 // App is a deployed app.
@@ -1174,9 +1201,11 @@ func (x *SafetyAnswer) GetPending() bool {
 
 // PlanReleaseRequest describes an app.
 type PlanReleaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
-	Components    []*Component           `protobuf:"bytes,2,rep,name=components,proto3" json:"components,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	App        string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Components []*Component           `protobuf:"bytes,2,rep,name=components,proto3" json:"components,omitempty"`
+	// The names of the secrets that would get other values.
+	Secrets       []string `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1221,6 +1250,13 @@ func (x *PlanReleaseRequest) GetApp() string {
 func (x *PlanReleaseRequest) GetComponents() []*Component {
 	if x != nil {
 		return x.Components
+	}
+	return nil
+}
+
+func (x *PlanReleaseRequest) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
 	}
 	return nil
 }
@@ -1304,7 +1340,7 @@ type StartReleaseRequest struct {
 	// If nothing changes, it replaces that of the current release.
 	Provenance *Provenance `protobuf:"bytes,9,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	// New values of secrets that exist. The instances of the release get them at once, and all others
-	// when it has succeeded. They are ignored if no release begins.
+	// when it has succeeded. A new value alone begins a release, too.
 	Secrets []*SetSecretRequest `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	// Instead of the other kinds: stop all instances, or end the pause with this release id.
 	Pause  bool   `protobuf:"varint,11,opt,name=pause,proto3" json:"pause,omitempty"`
@@ -1462,7 +1498,9 @@ type StartReleaseResponse struct {
 	// The app runs like this already, and release is the current one.
 	Unchanged bool `protobuf:"varint,2,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// Says who is changing the app, if somebody is. Nothing was started then: repeat the request.
-	Busy          string `protobuf:"bytes,3,opt,name=busy,proto3" json:"busy,omitempty"`
+	Busy string `protobuf:"bytes,3,opt,name=busy,proto3" json:"busy,omitempty"`
+	// For a rollback: the secrets that don't return to the values that they had in that release.
+	KeptSecrets   []string `protobuf:"bytes,4,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1516,6 +1554,13 @@ func (x *StartReleaseResponse) GetBusy() string {
 		return x.Busy
 	}
 	return ""
+}
+
+func (x *StartReleaseResponse) GetKeptSecrets() []string {
+	if x != nil {
+		return x.KeptSecrets
+	}
+	return nil
 }
 
 // RestoreAppRequest has an app from a snapshot. The nodes should have its modules and its data.
@@ -2234,7 +2279,7 @@ type Erasures_Erasure struct {
 
 func (x *Erasures_Erasure) Reset() {
 	*x = Erasures_Erasure{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2291,7 @@ func (x *Erasures_Erasure) String() string {
 func (*Erasures_Erasure) ProtoMessage() {}
 
 func (x *Erasures_Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2340,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
 	"\tcompleted\x18\x05 \x01(\bR\tcompleted\x12(\n" +
 	"\rmemory_stated\x18\x06 \x01(\bH\x00R\fmemoryStated\x88\x01\x01B\x10\n" +
-	"\x0e_memory_stated\"\x8b\v\n" +
+	"\x0e_memory_stated\"\xa5\v\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2341,7 +2386,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\vrestored_to\x18( \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"restoredTo\x12!\n" +
 	"\fwith_release\x18) \x01(\bR\vwithRelease\x12#\n" +
-	"\rrestore_error\x18* \x01(\tR\frestoreError\x1a:\n" +
+	"\rrestore_error\x18* \x01(\tR\frestoreError\x12\x18\n" +
+	"\asecrets\x182 \x03(\tR\asecrets\x1a:\n" +
 	"\fStoppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x03\n" +
@@ -2361,12 +2407,16 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rWorkdirsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf4\x01\n" +
 	"\rStagedSecrets\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x02 \x01(\tR\treleaseId\x12.\n" +
-	"\asecrets\x18\x03 \x03(\v2\x14.wasmatrix.v1.SecretR\asecrets\"\x9a\x01\n" +
+	"\asecrets\x18\x03 \x03(\v2\x14.wasmatrix.v1.SecretR\asecrets\x12E\n" +
+	"\breplaces\x18\x04 \x03(\v2).wasmatrix.v1.StagedSecrets.ReplacesEntryR\breplaces\x1a;\n" +
+	"\rReplacesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x01\n" +
 	"\x04Step\x12\x1c\n" +
 	"\tcomponent\x18\x01 \x01(\tR\tcomponent\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -2377,7 +2427,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\tcomponent\x18\x01 \x01(\tR\tcomponent\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xb5\x02\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xcf\x02\n" +
 	"\x06Change\x12\x1c\n" +
 	"\tcomponent\x18\x01 \x01(\tR\tcomponent\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.wasmatrix.v1.Change.KindR\x04kind\x12\x16\n" +
@@ -2385,7 +2435,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\vspec_before\x18\x04 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\n" +
 	"specBefore\x12!\n" +
 	"\fcount_before\x18\x05 \x01(\rR\vcountBefore\x12\x14\n" +
-	"\x05count\x18\x06 \x01(\rR\x05count\"P\n" +
+	"\x05count\x18\x06 \x01(\rR\x05count\x12\x18\n" +
+	"\asecrets\x18\x14 \x03(\tR\asecrets\"P\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -2412,12 +2463,13 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vage_seconds\x18\x04 \x01(\x01R\n" +
 	"ageSeconds\x12\x18\n" +
-	"\apending\x18\x05 \x01(\bR\apending\"_\n" +
+	"\apending\x18\x05 \x01(\bR\apending\"y\n" +
 	"\x12PlanReleaseRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
 	"\n" +
 	"components\x18\x02 \x03(\v2\x17.wasmatrix.v1.ComponentR\n" +
-	"components\"\x89\x01\n" +
+	"components\x12\x18\n" +
+	"\asecrets\x18\x03 \x03(\tR\asecrets\"\x89\x01\n" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
 	"\x06misfit\x18\x02 \x01(\tR\x06misfit\x12)\n" +
@@ -2449,11 +2501,12 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x05scale\x18\x0f \x01(\v2\x17.wasmatrix.v1.ComponentR\x05scaleB\x0e\n" +
 	"\f_rollback_toB\n" +
 	"\n" +
-	"\b_restart\"y\n" +
+	"\b_restart\"\x9c\x01\n" +
 	"\x14StartReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x1c\n" +
 	"\tunchanged\x18\x02 \x01(\bR\tunchanged\x12\x12\n" +
-	"\x04busy\x18\x03 \x01(\tR\x04busy\"w\n" +
+	"\x04busy\x18\x03 \x01(\tR\x04busy\x12!\n" +
+	"\fkept_secrets\x18\x04 \x03(\tR\vkeptSecrets\"w\n" +
 	"\x11RestoreAppRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2538,7 +2591,7 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(ReleaseCause)(0),              // 0: wasmatrix.v1.ReleaseCause
 	(Change_Kind)(0),               // 1: wasmatrix.v1.Change.Kind
@@ -2572,100 +2625,102 @@ var file_wasmatrix_v1_app_proto_goTypes = []any{
 	nil,                            // 29: wasmatrix.v1.Release.StoppedEntry
 	nil,                            // 30: wasmatrix.v1.Provenance.StoresEntry
 	nil,                            // 31: wasmatrix.v1.Provenance.WorkdirsEntry
-	(*Erasures_Erasure)(nil),       // 32: wasmatrix.v1.Erasures.Erasure
-	nil,                            // 33: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	(*InstanceSpec)(nil),           // 34: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 35: google.protobuf.Timestamp
-	(UpdateState)(0),               // 36: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 37: wasmatrix.v1.StartFailure
-	(*Secret)(nil),                 // 38: wasmatrix.v1.Secret
-	(*Preview)(nil),                // 39: wasmatrix.v1.Preview
-	(*SetSecretRequest)(nil),       // 40: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 41: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 42: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 43: wasmatrix.v1.Copy
-	(*StartExecRequest)(nil),       // 44: wasmatrix.v1.StartExecRequest
-	(*ContinueExecRequest)(nil),    // 45: wasmatrix.v1.ContinueExecRequest
-	(*StartExecResponse)(nil),      // 46: wasmatrix.v1.StartExecResponse
-	(*ContinueExecResponse)(nil),   // 47: wasmatrix.v1.ContinueExecResponse
+	nil,                            // 32: wasmatrix.v1.StagedSecrets.ReplacesEntry
+	(*Erasures_Erasure)(nil),       // 33: wasmatrix.v1.Erasures.Erasure
+	nil,                            // 34: wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	(*InstanceSpec)(nil),           // 35: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 36: google.protobuf.Timestamp
+	(UpdateState)(0),               // 37: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 38: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 39: wasmatrix.v1.Secret
+	(*Preview)(nil),                // 40: wasmatrix.v1.Preview
+	(*SetSecretRequest)(nil),       // 41: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 42: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 43: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 44: wasmatrix.v1.Copy
+	(*StartExecRequest)(nil),       // 45: wasmatrix.v1.StartExecRequest
+	(*ContinueExecRequest)(nil),    // 46: wasmatrix.v1.ContinueExecRequest
+	(*StartExecResponse)(nil),      // 47: wasmatrix.v1.StartExecResponse
+	(*ContinueExecResponse)(nil),   // 48: wasmatrix.v1.ContinueExecResponse
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	34, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	35, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
 	2,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
 	8,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	35, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	35, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	36, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	37, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	36, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	36, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	37, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	38, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
 	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
 	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	35, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
-	35, // 10: wasmatrix.v1.Release.retried_at:type_name -> google.protobuf.Timestamp
+	36, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	36, // 10: wasmatrix.v1.Release.retried_at:type_name -> google.protobuf.Timestamp
 	4,  // 11: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
 	0,  // 12: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
-	35, // 13: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	36, // 13: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
 	29, // 14: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
-	35, // 15: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
+	36, // 15: wasmatrix.v1.Release.restored_to:type_name -> google.protobuf.Timestamp
 	30, // 16: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
 	31, // 17: wasmatrix.v1.Provenance.workdirs:type_name -> wasmatrix.v1.Provenance.WorkdirsEntry
-	38, // 18: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	35, // 19: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	1,  // 20: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	34, // 21: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	2,  // 22: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	3,  // 23: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	39, // 24: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
-	10, // 25: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
-	11, // 26: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 27: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
-	11, // 28: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
-	35, // 29: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
-	2,  // 30: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	3,  // 31: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 32: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	35, // 33: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	4,  // 34: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	40, // 35: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	35, // 36: wasmatrix.v1.StartReleaseRequest.retried_at:type_name -> google.protobuf.Timestamp
-	2,  // 37: wasmatrix.v1.StartReleaseRequest.scale:type_name -> wasmatrix.v1.Component
-	3,  // 38: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	3,  // 39: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	3,  // 40: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	41, // 41: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	42, // 42: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	3,  // 43: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	9,  // 44: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	43, // 45: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	32, // 46: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
-	26, // 47: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
-	35, // 48: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
-	33, // 49: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
-	35, // 50: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
-	12, // 51: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	14, // 52: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	16, // 53: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	18, // 54: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	20, // 55: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	22, // 56: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	44, // 57: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
-	45, // 58: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
-	24, // 59: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	26, // 60: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
-	13, // 61: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	15, // 62: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	17, // 63: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	19, // 64: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	21, // 65: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	23, // 66: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	46, // 67: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
-	47, // 68: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
-	25, // 69: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	27, // 70: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
-	61, // [61:71] is the sub-list for method output_type
-	51, // [51:61] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	39, // 18: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	32, // 19: wasmatrix.v1.StagedSecrets.replaces:type_name -> wasmatrix.v1.StagedSecrets.ReplacesEntry
+	36, // 20: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	1,  // 21: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	35, // 22: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 23: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	3,  // 24: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	40, // 25: wasmatrix.v1.App.preview:type_name -> wasmatrix.v1.Preview
+	10, // 26: wasmatrix.v1.App.safety:type_name -> wasmatrix.v1.AppSafety
+	11, // 27: wasmatrix.v1.AppSafety.survives:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 28: wasmatrix.v1.AppSafety.history:type_name -> wasmatrix.v1.SafetyAnswer
+	11, // 29: wasmatrix.v1.AppSafety.backup:type_name -> wasmatrix.v1.SafetyAnswer
+	36, // 30: wasmatrix.v1.SafetyAnswer.time:type_name -> google.protobuf.Timestamp
+	2,  // 31: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 32: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 33: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	36, // 34: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 35: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	41, // 36: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	36, // 37: wasmatrix.v1.StartReleaseRequest.retried_at:type_name -> google.protobuf.Timestamp
+	2,  // 38: wasmatrix.v1.StartReleaseRequest.scale:type_name -> wasmatrix.v1.Component
+	3,  // 39: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 40: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 41: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	42, // 42: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	43, // 43: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 44: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 45: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	44, // 46: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	33, // 47: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	26, // 48: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	36, // 49: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	34, // 50: wasmatrix.v1.Erasures.Erasure.previews:type_name -> wasmatrix.v1.Erasures.Erasure.PreviewsEntry
+	36, // 51: wasmatrix.v1.Erasures.Erasure.PreviewsEntry.value:type_name -> google.protobuf.Timestamp
+	12, // 52: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	14, // 53: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	16, // 54: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	18, // 55: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	20, // 56: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	22, // 57: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	45, // 58: wasmatrix.v1.AppService.StartExec:input_type -> wasmatrix.v1.StartExecRequest
+	46, // 59: wasmatrix.v1.AppService.ContinueExec:input_type -> wasmatrix.v1.ContinueExecRequest
+	24, // 60: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	26, // 61: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	13, // 62: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	15, // 63: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	17, // 64: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	19, // 65: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	21, // 66: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	23, // 67: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	47, // 68: wasmatrix.v1.AppService.StartExec:output_type -> wasmatrix.v1.StartExecResponse
+	48, // 69: wasmatrix.v1.AppService.ContinueExec:output_type -> wasmatrix.v1.ContinueExecResponse
+	25, // 70: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	27, // 71: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	62, // [62:72] is the sub-list for method output_type
+	52, // [52:62] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -2688,7 +2743,7 @@ func file_wasmatrix_v1_app_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -564,7 +564,10 @@ type RestorePlan struct {
 	// The release that with_release returns to; 0 if the app has that code, or can't return to it.
 	Release uint32 `protobuf:"varint,5,opt,name=release,proto3" json:"release,omitempty"`
 	// The data that the app may use, and that stays as it is, such as "keys of shared".
-	LeftOut       []string `protobuf:"bytes,6,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	LeftOut []string `protobuf:"bytes,6,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// The secrets that return to their earlier values with that release, and those that don't.
+	Secrets       []string `protobuf:"bytes,7,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	KeptSecrets   []string `protobuf:"bytes,8,rep,name=kept_secrets,json=keptSecrets,proto3" json:"kept_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -637,6 +640,20 @@ func (x *RestorePlan) GetRelease() uint32 {
 func (x *RestorePlan) GetLeftOut() []string {
 	if x != nil {
 		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *RestorePlan) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *RestorePlan) GetKeptSecrets() []string {
+	if x != nil {
+		return x.KeptSecrets
 	}
 	return nil
 }
@@ -1019,14 +1036,16 @@ const file_wasmatrix_v1_restore_proto_rawDesc = "" +
 	"\x14StartRestoreResponse\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.wasmatrix.v1.RestoreR\arestore\x12-\n" +
 	"\x04plan\x18\x02 \x01(\v2\x19.wasmatrix.v1.RestorePlanR\x04plan\x12\x12\n" +
-	"\x04busy\x18\x03 \x01(\tR\x04busy\"\x9b\x02\n" +
+	"\x04busy\x18\x03 \x01(\tR\x04busy\"\xd8\x02\n" +
 	"\vRestorePlan\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12>\n" +
 	"\tdatabases\x18\x02 \x03(\v2 .wasmatrix.v1.DatabaseComparisonR\tdatabases\x12>\n" +
 	"\abuckets\x18\x03 \x01(\v2$.wasmatrix.v1.RestoreBucketsResponseR\abuckets\x12+\n" +
 	"\x11undone_migrations\x18\x04 \x03(\tR\x10undoneMigrations\x12\x18\n" +
 	"\arelease\x18\x05 \x01(\rR\arelease\x12\x19\n" +
-	"\bleft_out\x18\x06 \x03(\tR\aleftOut\"|\n" +
+	"\bleft_out\x18\x06 \x03(\tR\aleftOut\x12\x18\n" +
+	"\asecrets\x18\a \x03(\tR\asecrets\x12!\n" +
+	"\fkept_secrets\x18\b \x03(\tR\vkeptSecrets\"|\n" +
 	"\x12WaitRestoreRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1d\n" +
 	"\n" +

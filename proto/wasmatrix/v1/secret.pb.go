@@ -28,8 +28,15 @@ type Secret struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Value string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// The UUID of the last change. It says nothing about the value.
-	Version       string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	ChangedAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	Version   string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	ChangedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	// The value came with a deploy, so the next deploy may replace it without asking. Versions up to
+	// 0.7 never set it.
+	Deployed bool `protobuf:"varint,5,opt,name=deployed,proto3" json:"deployed,omitempty"`
+	// The release that has stored the value, and whose rollback takes it back; empty if there is none.
+	ReleaseId string `protobuf:"bytes,6,opt,name=release_id,json=releaseId,proto3" json:"release_id,omitempty"`
+	// The values before this one, newest first and without gaps. They have no earlier values themselves.
+	Earlier       []*Secret `protobuf:"bytes,7,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +95,27 @@ func (x *Secret) GetVersion() string {
 func (x *Secret) GetChangedAt() *timestamppb.Timestamp {
 	if x != nil {
 		return x.ChangedAt
+	}
+	return nil
+}
+
+func (x *Secret) GetDeployed() bool {
+	if x != nil {
+		return x.Deployed
+	}
+	return false
+}
+
+func (x *Secret) GetReleaseId() string {
+	if x != nil {
+		return x.ReleaseId
+	}
+	return ""
+}
+
+func (x *Secret) GetEarlier() []*Secret {
+	if x != nil {
+		return x.Earlier
 	}
 	return nil
 }
@@ -202,7 +230,13 @@ type SetSecretRequest struct {
 	// UTF-8 without zero bytes; 1 byte to 64 KiB.
 	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// A UUID. The caller chooses it, so that a retry changes nothing.
-	Version       string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// A deploy sends the value. SetSecret then leaves a secret that exists as it is.
+	Deployed bool `protobuf:"varint,4,opt,name=deployed,proto3" json:"deployed,omitempty"`
+	// Only in a StartReleaseRequest: the user has agreed to replace the value, even if it is guarded.
+	ReplaceGuarded bool `protobuf:"varint,5,opt,name=replace_guarded,json=replaceGuarded,proto3" json:"replace_guarded,omitempty"`
+	// Only for SetSecret, instead of value: return to the value before the current one.
+	Undo          bool `protobuf:"varint,6,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -258,6 +292,27 @@ func (x *SetSecretRequest) GetVersion() string {
 	return ""
 }
 
+func (x *SetSecretRequest) GetDeployed() bool {
+	if x != nil {
+		return x.Deployed
+	}
+	return false
+}
+
+func (x *SetSecretRequest) GetReplaceGuarded() bool {
+	if x != nil {
+		return x.ReplaceGuarded
+	}
+	return false
+}
+
+func (x *SetSecretRequest) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
 type SetSecretResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// False if the secret had this value before.
@@ -303,6 +358,113 @@ func (x *SetSecretResponse) GetChanged() bool {
 	return false
 }
 
+type CompareSecretRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareSecretRequest) Reset() {
+	*x = CompareSecretRequest{}
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareSecretRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareSecretRequest) ProtoMessage() {}
+
+func (x *CompareSecretRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareSecretRequest.ProtoReflect.Descriptor instead.
+func (*CompareSecretRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CompareSecretRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CompareSecretRequest) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+type CompareSecretResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The secret has another value, or doesn't exist.
+	Differs bool `protobuf:"varint,1,opt,name=differs,proto3" json:"differs,omitempty"`
+	// The user must agree to the change: the stored value didn't come with a deploy, or the new one has
+	// been replaced by hand before.
+	Guarded       bool `protobuf:"varint,2,opt,name=guarded,proto3" json:"guarded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareSecretResponse) Reset() {
+	*x = CompareSecretResponse{}
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareSecretResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareSecretResponse) ProtoMessage() {}
+
+func (x *CompareSecretResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareSecretResponse.ProtoReflect.Descriptor instead.
+func (*CompareSecretResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CompareSecretResponse) GetDiffers() bool {
+	if x != nil {
+		return x.Differs
+	}
+	return false
+}
+
+func (x *CompareSecretResponse) GetGuarded() bool {
+	if x != nil {
+		return x.Guarded
+	}
+	return false
+}
+
 type ListSecretsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only the secret with this name; empty for all.
@@ -313,7 +475,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +487,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +500,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListSecretsRequest) GetName() string {
@@ -357,7 +519,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +531,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +544,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretStatus {
@@ -401,7 +563,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +575,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +588,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -444,7 +606,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +618,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +631,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{9}
 }
 
 type FetchSecretsRequest struct {
@@ -482,7 +644,7 @@ type FetchSecretsRequest struct {
 
 func (x *FetchSecretsRequest) Reset() {
 	*x = FetchSecretsRequest{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +656,7 @@ func (x *FetchSecretsRequest) String() string {
 func (*FetchSecretsRequest) ProtoMessage() {}
 
 func (x *FetchSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +669,7 @@ func (x *FetchSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSecretsRequest.ProtoReflect.Descriptor instead.
 func (*FetchSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FetchSecretsRequest) GetInstanceId() string {
@@ -534,7 +696,7 @@ type FetchSecretsResponse struct {
 
 func (x *FetchSecretsResponse) Reset() {
 	*x = FetchSecretsResponse{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +708,7 @@ func (x *FetchSecretsResponse) String() string {
 func (*FetchSecretsResponse) ProtoMessage() {}
 
 func (x *FetchSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +721,7 @@ func (x *FetchSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSecretsResponse.ProtoReflect.Descriptor instead.
 func (*FetchSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FetchSecretsResponse) GetSecrets() map[string]*Secret {
@@ -579,7 +741,7 @@ type FetchURLKeyRequest struct {
 
 func (x *FetchURLKeyRequest) Reset() {
 	*x = FetchURLKeyRequest{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +753,7 @@ func (x *FetchURLKeyRequest) String() string {
 func (*FetchURLKeyRequest) ProtoMessage() {}
 
 func (x *FetchURLKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +766,7 @@ func (x *FetchURLKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchURLKeyRequest.ProtoReflect.Descriptor instead.
 func (*FetchURLKeyRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FetchURLKeyRequest) GetInstanceId() string {
@@ -630,7 +792,7 @@ type FetchURLKeyResponse struct {
 
 func (x *FetchURLKeyResponse) Reset() {
 	*x = FetchURLKeyResponse{}
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +804,7 @@ func (x *FetchURLKeyResponse) String() string {
 func (*FetchURLKeyResponse) ProtoMessage() {}
 
 func (x *FetchURLKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +817,7 @@ func (x *FetchURLKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchURLKeyResponse.ProtoReflect.Descriptor instead.
 func (*FetchURLKeyResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FetchURLKeyResponse) GetKey() []byte {
@@ -669,13 +831,17 @@ var File_wasmatrix_v1_secret_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_secret_proto_rawDesc = "" +
 	"\n" +
-	"\x19wasmatrix/v1/secret.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\x8c\x01\n" +
+	"\x19wasmatrix/v1/secret.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\"\xf7\x01\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\tB\x03\x80\x01\x01R\x05value\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x129\n" +
 	"\n" +
-	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\"\x8e\x02\n" +
+	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12\x1a\n" +
+	"\bdeployed\x18\x05 \x01(\bR\bdeployed\x12\x1d\n" +
+	"\n" +
+	"release_id\x18\x06 \x01(\tR\treleaseId\x12.\n" +
+	"\aearlier\x18\a \x03(\v2\x14.wasmatrix.v1.SecretR\aearlier\"\x8e\x02\n" +
 	"\fSecretStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\n" +
@@ -685,13 +851,22 @@ const file_wasmatrix_v1_secret_proto_rawDesc = "" +
 	"\boutdated\x18\x05 \x01(\rR\boutdated\x12\x18\n" +
 	"\apending\x18\x06 \x01(\rR\apending\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12,\n" +
-	"\x12failed_instance_id\x18\b \x01(\tR\x10failedInstanceId\"[\n" +
+	"\x12failed_instance_id\x18\b \x01(\tR\x10failedInstanceId\"\xb4\x01\n" +
 	"\x10SetSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\tB\x03\x80\x01\x01R\x05value\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\"-\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1a\n" +
+	"\bdeployed\x18\x04 \x01(\bR\bdeployed\x12'\n" +
+	"\x0freplace_guarded\x18\x05 \x01(\bR\x0ereplaceGuarded\x12\x12\n" +
+	"\x04undo\x18\x06 \x01(\bR\x04undo\"-\n" +
 	"\x11SetSecretResponse\x12\x18\n" +
-	"\achanged\x18\x01 \x01(\bR\achanged\"(\n" +
+	"\achanged\x18\x01 \x01(\bR\achanged\"E\n" +
+	"\x14CompareSecretRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
+	"\x05value\x18\x02 \x01(\tB\x03\x80\x01\x01R\x05value\"K\n" +
+	"\x15CompareSecretResponse\x12\x18\n" +
+	"\adiffers\x18\x01 \x01(\bR\adiffers\x12\x18\n" +
+	"\aguarded\x18\x02 \x01(\bR\aguarded\"(\n" +
 	"\x12ListSecretsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"K\n" +
 	"\x13ListSecretsResponse\x124\n" +
@@ -713,9 +888,10 @@ const file_wasmatrix_v1_secret_proto_rawDesc = "" +
 	"instanceId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\",\n" +
 	"\x13FetchURLKeyResponse\x12\x15\n" +
-	"\x03key\x18\x01 \x01(\fB\x03\x80\x01\x01R\x03key2\xe2\x03\n" +
+	"\x03key\x18\x01 \x01(\fB\x03\x80\x01\x01R\x03key2\xc7\x04\n" +
 	"\rSecretService\x12W\n" +
-	"\tSetSecret\x12\x1e.wasmatrix.v1.SetSecretRequest\x1a\x1f.wasmatrix.v1.SetSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12]\n" +
+	"\tSetSecret\x12\x1e.wasmatrix.v1.SetSecretRequest\x1a\x1f.wasmatrix.v1.SetSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12c\n" +
+	"\rCompareSecret\x12\".wasmatrix.v1.CompareSecretRequest\x1a#.wasmatrix.v1.CompareSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12]\n" +
 	"\vListSecrets\x12 .wasmatrix.v1.ListSecretsRequest\x1a!.wasmatrix.v1.ListSecretsResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12`\n" +
 	"\fRemoveSecret\x12!.wasmatrix.v1.RemoveSecretRequest\x1a\".wasmatrix.v1.RemoveSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12\\\n" +
 	"\fFetchSecrets\x12!.wasmatrix.v1.FetchSecretsRequest\x1a\".wasmatrix.v1.FetchSecretsResponse\"\x05\xa2\xbb\x18\x01\x05\x12Y\n" +
@@ -734,44 +910,49 @@ func file_wasmatrix_v1_secret_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_secret_proto_rawDescData
 }
 
-var file_wasmatrix_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_wasmatrix_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wasmatrix_v1_secret_proto_goTypes = []any{
 	(*Secret)(nil),                // 0: wasmatrix.v1.Secret
 	(*SecretStatus)(nil),          // 1: wasmatrix.v1.SecretStatus
 	(*SetSecretRequest)(nil),      // 2: wasmatrix.v1.SetSecretRequest
 	(*SetSecretResponse)(nil),     // 3: wasmatrix.v1.SetSecretResponse
-	(*ListSecretsRequest)(nil),    // 4: wasmatrix.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),   // 5: wasmatrix.v1.ListSecretsResponse
-	(*RemoveSecretRequest)(nil),   // 6: wasmatrix.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),  // 7: wasmatrix.v1.RemoveSecretResponse
-	(*FetchSecretsRequest)(nil),   // 8: wasmatrix.v1.FetchSecretsRequest
-	(*FetchSecretsResponse)(nil),  // 9: wasmatrix.v1.FetchSecretsResponse
-	(*FetchURLKeyRequest)(nil),    // 10: wasmatrix.v1.FetchURLKeyRequest
-	(*FetchURLKeyResponse)(nil),   // 11: wasmatrix.v1.FetchURLKeyResponse
-	nil,                           // 12: wasmatrix.v1.FetchSecretsResponse.SecretsEntry
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*CompareSecretRequest)(nil),  // 4: wasmatrix.v1.CompareSecretRequest
+	(*CompareSecretResponse)(nil), // 5: wasmatrix.v1.CompareSecretResponse
+	(*ListSecretsRequest)(nil),    // 6: wasmatrix.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),   // 7: wasmatrix.v1.ListSecretsResponse
+	(*RemoveSecretRequest)(nil),   // 8: wasmatrix.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),  // 9: wasmatrix.v1.RemoveSecretResponse
+	(*FetchSecretsRequest)(nil),   // 10: wasmatrix.v1.FetchSecretsRequest
+	(*FetchSecretsResponse)(nil),  // 11: wasmatrix.v1.FetchSecretsResponse
+	(*FetchURLKeyRequest)(nil),    // 12: wasmatrix.v1.FetchURLKeyRequest
+	(*FetchURLKeyResponse)(nil),   // 13: wasmatrix.v1.FetchURLKeyResponse
+	nil,                           // 14: wasmatrix.v1.FetchSecretsResponse.SecretsEntry
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_secret_proto_depIdxs = []int32{
-	13, // 0: wasmatrix.v1.Secret.changed_at:type_name -> google.protobuf.Timestamp
-	13, // 1: wasmatrix.v1.SecretStatus.changed_at:type_name -> google.protobuf.Timestamp
-	1,  // 2: wasmatrix.v1.ListSecretsResponse.secrets:type_name -> wasmatrix.v1.SecretStatus
-	12, // 3: wasmatrix.v1.FetchSecretsResponse.secrets:type_name -> wasmatrix.v1.FetchSecretsResponse.SecretsEntry
-	0,  // 4: wasmatrix.v1.FetchSecretsResponse.SecretsEntry.value:type_name -> wasmatrix.v1.Secret
-	2,  // 5: wasmatrix.v1.SecretService.SetSecret:input_type -> wasmatrix.v1.SetSecretRequest
-	4,  // 6: wasmatrix.v1.SecretService.ListSecrets:input_type -> wasmatrix.v1.ListSecretsRequest
-	6,  // 7: wasmatrix.v1.SecretService.RemoveSecret:input_type -> wasmatrix.v1.RemoveSecretRequest
-	8,  // 8: wasmatrix.v1.SecretService.FetchSecrets:input_type -> wasmatrix.v1.FetchSecretsRequest
-	10, // 9: wasmatrix.v1.SecretService.FetchURLKey:input_type -> wasmatrix.v1.FetchURLKeyRequest
-	3,  // 10: wasmatrix.v1.SecretService.SetSecret:output_type -> wasmatrix.v1.SetSecretResponse
-	5,  // 11: wasmatrix.v1.SecretService.ListSecrets:output_type -> wasmatrix.v1.ListSecretsResponse
-	7,  // 12: wasmatrix.v1.SecretService.RemoveSecret:output_type -> wasmatrix.v1.RemoveSecretResponse
-	9,  // 13: wasmatrix.v1.SecretService.FetchSecrets:output_type -> wasmatrix.v1.FetchSecretsResponse
-	11, // 14: wasmatrix.v1.SecretService.FetchURLKey:output_type -> wasmatrix.v1.FetchURLKeyResponse
-	10, // [10:15] is the sub-list for method output_type
-	5,  // [5:10] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	15, // 0: wasmatrix.v1.Secret.changed_at:type_name -> google.protobuf.Timestamp
+	0,  // 1: wasmatrix.v1.Secret.earlier:type_name -> wasmatrix.v1.Secret
+	15, // 2: wasmatrix.v1.SecretStatus.changed_at:type_name -> google.protobuf.Timestamp
+	1,  // 3: wasmatrix.v1.ListSecretsResponse.secrets:type_name -> wasmatrix.v1.SecretStatus
+	14, // 4: wasmatrix.v1.FetchSecretsResponse.secrets:type_name -> wasmatrix.v1.FetchSecretsResponse.SecretsEntry
+	0,  // 5: wasmatrix.v1.FetchSecretsResponse.SecretsEntry.value:type_name -> wasmatrix.v1.Secret
+	2,  // 6: wasmatrix.v1.SecretService.SetSecret:input_type -> wasmatrix.v1.SetSecretRequest
+	4,  // 7: wasmatrix.v1.SecretService.CompareSecret:input_type -> wasmatrix.v1.CompareSecretRequest
+	6,  // 8: wasmatrix.v1.SecretService.ListSecrets:input_type -> wasmatrix.v1.ListSecretsRequest
+	8,  // 9: wasmatrix.v1.SecretService.RemoveSecret:input_type -> wasmatrix.v1.RemoveSecretRequest
+	10, // 10: wasmatrix.v1.SecretService.FetchSecrets:input_type -> wasmatrix.v1.FetchSecretsRequest
+	12, // 11: wasmatrix.v1.SecretService.FetchURLKey:input_type -> wasmatrix.v1.FetchURLKeyRequest
+	3,  // 12: wasmatrix.v1.SecretService.SetSecret:output_type -> wasmatrix.v1.SetSecretResponse
+	5,  // 13: wasmatrix.v1.SecretService.CompareSecret:output_type -> wasmatrix.v1.CompareSecretResponse
+	7,  // 14: wasmatrix.v1.SecretService.ListSecrets:output_type -> wasmatrix.v1.ListSecretsResponse
+	9,  // 15: wasmatrix.v1.SecretService.RemoveSecret:output_type -> wasmatrix.v1.RemoveSecretResponse
+	11, // 16: wasmatrix.v1.SecretService.FetchSecrets:output_type -> wasmatrix.v1.FetchSecretsResponse
+	13, // 17: wasmatrix.v1.SecretService.FetchURLKey:output_type -> wasmatrix.v1.FetchURLKeyResponse
+	12, // [12:18] is the sub-list for method output_type
+	6,  // [6:12] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_secret_proto_init() }
@@ -786,7 +967,7 @@ func file_wasmatrix_v1_secret_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_secret_proto_rawDesc), len(file_wasmatrix_v1_secret_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,11 +19,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SecretService_SetSecret_FullMethodName    = "/wasmatrix.v1.SecretService/SetSecret"
-	SecretService_ListSecrets_FullMethodName  = "/wasmatrix.v1.SecretService/ListSecrets"
-	SecretService_RemoveSecret_FullMethodName = "/wasmatrix.v1.SecretService/RemoveSecret"
-	SecretService_FetchSecrets_FullMethodName = "/wasmatrix.v1.SecretService/FetchSecrets"
-	SecretService_FetchURLKey_FullMethodName  = "/wasmatrix.v1.SecretService/FetchURLKey"
+	SecretService_SetSecret_FullMethodName     = "/wasmatrix.v1.SecretService/SetSecret"
+	SecretService_CompareSecret_FullMethodName = "/wasmatrix.v1.SecretService/CompareSecret"
+	SecretService_ListSecrets_FullMethodName   = "/wasmatrix.v1.SecretService/ListSecrets"
+	SecretService_RemoveSecret_FullMethodName  = "/wasmatrix.v1.SecretService/RemoveSecret"
+	SecretService_FetchSecrets_FullMethodName  = "/wasmatrix.v1.SecretService/FetchSecrets"
+	SecretService_FetchURLKey_FullMethodName   = "/wasmatrix.v1.SecretService/FetchURLKey"
 )
 
 // SecretServiceClient is the client API for SecretService service.
@@ -36,6 +37,9 @@ type SecretServiceClient interface {
 	// SetSecret creates or changes a secret. The leader then restarts the guests that use it, and
 	// ListSecrets tells how far that is.
 	SetSecret(ctx context.Context, in *SetSecretRequest, opts ...grpc.CallOption) (*SetSecretResponse, error)
+	// CompareSecret says what a deploy with a value would do. It lets the caller test a guess, so it
+	// needs the same rights as SetSecret.
+	CompareSecret(ctx context.Context, in *CompareSecretRequest, opts ...grpc.CallOption) (*CompareSecretResponse, error)
 	// ListSecrets returns the names of all secrets, and who uses them.
 	ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error)
 	// RemoveSecret deletes a secret that no live instance uses.
@@ -59,6 +63,16 @@ func (c *secretServiceClient) SetSecret(ctx context.Context, in *SetSecretReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SetSecretResponse)
 	err := c.cc.Invoke(ctx, SecretService_SetSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *secretServiceClient) CompareSecret(ctx context.Context, in *CompareSecretRequest, opts ...grpc.CallOption) (*CompareSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CompareSecretResponse)
+	err := c.cc.Invoke(ctx, SecretService_CompareSecret_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +129,9 @@ type SecretServiceServer interface {
 	// SetSecret creates or changes a secret. The leader then restarts the guests that use it, and
 	// ListSecrets tells how far that is.
 	SetSecret(context.Context, *SetSecretRequest) (*SetSecretResponse, error)
+	// CompareSecret says what a deploy with a value would do. It lets the caller test a guess, so it
+	// needs the same rights as SetSecret.
+	CompareSecret(context.Context, *CompareSecretRequest) (*CompareSecretResponse, error)
 	// ListSecrets returns the names of all secrets, and who uses them.
 	ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error)
 	// RemoveSecret deletes a secret that no live instance uses.
@@ -136,6 +153,9 @@ type UnimplementedSecretServiceServer struct{}
 
 func (UnimplementedSecretServiceServer) SetSecret(context.Context, *SetSecretRequest) (*SetSecretResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetSecret not implemented")
+}
+func (UnimplementedSecretServiceServer) CompareSecret(context.Context, *CompareSecretRequest) (*CompareSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompareSecret not implemented")
 }
 func (UnimplementedSecretServiceServer) ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSecrets not implemented")
@@ -184,6 +204,24 @@ func _SecretService_SetSecret_Handler(srv interface{}, ctx context.Context, dec 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(SecretServiceServer).SetSecret(ctx, req.(*SetSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SecretService_CompareSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompareSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SecretServiceServer).CompareSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SecretService_CompareSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SecretServiceServer).CompareSecret(ctx, req.(*CompareSecretRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -270,6 +308,10 @@ var SecretService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetSecret",
 			Handler:    _SecretService_SetSecret_Handler,
+		},
+		{
+			MethodName: "CompareSecret",
+			Handler:    _SecretService_CompareSecret_Handler,
 		},
 		{
 			MethodName: "ListSecrets",

@@ -1,0 +1,93 @@
+package secrethistory
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// mostValues is how many earlier values a secret keeps.
+	mostValues = 20
+	// bytesOfOne limits them for one secret, so that it leaves room for the others.
+	bytesOfOne = 160 << 10
+	// bytesOfAll limits them for all secrets, because a backup of the metadata is one message.
+	bytesOfAll = 512 << 10
+)
+
+// Current returns a copy of a secret without its earlier values, or nil for nil.
+func Current(s *pb.Secret) *pb.Secret {
+	if s = proto.CloneOf(s); s != nil {
+		s.Earlier = nil
+	}
+	return s
+}
+
+// Replace returns the next value of a secret, with as many earlier values as fit. It takes none
+// from the other secrets in all, which may be those of other apps.
+func Replace(all map[string]*pb.Secret, next *pb.Secret) *pb.Secret {
+	next = Current(next)
+	old := all[next.GetName()]
+	next.Earlier = slices.Clone(old.GetEarlier())
+	if old != nil && old.GetValue() != next.GetValue() {
+		next.Earlier = slices.Insert(next.Earlier, 0, Current(old))
+	}
+	room := bytesOfAll
+	for name, other := range all {
+		if name != next.GetName() {
+			room -= earlierBytes(other)
+		}
+	}
+	for n := len(next.Earlier); n > mostValues || n > 0 && earlierBytes(next) > min(room, bytesOfOne); n-- {
+		next.Earlier = next.Earlier[:n-1]
+	}
+	return next
+}
+
+func earlierBytes(s *pb.Secret) int { return proto.Size(&pb.Secret{Earlier: s.GetEarlier()}) }
+
+// Expire returns a secret without the values that were replaced before a time, or nil if it has
+// none of those.
+func Expire(s *pb.Secret, before time.Time) *pb.Secret {
+	n := slices.IndexFunc(values(s), func(v *pb.Secret) bool { return v.GetChangedAt().AsTime().Before(before) })
+	if n < 0 || n == len(s.GetEarlier()) {
+		return nil
+	}
+	left := Current(s)
+	left.Earlier = s.GetEarlier()[:n]
+	return left
+}
+
+// Guards reports whether a deploy needs the user's consent to give a secret another value. It does
+// if the current value didn't come with a deploy, or if somebody has replaced the new one by hand.
+func Guards(s *pb.Secret, value string) bool {
+	if s == nil || s.GetValue() == value {
+		return false
+	}
+	all := values(s)
+	for n, earlier := range s.GetEarlier() {
+		if earlier.GetValue() == value && ByHand(all[n]) {
+			return true
+		}
+	}
+	return !s.GetDeployed()
+}
+
+// ByHand reports whether neither a deploy nor a rollback is known to have stored a value.
+func ByHand(s *pb.Secret) bool { return !s.GetDeployed() && s.GetReleaseId() == "" }
+
+// Without returns the value that a secret would have without some releases. It goes back no further
+// than to a value that was set in another way, or to the oldest one that is kept.
+func Without(s *pb.Secret, undone func(releaseID string) bool) *pb.Secret {
+	all := values(s)
+	for len(all) > 1 && undone(all[0].GetReleaseId()) {
+		all = all[1:]
+	}
+	return Current(all[0])
+}
+
+// values returns the current and the earlier values, newest first.
+func values(s *pb.Secret) []*pb.Secret { return slices.Concat([]*pb.Secret{s}, s.GetEarlier()) }
