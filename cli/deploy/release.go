@@ -172,8 +172,8 @@ func CarryOutRelease(
 // NoteKeptSecrets names the secrets that don't return to their earlier values with a release.
 func NoteKeptSecrets(c *client.Client, names []string) {
 	if len(names) > 0 {
-		c.IO.Remark("these secrets keep their values, because they were set by hand since then, or the earlier values are gone: %s; "+
-			"`wasmatrix secret undo NAME` takes back the last change of one", strings.Join(names, ", "))
+		c.IO.Remark("these secrets don't return to their values of that release, because they were set by hand or those values "+
+			"are gone: %s; `wasmatrix secret undo NAME` takes back the last change of one", strings.Join(names, ", "))
 	}
 }
 

@@ -68,7 +68,7 @@ func TestRollbackTakesBackOnlyTheSecretsOfDeploys(t *testing.T) {
 	p.node.Restart()
 	serves(t, p.node, "/", "200 <two>")
 
-	p.types("wasmatrix secret set shop.KEY fresh && wasmatrix app rollback shop 1", 0, "keep their values … shop.KEY")
+	p.types("wasmatrix secret set shop.KEY fresh && wasmatrix app rollback shop 1", 0, "don't return to their values … shop.KEY")
 	answers("fresh")
 	p.types("wasmatrix secret undo shop.KEY", 0, "1/1")
 	answers("two")
