@@ -105,6 +105,7 @@ func (g *guests) runProgram(
 	if fact.ServesHTTP(i.rec.Load().GetSpec()) {
 		p.served = newRequests(i, module, s.Env)
 		p.served.process, p.served.server, p.served.calls = p.guest, p.running, calls
+		p.guest.Remark = i.out.remark
 	} else if again == nil {
 		clock.start()
 	}
@@ -183,7 +184,9 @@ func (p *process) awaitServer(first bool) error {
 	p.checking.Store(true)
 	defer p.checking.Store(false)
 	slow := time.AfterFunc(exitWithin,
-		func() { p.out.remark("requests wait, because the program doesn't listen on a TCP port yet") })
+		func() {
+			p.out.remark("requests wait, because the program doesn't listen on a TCP port for visitors yet")
+		})
 	defer slow.Stop()
 	spec, began, within := p.rec.Load().GetSpec(), time.Now(), p.startTimeout(listenWithin)
 	select {
@@ -194,6 +197,12 @@ func (p *process) awaitServer(first bool) error {
 	case <-time.After(within):
 		return rpc.Errorf(rpc.InvalidRequest,
 			"it has not listened on a TCP port within %s; if the start needs longer, raise --start-timeout", within)
+	}
+	if err := p.guest.Doubt(); err != nil {
+		if first && !p.resumes { // a version that has served keeps its listener
+			return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+		}
+		p.out.remarkOnce("requests go to port %s, but %s", p.guest.Port(), err)
 	}
 	if !fact.HasStartTimeout(spec) && spec.GetHttpCheck() != "" {
 		began, within = time.Now(), checkWithin

@@ -225,6 +225,19 @@ func TestStartTimeoutLimitsListeningAndTheCheck(t *testing.T) {
 	}
 }
 
+func TestProcessWithTwoPublicServersNeedsPORT(t *testing.T) {
+	t.Parallel()
+	node := nodeForProcesses(t)
+	const source = "for (const port of [9090, 3000]) process.getBuiltinModule('http').createServer((q, r) => r.end()).listen(port)"
+	_, err := node.launch(t, source, func(*pb.InstanceSpec) {})
+	if err == nil || !strings.Contains(err.Error(), "ports 9090 and 3000") || !strings.Contains(err.Error(), "variable PORT") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := node.launch(t, source, func(s *pb.InstanceSpec) { s.Env = map[string]string{"PORT": "3000"} }); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestProcessBehindItsGate(t *testing.T) {
 	t.Parallel()
 	node := nodeForProcesses(t)

@@ -8,20 +8,17 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
-
-// defaultPort is the value of PORT unless the instance sets it, as for other processes.
-const defaultPort = "8080"
 
 // configureProcess adds what a component needs to run as a process. Its linear memories and the
 // buffers of its sockets share one limit.
 func (i *Instance) configureProcess(cfg *world.Config, s Spec) {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)
-	if env["PORT"] == "" {
-		env["PORT"] = defaultPort
-	}
+	s.Process.ChooseBy(listeners.Chooser{Port: env["PORT"], Ignored: listeners.ProfilerPort})
+	env["PORT"] = cmp.Or(env["PORT"], listeners.DefaultPort)
 	if s.Remark != nil {
 		cfg.Stderr = abortWatcher{cmp.Or(cfg.Stderr, io.Discard), s.Remark}
 	}
@@ -29,7 +26,7 @@ func (i *Instance) configureProcess(cfg *world.Config, s Spec) {
 	buffers := portion{of: pool}
 	i.memory.portion.of, s.Process.Guest.Memory = pool, pool
 	cfg.Granted.Env, cfg.Process = world.SortedPairs(env), &world.Process{
-		Guest: s.Process.Guest, Port: env["PORT"], Serving: i.work.turn.serve,
+		Guest: s.Process.Guest, Serving: i.work.turn.serve,
 		AwaitFiles: func(ctx context.Context) error { return awaitClosedFiles(ctx, i.host) },
 		Resize: func(bytes int) bool {
 			fits := buffers.resize(uint64(bytes))

@@ -145,32 +145,34 @@ func (s *wasiServer) openSockets(most int) (open []net.Conn, refusal error) {
 }
 
 func TestRequestsGoToTheSameListenerAsInGo(t *testing.T) {
-	for _, c := range []struct{ port, listens, want, remark string }{
-		{"", "", "8080", ""},
-		{"81", "", "81", ""},
-		{"", "3000", "3000", ""},
-		{"", "6:3000 3000", "3000", ""},
-		{"", "3000 8080", "8080", "only the program itself can reach its port 3000; requests go to PORT, which is 8080\n"},
-		{"", "3001 3000", "3001", "the program has several servers, and the one on port 3001 gets the requests; " +
-			"set PORT to choose another\n"},
-		{"", "6060 3000", "3000", ""},
-		{"6060", "6060", "6060", ""},
+	for _, c := range []struct {
+		port, listens, want string
+		unclear             bool
+	}{
+		{"", "", "8080", false},
+		{"81", "", "81", false},
+		{"", "3000", "3000", false},
+		{"", "6:3000 3000", "3000", false},
+		{"", "3000 8080", "8080", false},
+		{"", "l:9090 3000", "3000", false},
+		{"", "l:3000", "3000", false},
+		{"3000", "9090 l:3000", "3000", false},
+		{"", "3001 3000", "3001", true},
+		{"", "6060 3000", "3000", false},
+		{"6060", "6060", "6060", false},
 	} {
 		s := startTestServer(t, Spec{Env: map[string]string{"PORT": c.port}}, strings.Fields(c.listens)...)
 		s.answers("/port", "200 "+c.want)
-		if got := s.said.String(); got != c.remark {
-			t.Errorf("%+v: %q", c, got)
+		if doubt := s.Doubt(); (doubt != nil) != c.unclear {
+			t.Errorf("%+v: the doubt is %v", c, doubt)
 		}
 	}
 }
 
-func TestNextListenerGetsTheRequestsOfOneThatIsClosed(t *testing.T) {
-	s := startTestServer(t, Spec{}, "8080", "3000")
-	s.answers("/unlisten", "200 ")
-	s.answers("/port", "200 3000")
-	s.answers("/listen/0/8080", "200 0") // the port is free again
-	s.CloseIdle()
-	s.answers("/unlisten", "200 ")
+func TestOtherListenerDoesNotInheritTheRequestsOfOneThatIsClosed(t *testing.T) {
+	s := startTestServer(t, Spec{}, "3000", "l:9090")
+	s.answers("/listen/0/8080", "200 0")
+	s.answers("/port", "200 8080")
 	s.answers("/unlisten", "200 ")
 	s.answers("/port", live.ErrUnseen.Error())
 }

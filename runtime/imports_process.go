@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tetratelabs/wazero"
@@ -14,6 +15,7 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
@@ -26,9 +28,9 @@ var processFunctions = []hostFunction{
 	{openFunction, params(numberArg, numberArg), i32, processOpen, isCall},
 	{"process_events", textArg, i32, ofProcess(processEvents), isRead},
 	{"process_listen", nil, i32, ofProcess(processListen), isRead},
-	{"conn_peer", params(numberArg, textArg), i32, withConn(connPeer), isRead},
-	{"conn_read", params(numberArg, textArg), i32, withConn((*live.Conn).Receive), isRead},
-	{"conn_write", params(numberArg, textArg), i32, withConn((*live.Conn).Send), isRead},
+	{"conn_peer", params(numberArg, textArg), i32, withConn(connPeer, chosenPort), isRead},
+	{"conn_read", params(numberArg, textArg), i32, withConn((*live.Conn).Receive, nil), isRead},
+	{"conn_write", params(numberArg, textArg), i32, withConn((*live.Conn).Send, offerListeners), isRead},
 	{"conn_close", params(numberArg, numberArg), i32, ofProcess(connClose), isRead},
 	{"call_finish", numberArg, i32, ofProcess(callFinish), isConstant},
 	{"call_answer", params(numberArg, textArg), i32, ofProcess(callAnswer), isConstant},
@@ -138,6 +140,7 @@ func processOpen(_ context.Context, h *host) (int64, error) {
 	bell, ring := h.sockets.Bell(wasi.Notifier())
 	h.process = &process{bell: bell}
 	h.process.open(h)
+	guest.ChooseBy(listeners.Chooser{Port: h.spec.Env["PORT"], Ignored: listeners.ProfilerPort})
 	guest.Open(ring)
 	session.WatchMessages(func() { guest.Post(live.Message, 0) })
 	if current != 0 && h.memory != nil {
@@ -198,10 +201,17 @@ func processListen(_ context.Context, h *host) (int64, error) {
 
 var errConnClosed = capability.Errorf(capability.Unavailable, "%w", live.ErrClosed)
 
-// withConn adapts a function that takes a connection and a buffer.
-func withConn(do func(*live.Conn, []byte) (int, error)) func(context.Context, *host) (int64, error) {
+// withConn adapts a function that takes a connection and a buffer. control serves the connection
+// 0, and may be nil.
+func withConn(
+	do func(*live.Conn, []byte) (int, error), control func(*host, []byte) int,
+) func(context.Context, *host) (int64, error) {
 	return ofProcess(func(_ context.Context, h *host) (int64, error) {
-		c, b := h.spec.Process.Conn(h.take()), h.bytes("the buffer", math.MaxInt32)
+		number, b := h.take(), h.bytes("the buffer", math.MaxInt32)
+		if number == 0 && control != nil && h.refused == nil {
+			return int64(control(h, b)), nil
+		}
+		c := h.spec.Process.Conn(number)
 		if c == nil {
 			h.refuse(errConnClosed)
 		}
@@ -220,6 +230,20 @@ func withConn(do func(*live.Conn, []byte) (int, error)) func(context.Context, *h
 }
 
 func connPeer(c *live.Conn, to []byte) (int, error) { return copy(to, c.Peer), nil }
+
+func chosenPort(h *host, to []byte) int { return copy(to, h.spec.Process.Port()) }
+
+// offerListeners takes the listeners of the guest, and ignores those beyond a limit.
+func offerListeners(h *host, text []byte) int {
+	const most = 16 << 10
+	text = text[:min(len(text), most)]
+	var open []listeners.Listener
+	for word := range strings.FieldsSeq(string(text)) {
+		open = append(open, listeners.Parse(word))
+	}
+	h.spec.Process.Offer(open)
+	return len(text)
+}
 
 func connClose(_ context.Context, h *host) (int64, error) {
 	if c := h.spec.Process.Conn(h.take()); c != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
 
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
@@ -147,6 +148,8 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 		if s.child != nil {
 			run.Process.Seat = s.child.seat
 			s.child.Prepare(&run.Run)
+		} else {
+			s.Process.ChooseBy(listeners.Chooser{Port: s.Env["PORT"]})
 		}
 	}
 	if run.Object != nil {

@@ -7,12 +7,15 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/sdk"
 )
 
 const (
 	sdkPath   = "github.com/wasmatrix/wasmatrix/sdk/go"
 	guestPath = "github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
+	// listenersPath is a package that guests share with nodes.
+	listenersPath = "github.com/wasmatrix/wasmatrix/internal/listeners"
 
 	// addedDir is the directory that the main module gets, and addedFile the file that each of its
 	// packages gets.
@@ -89,7 +92,9 @@ func addGlue(tool *toolchain, files overlay, p *program, kind Kind) error {
 	imports := importsFor(tool, p.hasSDK)
 	_, sdkDir := tool.added("sdk")
 	_, guestDir := tool.added("guest")
-	err := errors.Join(files.addTree(sdkDir, sdk.Go, "go", imports), files.addTree(guestDir, guest.Source, ".", imports))
+	_, listenersDir := tool.added("listeners")
+	err := errors.Join(files.addTree(sdkDir, sdk.Go, "go", imports), files.addTree(guestDir, guest.Source, ".", imports),
+		files.addTree(listenersDir, listeners.Source, ".", imports))
 	if err != nil {
 		return tool.failed(err)
 	}
@@ -137,7 +142,8 @@ func importsFor(tool *toolchain, hasSDK bool) *strings.Replacer {
 		pairs = append(pairs, guestPath+"/"+d.standIn, d.module)
 	}
 	addedGuest, _ := tool.added("guest")
-	pairs = append(pairs, guestPath, addedGuest)
+	addedListeners, _ := tool.added("listeners")
+	pairs = append(pairs, guestPath, addedGuest, listenersPath, addedListeners)
 	if addedSDK, _ := tool.added("sdk"); !hasSDK {
 		pairs = append(pairs, sdkPath, addedSDK)
 	}

@@ -10,9 +10,10 @@ import (
 // processHooks connect package net, signals, syncs and root certificates with the node. Unlike
 // those of a pool, most depend on names that Go may change. Then the build fails, and says so.
 var processHooks = append([]hook{
-	listenHook, clientHook,
-	{"net", "netFD", "", "wasmatrix Conn; wasmatrixKnown bool", ""},
+	listenHook, listenTCPHook, clientHook,
+	{"net", "netFD", "", "wasmatrix Conn; wasmatrixClosed func()", ""},
 	{"net", "netFD", "accept", "$0.wasmatrixAccepts()", ""},
+	{"net", "netFD", "Close", "if $0.wasmatrixClosed != nil { $0.wasmatrixClosed() }", ""},
 	delegate("Read", "n, err := c.Read($1); return n, wasmatrixCause(err)"),
 	delegate("Write", "n, err := c.Write($1); return n, wasmatrixCause(err)"),
 	delegate("Close", "runtime.SetFinalizer($0, nil); return wasmatrixCause(c.Close())"),

@@ -28,6 +28,10 @@ var (
 		"if WasmatrixListen != nil { $3 = WasmatrixListen($2, $3) }",
 		"var WasmatrixListen func(string, string) string",
 	}
+	listenTCPHook = hook{
+		"net", "", "ListenTCP",
+		"if WasmatrixListen != nil && $2 != nil { WasmatrixListen($1, $2.String()) }", "",
+	}
 	clientHook = hook{
 		"net/http", "Transport", "RoundTrip",
 		"if WasmatrixRoundTrip != nil { if r, err := WasmatrixRoundTrip($0, $1); r != nil || err != nil { return r, err } }",
@@ -38,7 +42,7 @@ var (
 // hooks are for pools and commands. They depend only on exported signatures, which Go promises to
 // keep.
 var hooks = []hook{
-	listenHook, clientHook,
+	listenHook, listenTCPHook, clientHook,
 	{
 		"net", "Dialer", "DialContext",
 		"if WasmatrixDial != nil { if c, err := WasmatrixDial($1, $0, $2, $3); c != nil || err != nil { return c, err } }",

@@ -27,6 +27,7 @@ func (g *Guest) Main() *Guest {
 func (g *Guest) Leave() {
 	g.Open(func() {}) // the old function refers to the child's whole run
 	main := g.main
+	g.Offer(nil)
 	main.mu.Lock()
 	defer main.mu.Unlock()
 	main.children = slices.DeleteFunc(main.children, func(other *Guest) bool { return other == g })
@@ -38,39 +39,6 @@ func (g *Guest) Leave() {
 	if main.probed == g {
 		main.probed = main
 	}
-}
-
-// Offer is what a guest has for the requests of the process.
-type Offer int
-
-// The offers, from the worst to the best.
-const (
-	NoServer Offer = iota
-	OtherPort
-	WantedPort // the one of the variable PORT
-)
-
-// Offer replaces what the guest offers, and reports whether it gets the next connection.
-func (g *Guest) Offer(o Offer) bool {
-	main := g.Main()
-	if o != NoServer {
-		defer main.Listen()
-	}
-	main.mu.Lock()
-	defer main.mu.Unlock()
-	g.offer = o
-	return main.serverLocked() == g
-}
-
-// serverLocked returns the oldest of the guests with the best offer.
-func (g *Guest) serverLocked() *Guest {
-	best := g
-	for _, child := range g.children {
-		if child.offer > best.offer {
-			best = child
-		}
-	}
-	return best
 }
 
 // postToLocked posts an event to the main process or to one of its children.

@@ -14,6 +14,7 @@ const window = 64 << 10
 // uses the others, which don't. An idle connection has no buffers.
 type Conn struct {
 	Peer string // the address of the client
+	Port string // of the listener that is to get it; "" if the guest has offered none
 
 	guest   *Guest // the main process
 	server  *Guest // has got it: the same, or a child

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 )
 
 // Event is what a guest is told. The numbers are part of the guest ABI.
@@ -44,6 +45,8 @@ type Guest struct {
 	Progress atomic.Uint64
 	// Memory limits the connections. It may be nil, and is set before the guest listens.
 	Memory Memory
+	// Remark writes to the log of the guest. It may be nil, and is set before the guest runs.
+	Remark func(format string, args ...any)
 
 	created     time.Time
 	sleepsUntil atomic.Int64 // counts from created; 0 while the guest is awake, or has a call in progress
@@ -64,10 +67,11 @@ type Guest struct {
 	connsFor       [forCheck + 1]int
 	// awaited is the highest mark of the gate for which a response has begun to wait.
 	awaited uint64
+	serving
 
 	// The lock of the main process guards these, and is taken before that of a child.
 	children []*Guest
-	offer    Offer
+	offered  []listeners.Listener
 	probed   *Guest // has got the last probe; may be nil
 }
 
@@ -169,7 +173,7 @@ func (g *Guest) dial(peer string, p purpose) (*Conn, error) {
 	for taken := true; taken; taken = g.conns[g.last] != nil {
 		g.last = g.last%math.MaxInt32 + 1
 	}
-	c := &Conn{guest: g, server: g.serverLocked(), number: g.last, Peer: peer, changed: sync.Cond{L: &g.mu}}
+	c := &Conn{guest: g, server: g.serverLocked(), number: g.last, Peer: peer, Port: g.choice.Port, changed: sync.Cond{L: &g.mu}}
 	g.conns[c.number], c.purpose, c.admittedAt = c, p, g.pressureLocked()
 	g.connsFor[p]++
 	g.postToLocked(c.server, Connected, c.number)

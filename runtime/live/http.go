@@ -253,7 +253,8 @@ func (g *Guest) takeIdle(ip string) *client {
 		if c.ip != ip {
 			continue
 		}
-		if g.idle = slices.Delete(g.idle, n, n+1); !c.shut && len(c.out)+len(c.in) == 0 && c.server == g.serverLocked() {
+		g.idle = slices.Delete(g.idle, n, n+1)
+		if !c.shut && len(c.out)+len(c.in) == 0 && c.server == g.serverLocked() && c.Port == g.choice.Port {
 			return c
 		}
 		c.closeLocked()

@@ -1,5 +1,6 @@
 // An HTTP server on wasi:sockets 0.2. Its arguments are its ports, and the default is PORT. A port
-// that begins with 6: is one of IPv6. With -DWITH_SQLITE, it keeps items as package availability
+// that begins with 6: is one of IPv6, and with l: one on loopback.
+// With -DWITH_SQLITE, it keeps items as package availability
 // describes. If the variable RELAY is IP:PORT, it passes the bytes of all connections there instead.
 #ifdef WITH_SQLITE
 #define SQLITE_THREADSAFE 0
@@ -338,7 +339,8 @@ static void step(struct conn *c) {
 
 static void listen_as_told(const char *port) {
   int ipv6 = !strncmp(port, "6:", 2);
-  if (listen_on(ipv6, 0, atoi(port + 2 * ipv6))) return;
+  int local = !strncmp(port, "l:", 2);
+  if (listen_on(ipv6, 127 * local, atoi(port + 2 * (ipv6 || local)))) return;
   fprintf(stderr, "can't listen on %s: error %d\n", port, result[1]);
   exit(1);
 }

@@ -3,7 +3,7 @@
 import { host } from '../core/host';
 import { startTimer } from '../core/timers';
 import { exchange, fetching } from '../http/fetch';
-import { freePort, isOwnPort, relatives, servers } from '../net/ports';
+import { freePort, isOwnPort, relatives, serverOn } from '../net/ports';
 import { signals } from '../node/system';
 import { URL } from '../url';
 import { retryAll, Stream, self } from './host';
@@ -24,7 +24,7 @@ fetching.exchange = (hop) => {
 };
 
 function accept(port: string, stream: Stream): void {
-  const server = servers.get(port) ?? servers.get(Number(port));
+  const server = serverOn(port);
   if (server) server._accept(stream, `127.0.0.1:${freePort()}`);
   else stream.close();
 }

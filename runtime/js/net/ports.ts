@@ -1,7 +1,7 @@
 // The ports on which the script listens. They exist only within its guest, or its process.
 
 import { host } from '../core/host';
-import { env, isProcess } from '../core/run';
+import { isProcess } from '../core/run';
 import type { Server } from './server';
 import type { Wire } from './wire';
 
@@ -42,14 +42,7 @@ export function isOwnPort(name: string, port: number | string): boolean {
   return isOwnHost(name) && isTaken(port);
 }
 
-const wantedPort = (): number => Number(env.PORT ?? usualPort);
-
-/** Tells the node which servers a guest of a process has, and reports whether it gets the requests. */
-export function offerServers(): boolean {
-  return host.processListen(servers.has(wantedPort()) ? 2 : Math.min(servers.size, 1));
-}
-
-/** Returns the server that gets the requests of a process: the one on $PORT, or else the first. */
-export function serverForClients(): Server | undefined {
-  return servers.get(wantedPort()) ?? servers.values().next().value;
+/** Returns the server on a port that the node has named. */
+export function serverOn(port: string): Server | undefined {
+  return servers.get(port) ?? servers.get(Number(port));
 }

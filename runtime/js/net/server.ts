@@ -8,7 +8,7 @@ import { checkSignal, invalidType, nodeError } from '../node/errors';
 import { EventEmitter, initEmitter, listen } from '../node/events';
 import { hold } from '../process/alive';
 import { channels } from './channels';
-import { freePort, offerServers, serverForClients, servers } from './ports';
+import { freePort, servers } from './ports';
 import { portOf, Socket, type Target, targetOf } from './socket';
 import { joinAddress, splitAddress, systemError, type Wire } from './wire';
 
@@ -22,6 +22,7 @@ interface Options {
 const settings = Symbol('settings');
 const boundPort = Symbol('port');
 const boundHost = Symbol('host');
+const assigned = Symbol('assigned');
 const weak = Symbol('weak');
 
 export class Server extends EventEmitter {
@@ -30,6 +31,7 @@ export class Server extends EventEmitter {
   declare [settings]: Options;
   declare [boundPort]: number | string | undefined;
   declare [boundHost]: string;
+  declare [assigned]: boolean;
   declare [weak]: boolean;
 
   constructor(options?: Options | Callback, connected?: Callback) {
@@ -56,15 +58,12 @@ export class Server extends EventEmitter {
       return this;
     }
     this[boundPort] = port;
+    this[assigned] = port !== Number(target.port);
     servers.set(port, this);
     hold(this, !this[weak]);
     if (target.signal?.aborted) nextTick(() => this.close());
     else if (target.signal) listen(target.signal, 'abort', () => this.close());
-    if (isProcess && !(offerServers() && serverForClients() === this))
-      host.print(
-        2,
-        `only this process reaches port ${port}; to give it the requests of the routes, set the variable PORT=${port}`,
-      );
+    if (isProcess) offerServers();
     channels.listenEnd.publish({ server: this });
     nextTick(() => this.listening && this.emit('listening'));
     return this;
@@ -147,6 +146,15 @@ export function initServer(server: Server, options?: Options | Callback, connect
   server._connections = 0;
   const listener = typeof options === 'function' ? options : connected;
   if (listener) server.on('connection', listener);
+}
+
+/** Tells the node which servers this guest has. The node chooses the one that gets the requests. */
+function offerServers(): void {
+  const isLocal = (server: Server): boolean =>
+    typeof server[boundPort] === 'string' || /^(localhost$|(::ffff:)?127\.|[0:]+:0*1$)/i.test(server[boundHost]);
+  host.processListen(
+    Array.from(servers, ([port, server]) => `${isLocal(server) ? 'l' : ''}${server[assigned] ? 'a' : ''}:${port}`),
+  );
 }
 
 function failToListen(server: Server, error: Error): void {

@@ -1,13 +1,14 @@
 // The connections on which the node passes requests to a process.
 
 import { host } from '../core/host';
-import { serverForClients } from '../net/ports';
+import { serverOn } from '../net/ports';
 import { type Chunk, joined, type Received, systemError, type Wire } from '../net/wire';
 import type { Done } from '../node/stream_base';
 
 declare module '../core/host' {
   interface Host {
     clientPeer(client: number): string;
+    clientPort(client: number): string;
     clientRead(client: number): Uint8Array | undefined;
     clientWrite(client: number, chunks: Chunk[]): number;
     clientClose(client: number, both: boolean): void;
@@ -63,7 +64,7 @@ class Client implements Wire {
 }
 
 export function connected(number: number): void {
-  const [client, server] = [new Client(number), serverForClients()];
+  const [client, server] = [new Client(number), serverOn(host.clientPort(number))];
   clients.set(number, client);
   if (server) server._accept(client, host.clientPeer(number));
   else client.close();

@@ -28,8 +28,8 @@ declare module '../core/host' {
     processArguments(): string[];
     /** Fills a buffer with pairs of an event and its number, and returns their size. */
     processEvents(buffer: Uint8Array): number;
-    /** Takes a live.Offer, and reports whether this guest gets the requests of the process. */
-    processListen(offer: number): boolean;
+    /** Takes all listeners of this guest, each in the form of listeners.Parse. */
+    processListen(listeners: string[]): void;
     processAttached(): boolean;
     processWrite(fd: number, bytes: Uint8Array): void;
     /** Fills a buffer from standard input, and returns how many bytes it got. */

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tetratelabs/wazero/sys"
 
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
@@ -24,6 +25,7 @@ var Functions = native.Functions{
 	"processRead":     readInput,
 
 	"clientPeer":  ofClient(func(_ *native.Call, conn *live.Conn) any { return conn.Peer }),
+	"clientPort":  ofClient(func(_ *native.Call, conn *live.Conn) any { return conn.Port }),
 	"clientRead":  ofClient(read),
 	"clientWrite": ofClient(write),
 	"clientClose": ofClient(shut),
@@ -75,9 +77,17 @@ func readInput(c *native.Call) (any, error) {
 	return n, err
 }
 
-// listen takes a [live.Offer], and reports whether the guest gets the requests.
+// listen takes all listeners of the guest.
 func listen(c *native.Call) (any, error) {
-	return c.Process.Offer(min(max(live.Offer(c.Int(0)), live.NoServer), live.WantedPort)), nil
+	const most, longest = 1024, 256
+	var open []listeners.Listener
+	for _, word := range c.Texts(0) {
+		if len(open) < most && len(word) <= longest {
+			open = append(open, listeners.Parse(word))
+		}
+	}
+	c.Process.Offer(open)
+	return nil, nil
 }
 
 // buffer is shared by all connections, so that an idle one needs none.

@@ -30,8 +30,6 @@ const (
 type Process struct {
 	*live.Guest
 
-	// Port is the value of the variable PORT.
-	Port string
 	// Resize sets how many bytes of the host count against the guest's memory limit, and reports
 	// whether they fit.
 	Resize func(bytes int) bool
@@ -110,7 +108,6 @@ func (p *Process) beforeSleep(most time.Duration) time.Duration {
 	if p.mustExit {
 		panic(sys.NewExitError(terminated))
 	}
-	most = min(most, p.announce())
 	if p.calls.Load() == 0 {
 		p.Sleep(most)
 	}

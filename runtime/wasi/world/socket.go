@@ -27,6 +27,7 @@ type Socket struct {
 	local    netip.AddrPort // invalid unless the socket has a port of the process
 	pending  []*loopEnd     // connections of the guest to this listener
 	waited   bool           // the listener has had no connection when the guest asked for one
+	assigned bool           // the guest has not chosen its port
 	toItself bool           // it connects to a loopback address
 
 	family  int

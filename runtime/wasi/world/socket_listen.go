@@ -1,27 +1,18 @@
 package world
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"slices"
 	"strconv"
-	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
-const (
-	// settle is how long a listener on another port than PORT waits for more listeners.
-	settle = 50 * time.Millisecond
-	// profilerPort gets no requests unless PORT names it, as in a Go process.
-	profilerPort = 6060
-	// The ports that a socket gets if it has chosen none.
-	firstFreePort, freePorts = 32768, 28232
-	// mostNamed limits the remarks about ports, since a program may keep opening new ones.
-	mostNamed = 8
-)
+// The ports that a socket gets if it has chosen none.
+const firstFreePort, freePorts = 32768, 28232
 
 // loopbacks and anyAddresses have an address for each family.
 var (
@@ -37,11 +28,9 @@ type ports struct {
 	bound    map[uint16][]*Socket
 	lastFree int
 
-	servers []*Socket // listeners that have waited for a connection; the first gets the requests
+	servers []*Socket // listeners that have waited for a connection
+	chosen  *Socket   // gets the requests; may be nil
 	backlog []queued  // connections of clients that the guest has not accepted
-	since   time.Time // there has been a server
-	serves  bool      // the node knows that
-	named   int       // ports, in remarks
 }
 
 type queued struct {
@@ -77,7 +66,8 @@ func (c Call) refuseListening() error {
 
 func (s *Socket) bind(at netip.AddrPort) error {
 	p := s.process
-	if at.Port() == 0 {
+	s.assigned = at.Port() == 0
+	if s.assigned {
 		at = netip.AddrPortFrom(at.Addr(), p.freePort())
 	}
 	if p.socketAt(at) != nil {
@@ -192,7 +182,7 @@ func (s *Socket) mayAccept() bool {
 	p := s.process
 	s.startServing()
 	p.takeEvents()
-	for len(p.backlog) > 0 && p.servers[0] == s {
+	for len(p.backlog) > 0 && p.chosen == s {
 		if p.backlog[0].Admit(len(p.clients)) {
 			return true
 		}
@@ -208,7 +198,6 @@ func (s *Socket) Accept() (*Socket, error) {
 	case s.state != listening:
 		return nil, errInvalidState
 	case !s.mayAccept():
-		p.announce() // for a guest that never sleeps
 		return nil, ErrWouldBlock
 	}
 	var conn transport
@@ -223,59 +212,14 @@ func (s *Socket) Accept() (*Socket, error) {
 	return next, nil
 }
 
-// The ranks of ports. The server with the lowest one gets the requests.
-const (
-	chosenPort = iota // by PORT
-	otherPort
-	ignoredPort
-)
-
-func (s *Socket) rank() int {
-	switch port := s.local.Port(); {
-	case strconv.Itoa(int(port)) == s.process.Port:
-		return chosenPort
-	case port == profilerPort:
-		return ignoredPort
-	}
-	return otherPort
-}
+func (s *Socket) port() string { return strconv.Itoa(int(s.local.Port())) }
 
 func (s *Socket) startServing() {
-	if s.waited {
-		return
+	if !s.waited {
+		s.waited = true
+		s.process.servers = append(s.process.servers, s)
+		s.process.offerServers()
 	}
-	s.waited = true
-	p := s.process
-	if s.rank() == ignoredPort {
-		return
-	}
-	if len(p.servers) == 0 {
-		p.since = time.Now()
-	}
-	p.servers = append(p.servers, s)
-	slices.SortStableFunc(p.servers, func(a, b *Socket) int { return cmp.Compare(a.rank(), b.rank()) })
-	p.explainChoice(s)
-	if s.rank() == chosenPort {
-		p.announce()
-	}
-}
-
-// explainChoice logs which server gets the requests when servers listen on different ports.
-func (p *Process) explainChoice(added *Socket) {
-	first := p.servers[0]
-	if added == first && len(p.servers) > 1 {
-		added = p.servers[1]
-	}
-	if added.local.Port() == first.local.Port() || p.named == mostNamed {
-		return
-	}
-	p.named++
-	if first.rank() == chosenPort {
-		p.guest.remark("only the program itself can reach its port %d; requests go to PORT, which is %s", added.local.Port(), p.Port)
-		return
-	}
-	p.guest.remark("the program has several servers, and the one on port %d gets the requests; set PORT to choose another",
-		first.local.Port())
 }
 
 func (s *Socket) stopServing() {
@@ -284,7 +228,23 @@ func (s *Socket) stopServing() {
 		return
 	}
 	p.servers = slices.DeleteFunc(p.servers, func(other *Socket) bool { return other == s })
-	if len(p.servers) == 0 {
+	p.offerServers()
+}
+
+// offerServers tells the node the listeners, and ends the waiting connections for any other than
+// the chosen one. The ingress tries again.
+func (p *Process) offerServers() {
+	var open []listeners.Listener
+	for _, s := range p.servers {
+		open = append(open, listeners.Listener{Port: s.port(), Local: s.local.Addr().IsLoopback(), Assigned: s.assigned})
+	}
+	p.Offer(open)
+	port, former := p.Port(), p.chosen
+	p.chosen = nil
+	if n := slices.IndexFunc(p.servers, func(s *Socket) bool { return s.port() == port }); n >= 0 {
+		p.chosen = p.servers[n]
+	}
+	if p.chosen != former {
 		for _, c := range p.backlog {
 			c.Shut(true)
 		}
@@ -292,25 +252,11 @@ func (s *Socket) stopServing() {
 	}
 }
 
-// announce tells the node when the guest serves. It returns how long the guest may sleep before
-// that.
-func (p *Process) announce() time.Duration {
-	if p.serves || len(p.servers) == 0 {
-		return abi.Forever
-	}
-	if left := settle - time.Since(p.since); left > 0 && p.servers[0].rank() != chosenPort {
-		return left
-	}
-	p.serves = true
-	p.Listen()
-	return abi.Forever
-}
-
 // enqueue keeps the connection of a client for the server. If it can't, the ingress tries again.
 func (p *Process) enqueue(number uint32) {
 	switch c := p.Conn(number); {
 	case c == nil: // the guest was killed
-	case len(p.servers) == 0 || p.sockets+len(p.backlog) >= maxSockets:
+	case p.chosen == nil || c.Port != p.chosen.port() || p.sockets+len(p.backlog) >= maxSockets:
 		c.Shut(true)
 	default:
 		p.backlog = append(p.backlog, queued{number, c})

@@ -8,7 +8,7 @@ import (
 // Package glue sets these. Connections of the node are inside of a real TCPConn, because programs
 // assert that type.
 var (
-	WasmatrixAccepts func(port int, give func(Conn) bool)
+	WasmatrixAccepts func(at Addr, give func(Conn) bool) (closed func())
 	WasmatrixConnect func(context.Context, *TCPAddr) (Conn, error)
 	WasmatrixLookup  func(ctx context.Context, network, host string) ([]IPAddr, error)
 	WasmatrixRecords func(ctx context.Context, kind, name string) ([]string, error)
@@ -25,11 +25,11 @@ func wasmatrixFD(c Conn, local Addr) *netFD {
 // wasmatrixAccepts tells the glue about a listener, once.
 func (fd *netFD) wasmatrixAccepts() {
 	local, ok := fd.laddr.(*TCPAddr)
-	if !ok || fd.wasmatrixKnown || WasmatrixAccepts == nil {
+	if !ok || fd.wasmatrixClosed != nil || WasmatrixAccepts == nil {
 		return
 	}
-	fd.wasmatrixKnown = true
-	WasmatrixAccepts(local.Port, func(c Conn) bool {
+	fd.wasmatrixClosed = func() {} // for other goroutines that accept meanwhile
+	fd.wasmatrixClosed = WasmatrixAccepts(local, func(c Conn) bool {
 		var waiting []*netFD
 		open := true
 		select {

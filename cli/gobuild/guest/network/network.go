@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmnet"
 )
 
@@ -18,6 +17,10 @@ const (
 
 // HostName is what os.Hostname returns in a guest.
 const HostName = "wasip1"
+
+// errUnchecked stops a request that would get past the program's own guard against forged ones.
+var errUnchecked = errors.New("in a pool, the node looks up the host of an HTTP request, " +
+	"so Dialer.Control can't check its address; set `process: true`")
 
 // inMemory marks the context of a connection that package net makes itself.
 type inMemory struct{}
@@ -36,10 +39,10 @@ func Dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn
 		err = control(ctx, d, at)
 	}
 	if trial := TrialOf(ctx); trial != nil {
-		if trial.Refusal = err; unresolved != nil && (d.Control != nil || d.ControlContext != nil) {
-			remark.Once("in a pool, Dialer.Control doesn't see the addresses of the hosts of HTTP requests, only the node's own rules " +
-				"check them; set `process: true`")
+		if unresolved != nil && (d.Control != nil || d.ControlContext != nil) {
+			err = errUnchecked
 		}
+		trial.Refusal = err
 		return nil, ErrTrial
 	}
 	if err != nil {
@@ -120,8 +123,12 @@ func OwnIP() net.IP {
 // Listen returns the address that [net.ListenConfig.Listen] uses in place of the given one. Go
 // can't look up a host there, not even localhost.
 func Listen(network, address string) string {
-	_, port, err := net.SplitHostPort(address)
-	if err != nil || network != "tcp" && network != "tcp4" {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || !strings.HasPrefix(network, "tcp") {
+		return address
+	}
+	noteListener(network, host, port)
+	if network == "tcp6" {
 		return address
 	}
 	return net.JoinHostPort(loopback, port)

@@ -1,22 +1,24 @@
 package server
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
+	"github.com/wasmatrix/wasmatrix/internal/listeners"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmhttp"
 )
 
 const (
-	// settle is how long a server on another port than PORT waits for more servers.
+	// settle is how long an uncertain server waits before main is checked for having started.
 	settle = 5 * time.Millisecond
 	// patience is how long main may run without a server before the log says so.
 	patience = 5 * time.Second
@@ -27,17 +29,19 @@ var Main func()
 
 var (
 	begin   sync.Once
-	started = make(chan struct{}) // closed by the first server
+	started = make(chan struct{}) // closed by the first server that may get requests
 
 	mu      sync.Mutex
-	servers []*server // the first one gets the requests
+	servers []*server // the oldest first
+	choice  listeners.Choice
+	current *server // of the choice
 )
 
 // server is an [http.Server] that is serving.
 type server struct {
 	*http.Server
 
-	port string
+	at   listeners.Listener
 	base context.Context // has the values that the contexts of its requests get
 }
 
@@ -56,22 +60,23 @@ func Prepare() {
 
 // Serve is called first by [http.Server.Serve].
 func Serve(s *http.Server, l net.Listener) {
-	added := &server{Server: s, base: baseContext(s, l)}
-	_, added.port, _ = net.SplitHostPort(l.Addr().String()) // Unix sockets have none
+	added := &server{Server: s, at: network.Describe(l.Addr()), base: baseContext(s, l)}
 	mu.Lock()
 	defer mu.Unlock()
-	if servers = append(servers, added); len(servers) == 1 {
-		close(started)
+	servers = append(servers, added)
+	var open []listeners.Listener
+	for _, one := range servers {
+		open = append(open, one.at)
+	}
+	next, ok := network.Chooser.Choose(open)
+	if !ok {
 		return
 	}
-	slices.SortStableFunc(servers, func(a, b *server) int { return cmp.Compare(a.rank(), b.rank()) })
-	if servers[0].rank() != network.Chosen && servers[1].rank() != network.Profiler {
-		remark("the program has several servers, and the one on port %s gets the requests; set PORT to choose another",
-			servers[0].port)
+	if current == nil {
+		close(started)
 	}
+	choice, current = next, servers[slices.Index(open, next.Listener)]
 }
-
-func (s *server) rank() int { return network.Rank(s.port) }
 
 // baseContext returns the context that net/http would give to a connection.
 func baseContext(s *http.Server, l net.Listener) context.Context {
@@ -92,7 +97,7 @@ func serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodOptions && r.RequestURI == "*" { // the node asks whether the server starts
 		return
 	}
-	s := chosen()
+	s, _ := chosen()
 	ctx, cancel := context.WithCancel(s.base)
 	defer cancel()
 	handler := s.Handler
@@ -102,27 +107,61 @@ func serveHTTP(w http.ResponseWriter, r *http.Request) {
 	handler.ServeHTTP(w, r.WithContext(ctx))
 }
 
-func chosen() *server {
+func chosen() (*server, listeners.Choice) {
 	mu.Lock()
 	defer mu.Unlock()
-	return servers[0]
+	return current, choice
 }
 
 // start runs main until it has a server.
 func start() {
 	time.AfterFunc(100*365*24*time.Hour, func() {}) // without a timer, Go takes a quiet event stream for a deadlock
-	go func() {
-		Main()
-		remark("main has returned; a program with a route must keep its http.Server running")
-		os.Exit(1)
-	}()
+	go runMain()
 	slow := time.AfterFunc(patience, func() {
 		remark("main has not started an http.Server within %s; servers without net/http, such as fasthttp, need --process", patience)
 	})
 	defer slow.Stop()
-	if <-started; chosen().rank() > 0 {
-		<-time.After(settle)
+	<-started
+	if err := awaitBetterServer(); err != nil {
+		remark("%s", err)
+		os.Exit(1)
 	}
+}
+
+func runMain() {
+	Main()
+	remark("main has returned; a program with a route must keep its http.Server running")
+	os.Exit(1)
+}
+
+// awaitBetterServer lets main finish its start. It returns an error if the choice is unclear then.
+func awaitBetterServer() error {
+	began := time.Now()
+	_, c := chosen()
+	for time.Since(began) < c.Timers {
+		<-time.After(settle)
+		starting := c.Local && isMainStarting() // first, because main may go on meanwhile
+		if _, c = chosen(); !starting {
+			break
+		}
+	}
+	return c.Doubt
+}
+
+// isMainStarting reports whether main sleeps or connects, or any goroutine is about to run. Each
+// guest of a pool starts while a request waits, so a fixed time would delay many requests.
+func isMainStarting() bool {
+	has := func(text []byte, words ...string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return bytes.Contains(text, []byte(word)) })
+	}
+	stacks := make([]byte, 256<<10)
+	for stack := range bytes.SplitSeq(stacks[:runtime.Stack(stacks, true)], []byte("\n\n")) {
+		waits := has(stack, " [sleep", " [IO wait", "database/sql.", "net/http.(*Client).", "net.(*Dialer).")
+		if has(stack, " [runnable") || waits && has(stack, "/server.runMain(") {
+			return true
+		}
+	}
+	return false
 }
 
 func remark(format string, args ...any) { fmt.Fprintf(os.Stderr, "wasmatrix: "+format+"\n", args...) }

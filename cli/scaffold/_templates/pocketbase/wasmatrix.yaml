@@ -8,6 +8,7 @@ components:
   web:
     module: . # a directory with a Go program, which dev and deploy build
     args: [serve]
+    env: {PORT: "8090"} # the server that gets the requests
     process: true # one long-running copy, which moves to another host if its own fails
     early-commits: true # it keeps working while commits are stored; responses still wait for them
     volume: /pb_data # the cluster replicates these files
