@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,6 +51,24 @@ func TestEachDriverBindsInItsOwnWay(t *testing.T) {
 		sqlite.Locate = func(string, bool) (string, error) { return "", nil }
 		check("modernc", "sqlite", c.modernc)
 		check("ncruces", "sqlite3", c.ncruces)
+	}
+}
+
+// A pool went on with a note, and then bound other arguments, or wrote times in another format.
+func TestPoolFailsInsteadOfGivingAnotherResult(t *testing.T) {
+	wasmatrixtest.Start(t, wasmatrixtest.Config{Grants: []string{"sql=sql:read,sql:write"}})
+	for _, c := range []struct{ driver, name, want string }{
+		{"sqlite3", "app.db", "write ?2"},
+		{"sqlite", "app.db?_time_format=other", "_time_format=other"},
+	} {
+		db, err := sql.Open(c.driver, c.name)
+		if err == nil {
+			_, err = db.Exec("SELECT $2 || $1", "a", "b")
+			err = errors.Join(err, db.Close())
+		}
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
 )
@@ -69,7 +68,11 @@ func (c *Conn) Query(query string, args []driver.Value) (driver.Rows, error) {
 // ExecContext implements [driver.ExecerContext].
 func (c *Conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
 	if Locate == nil {
-		r, err := c.wholeConn.ExecContext(ctx, query, c.argumentsInPool(query, args))
+		args, err := c.argumentsInPool(query, args)
+		if err != nil {
+			return nil, err
+		}
+		r, err := c.wholeConn.ExecContext(ctx, query, args)
 		return r, c.driver.translate(err)
 	}
 	call := Exec
@@ -89,7 +92,11 @@ func (c *Conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 		return c.wholeConn.QueryContext(ctx, query, args)
 	}
 	if Locate == nil {
-		found, err := c.wholeConn.QueryContext(ctx, query, c.argumentsInPool(query, args))
+		args, err := c.argumentsInPool(query, args)
+		if err != nil {
+			return nil, err
+		}
+		found, err := c.wholeConn.QueryContext(ctx, query, args)
 		if typed, ok := found.(typedRows); ok && c.settings.Zone != nil {
 			found = &rows{typed, &c.settings}
 		}
@@ -121,14 +128,14 @@ func (c *Conn) writeTimes(args []driver.NamedValue) {
 }
 
 // argumentsInPool returns the arguments for a node, which binds them as for our SDK.
-func (c *Conn) argumentsInPool(query string, args []driver.NamedValue) []driver.NamedValue {
+func (c *Conn) argumentsInPool(query string, args []driver.NamedValue) ([]driver.NamedValue, error) {
 	c.writeTimes(args)
 	if len(args) > 1 && !c.driver.Rules.BindsNumbers && strings.Contains(query, "$") &&
 		slices.ContainsFunc(split(query), func(s Statement) bool { return s.renumbered }) {
-		remark.Once("in a pool, $2 is always the second argument, but this driver numbers such parameters as they appear; " +
+		return nil, errors.New("in a pool, $2 is always the second argument, but this driver numbers such parameters as they appear; " +
 			"write ?2, or set `process: true`")
 	}
-	return withoutSurplus(query, args)
+	return withoutSurplus(query, args), nil
 }
 
 // withoutSurplus drops the arguments that no question mark can take. The usual drivers ignore them,

@@ -57,11 +57,7 @@ func (s *Settings) read(d Driver, file string, options url.Values) error {
 	if options.Get("mode") == "ro" {
 		s.pragmas = append(s.pragmas, "query_only = 1")
 	}
-	if err := d.Configure(options, s); err != nil {
-		remark.Once("an option of the database is ignored: %s", err)
-		s.ChoosesTimes = false
-	}
-	return nil
+	return d.Configure(options, s)
 }
 
 // prepare applies the settings to a new connection.
