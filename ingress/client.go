@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/pagecookie"
 )
 
 // addressHeaders are the other headers in which proxies name their client. Frameworks believe them.
@@ -41,6 +42,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 			delete(r.Header, name)
 		}
 	}
+	pagecookie.Hide(r.Header)
 	delete(r.Header, "Proxy") // CGI programs would take it for the variable HTTP_PROXY
 	delete(r.Header, aboutRequest)
 	delete(r.Header, longBody)

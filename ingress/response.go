@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/pagecookie"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 )
 
@@ -141,6 +142,7 @@ func (w *response) Inform(status int, header http.Header) {
 		w.ask() // the client may be waiting for that, and afterwards the server wouldn't send it
 	}
 	removeHop(header)
+	pagecookie.Protect(header)
 	w.watchWrites(func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()

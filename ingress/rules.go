@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/pagecookie"
 )
 
 // maxRequestID is the length of the longest id that a client or a proxy can give its request.
@@ -82,6 +83,7 @@ func (w *response) addOwnHeaders() {
 			h[name] = []string{value}
 		}
 	}
+	pagecookie.Protect(h)
 }
 
 // requestID returns the id of the request, or "" if another node has received it.

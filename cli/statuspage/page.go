@@ -9,12 +9,14 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/internal/pagecookie"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -75,7 +77,7 @@ func Offer(ctx context.Context, c *client.Client, addr string, token *identity.U
 
 // uiCookie is set once the browser has shown the code from its address. Other users of this host
 // don't know it.
-const uiCookie = "wasmatrix-ui"
+const uiCookie = pagecookie.OfCommand
 
 func uiHandler(transport http.RoundTripper, addr string, token *identity.UserToken, code string) http.Handler {
 	proxy := &httputil.ReverseProxy{
@@ -93,12 +95,13 @@ func uiHandler(transport http.RoundTripper, addr string, token *identity.UserTok
 	session, key := rand.Text(), rand.Text()
 	var used atomic.Bool
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		cookie, err := r.Cookie(uiCookie)
+		// The script of another page on 127.0.0.1 can add a cookie of this name for a longer path.
+		known := slices.ContainsFunc(r.CookiesNamed(uiCookie), func(c *http.Cookie) bool { return c.Value == session })
 		switch {
 		case new(http.CrossOriginProtection).Check(r) != nil:
 			http.Error(w, "requests from other sites are not allowed", http.StatusForbidden)
-		case err == nil && cookie.Value == session:
-			if web.HasConsoleKey(r.URL.Path, key) { // apps on other ports of 127.0.0.1 get the cookie, too
+		case known:
+			if web.HasConsoleKey(r.URL.Path, key) { // other servers on 127.0.0.1 get the cookie, too
 				r.Header.Set("Authorization", "Bearer "+token.Reveal())
 			}
 			proxy.ServeHTTP(w, r)
