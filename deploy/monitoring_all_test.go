@@ -14,13 +14,22 @@ import (
 
 func TestPrometheusAcceptsRulesAndConfiguration(t *testing.T) {
 	promtool := program(t, "promtool")
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(filepath.Dir(rulesFile))); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"wasmatrix-ca.pem", "wasmatrix.token"} { // the user creates them
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, args := range [][]string{
 		{"check", "rules", "--lint=all", "--lint-fatal", filepath.Base(rulesFile)},
 		{"check", "config", "--lint=all", "--lint-fatal", "prometheus.yml"},
 		{"test", "rules", "wasmatrix.rules.test.yml"},
 	} {
 		cmd := exec.Command(promtool, args...)
-		cmd.Dir = filepath.Dir(rulesFile)
+		cmd.Dir = dir
 		if said, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, said)
 		}

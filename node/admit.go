@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/web"
 )
 
 // secrets returns the node's files with keys and tokens.
@@ -106,6 +107,16 @@ func (n *node) webSession() func(ctx context.Context, token, addr string) (conte
 		}
 		return session, user, err
 	}
+}
+
+// webPeers returns the http ports of the other nodes.
+func (n *node) webPeers() (peers []web.Peer) {
+	for _, m := range n.cluster.Members() {
+		if !m.Self && m.State == "alive" {
+			peers = append(peers, web.Peer{Name: m.Name, Addr: m.HTTPAddr, Transport: rpc.ToHTTPPort(n.identity, m.NodeID)})
+		}
+	}
+	return peers
 }
 
 // webSecurity returns what adds TLS to the http port, or nil.

@@ -395,6 +395,7 @@ func (n *node) openWeb(context.Context) error {
 		Gatherer: n.metrics, Data: pb.NewDataServiceClient(n.conn), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
 		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(n.conn), Logs: pb.NewLogServiceClient(n.conn), Console: console,
+		Peers: n.webPeers,
 	})
 	return n.web.Listen()
 }

@@ -1,10 +1,12 @@
 package rpc
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -68,13 +70,15 @@ func (s *splitListener) split(conn net.Conn) {
 		return
 	}
 	voter := s.voter()
+	if passed {
+		conn = passedConn{conn}
+	}
 	if voter == "" {
 		s.put(tls.Server(conn, s.identity.Server(http2, "http/1.1")))
 		return
 	}
 	if passed {
-		s.log.Debug("closed the connection of a user", "addr", conn.RemoteAddr().String(), "err", errPassedTwice)
-		_ = conn.Close()
+		s.acceptVoter(tls.Server(conn, s.identity.Server("http/1.1")))
 		return
 	}
 	to, err := dialVoter(voter)
@@ -84,6 +88,42 @@ func (s *splitListener) split(conn net.Conn) {
 		return
 	}
 	Join(conn, to)
+}
+
+// acceptVoter takes a connection that a voter has opened with [ToHTTPPort]. It closes that of a
+// user, which two nodes would else pass back and forth.
+func (s *splitListener) acceptVoter(conn *tls.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	defer cancel()
+	if conn.HandshakeContext(ctx) == nil {
+		if node, ok := identity.PeerOf(conn.ConnectionState()); ok && node.Role == identity.Voter {
+			s.put(conn)
+			return
+		}
+	}
+	s.log.Debug("closed the connection of a user", "addr", conn.RemoteAddr().String(), "err", errPassedTwice)
+	_ = conn.Close()
+}
+
+// ToHTTPPort returns a transport for HTTPS with which a voter reaches the HTTP port of a node, even
+// if that node passes users on.
+func ToHTTPPort(id *identity.Keeper, nodeID string) http.RoundTripper {
+	return &http.Transport{
+		DialContext:     func(_ context.Context, _, addr string) (net.Conn, error) { return dialVoter(addr) },
+		TLSClientConfig: id.Client(nodeID), DisableKeepAlives: true,
+	}
+}
+
+type passedConn struct{ net.Conn }
+
+// IsPassedOn reports whether a connection from [AllowTLS] says that it comes from another node.
+// Anybody can say that, so it must grant nothing.
+func IsPassedOn(conn net.Conn) bool {
+	secure, ok := conn.(*tls.Conn)
+	if ok {
+		_, ok = secure.NetConn().(passedConn)
+	}
+	return ok
 }
 
 // Close closes the port. Accepted connections stay open.

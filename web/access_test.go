@@ -20,11 +20,12 @@ import (
 const (
 	everybody = "everybody"
 	users     = "users"
+	scrapers  = "users, voters, and the host itself without TLS"
 )
 
 // access lists all routes. A new one needs a line here.
 var access = map[string]string{
-	"/healthz": everybody, "/readyz": everybody, "/metrics": everybody,
+	"/healthz": everybody, "/readyz": everybody, "/metrics": scrapers,
 	"/page.css": everybody, "/page.js": everybody, "/page.svg": everybody, // of the page for signing in
 	"/{$}": users, "/": users, "/instances": users, "/instances/": users, "/nodes": users, "/nodes/": users,
 	"/providers": users, "/routes": users, "/events": users, "/live": users,
@@ -104,7 +105,9 @@ func TestEveryRouteHasItsCallers(t *testing.T) {
 			served := resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusPermanentRedirect
 			cancel() // some answers never end
 			_ = resp.Body.Close()
-			if want := who == everybody || caller.tls != nil && strings.HasPrefix(caller.token, "token of "); served != want {
+			want := who == everybody || caller.tls != nil && strings.HasPrefix(caller.token, "token of ") ||
+				who == scrapers && (caller.tls == nil || caller.name == "a voter")
+			if served != want {
 				t.Errorf("%s reads %s: %s", caller.name, path, resp.Status)
 			}
 		}

@@ -2,13 +2,9 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -53,29 +49,13 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
 			defer cancel()
 			if err := s.cfg.Current(ctx, status); err != nil {
+				if s.cfg.Session != nil && !s.isFromHost(r) { // the reason may name a database
+					err = rpc.Errorf(rpc.CodeOf(err), "this node or its data is not ready; ask from its host for the reason")
+				}
 				refuse(w, http.StatusServiceUnavailable, rpc.FromError(err))
 				return
 			}
 		}
 		healthy(w, r)
 	}
-}
-
-func (s *Server) metrics() http.Handler {
-	return promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{
-		ErrorLog:            gatherLog{s.cfg.Log},
-		ErrorHandling:       promhttp.ContinueOnError, // one broken metric must not hide the others
-		MaxRequestsInFlight: 8,
-		Timeout:             callTimeout,
-	})
-}
-
-// gatherLog adapts a [slog.Logger] to [promhttp.Logger].
-type gatherLog struct{ log *slog.Logger }
-
-var _ promhttp.Logger = gatherLog{}
-
-// Println implements [promhttp.Logger].
-func (l gatherLog) Println(v ...any) {
-	l.log.Warn("collecting metrics failed", "err", fmt.Sprint(v...))
 }

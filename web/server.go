@@ -90,6 +90,8 @@ type Config struct {
 	Console Console
 	// Secure returns a listener that also accepts TLS. It is required with Session.
 	Secure func(net.Listener) net.Listener
+	// Peers returns the other nodes. It is required with Secure.
+	Peers func() []Peer
 	// Tracer creates spans for requests. Nil: requests aren't traced.
 	Tracer trace.Tracer
 }
@@ -134,6 +136,7 @@ func New(cfg Config) *Server {
 	s.http = &http.Server{
 		Handler:                      s.handler(),
 		BaseContext:                  func(net.Listener) context.Context { return reading },
+		ConnContext:                  notePassed,
 		ReadHeaderTimeout:            headerTimeout,
 		ReadTimeout:                  readTimeout,
 		WriteTimeout:                 answerTimeout,
@@ -229,7 +232,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"/v1/events":              http.HandlerFunc(s.events),
 		"/healthz":                http.HandlerFunc(healthy),
 		"/readyz":                 http.HandlerFunc(s.ready),
-		"/metrics":                s.metrics(),
+		metricsPath:               s.metrics(),
 		"/": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			refuse(w, http.StatusNotFound,
 				rpc.Errorf(rpc.InvalidRequest, "path %q does not exist; the API is under /v1/", r.URL.Path))

@@ -13,14 +13,15 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/internal/pagecookie"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// sessionCookie holds a browser's token, encrypted. The prefix makes browsers send it only to this
-// host, and only over HTTPS. But they send it to all ports, and so to apps. So the console also
-// needs a key in its path, which the page keeps in the storage of its own origin.
-const sessionCookie = "__Host-wasmatrix"
+// sessionCookie holds a browser's token, encrypted. Browsers send it to all ports of this host. The
+// ingress removes it, but other servers there get it. So the console also needs a key in its path,
+// which the page keeps in the storage of its own origin.
+const sessionCookie = pagecookie.OfNode
 
 // visitor is who sends a request.
 type visitor struct {
@@ -44,8 +45,8 @@ func (v visitor) console(app string) string {
 	return ConsolePath + "-/" + url.PathEscape(app) + "/"
 }
 
-// isPublic reports whether a path needs neither TLS nor a token: health checks and metrics.
-func isPublic(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }
+// isPublic reports whether a path needs neither TLS nor a token: the health checks.
+func isPublic(path string) bool { return path == "/healthz" || path == "/readyz" }
 
 // authenticated passes on only requests from users. It does nothing without authentication.
 func (s *Server) authenticated(next http.Handler) http.Handler {
@@ -56,6 +57,12 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 		switch {
 		case isPublic(r.URL.Path) || strings.HasPrefix(r.URL.Path, "/page."):
 			next.ServeHTTP(w, r)
+			return
+		case r.URL.Path == metricsPath && (s.isFromHost(r) || isFromVoter(r)):
+			next.ServeHTTP(w, r)
+			return
+		case r.URL.Path == metricsPath && r.TLS == nil:
+			refuse(w, http.StatusUnauthorized, errMetricsNeedToken)
 			return
 		case r.TLS == nil:
 			//nolint:gosec // to the host that the client has asked already

@@ -15,8 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
-// HTTP returns the base URL of the node's HTTP port. Health checks and metrics also answer
-// [Node.PlainHTTP].
+// HTTP returns the base URL of the node's HTTP port. Health checks also answer [Node.PlainHTTP],
+// and so do the metrics on the node's own host.
 func (n *Node) HTTP() string {
 	if n.cluster.product.JoinToken == "" {
 		return n.PlainHTTP()
