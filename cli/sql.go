@@ -65,7 +65,7 @@ func sqlCommand() *cli.Command {
 			},
 			&cli.BoolFlag{
 				Name:  "spreadsheet",
-				Usage: "with --output csv: add a byte order mark, and an apostrophe before text that looks like a formula",
+				Usage: "with --output csv, add a byte order mark, and an apostrophe before formulas; with --import, remove it",
 			},
 			&cli.BoolFlag{Name: "restore", Usage: "restore the database to an earlier point in time"},
 			&cli.StringFlag{
@@ -96,8 +96,8 @@ func sql(ctx context.Context, c *client.Client) error {
 		}
 	}
 	switch {
-	case c.Bool("spreadsheet") && !sqlshell.WantsCSV(c):
-		return usage.Errorf(c.Context, "--spreadsheet needs --output csv")
+	case c.Bool("spreadsheet") && !sqlshell.WantsCSV(c) && !c.Bool("import"):
+		return usage.Errorf(c.Context, "--spreadsheet needs --output csv or --import")
 	case c.Bool("restore") && c.IsSet("bucket-at") && !c.IsSet("from"):
 		return usage.Errorf(c.Context, "--bucket-at needs --from")
 	case len(chosen) > 1:

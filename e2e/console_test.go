@@ -360,8 +360,8 @@ func TestConsoleAndCommandsReachOnlyTheDataOfTheirToken(t *testing.T) {
 		WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO "a""%s" SELECT i, 'x' FROM n;
 		CREATE VIEW v AS SELECT k FROM "a""%s"`)
 	table := "?in=sql/board&table=a%22%25s"
-	own("board/csv"+table, nil, "200 k,.*\n4095,x,8190\n4096,x,8192\n4097,.*\n5000,x,10000\n<nil>$")
-	own("board/csv?in=sql/board&table=v", nil, "200 k\n1\n.*\n4096\n4097\n.*\n5000\n<nil>$")
+	own("board/csv"+table, nil, "200 \ufeffk,.*\n4095,x,8190\n4096,x,8192\n4097,.*\n5000,x,10000\n<nil>$")
+	own("board/csv?in=sql/board&table=v", nil, "200 \ufeffk\n1\n.*\n4096\n4097\n.*\n5000\n<nil>$")
 	own("board/tables"+table+"&sort=k&down=1&page=2", nil, `200.*<tbody><tr><td><a[^<]*</a></td><td><bdi[^>]*>4900<`)
 	row := "board/" + own("board/tables"+table+"&column=k&is=%3D&value=7", nil, `200.*href="\./(row[^"]*)">Edit`)[1]
 	whole := own(row, nil, `200.*name="whole" value="(\w+)"`)[1]
@@ -419,9 +419,11 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 	}
 	const table, saved, asks = "?in=sql/board&table=t", "303 ", "Save into this row?"
 	run("CREATE TABLE t(a, b);\r\nINSERT INTO t VALUES ('x\r\ny', ''), (NULL, 2.0), ('7', x'00'), (7, 'z')", "200 ")
-	const all = "200 a,b\n\"x\ny\",\"\"\n,2.0\n\"7\",x'00'\n7,z\n<nil>"
+	const all = "200 \ufeffa,b\n\"x\ny\",\"\"\n,2.0\n\"7\",x'00'\n7,z\n<nil>"
 	visit("csv"+table, nil, all)
 	run("BEGIN; SELECT * FROM t; COMMIT", all)
+	run(`CREATE TABLE f("=a", n); INSERT INTO f VALUES ('@b', -1); SELECT * FROM f`, "'=a,n\n'@b,-1\n")
+	visit("csv?in=sql/board&table=f", nil, "'=a,n\n'@b,-1\n")
 	run("SELECT 1;\r\n\r\nwrong", "line 3")
 	visit("csv"+table+"&column=a&is=%3D&value=7", nil, "a,b\n\"7\",x'00'\n7,z\n")
 	visit("csv"+table+"&column=a&is=%E2%89%A0&value=7", nil, ",2.0\n<nil>")
@@ -461,7 +463,7 @@ func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
 		form := filled(visit(row, nil, "A row of t"), changes)
 		run(c.meanwhile, "200 ")
 		answer := visit(row, form, c.answer)
-		if run("SELECT b FROM t", "200 b\n"+c.stored+"\n"); c.answer == asks {
+		if run("SELECT b FROM t", "200 \ufeffb\n"+c.stored+"\n"); c.answer == asks {
 			run("UPDATE t SET a = 'newer'", "200 ")
 			visit(row, filled(answer, url.Values{"confirmed": {"yes"}}), saved)
 			run("SELECT a, b FROM t", "newer,y")

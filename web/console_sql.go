@@ -118,10 +118,12 @@ func runSQL(v *visit) (g.Node, error) {
 	}
 	if v.field("do") == "csv" {
 		return v.download("result.csv", "", func(to io.Writer) error {
+			style := csvfile.ForSpreadsheets
 			for _, r := range results {
-				if err := csvfile.Write(to, r.GetColumns(), r.GetRows(), csvfile.Style{}); err != nil {
+				if err := csvfile.Write(to, r.GetColumns(), r.GetRows(), style); err != nil {
 					return err
 				}
+				style.BOM = false
 			}
 			return nil
 		})

@@ -247,7 +247,9 @@ func exportTable(v *visit) (g.Node, error) {
 			for _, row := range part.rows {
 				values = append(values, encoded(row[len(t.keys):])...)
 			}
-			err = cmp.Or(err, csvfile.Write(to, t.names(), values, csvfile.Style{NoHeader: sent > 0}))
+			style := csvfile.ForSpreadsheets
+			style.BOM, style.NoHeader = sent == 0, sent > 0
+			err = cmp.Or(err, csvfile.Write(to, t.names(), values, style))
 			if err != nil || len(part.rows) < limit {
 				return err
 			}

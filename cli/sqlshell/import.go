@@ -49,7 +49,7 @@ func Import(ctx context.Context, c *client.Client, content io.ReaderAt, size int
 	if err != nil {
 		return err
 	}
-	file, err := csvfile.Open(content, size, decimal) // before the transaction, which makes other writers wait
+	file, err := csvfile.Open(content, size, decimal, guardsOf(c)) // before the transaction, which makes other writers wait
 	if err != nil {
 		return invalid(err)
 	}
@@ -70,6 +70,17 @@ func Import(ctx context.Context, c *client.Client, content io.ReaderAt, size int
 		c.IO.Note("before this command: %s", missing)
 	}
 	return im.report()
+}
+
+// guardsOf returns what --spreadsheet says about the apostrophes before formulas.
+func guardsOf(c *client.Client) csvfile.Guards {
+	switch {
+	case c.Bool("spreadsheet"):
+		return csvfile.Added
+	case c.IsSet("spreadsheet"):
+		return csvfile.Data
+	}
+	return csvfile.Unclear
 }
 
 // invalid gives a mistake in the file its code.

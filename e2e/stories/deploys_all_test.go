@@ -162,6 +162,10 @@ func TestWhatWasImportedCanBeExported(t *testing.T) {
 		0, "the first column has no name")
 	p.types("wasmatrix sql -o csv --spreadsheet shop 'SELECT *, -1 AS n FROM t'", 0,
 		"^\ufeffname,note,active,n\n'=1.1,\"\",1,-1\n$")
+	p.types("wasmatrix sql -o csv --spreadsheet shop 'SELECT name FROM t' >out.csv && wasmatrix sql --import shop u out.csv", 1,
+		"add --spreadsheet to remove it")
+	p.types("wasmatrix sql --import --spreadsheet shop u out.csv && wasmatrix sql --import --spreadsheet=false shop u out.csv && "+
+		"wasmatrix sql -o csv shop 'SELECT name FROM u'", 0, "\nname\n=1.1\n'=1.1\n")
 	p.types(`wasmatrix sql -o csv shop "SELECT value, printf('%.*c', iif(value > 40, 1, 1000000), 'x') FROM generate_series(1, 999)
 		ORDER BY 1 DESC; SELECT 0 AS n" | cut -d, -f1 >got; { echo value; seq 999 -1 1; echo n; echo 0; } | cmp - got`, 0, "^$")
 }

@@ -17,7 +17,7 @@ import (
 
 // literals returns the columns of a file with their types, and then its rows.
 func literals(content string, decimal Mark, types []string) (all [][]string, _ error) {
-	f, err := Open(strings.NewReader(content), int64(len(content)), decimal)
+	f, err := Open(strings.NewReader(content), int64(len(content)), decimal, Unclear)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,9 @@ type File struct {
 	content   *io.SectionReader
 	encoding  encoding.Encoding // nil for UTF-8
 	separator byte
-	decimal   Mark // from the user
+	decimal   Mark   // from the user
+	guards    Guards // likewise
+	hasBOM    bool
 	padded    bool // a space follows each separator
 	// quotesText is set unless the file also quotes fields that [Write] wouldn't quote.
 	quotesText bool
@@ -33,8 +35,8 @@ type File struct {
 
 // Open reads a file once, and returns an error that names the line of its first mistake. With an
 // unknown decimal mark, the numbers of the file decide.
-func Open(content io.ReaderAt, size int64, decimal Mark) (_ *File, err error) {
-	f := &File{content: io.NewSectionReader(content, 0, size), decimal: decimal, quotesText: true}
+func Open(content io.ReaderAt, size int64, decimal Mark, guards Guards) (_ *File, err error) {
+	f := &File{content: io.NewSectionReader(content, 0, size), decimal: decimal, guards: guards, quotesText: true}
 	if f.encoding, err = encodingOf(f.content); err != nil {
 		return nil, err
 	}
@@ -89,6 +91,7 @@ func (f *File) begin() (s *scanner, header []Field, err error) {
 		start, _ := s.in.Peek(sampleBytes) // reading reports the error
 		return string(start)
 	}
+	f.hasBOM = strings.HasPrefix(sample(), byteOrder)
 	_, _ = s.in.Discard(len(sample()) - len(strings.TrimLeft(sample(), byteOrder))) // it is buffered
 	if m := separatorLine.FindStringSubmatch(sample()); m != nil {
 		s.separator, s.lines = (m[1] + m[3])[0], 1
@@ -99,6 +102,9 @@ func (f *File) begin() (s *scanner, header []Field, err error) {
 	f.separator = s.separator
 	for err == nil && isBlank(header) {
 		header, err = s.next()
+	}
+	if err == nil {
+		err = f.unguard(header)
 	}
 	if errors.Is(err, io.EOF) {
 		err = errors.New("the file is empty; its first row must name the columns")
@@ -175,6 +181,9 @@ func (f *File) isText(field Field) bool { return field.quoted && f.quotesText }
 
 // named reduces a row to the fields of the columns.
 func (f *File) named(row []Field) ([]Field, error) {
+	if err := f.unguard(row); err != nil {
+		return nil, err
+	}
 	n := 0
 	for at, field := range row {
 		switch {

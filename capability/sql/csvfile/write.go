@@ -18,6 +18,9 @@ type Style struct {
 	NoHeader   bool // the rows continue earlier ones
 }
 
+// ForSpreadsheets is the style in which a spreadsheet shows all text as text.
+var ForSpreadsheets = Style{BOM: true, NoFormulas: true}
+
 // Write writes a header and rows, with commas between the fields.
 func Write(w io.Writer, columns []string, rows capability.Values, style Style) error {
 	out, n := bufio.NewWriter(w), 0
@@ -29,7 +32,7 @@ func Write(w io.Writer, columns []string, rows capability.Values, style Style) e
 		_, _ = out.WriteString(field + end) // Flush returns the error
 	}
 	harmless := func(text string) string {
-		if style.NoFormulas && strings.IndexAny(strings.TrimLeft(text, " "), "=+-@\t\r\n＝＋－＠") == 0 {
+		if style.NoFormulas && needsGuard(text) {
 			return "'" + text
 		}
 		return text
