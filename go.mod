@@ -10,6 +10,7 @@ require (
 	filippo.io/age v1.4.0
 	filippo.io/bigmod v0.1.0
 	filippo.io/edwards25519 v1.2.0
+	github.com/Masterminds/semver/v3 v3.5.0
 	github.com/andybalholm/brotli v1.4.0
 	github.com/aperturerobotics/go-quickjs-wasi-reactor v0.15.1
 	github.com/bmatcuk/doublestar/v4 v4.10.9

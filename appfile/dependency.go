@@ -30,6 +30,9 @@ type Dependency struct {
 	// another Component of a Spin app.
 	Module, URL, Digest, Component string
 
+	// Versions is nil unless Module is an image without a tag, of which the newest one is meant.
+	Versions *Requirement
+
 	Export   string   // "" for the one that is named like the import
 	Inherits []string // see [fact.Inherits]
 }
@@ -50,8 +53,8 @@ var (
 var DigestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
 // ReadDependency checks the single values of a dependency, by their keys, and what it inherits:
-// true, false, or words of [fact.Inheritable].
-func ReadDependency(name string, at Place, values map[string]string, inherits []string) (d Dependency, err error) {
+// true, false, or words of [fact.Inheritable]. For Spin, a version is a [Requirement].
+func ReadDependency(name string, at Place, values map[string]string, inherits []string, ofSpin bool) (d Dependency, err error) {
 	d = Dependency{
 		Name: name, Place: at, Module: values["path"], URL: values["url"], Digest: strings.ToLower(values["digest"]),
 		Component: values["component"], Export: values["export"],
@@ -68,13 +71,25 @@ func ReadDependency(name string, at Place, values map[string]string, inherits []
 	case "url":
 		err = CheckDownload(d.URL, d.Digest)
 	case "version":
-		d.Module, err = PackageImage(values["registry"], cmp.Or(values["package"], parts[1]), values["version"])
+		err = d.fromRegistry(values["registry"], cmp.Or(values["package"], parts[1]), values["version"], ofSpin)
 	}
 	if err != nil {
 		return d, err
 	}
 	d.Inherits, err = readInherits(inherits)
 	return d, err
+}
+
+func (d *Dependency) fromRegistry(registry, name, version string, ofSpin bool) (err error) {
+	if exact, ok := strings.CutPrefix(version, "="); !ofSpin || ok && exactVersion.MatchString(exact) {
+		d.Module, err = PackageImage(registry, name, version)
+		return err
+	}
+	if d.Module, err = packageRepository(registry, name); err != nil {
+		return err
+	}
+	d.Versions, err = ParseRequirement(version)
+	return err
 }
 
 // sourceKind returns the key that says where a dependency comes from.
@@ -119,16 +134,25 @@ func CheckDownload(address, digest string) error {
 
 // PackageImage returns the image of a package in a registry, as wkg names it.
 func PackageImage(registry, name, version string) (string, error) {
+	repository, err := packageRepository(registry, name)
+	if err != nil {
+		return "", err
+	}
 	tag := strings.TrimPrefix(version, "=")
+	if !exactVersion.MatchString(tag) {
+		return "", fmt.Errorf("version %.40q: write one exact version, such as 1.2.0", version)
+	}
+	return repository + ":" + strings.ReplaceAll(tag, "+", "_"), nil
+}
+
+func packageRepository(registry, name string) (string, error) {
 	switch {
 	case registry == "":
 		return "", errors.New("add `registry` with the host that has the package; wasmatrix has no default registry")
 	case !packageName.MatchString(name):
 		return "", fmt.Errorf("package %.80q: write NAMESPACE:NAME, in lower case", name)
-	case !exactVersion.MatchString(tag):
-		return "", fmt.Errorf("version %.40q: write one exact version, such as 1.2.0", version)
 	}
-	return "oci://" + registry + "/" + strings.Replace(name, ":", "/", 1) + ":" + strings.ReplaceAll(tag, "+", "_"), nil
+	return "oci://" + registry + "/" + strings.Replace(name, ":", "/", 1), nil
 }
 
 // dependencies reads those of a component. inheritAll applies to those that say nothing else.
@@ -144,7 +168,7 @@ func (p *parser) dependencies(list entry, inheritAll bool) (all []Dependency) {
 		if inherits == nil && inheritAll {
 			inherits = []string{"true"}
 		}
-		d, err := ReadDependency(e.key.Value, p.place(e.key), values, inherits)
+		d, err := ReadDependency(e.key.Value, p.place(e.key), values, inherits, false)
 		if err == nil && d.Component != "" {
 			err = errors.New("each component of an app file runs by itself; name the file with `path`")
 		}

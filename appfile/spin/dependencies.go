@@ -17,7 +17,7 @@ func (r *reader) dependencies(component *tree.Node) (all []appfile.Dependency) {
 		if inherits == nil && inheritAll {
 			inherits = []string{"true"}
 		}
-		d, err := appfile.ReadDependency(n.Key, n.Place, values, inherits)
+		d, err := appfile.ReadDependency(n.Key, n.Place, values, inherits, true)
 		if err != nil && len(r.Problems) == before {
 			r.Reject(n.Place, "dependency %.80s: %s", n.Key, err)
 		}

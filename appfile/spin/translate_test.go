@@ -364,7 +364,7 @@ func TestDependenciesKeepTheirMeaning(t *testing.T) {
 build.command = "make web"
 [component.web.dependencies]
 "a:all" = { path = "a.wasm" }
-"a:none" = { version = "1.0.0", registry = "example.com", inherit_configuration = false }
+"a:none" = { version = "=1.0.0", registry = "example.com", inherit_configuration = false }
 "a:some" = { component = "lib", inherit_configuration = ["files"] }
 "a:empty" = { path = "a.wasm", inherit_configuration = [] }
 [component.lib]

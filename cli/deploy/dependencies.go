@@ -27,7 +27,7 @@ func (r *Resolved) addBundle(ctx context.Context, c *client.Client, one appCompo
 	}
 	var all []component.Dependency
 	for _, d := range one.Dependencies {
-		wasm, err := readModule(ctx, c, r.source.fileOrImage(d.Module), d.URL, d.Digest)
+		wasm, err := r.readDependency(ctx, c, d)
 		if err != nil {
 			return blameDependency(one, d.Name, fmt.Errorf("dependency %s: %w", d.Name, err))
 		}
@@ -45,8 +45,30 @@ func (r *Resolved) addBundle(ctx context.Context, c *client.Client, one appCompo
 		return err
 	}
 	file.Shown = one.Name
-	r.modules["bundle of "+one.Name], req.Spec.ModuleHash = file, file.Hash
+	r.modules[bundleKey(one.Name)], req.Spec.ModuleHash = file, file.Hash
+	for n := range all {
+		all[n].Wasm = nil
+	}
+	r.dependencies[one.Name] = all
 	return nil
+}
+
+func bundleKey(name string) string { return "bundle of " + name }
+
+// readDependency returns its content. Of a range of versions, it takes the newest, as Spin does.
+func (r *Resolved) readDependency(ctx context.Context, c *client.Client, d appfile.Dependency) ([]byte, error) {
+	if d.Versions == nil {
+		return readModule(ctx, c, r.source.fileOrImage(d.Module), d.URL, d.Digest)
+	}
+	tags, err := upload.Tags(ctx, c, d.Module)
+	if err != nil {
+		return nil, fmt.Errorf("%w; an exact version, such as \"=1.2.0\", needs no list", err)
+	}
+	tag := d.Versions.Newest(tags)
+	if tag == "" {
+		return nil, fmt.Errorf("no tag of %s meets the version %q; change it, or publish such a version", d.Module, d.Versions)
+	}
+	return readModule(ctx, c, d.Module+":"+tag, "", "")
 }
 
 func blameDependency(one appComponent, name string, err error) error {

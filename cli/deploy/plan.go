@@ -24,6 +24,8 @@ type planned struct {
 	// The names of the migrations and of the release steps that would run.
 	Migrations []string `json:"migrations"`
 	Steps      []string `json:"steps"`
+	// What dependencies would get from their components.
+	Inherited []inheritance `json:"inherited,omitempty"`
 	// What the user may not want, such as access to the data of another app.
 	Cautions []string `json:"cautions,omitempty"`
 	// Only Spin and Workers apps, and deploys that bring secrets, have these: the permissions by
@@ -71,6 +73,9 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	}
 	if r.source.IsTranslated() || len(r.source.givenSecrets()) > 0 {
 		p.addGrants(r)
+	}
+	if p.Inherited, err = r.newlyInherited(ctx, c, next); err != nil {
+		return err
 	}
 	if c.IO.JSON {
 		err = output.JSON(c.IO.Out, p)
@@ -125,7 +130,11 @@ func (p *planned) text(out output.Screen, next *pb.Release) (text string) {
 	for _, name := range p.Migrations {
 		text += "> migration " + output.Clean(name) + "\n"
 	}
-	switch text += changeLines(out, next); {
+	text += changeLines(out, next)
+	for _, one := range p.Inherited {
+		text += out.Paint(output.Yellow, "! "+one.String()) + "\n"
+	}
+	switch {
 	case !p.Changed && len(p.UncomparedSecrets) > 0:
 		return p.App + " runs like this already, unless a secret has another value. Only an operator can compare these.\n"
 	case !p.Changed:

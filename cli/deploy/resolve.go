@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/component"
 )
 
 // Resolved is an app with hashes in place of file names.
@@ -36,6 +37,8 @@ type Resolved struct {
 	exported map[string]bool // the classes of objects that a component with routes may export
 	deleting []fact.Class    // their objects are deleted after the release
 
+	dependencies map[string][]component.Dependency // by component, without their content
+
 	withOwnSQLite []*pb.Component // WASI processes that import no interface for replicated databases
 
 	autoProcesses []appfile.Component // Go servers without the setting process
@@ -51,7 +54,7 @@ type Resolved struct {
 // close the result.
 func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err error) {
 	r := &Resolved{source: a, builder: a.Builder, modules: map[string]*upload.File{}, exported: map[string]bool{}}
-	r.workdirs = map[string]string{}
+	r.workdirs, r.dependencies = map[string]string{}, map[string][]component.Dependency{}
 	defer func() {
 		if err != nil {
 			r.Close()

@@ -37,10 +37,31 @@ type Config struct {
 type Client struct {
 	config   Config
 	resolved map[Reference]*Image
+	tags     map[string][]string // by repository
 }
 
 // New returns a client.
-func New(config Config) *Client { return &Client{config: config, resolved: map[Reference]*Image{}} }
+func New(config Config) *Client {
+	return &Client{config: config, resolved: map[Reference]*Image{}, tags: map[string][]string{}}
+}
+
+// Tags returns the tags of REGISTRY/REPOSITORY. A client asks for them only once.
+func (c *Client) Tags(ctx context.Context, repository string) ([]string, error) {
+	ref, err := Parse(repository + ":any") // a reference needs a tag
+	if err != nil {
+		return nil, err
+	}
+	ref.Tag = ""
+	if known, ok := c.tags[ref.Name()]; ok {
+		return known, nil
+	}
+	tags, err := registry.Tags(ctx, c.connect(ctx, ref))
+	if err != nil {
+		return nil, explain(ctx, "list the versions of", ref, err)
+	}
+	c.tags[ref.Name()] = tags
+	return tags, nil
+}
 
 // Progress is told how many bytes of a transfer are done. Several goroutines may call it at once.
 type Progress func(done, total int64)

@@ -66,6 +66,11 @@ func FindImage(ctx context.Context, c *client.Client, name string) (*oci.Image, 
 	return image, err
 }
 
+// Tags returns the tags of a repository.
+func Tags(ctx context.Context, c *client.Client, repository string) ([]string, error) {
+	return registriesOf(c.Context).Tags(ctx, repository)
+}
+
 // Pull returns the module of an image, for [Ensure] and [Push]. If the cluster stores the module
 // already, nothing is downloaded, and the file can't be read.
 func Pull(ctx context.Context, c *client.Client, name string) (*File, error) {

@@ -62,6 +62,18 @@ func IsBundle(start []byte) bool {
 	return ok && n > 0 && bytes.HasPrefix(rest[n:], appendSized(nil, []byte(manifestName)))
 }
 
+// DependenciesOf returns the dependencies of a bundle without their content. It reports false
+// unless the start of the file has their whole list.
+func DependenciesOf(start []byte) ([]Dependency, bool) {
+	if !IsBundle(start) {
+		return nil, false
+	}
+	_, text, _ := bytes.Cut(start, []byte(manifestName))
+	var m manifest
+	err := json.NewDecoder(bytes.NewReader(text)).Decode(&m)
+	return m.Dependencies, err == nil
+}
+
 // Bundle returns one file with a component and its dependencies. It compares only names, and
 // returns a [*DependencyError] if one of them is to blame.
 func Bundle(main []byte, dependencies []Dependency) ([]byte, error) {
