@@ -100,7 +100,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 	var paths, others, minor, mounted []string
 	for _, c := range a.Components {
 		used = append(used, assignedBy(c)...)
-		if c.Text("module") != "" {
+		if runsProgram(c) {
 			paths = append(paths, existing(a.Local(cmp.Or(c.Text("project"), ".")), ".env", ".env.production")...)
 		}
 		if dir := a.Local(c.Text("project")); c.Text("project") != "" {
@@ -143,12 +143,13 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 		}
 		check(path, variables, severity)
 	}
-	hasGuests := slices.ContainsFunc(a.Components, func(c appfile.Component) bool { return c.Text("module") != "" })
-	if readsEnv || hasGuests && len(a.Builders()) == 0 { // a build gets all variables
+	if readsEnv || slices.ContainsFunc(a.Components, runsProgram) && len(a.Builders()) == 0 { // a build gets all variables
 		check("--env-file", a.fromFiles, required)
 	}
 	return all
 }
+
+func runsProgram(c appfile.Component) bool { return c.Text("module") != "" && c.Text("count") != "0" }
 
 // isAmong reports whether one of some paths names the same file as another.
 func isAmong(path string, others []string) bool {

@@ -23,6 +23,7 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 		{"app-secrets: ONLY_IN_SHELL", "deploy", `SHELL="" [stop: the app runs without these variables of .env: PIN;`},
 		{"", "deploy", "[stop: the app runs without these variables of .env: PIN;"},
 		{"env: {PIN: ''}", "deploy --env-file other", "[stop: the app runs without these variables of --env-file: KEY;"},
+		{"count: 0", "deploy --env-file other", "[]"},
 		{"env: {PIN: ''}, build: make", "deploy --env-file other", "[]"},
 		{"app-secrets: PIN", "deploy --env-file torn", "torn:2:1: write KEY=VALUE"},
 		{"app-secrets: PIN", "deploy --env-file linked", "linked: the value of PIN seems to refer to a variable"},
