@@ -39,7 +39,7 @@ func deployJobs(t *testing.T, n *rig.Node, worker string) {
 	t.Helper()
 	query(t, n, "shop", "CREATE TABLE IF NOT EXISTS runs (data, attempt, version, done, UNIQUE (data, attempt)); "+
 		"CREATE TABLE IF NOT EXISTS gate (open)")
-	n.JSON(new(any), "deploy", "--timeout", "2m", jobsApp(t, worker))
+	n.JSON(new(any), "deploy", "--yes", "--timeout", "2m", jobsApp(t, worker)) // the app gets these tables
 }
 
 // tellSender passes lines to the sender of testdata/jobs.c, which must all succeed.
