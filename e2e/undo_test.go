@@ -107,6 +107,7 @@ func TestUndoOfADeployKeepsTheWritesSinceAnOldFailure(t *testing.T) {
 	m.do("deploy", m.project("shop", "hotfix"))
 	query(t, m.n, "shop", "INSERT INTO t1m VALUES ('order')")
 	tells(t, m.n, 0, "a failed deploy.*"+regexp.QuoteMeta(first), "deploy", m.project("shop", "2", "t1m", "t2m", "t3m"))
+	tells(t, m.n, 1, "--with-release=false keeps the code", "app", "restore", "shop", "--to", "before release 2", "--yes")
 	m.do("app", "restore", "shop", "--to", "before release 2", "--with-release", "--yes")
 	wantRows(t, m.n, "shop", "SELECT * FROM t1m", `[["order"]]`)
 

@@ -320,6 +320,7 @@ func (m *undoModel) restoreTo(app string, then modelMoment, flags ...string) rig
 	m.t.Helper()
 	r := m.n.CLI(append([]string{
 		"app", "restore", app, "--to", then.at.Format(time.RFC3339Nano), "--yes", "--timeout", "2m", "-o", "table",
+		"--with-release=false",
 	}, flags...)...)
 	if data := then.apps[app]; r.Code == 0 {
 		data.page = m.apps[app].page

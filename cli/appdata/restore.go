@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // Restore returns the data of an app to one moment. The app is stopped meanwhile, so it never sees
@@ -75,7 +76,11 @@ func (p *plan) restore(
 ) error {
 	p.describe()
 	p.noteLeftOut(planned.GetLeftOut())
-	number, what := p.chooseRelease(req, planned), "its data"
+	number, err := p.chooseRelease(req, planned)
+	if err != nil {
+		return err
+	}
+	what := "its data"
 	if number != 0 { // otherwise the flag stays, because a deploy may end before the restore begins
 		req.WithRelease = true
 		what = fmt.Sprintf("its code to release %d and its data", number)
@@ -109,19 +114,24 @@ func (p *plan) restore(
 	})
 }
 
-// chooseRelease returns the release to return to, or 0. It offers one if migrations are undone.
-func (p *plan) chooseRelease(req *pb.StartRestoreRequest, planned *pb.RestorePlan) uint32 {
+// chooseRelease returns the release to return to, or 0. If migrations are undone, the user must
+// choose, since the running code may need them.
+func (p *plan) chooseRelease(req *pb.StartRestoreRequest, planned *pb.RestorePlan) (uint32, error) {
 	number := planned.GetRelease()
+	choice := fmt.Sprintf("the running code may need the undone migrations; --with-release also returns to release %d, "+
+		"and --with-release=false keeps the code", number)
 	switch {
 	case req.GetWithRelease() && number == 0:
 		p.c.IO.Remark("%s already runs the code from that time", p.App)
 	case req.GetWithRelease():
-		return number
+		return number, nil
 	case number == 0, len(planned.GetUndoneMigrations()) == 0, p.c.IsSet("with-release"):
-	case !p.c.IO.Interactive() || p.c.Bool("yes") || p.c.Bool("plan"):
-		p.c.IO.Remark("the running code may need the undone migrations; --with-release also returns to release %d", number)
+	case p.c.Bool("plan"):
+		p.c.IO.Remark("%s", choice)
+	case !p.c.IO.Interactive() || p.c.Bool("yes"):
+		return 0, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed", choice)
 	case p.c.IO.Agrees(fmt.Sprintf("The running code may need the undone migrations. Also return to release %d?", number)):
-		return number
+		return number, nil
 	}
-	return 0
+	return 0, nil
 }
