@@ -86,7 +86,7 @@ func TestOpenPageOutlivesItsRelease(t *testing.T) {
 	deploy := func(hash string) {
 		t.Helper()
 		deployFiles(t, n, t.TempDir(), map[string]string{
-			"wasmatrix.yaml": "{app: spa, components: {web: {static: dist, static-fallback: index.html, http: /}}}",
+			"wasmatrix.yaml": "{app: spa, id: test, components: {web: {static: dist, static-fallback: index.html, http: /}}}",
 			"dist/index.html": fmt.Sprintf(`<!doctype html><link rel="icon" href="data:,"><button>more</button>`+
 				`<script type="module" src="/assets/index-%s.js"></script>`, hash),
 			"dist/assets/index-" + hash + ".js": fmt.Sprintf(`document.body.append("began %s");

@@ -82,9 +82,6 @@ func (s *setup) notePorts() {
 		return
 	}
 	s.c.IO.Remark("open %s to visitors, and %s between the hosts; you need only SSH", listed(s.visitorPorts()), listed(peerPorts))
-	if public(s.first.addr) {
-		s.c.IO.Remark("the nodes' ports are public. They reject strangers, but %s shows metrics: close it in a firewall", statusPort)
-	}
 }
 
 // noteFirewalls ends each run, since no check shows whether visitors reach the hosts.
