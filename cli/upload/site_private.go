@@ -64,6 +64,8 @@ func privateKind(name string, start []byte) string {
 	begins := func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) }
 	switch extension := path.Ext(base); {
 	case len(start) == 0:
+	case begins("wasmatrix-snapshot-"):
+		return "a snapshot of a cluster"
 	case databaseStart.Match(start), slices.ContainsFunc(sqliteSideStarts, begins), strings.HasPrefix(extension, ".sqlite"):
 		return "a database"
 	case slices.Contains([]string{".html", ".htm", ".md", ".mdx", ".js", ".mjs", ".cjs", ".map"}, extension):

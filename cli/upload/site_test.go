@@ -40,6 +40,7 @@ func TestPrivateFilesAreKnownByTheirContent(t *testing.T) {
 		{"users", sqliteFile, database}, {"backup.gz", zipped.String(), database}, {"a.db-wal", "\x37\x7f\x06\x82", database},
 		{"dump.sql", "--\n-- PostgreSQL database dump\n", database}, {"lesson.sql", "SELECT 1;", ""}, {"Thumbs.db", "\xd0\xcf", ""},
 		{"wasmatrix.yaml", "app: a", "the configuration of an app"},
+		{"before-upgrade", "wasmatrix-snapshot-2\n", "a snapshot of a cluster"},
 	} {
 		if got := privateKind(c[0], []byte(c[1])); got != c[2] {
 			t.Errorf("%s is %q, want %q", c[0], got, c[2])
