@@ -33,15 +33,12 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
 		left, leftErr := r.leftBehind(ctx, c)
-		all = slices.Concat(r.forgottenFlags(), left, foreign, r.sharedSubjects(), stranded, r.renamedComponents(),
-			r.changedVolumes(), r.changedProjects(), all)
+		all = slices.Concat(r.otherProject(), r.forgottenFlags(), left, foreign, r.sharedSubjects(), stranded,
+			r.renamedComponents(), r.changedVolumes(), r.changedProjects(), all)
 		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // only new access needs the databases
 			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), required})
 		}
 		r.noteRenamedApp(c)
-	}
-	if !r.source.isDev() {
-		all = slices.Concat(r.otherProject(), all)
 	}
 	all = append(all, r.source.variableCautions(c.Context)...)
 	if names := r.source.overridden; len(names) > 0 {

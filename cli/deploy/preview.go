@@ -144,6 +144,9 @@ func (r *Resolved) openPreview(ctx context.Context, c *client.Client) error {
 	if p == nil {
 		return nil
 	}
+	if _, err := r.confirm(ctx, c, r.otherProject()); err != nil { // the other cautions need the copy
+		return err
+	}
 	existed, progress := p.isReady(), c.IO.Progress()
 	err := p.ask(ctx, c, false)
 	for ; err == nil && !p.isReady(); err = p.ask(ctx, c, false) {

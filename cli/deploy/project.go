@@ -102,8 +102,9 @@ func (p project) continues(earlier project) bool {
 		}
 	}
 	same := func(kind string) bool { return p[kind] != "" && p[kind] == earlier[kind] }
-	// The releases of data format 7 have only the name of the directory.
-	return same(markCommit) || same(markDirectory) || earlier[markDirectory] == filepath.Base(p[markDirectory])
+	// For a project without a remote, data format 7 has only the name of the directory.
+	sameName := p[markRepository] == "" && earlier[markDirectory] == filepath.Base(p[markDirectory])
+	return same(markCommit) || same(markDirectory) || sameName
 }
 
 // String names the project for people.

@@ -32,6 +32,7 @@ func TestMostTellingMarkDecidesWhetherProjectsAreOne(t *testing.T) {
 		// Releases of data format 7 have one mark.
 		{"directory server", "id a\ndirectory /a/server", true},
 		{"directory server", "directory /a/api", false},
+		{"directory server", "repository x\ndirectory /b/server", false},
 		{"repository x", "repository x\ncommit 1\ndirectory /a", true},
 	} {
 		if got := parseProject(c.is).continues(parseProject(c.was)); got != c.want {

@@ -25,7 +25,7 @@ func TestProjectDoesNotReplaceAnotherOneWithItsName(t *testing.T) {
 	advice := p.types("wasmatrix deploy forum/server", 1, `id: \w+`)
 	p.types("wasmatrix deploy forum/server", 1, "clinic/server .id … forum/server .id … would replace it … Nothing was changed")
 	p.types("wasmatrix deploy forum/server --preview 1", 1, "would get a copy of its data")
-	p.types("wasmatrix app ls 2>/dev/null | grep -c server", 0, "^1\n$")
+	p.types("wasmatrix sql --list | grep -c server-1", 1, "^0\n$")
 	p.types("cp -r clinic/server elsewhere && wasmatrix deploy elsewhere", 0, "server runs like this already")
 
 	p.types("wasmatrix app rm server && wasmatrix deploy forum/server", 1, "data that exists: database server … elsewhere")
