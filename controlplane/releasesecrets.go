@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -41,7 +42,7 @@ func (x *appIndex) secretsFor(
 	}
 	for _, s := range staged.GetSecrets() {
 		name := s.GetName()
-		s.ReleaseId, staged.Replaces[name] = next.GetReleaseId(), all[name].GetVersion()
+		s.ReleaseId, staged.Replaces[name] = next.GetReleaseId(), stateOf(all[name])
 		next.Secrets = append(next.Secrets, name)
 	}
 	slices.Sort(next.Secrets)
@@ -99,10 +100,14 @@ func (x *appIndex) stagedFor(spec *pb.InstanceSpec) []*pb.Secret {
 // that somebody has set meanwhile wins.
 func (x *appIndex) stillDue(staged *pb.StagedSecrets) []*pb.Secret {
 	return slices.DeleteFunc(slices.Clone(staged.GetSecrets()), func(s *pb.Secret) bool {
-		version, known := staged.GetReplaces()[s.GetName()] // leaders up to version 0.7 record none
-		return known && version != x.fsm.Secret(s.GetName()).GetVersion()
+		state, known := staged.GetReplaces()[s.GetName()] // leaders up to version 0.7 record none
+		return known && state != stateOf(x.fsm.Secret(s.GetName()))
 	})
 }
+
+// stateOf returns a text that changes when somebody sets a secret. If the value is the same, the
+// secret keeps its version, but counts as set by hand.
+func stateOf(s *pb.Secret) string { return fmt.Sprint(s.GetVersion(), secrethistory.ByHand(s)) }
 
 // endSecrets stores the staged values of a release that has succeeded, and discards all others of
 // its app. After a removal, nothing can return to earlier values, so they go, too. It returns false

@@ -81,6 +81,19 @@ func TestSecretThatIsSetDuringAReleaseWins(t *testing.T) {
 	r.hasKey("fresh", 1)
 }
 
+func TestSecretThatIsGuardedDuringAReleaseStays(t *testing.T) {
+	r, deploy := servesShop(t), deployOf(specOf("shop"))
+	r.put(raftfsm.PutSecret(&pb.Secret{Name: "shop.KEY", Value: "value", Version: onceID, Deployed: true}))
+	deploy.Secrets = []*pb.SetSecretRequest{setKey("stale")}
+	r.accepts(deploy)
+	r.accepts(setKey("value"))
+	rollout := &releaseRollout{rollouts: r.rollouts, release: r.s.apps.history("shop")[0], log: r.rollouts.log}
+	if !rollout.endSecrets(pb.UpdateState_UPDATE_STATE_SUCCEEDED) {
+		t.Fatal("the term has ended")
+	}
+	r.hasKey("value", 0)
+}
+
 func TestEarlierValuesReachNoNodeAndExpire(t *testing.T) {
 	r := servesShop(t)
 	undo := &pb.SetSecretRequest{Name: "shop.KEY", Undo: true, Version: onceID}

@@ -2,18 +2,20 @@ package secrethistory
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
 	// mostValues is how many earlier values a secret keeps.
 	mostValues = 20
-	// bytesOfOne limits them for one secret, so that it leaves room for the others.
-	bytesOfOne = 160 << 10
+	// bytesOfApp limits them for the secrets APP.NAME, so that an app leaves room for the others.
+	bytesOfApp = 160 << 10
 	// bytesOfAll limits them for all secrets, because a backup of the metadata is one message.
 	bytesOfAll = 512 << 10
 )
@@ -35,13 +37,18 @@ func Replace(all map[string]*pb.Secret, next *pb.Secret) *pb.Secret {
 	if old != nil && old.GetValue() != next.GetValue() {
 		next.Earlier = slices.Insert(next.Earlier, 0, Current(old))
 	}
-	room := bytesOfAll
+	room, roomOfApp := bytesOfAll, bytesOfApp
+	app, _, _ := strings.Cut(next.GetName(), ".")
 	for name, other := range all {
-		if name != next.GetName() {
-			room -= earlierBytes(other)
+		if name == next.GetName() {
+			continue
+		}
+		room -= earlierBytes(other)
+		if fact.NamedAfter(app, name) {
+			roomOfApp -= earlierBytes(other)
 		}
 	}
-	for n := len(next.Earlier); n > mostValues || n > 0 && earlierBytes(next) > min(room, bytesOfOne); n-- {
+	for n := len(next.Earlier); n > mostValues || n > 0 && earlierBytes(next) > min(room, roomOfApp); n-- {
 		next.Earlier = next.Earlier[:n-1]
 	}
 	return next

@@ -78,3 +78,15 @@ func TestEarlierValuesAreBoundedWithoutPushingOutOthers(t *testing.T) {
 		t.Errorf("the secrets keep %s large values", kept)
 	}
 }
+
+func TestOneAppLeavesRoomForTheEarlierValuesOfOthers(t *testing.T) {
+	all := map[string]*pb.Secret{}
+	for _, name := range []string{"big.1", "big.2", "big.3", "big.4", "big.5", "shop.key"} {
+		for _, letter := range []string{"a", "b", "c"} {
+			all[name] = Replace(all, &pb.Secret{Name: name, Value: strings.Repeat(letter, 63<<10)})
+		}
+	}
+	if got := len(all["shop.key"].GetEarlier()); got != 2 {
+		t.Errorf("the other app keeps %d values", got)
+	}
+}

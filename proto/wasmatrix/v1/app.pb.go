@@ -663,7 +663,7 @@ type StagedSecrets struct {
 	App       string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
 	ReleaseId string                 `protobuf:"bytes,2,opt,name=release_id,json=releaseId,proto3" json:"release_id,omitempty"`
 	Secrets   []*Secret              `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
-	// The versions that they replace, by name. A secret that has changed since then keeps its value.
+	// The states that they replace, by name. A secret that has changed since then keeps its value.
 	Replaces      map[string]string `protobuf:"bytes,4,rep,name=replaces,proto3" json:"replaces,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
