@@ -199,7 +199,7 @@ func (p *process) awaitServer(first bool) error {
 			"it has not listened on a TCP port within %s; if the start needs longer, raise --start-timeout", within)
 	}
 	if err := p.guest.Doubt(); err != nil {
-		if first && !p.resumes { // a version that has served keeps its listener
+		if first && !p.resumes && !spec.GetHasServed() { // a version that has served keeps its listener
 			return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 		}
 		p.out.remarkOnce("requests go to port %s, but %s", p.guest.Port(), err)

@@ -176,6 +176,8 @@ func (g componentGoal) Send(ctx context.Context, o rollout.Orders) (failure *pb.
 			if g.notary.doubted(start.Sources) != nil { // the release has all settings, except those for a rollback
 				start.Spec.Previous, o.Starts[n].Sources = nil, nil
 			}
+			repeats := g.goal.Undo || g.release.GetRollbackTo() != 0 || g.release.GetCause() != 0
+			start.Spec.HasServed = repeats && g.goal.Spec.GetProcess()
 			if !g.goal.Undo && fact.ServesHTTP(g.goal.Spec) && len(start.Spec.GetReplaces()) > 0 {
 				start.Spec.TryFirst = answers()
 			} else if fact.IsWorker(g.goal.Spec) || fact.HasSchedule(g.goal.Spec) {

@@ -100,8 +100,8 @@ func validateComponent(app string, c *pb.Component) error {
 	case s.GetName() != name:
 		return fmt.Errorf("its spec must have the name %q", name)
 	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst() || s.GetApp() != "",
-		len(s.GetEarlierFiles()) > 0 || s.GetRelease() > 0:
-		return errors.New("only the leader sets replaces, previous, update_id, try_first, app, earlier_files and release")
+		len(s.GetEarlierFiles()) > 0 || s.GetRelease() > 0 || s.GetHasServed():
+		return errors.New("only the leader sets replaces, previous, update_id, try_first, has_served, app, earlier_files and release")
 	case s.GetExec() || s.GetActsFor() != "" || len(s.GetBeside()) > 0:
 		return errors.New("only the leader sets exec, acts_for and beside")
 	case s.GetReleaseStep() && c.GetCount() > 1:

@@ -26,6 +26,7 @@ func TestEachNewFieldOfASpecNeedsAFeature(t *testing.T) {
 			switch field := m.Descriptor().Fields().Get(n); {
 			case field.FullName() == "wasmatrix.v1.FileMount.build": // it counts only with writable_files
 			case field.FullName() == "wasmatrix.v1.InstanceSpec.keeps_schedule": // it asks for what older nodes do
+			case field.FullName() == "wasmatrix.v1.InstanceSpec.has_served": // likewise
 			case !slices.Contains(released, field.FullName()):
 				setField(m, field)
 				if lacks(Candidate{}, spec) == "" && len(NeededByAll(spec)) == 0 {

@@ -684,6 +684,9 @@ type InstanceSpec struct {
 	// The schedule continues without a leader, so a run can happen twice. ON_PARTITION_KEEP doesn't
 	// say that, because stored specs have it as their default.
 	KeepsSchedule bool `protobuf:"varint,68,opt,name=keeps_schedule,json=keepsSchedule,proto3" json:"keeps_schedule,omitempty"`
+	// A process with these settings has served before, so it starts even if it is unclear which of its
+	// listeners is for visitors. The leader sets it for rollbacks, restores, restarts and undos.
+	HasServed     bool `protobuf:"varint,69,opt,name=has_served,json=hasServed,proto3" json:"has_served,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1130,13 @@ func (x *InstanceSpec) GetHasDependencies() bool {
 func (x *InstanceSpec) GetKeepsSchedule() bool {
 	if x != nil {
 		return x.KeepsSchedule
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetHasServed() bool {
+	if x != nil {
+		return x.HasServed
 	}
 	return false
 }
@@ -3701,7 +3711,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa3\x14\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xc2\x14\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3770,7 +3780,9 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\runless_exists\x18A \x01(\tR\funlessExists\x12!\n" +
 	"\fwasi_process\x18B \x01(\bR\vwasiProcess\x12)\n" +
 	"\x10has_dependencies\x18C \x01(\bR\x0fhasDependencies\x12%\n" +
-	"\x0ekeeps_schedule\x18D \x01(\bR\rkeepsSchedule\x1a6\n" +
+	"\x0ekeeps_schedule\x18D \x01(\bR\rkeepsSchedule\x12\x1d\n" +
+	"\n" +
+	"has_served\x18E \x01(\bR\thasServed\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
