@@ -81,14 +81,14 @@ func TestAnsibleFinishesAnInterruptedUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for run, want := range []string{"drain", "drain drain restart resume", "drain drain restart resume"} {
+	for run, want := range []string{"drain", "drain,drain,restart,resume", "drain,drain,restart,resume"} {
 		cmd := exec.CommandContext(t.Context(), ansible, "-i", "inventory.example.yml", "--limit", "host-5", "-e", string(settings),
 			"--start-at-task", "Update the node", "playbook.yml")
 		cmd.Dir = "ansible"
 		cmd.Env = append(os.Environ(), "PATH="+host+":"+os.Getenv("PATH"), "ANSIBLE_GATHERING=explicit", "no_proxy=*")
 		said, err := cmd.CombinedOutput()
 		calls, _ := os.ReadFile(filepath.Join(host, "calls")) // there may be none
-		if got := strings.Join(strings.Fields(string(calls)), " "); got != want || (err != nil) != (run == 0) {
+		if got := strings.Join(strings.Fields(string(calls)), ","); got != want || (err != nil) != (run == 0) {
 			t.Fatalf("after run %d, the calls are %q, want %q: %v\n%s", run+1, got, want, err, said)
 		}
 	}

@@ -144,7 +144,7 @@ func TestMaintenanceEndsUpgradedConnectionsAtOnce(t *testing.T) {
 			if got, err := io.ReadAll(from); !bytes.Equal(got, goodbye) || err != nil {
 				t.Fatalf("the client got %q, %v", got, err)
 			}
-			conn.Close()
+			_ = conn.Close() // it ends the read of the guest
 			if got := <-read; bytes.Contains(got, []byte("late")) {
 				t.Errorf("the guest got %q", got)
 			}

@@ -76,15 +76,7 @@ func readInput(c *client.Client) (_ *pb.ExecInput, err error) {
 		input.Args = append(input.Args, []byte(arg))
 	}
 	if !c.Bool("stdin") {
-		switch info, err := os.Stdin.Stat(); {
-		case err != nil, c.IsSet("stdin"):
-		case info.Mode().IsRegular() && info.Size() > 0:
-			return nil, usage.Errorf(c.Context, "standard input is a file, but the program would get no input; add --stdin, "+
-				"or --stdin=false")
-		case info.Mode()&os.ModeCharDevice == 0: // CI jobs give each command a pipe
-			c.IO.Remark("the program gets no input; to pass on standard input, add --stdin")
-		}
-		return input, nil
+		return input, checkUnreadInput(c)
 	}
 	if c.IO.Interactive() {
 		c.IO.Remark("type all input, and end it with Ctrl-D; the program starts then")
@@ -97,6 +89,19 @@ func readInput(c *client.Client) (_ *pb.ExecInput, err error) {
 			fact.MaxExecInput>>20)
 	}
 	return input, nil
+}
+
+// checkUnreadInput returns an error if the user has redirected a file that the program won't get.
+func checkUnreadInput(c *client.Client) error {
+	info, _ := os.Stdin.Stat() // standard input may be closed
+	switch {
+	case info == nil, c.IsSet("stdin"):
+	case info.Mode().IsRegular() && info.Size() > 0:
+		return usage.Errorf(c.Context, "standard input is a file, but the program would get no input; add --stdin, or --stdin=false")
+	case info.Mode()&os.ModeCharDevice == 0: // CI jobs give each command a pipe
+		c.IO.Remark("the program gets no input; to pass on standard input, add --stdin")
+	}
+	return nil
 }
 
 // confirmDataPaths asks if only the component's own arguments name some paths in the volume.

@@ -60,7 +60,7 @@ func TestValueExpiresByTheTimeOfItsReplacement(t *testing.T) {
 }
 
 func TestEarlierValuesAreBoundedWithoutPushingOutOthers(t *testing.T) {
-	if got := text(after("a a b b")); got != "ba" {
+	if got := text(after("a a@1 b b@2")); got != "ba" {
 		t.Errorf("repeated values give %s", got)
 	}
 	if got := len(after(strings.Repeat("a b ", mostValues)).GetEarlier()); got != mostValues {

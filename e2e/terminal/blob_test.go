@@ -15,7 +15,7 @@ func TestBlobsAsPeopleTypeThem(t *testing.T) {
 		line{typed: "wasmatrix blob get typed b.wasm b && cmp b actor.wasm", shows: "saved b.wasm"},
 		line{typed: "wasmatrix blob get typed c c", shows: `there is no blob "c" in bucket "typed"`, code: 1},
 		line{typed: "wasmatrix blob put typed c .", shows: "is a directory", code: 1},
-		line{typed: "mkdir linked && ln -s ../actor.wasm linked/a && wasmatrix blob put -r typed linked linked",
+		line{typed: "mkdir linked && ln -s ../actor.wasm linked/a && wasmatrix blob put -r typed keys linked",
 			shows: "a is a link … nothing was stored", code: 1},
 		line{typed: "AWS_ACCESS_KEY_ID=k AWS_SECRET_ACCESS_KEY=s AWS_SESSION_TOKEN=t wasmatrix blob move s3://bucket/x " +
 			"--s3-endpoint http://127.0.0.1:1 </dev/null", shows: "temporary credentials … add --yes", code: 1},

@@ -134,7 +134,7 @@ func (c *Conn) read(p []byte) (n int, err error) {
 		case c.readErr != nil && mayWait:
 			return 0, c.readErr
 		case c.readErr != nil, !mayWait && c.from.Buffered() == 0:
-			return n, nil
+			return n, nil //nolint:nilerr // the next call returns the error
 		case c.in.left > 0:
 			m, err := c.from.Read(p[n : n+int(min(uint64(len(p)-n), c.in.left))])
 			n += c.in.skip(m)

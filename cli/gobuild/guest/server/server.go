@@ -120,8 +120,8 @@ func start() {
 	slow := time.AfterFunc(patience, func() {
 		remark("main has not started an http.Server within %s; servers without net/http, such as fasthttp, need --process", patience)
 	})
-	defer slow.Stop()
 	<-started
+	slow.Stop()
 	if err := awaitBetterServer(); err != nil {
 		remark("%s", err)
 		os.Exit(1)
