@@ -236,6 +236,9 @@ func TestProcessWithTwoPublicServersNeedsPORT(t *testing.T) {
 	if _, err := node.launch(t, source, func(s *pb.InstanceSpec) { s.Env = map[string]string{"PORT": "3000"} }); err != nil {
 		t.Error(err)
 	}
+	if _, err := node.launch(t, source, func(s *pb.InstanceSpec) { s.HasServed = true }); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestProcessBehindItsGate(t *testing.T) {

@@ -129,3 +129,28 @@ func TestScraperGetsTheMetricsOfANodeWithoutAVote(t *testing.T) {
 		}
 	}
 }
+
+func TestVoterPassesOnOnlyTheMetricsOfTheNodeThatWasAsked(t *testing.T) {
+	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", r.Header.Get("Accept"))
+		_, _ = io.WriteString(w, "of the node") // the test checks what arrives
+	}))
+	defer node.Close()
+	s, addr := newServer(t, "127.0.0.1:0", &plainCluster{}), node.Listener.Addr().String()
+	s.cfg.Peers = func() []Peer {
+		return []Peer{{Name: "a", Addr: addr, Transport: node.Client().Transport}, {Name: "b", Addr: "127.0.0.1:1"}}
+	}
+	for _, c := range []struct{ host, kind, want string }{
+		{addr, "text/plain", "of the node"},
+		{addr, "text/html", "fetch the metrics of node a"},
+		{"a.example.com", "text/plain", "it is unclear which node"},
+	} {
+		r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+c.host+"/metrics", nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:2"
+		r.Header.Set("Accept", c.kind)
+		s.metricsOfPeer(w, r)
+		if !strings.Contains(w.Body.String(), c.want) {
+			t.Errorf("%+v: got %d %s", c, w.Code, w.Body)
+		}
+	}
+}

@@ -29,10 +29,12 @@ func TestPatternsOfOtherRoutersGetAWarning(t *testing.T) {
 	}
 }
 
-func TestLimitsThatAllowNothingAreRefused(t *testing.T) {
+func TestLimitsAndRoutesThatAllowNothingAreRefused(t *testing.T) {
 	for given, want := range map[string]string{
-		"--start-timeout=-1s": "must not be negative",
-		"--http-max-body=0":   "must be more than 0",
+		"--start-timeout=-1s":  "must not be negative",
+		"--http-max-body=0":    "must be more than 0",
+		"--http=a.b.internal/": "no client can reach",
+		"--http=*.internal/":   "no client can reach",
 	} {
 		app := &cli.App{Flags: Flags(), Action: func(c *cli.Context) error { return readRoutes(c, &pb.InstanceSpec{}) }}
 		err := app.Run([]string{"run", given})

@@ -104,6 +104,14 @@ func TestNoRuleOpensProduction(t *testing.T) {
 	}
 }
 
+func TestPreviewsGetNoDomainThatOnlyAppsReach(t *testing.T) {
+	for domain, want := range map[string]bool{"preview.example.com": true, "preview.internal": false} {
+		if err := ValidateRules("shop", &pb.PreviewRules{Domain: domain}); (err == nil) != want {
+			t.Errorf("%s: %v", domain, err)
+		}
+	}
+}
+
 func TestRulesWithAPasswordDoNotMakePreviewsPublic(t *testing.T) {
 	for _, public := range []bool{false, true} {
 		if err := ValidateRules("shop", &pb.PreviewRules{BasicAuth: "logins", Public: public}); (err != nil) != public {
