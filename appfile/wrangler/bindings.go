@@ -62,7 +62,8 @@ func (t *translator) bindService(binding string, n *tree.Node) {
 		to["props"] = json.RawMessage(props.AppendJSON(nil))
 	}
 	if app == "" && to["entrypoint"] == nil && !t.HasEntrypoints { // the smaller library is enough
-		if t.bind(binding, script.Service, Component); to["props"] != nil && !t.Draft {
+		t.bind(binding, script.Service, Component)
+		if to["props"] != nil && !t.Draft {
 			t.lack("props", n.Get("props").Place, "props for a script without a class that extends WorkerEntrypoint")
 		}
 		return

@@ -36,7 +36,8 @@ func main() {
 			l, _ = net.Listen("tcp", word)
 		}
 		go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if w.Write([]byte(word)); r.URL.Path == "/close" {
+			w.Write([]byte(word))
+			if r.URL.Path == "/close" {
 				l.Close()
 			}
 		}))
