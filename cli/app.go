@@ -104,9 +104,8 @@ func appCommand() *cli.Command {
 					"The command lists the changes before it asks for confirmation, and afterwards prints how to undo them.\n" +
 					"If the command is interrupted, the cluster finishes the restore. An interrupted restore with --from is\n" +
 					"undone instead.",
-				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(),
+				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(), snapshot.IncompleteFlag(),
 					&cli.StringFlag{Name: "from", Usage: "take the data from the backup at this `URL`, or from a snapshot file"},
-					&cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"},
 					&cli.BoolFlag{Name: "with-release", Usage: "also roll back to the release that was running at that time"},
 					&cli.BoolFlag{Name: "plan", Usage: "only show what would change"},
 				)...),

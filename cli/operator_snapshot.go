@@ -46,15 +46,18 @@ func snapshotCommand() *cli.Command {
 				Description: "Replaces providers and settings with those in the file. Existing nodes stay, and missing ones are added. An\n" +
 					"instance stops only if the file records that its node was declared lost, and the cluster no longer knows that.\n\n" +
 					"Missing databases, key-value buckets and blobs are restored. Existing databases and buckets keep their\n" +
-					"current data, unless you confirm or add --overwrite. Then the missing apps are started. If the command\n" +
-					"is interrupted, run it again.\n\n" +
+					"current data, unless you confirm or add --overwrite. Then the missing apps are started. In a script, kept\n" +
+					"data fails the command, unless you add --overwrite=false. If the command is interrupted, run it again.\n\n" +
 					"On new hosts, start the first node with `wasmatrix agent --bootstrap-from FILE` instead, which keeps your tokens.",
 				Flags: client.Flags(
 					&cli.BoolFlag{Name: "force", Usage: "restore even if the snapshot is from another cluster"},
-					&cli.BoolFlag{Name: "overwrite", Usage: "also replace databases and buckets that have data; later changes are lost"},
+					&cli.BoolFlag{
+						Name: "overwrite", Usage: "also replace databases and buckets that have data, and lose later changes; " +
+							"--overwrite=false keeps them",
+					},
 					metadataOnlyFlag(),
 					snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(), snapshot.BucketAtFlag(),
-					snapshot.TimeFlag(), snapshot.CompleteFlag(),
+					snapshot.TimeFlag(), snapshot.CompleteFlag(), snapshot.IncompleteFlag(),
 				),
 				Action: client.Action(snapshot.Restore),
 			},

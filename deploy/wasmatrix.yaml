@@ -17,6 +17,7 @@
 #bootstrap-expect: 0 # 3: wait for three nodes, then create the cluster together
 #bootstrap-from: /root/wasmatrix.snapshot # create the cluster with the apps, data and tokens of a snapshot or backup
 #bootstrap-to: "2027-01-31T14:05:00Z" # take the backup as it was then
+#bootstrap-incomplete: false # true: accept a backup that lacks blobs or keys of that time
 #bucket-at: "2027-01-31T14:05:00Z" # read the backup's versioned bucket as it was then
 #new-identity: false # true: the restored cluster accepts none of the old nodes, tokens and signed URLs
 #backup-key: "@/root/wasmatrix.key" # opens an encrypted snapshot or backup

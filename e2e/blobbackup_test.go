@@ -3,7 +3,11 @@
 package e2e
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
+	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -54,7 +58,8 @@ func TestRestoreReplacesNewerBlobsOnlyOnRequest(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "e"} {
 		storeBlob(t, n, key, []byte("newer"))
 	}
-	copyBlobs(t, n, "[] [{photos}]", "restore", file)
+	tells(t, n, 1, "blob/photos.*has kept its own data", "operator", "snapshot", "restore", file)
+	copyBlobs(t, n, "[] [{photos}]", "restore", "--overwrite=false", file)
 	hasBlob(t, n, "b", []byte("newer"))
 	n.JSON(new(any), "provider", "update", "blob", "--set", "quota=1KiB")
 	copyBlobs(t, n, "[{2}] []", "restore", "--overwrite", file)
@@ -93,6 +98,67 @@ func TestBackupBringsBlobsToNewHosts(t *testing.T) {
 	if hasBlob(t, n, "second", second[1:]); len(blobKeys(n)) != 2 {
 		t.Errorf("the bucket has %v", blobKeys(n))
 	}
+}
+
+func TestBackupThatLacksABlobIsRestoredOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	url, key := startBackup(n, "file://"+t.TempDir())
+	waitGood(t, n, time.Now())
+	storeBlob(t, n, "lost", blobtest.Content(1, 1<<20))
+	query(t, n, "shop", "CREATE TABLE photos(key); INSERT INTO photos VALUES ('lost')")
+	verifies(t, n, "--backup-key", key)
+	n.JSON(new(any), "backup", "stop")
+	if err := os.RemoveAll(strings.TrimPrefix(url, "file://") + "/blobs"); err != nil {
+		t.Fatal(err)
+	}
+	n.JSON(new(any), "sql", "--delete", "shop", "--yes")
+	restore := []string{"operator", "snapshot", "restore", url, "--backup-key", key}
+	tells(t, n, 1, `lacks the content of blob "lost".*--complete; --incomplete`, restore...)
+	tells(t, n, 0, "", append(restore, "--complete")...)
+	if listed := n.CLI("sql", "--list").Stdout; strings.Contains(listed, "shop") {
+		t.Errorf("the row of the lost blob is back: %s", listed)
+	}
+
+	fresh := product.New(t).Node("new")
+	bootstrap := []string{"--bootstrap-from", url, "--backup-key", key, "--join-token", ""}
+	fresh.Start(bootstrap...)
+	if fresh.WaitExit(time.Minute) == 0 || !strings.Contains(fresh.Log(), "--bootstrap-incomplete restores") {
+		t.Errorf("the node has logged %s", fresh.Log())
+	}
+	fresh.Start(append(bootstrap, "--bootstrap-incomplete")...)
+	rig.Wait(t, "the row", time.Minute, func() error { return fresh.TryJSON(new(any), "sql", "shop", "SELECT * FROM photos") })
+}
+
+func TestSnapshotThatIsNotFromOneMomentFails(t *testing.T) {
+	t.Parallel()
+	n, file := product.Form(t, 1).Any(), filepath.Join(t.TempDir(), "mixed")
+	query(t, n, "archive", "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(2000000))") // more than a pipe holds
+	query(t, n, "shop", "CREATE TABLE t(a)")
+	save, said := n.Command(t.Context(), "operator", "snapshot", "save", "--timeout", "2m", "-"), &strings.Builder{}
+	save.Stderr = said
+	pipe, err := save.StdoutPipe()
+	if err != nil || save.Start() != nil {
+		t.Fatalf("can't start the save: %v", err)
+	}
+	content := bufio.NewReader(pipe)
+	if _, err := content.Peek(1); err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now().Format(time.RFC3339Nano)
+	query(t, n, "shop", "INSERT INTO t VALUES ('later')")
+	n.JSON(new(any), "app", "erase-history", "shop", "--yes")
+	rig.Wait(t, "the erasure", time.Minute, func() error {
+		return rig.Want("the exit code", n.CLI("app", "restore", "shop", "--to", began, "--plan").Code, 1)
+	})
+	saved, err := io.ReadAll(content)
+	if err = errors.Join(err, os.WriteFile(file, saved, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if save.Wait() == nil || !strings.Contains(said.String(), "can't restore the data as of one moment") {
+		t.Errorf("the save has said %q", said)
+	}
+	tells(t, n, 1, "one moment; --incomplete", "app", "restore", "shop", "--from", file, "--yes")
 }
 
 func TestBlobsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {

@@ -103,10 +103,9 @@ func worksWithAnOldLeader(t *testing.T, n *rig.Node) {
 	if lines := n.Logs("--search", "absent", "kept"); len(lines) > 0 {
 		t.Errorf("a search found %v", lines)
 	}
-	var saved snapshotInfo // the documentation advises it before an upgrade
-	if n.JSON(&saved, "operator", "snapshot", "save", filepath.Join(t.TempDir(), "snapshot")); !saved.MetadataOnly {
-		t.Errorf("an old leader has saved %+v", saved)
-	}
+	file := filepath.Join(t.TempDir(), "snapshot") // the documentation advises it before an upgrade
+	mustRefuse(t, n, "add --metadata-only", "operator", "snapshot", "save", file)
+	n.JSON(new(any), "operator", "snapshot", "save", "--metadata-only", file)
 	mustRefuse(t, n, "upgrade all nodes first", "sql", "shop", "SELECT 1")
 	mustRefuse(t, n, "upgrade all nodes first", "secret", "set", "key", "value")
 	mustRefuse(t, n, "upgrade all nodes first", "run", "--queue", "mail", actor(t))

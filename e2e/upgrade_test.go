@@ -104,14 +104,6 @@ components:
 	query(t, n, "shop", "CREATE TABLE t(id INTEGER PRIMARY KEY)")
 	query(t, n, "archive", "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(2000000))") // nobody writes to it later
 	n.JSON(new(any), "operator", "snapshot", "save", s.backup)
-
-	n.Install(rig.Product{Node: s.old.Node, Client: product.Client})
-	withoutApps := filepath.Join(t.TempDir(), "new")
-	for _, command := range []string{"save", "restore"} {
-		n.JSON(new(any), "operator", "snapshot", command, withoutApps)
-	}
-	n.Install(s.old)
-	n.JSON(new(any), "operator", "snapshot", "restore", withoutApps)
 }
 
 // ask sends a request to the app, and returns an error unless the answer contains a text.

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/node"
+	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -204,6 +205,12 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 	if from.Complete = strings.EqualFold(strings.TrimSpace(to), "complete"); to != "" && !from.Complete {
 		if from.At, err = moment.Parse(to, time.Now()); err != nil {
 			return fmt.Errorf("--bootstrap-to %q: %w", to, err)
+		}
+	}
+	if !s.Bool("bootstrap-incomplete") {
+		from.Incomplete = func(advice string) error {
+			return rpc.Errorf(rpc.InvalidRequest,
+				"%s, or set --bootstrap-to complete; --bootstrap-incomplete restores the available data", advice)
 		}
 	}
 	from.Scratch = node.BootstrapPath(cfg.DataDir) + ".parts" // the directory for temporary files may be in memory

@@ -52,6 +52,10 @@ func Flags() []cli.Flag {
 				"such as 5m (ago), or the word complete for the latest point with no missing blobs",
 		},
 		&cli.BoolFlag{
+			Name: "bootstrap-incomplete", EnvVars: flags.Env("bootstrap-incomplete"),
+			Usage: "accept a --bootstrap-from backup that lacks blobs or keys of that time",
+		},
+		&cli.BoolFlag{
 			Name: "new-identity", EnvVars: flags.Env("new-identity"),
 			Usage: "give the cluster of --bootstrap-from a new authority, new tokens and new signing keys, as after a break-in",
 		},

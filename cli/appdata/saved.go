@@ -32,7 +32,7 @@ func restoreSaved(ctx context.Context, c *client.Client, req *pb.StartRestoreReq
 	}
 	source := snapshot.SourceOf(p.c.Context, p.c.String("from"))
 	source.At, source.Blobs = p.At, func(_, bucket string) bool { return fact.NamedAfter(p.App, bucket) }
-	source.Incomplete = func(advice string) error { return p.accept(advice + ", or add --complete") }
+	source.Incomplete = func(advice string) error { return snapshot.Accept(p.c.Context, advice+", or add --complete") }
 	f, file, err := snapshot.OpenFile(ctx, source)
 	if err != nil {
 		return err
@@ -90,15 +90,6 @@ func (p *plan) sendSaved(ctx context.Context, f *snapshotfile.File) error {
 	return err
 }
 
-// accept returns an error unless the user wants data that lacks something.
-func (p *plan) accept(lack string) error {
-	if !p.c.Bool("incomplete") {
-		return rpc.Errorf(rpc.InvalidRequest, "%s; --incomplete restores the available data", lack)
-	}
-	p.c.IO.Note("%s", lack)
-	return nil
-}
-
 // narrow removes from a file what isn't the app's.
 func (p *plan) narrow(f *snapshotfile.File) error {
 	f.Buckets = slices.DeleteFunc(f.Buckets, func(b snapshotfile.Bucket) bool {
@@ -113,7 +104,7 @@ func (p *plan) narrow(f *snapshotfile.File) error {
 		parts := strings.Split(o.GetWhat()+"/", "/")
 		own := slices.ContainsFunc(p.Databases, func(d *pb.DatabaseComparison) bool { return d.GetName() == parts[1] })
 		switch {
-		case !own && !fact.NamedAfter(p.App, parts[1]):
+		case !own && !fact.NamedAfter(p.App, parts[1]) && o.GetWhat() != restore.OneMoment:
 		case strings.HasPrefix(parts[0], "database "): // the present one would be deleted
 			return rpc.Errorf(rpc.InvalidRequest, "%s can't be restored: %s; choose another time", o.GetWhat(), o.GetWhy())
 		default:
@@ -123,7 +114,7 @@ func (p *plan) narrow(f *snapshotfile.File) error {
 	if len(lacking) == 0 {
 		return nil
 	}
-	return p.accept("these are missing or damaged: " + restore.List(lacking))
+	return snapshot.Accept(p.c.Context, "these are missing or damaged: "+restore.List(lacking))
 }
 
 // addSaved adds the data of a file to a plan that deletes the present data.

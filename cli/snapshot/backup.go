@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
@@ -67,6 +68,20 @@ func CompleteFlag() cli.Flag {
 	return &cli.BoolFlag{
 		Name: "complete", Usage: "if the backup is missing blobs or keys for that time, go back to its last complete restore point",
 	}
+}
+
+// IncompleteFlag returns the flag for [Accept].
+func IncompleteFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"}
+}
+
+// Accept returns an error unless the user wants data that lacks something.
+func Accept(c *cli.Context, lack string) error {
+	if !c.Bool("incomplete") {
+		return rpc.Errorf(rpc.InvalidRequest, "%s; --incomplete restores the available data", lack)
+	}
+	output.IO{Err: c.App.ErrWriter}.Note("%s", lack)
+	return nil
 }
 
 // Storage returns the address of the source's backup, with the credentials in the usual variables.

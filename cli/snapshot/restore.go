@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -24,7 +23,11 @@ func Restore(ctx context.Context, c *client.Client) error {
 	if c.Bool("overwrite") && c.Bool("metadata-only") {
 		return usage.Errorf(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
 	}
-	f, content, err := OpenFile(ctx, SourceOf(c.Context, args[0]))
+	source := SourceOf(c.Context, args[0])
+	if !c.Bool("metadata-only") {
+		source.Incomplete = func(advice string) error { return Accept(c.Context, advice+", or add --complete") }
+	}
+	f, content, err := OpenFile(ctx, source)
 	if err != nil {
 		return err
 	}
@@ -45,8 +48,10 @@ func Restore(ctx context.Context, c *client.Client) error {
 	if c.IsSet("timeout") {
 		cfg.Timeout = c.Timeout
 	}
-	if c.IO.Interactive() {
+	chosen := c.IsSet("overwrite") // whether the cluster's own data stays
+	if c.IO.Interactive() && !chosen {
 		cfg.MayReplace = func(inUse string, takenAt time.Time) bool {
+			chosen = true
 			c.IO.Note("the cluster has data in %s", inUse)
 			return c.IO.Agrees(fmt.Sprintf("Replace it by that of %s, and lose all later changes?", takenAt.Format(time.RFC3339)))
 		}
@@ -55,8 +60,14 @@ func Restore(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(reportRestore(c, f, r),
-		failure("everything else was restored, but not", r.Problems, "take that from an earlier snapshot"))
+	if err := reportRestore(c, f, r); err != nil {
+		return err
+	}
+	if len(r.Problems) == 0 && r.KeptData() != "" && !chosen {
+		return rpc.Errorf(rpc.InvalidRequest, "everything else was restored, but the cluster has kept its own data; "+
+			"add --overwrite to replace that, or --overwrite=false to keep it")
+	}
+	return failure("everything else was restored, but not", r.Problems, "take that from an earlier snapshot")
 }
 
 func reportRestore(c *client.Client, f *snapshotfile.File, r *restore.Result) error {

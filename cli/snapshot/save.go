@@ -30,7 +30,7 @@ type saving struct {
 	info   snapshotInfo
 	// Each database and module is checked in a temporary file in this directory.
 	scratchDir string
-	writer     *snapshotfile.Writer // nil until the file has begun
+	writer     *snapshotfile.Writer
 }
 
 // Save writes a snapshot of the cluster to the FILE of the command line.
@@ -99,10 +99,11 @@ func (s *saving) write(ctx context.Context, name string, to io.Writer) error {
 	s.info = describeSnapshot(name, resp.GetSnapshot())
 	if !c.Bool("metadata-only") {
 		err := s.saveData(ctx, to, resp.GetSnapshot())
-		if !rpc.UnknownMethod(err) || s.writer != nil {
-			return err
+		if rpc.UnknownMethod(err) {
+			return rpc.Errorf(rpc.InvalidRequest, "a node runs an earlier version, whose apps and data this one can't save; "+
+				"use that version's command line, or add --metadata-only")
 		}
-		c.IO.Note("the snapshot has only metadata: apps, keys and databases are saved once all nodes are upgraded")
+		return err
 	}
 	s.info.MetadataOnly = true
 	return snapshotfile.WriteMetadata(to, resp.GetSnapshot())

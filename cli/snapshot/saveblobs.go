@@ -73,7 +73,7 @@ func (s *saving) saveNamedBlobs(ctx context.Context, scratch *os.File) error {
 		} else {
 			problems := len(s.info.Problems)
 			if err = s.saveBlob(ctx, in, b.GetBlob().GetKey(), scratch); err == nil && len(s.info.Problems) == problems {
-				s.noteMixed()
+				s.mixed = true
 			}
 		}
 		if err != nil {

@@ -21,13 +21,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// saveData writes a snapshot with apps, keys and databases. If a node is too old for keys and
-// databases, it writes nothing. The apps are read first, so the data has had all their migrations.
+// saveData writes a snapshot with apps, keys and databases. The apps are read first, so the data
+// has had all their migrations.
 func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot) error {
 	c := s.client
-	apps, appsErr := s.exportApps(ctx)
-	if appsErr != nil && !rpc.UnknownMethod(appsErr) {
-		return fmt.Errorf("save the apps: %w", appsErr)
+	apps, err := s.exportApps(ctx)
+	if err != nil {
+		return fmt.Errorf("save the apps: %w", err)
 	}
 	databases, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
 	if err != nil {
@@ -36,14 +36,11 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	s.at = cmp.Or(databases.GetNow(), saved.GetTakenAt())
 	keys, first, err := s.exportKeys(ctx, s.at)
 	if rpc.CodeOf(err) == rpc.InvalidRequest && !rpc.UnknownMethod(err) {
-		s.noteMixed()
+		s.mixed = true
 		keys, first, err = s.exportKeys(ctx, nil)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("save the keys: %w", err)
-	}
-	if appsErr != nil {
-		c.IO.Note("the snapshot has no apps: they are saved once all nodes are upgraded")
 	}
 	saved.Apps, s.info.Apps = apps, describeApps(apps)
 	if s.writer, err = snapshotfile.NewWriter(to, saved); err != nil {
@@ -65,6 +62,12 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	if err := s.saveBlobs(ctx, saved); err != nil {
 		return fmt.Errorf("save the blobs: %w", err)
 	}
+	if s.mixed {
+		why := "the history has lost changes during the save, so rows may name keys or blobs that the file lacks"
+		if err := s.omit(restore.OneMoment, why); err != nil {
+			return err
+		}
+	}
 	return s.writer.End()
 }
 
@@ -78,14 +81,6 @@ func (s *saving) exportKeys(
 		return err
 	})
 	return keys, first, err
-}
-
-func (s *saving) noteMixed() {
-	if !s.mixed {
-		s.mixed = true
-		s.client.IO.Note("the snapshot isn't from one moment, because the history lacks some changes since it began; " +
-			"rows may name keys or blobs that it doesn't have")
-	}
 }
 
 // saveKeys writes a stream whose first response was read already.
@@ -137,7 +132,7 @@ func (s *saving) saveDatabase(ctx context.Context, d *pb.Database) error {
 	}
 	if req.At = nil; rpc.CodeOf(err) == rpc.InvalidRequest {
 		if err = download(); err == nil {
-			s.noteMixed()
+			s.mixed = true
 		}
 	}
 	if err != nil {

@@ -118,7 +118,8 @@ func TestDataIsReplacedOnlyAfterAConfirmation(t *testing.T) {
 		line{typed: "wasmatrix operator snapshot save - | gzip >s.gz", shows: "with 0 keys and 1 database"},
 		line{typed: "wasmatrix operator snapshot inspect s.gz", shows: "gunzip", code: 1},
 		line{typed: "zcat s.gz | tee s | wasmatrix operator snapshot inspect -", shows: "undamaged … KIND … database sql shop"},
-		line{typed: "zcat s.gz | wasmatrix operator snapshot restore -", shows: "not restored, … database sql/shop; --overwrite"},
+		line{typed: "zcat s.gz | wasmatrix operator snapshot restore -", shows: "not restored, … database sql/shop; --overwrite", code: 1},
+		line{typed: "wasmatrix operator snapshot restore --overwrite=false s", shows: "not restored, … database sql/shop"},
 	)
 	for _, typed := range []string{"operator snapshot restore s", "sql --load shop shop.db", "sql --delete shop"} {
 		for _, answer := range []string{"n", "y"} {

@@ -34,12 +34,7 @@ func (r *restoration) restoreApps(ctx context.Context) error {
 		if !release.History(app.GetReleases()).Restorable() {
 			continue
 		}
-		err := r.restoreApp(ctx, app)
-		if rpc.UnknownMethod(err) {
-			r.note("the apps were not restored, because a node runs an earlier version; upgrade all nodes, and restore again")
-			return nil
-		}
-		if err := r.excuse("app "+app.GetName(), err); err != nil {
+		if err := r.excuse("app "+app.GetName(), r.restoreApp(ctx, app)); err != nil {
 			return err
 		}
 	}
@@ -68,9 +63,6 @@ func (r *restoration) restoreApp(ctx context.Context, app *pb.SavedApp) error {
 	}
 	req := &pb.RestoreAppRequest{ReleaseId: uuid.NewString(), App: app.GetName(), Releases: slices.Clone(app.GetReleases())}
 	current := release.History(app.GetReleases()).Current()
-	if release.Pauses(current) {
-		r.note("app %s was being restored at that time, so its data may be mixed; take it from another time", app.GetName())
-	}
 	for n := len(req.Releases) - 1; n >= 0 && proto.Size(req) > releasesBytes; n-- {
 		if req.Releases[n] != current {
 			r.note("release %d of %s is left out, because the releases have more than 4 MiB", req.Releases[n].GetNumber(), app.GetName())
@@ -90,11 +82,15 @@ func (r *restoration) restoreApp(ctx context.Context, app *pb.SavedApp) error {
 	return nil
 }
 
-// lackedBy returns a module or a database that an app needs and that was not restored, or "".
-// Without its database, an app would create an empty one and serve that.
+// lackedBy returns what an app needs and what was not restored, or "". Without its database, an app
+// would create an empty one and serve that.
 func (r *restoration) lackedBy(app *pb.SavedApp) string {
+	current := release.History(app.GetReleases()).Current()
+	if release.Pauses(current) {
+		return "data from another time, because `app restore` was replacing its data then"
+	}
 	needs := map[string]bool{}
-	for _, c := range release.History(app.GetReleases()).Current().GetComponents() {
+	for _, c := range current.GetComponents() {
 		for _, hash := range fact.Stored(c.GetSpec()) {
 			needs[ModuleName(hash)] = true
 		}

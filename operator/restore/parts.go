@@ -29,6 +29,9 @@ func datasetOfBlobs(providerID, name string) Dataset {
 // ModuleName names a module in a [Problem].
 func ModuleName(hash string) string { return "module " + hash }
 
+// OneMoment is what a [Problem] names if the parts of a file are from different times.
+const OneMoment = "the data as of one moment"
+
 // MostNamed is how many parts a message names.
 const MostNamed = 10
 

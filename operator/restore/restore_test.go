@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -34,6 +35,18 @@ func TestAppStartsOnlyWithItsDatabase(t *testing.T) {
 		}
 		c.want(t, test.want...)
 	}
+}
+
+func TestAppThatWasBeingRestoredDoesNotStart(t *testing.T) {
+	f, _ := save(t, func(w *snapshotfile.Writer) error { return w.Database("sql", "shop", "", 0) })
+	f.Snapshot.GetApps()[0].GetReleases()[0].Cause = release.Pause
+	c := &fakeCluster{}
+	result, err := Run(t.Context(), c.start(t), f)
+	must(t, err)
+	if len(result.Problems) != 1 || !strings.Contains(result.Problems[0].Why, "another time") {
+		t.Errorf("the problems are %v", result.Problems)
+	}
+	c.want(t, "metadata")
 }
 
 func TestOnlyOverwritingDeletesLaterBlobs(t *testing.T) {
