@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/text/encoding/htmlindex"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/csvfile"
@@ -62,6 +63,10 @@ func sqlCommand() *cli.Command {
 			&cli.StringFlag{
 				Name: "decimal", DefaultText: "as the file shows", EnvVars: flags.Env("decimal"),
 				Usage: "decimal `MARK` of the numbers for --import: point or comma",
+			},
+			&cli.StringFlag{
+				Name: "encoding", Value: "utf-8", EnvVars: flags.Env("encoding"),
+				Usage: "`NAME` of the encoding for --import, such as windows-1252 or shift_jis; a byte order mark overrides it",
 			},
 			&cli.BoolFlag{
 				Name:  "spreadsheet",
@@ -266,7 +271,10 @@ func importTable(ctx context.Context, c *client.Client) error {
 	}
 	marks := map[string]csvfile.Mark{"": csvfile.Unknown, "point": csvfile.Point, "comma": csvfile.Comma}
 	decimal, known := marks[c.String("decimal")]
+	encoding, err := htmlindex.Get(c.String("encoding"))
 	switch {
+	case err != nil:
+		return usage.Errorf(c.Context, "--encoding %q: must be a name that browsers know, such as windows-1252", c.String("encoding"))
 	case !known:
 		return usage.Errorf(c.Context, "--decimal %q: must be point or comma", c.String("decimal"))
 	case strings.TrimSpace(args[1]) == "" || !utf8.ValidString(args[1]):
@@ -277,7 +285,7 @@ func importTable(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	defer file.Close()
-	if err := sqlshell.Import(ctx, c, file, size, decimal); err != nil {
+	if err := sqlshell.Import(ctx, c, file, size, csvfile.Options{Decimal: decimal, Encoding: encoding}); err != nil {
 		return fmt.Errorf("import %s: %w", nameOfInput(args[2]), err)
 	}
 	return nil

@@ -44,12 +44,13 @@ type importer struct {
 }
 
 // Import adds the rows of a CSV file to the table of the command line, or none of them.
-func Import(ctx context.Context, c *client.Client, content io.ReaderAt, size int64, decimal csvfile.Mark) error {
+func Import(ctx context.Context, c *client.Client, content io.ReaderAt, size int64, o csvfile.Options) error {
 	_, missing, err := database.LookUp(ctx, c)
 	if err != nil {
 		return err
 	}
-	file, err := csvfile.Open(content, size, decimal, guardsOf(c)) // before the transaction, which makes other writers wait
+	o.Guards = guardsOf(c)
+	file, err := csvfile.Open(content, size, o) // before the transaction, which makes other writers wait
 	if err != nil {
 		return invalid(err)
 	}

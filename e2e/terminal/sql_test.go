@@ -118,7 +118,7 @@ func TestDataIsReplacedOnlyAfterAConfirmation(t *testing.T) {
 		line{typed: "wasmatrix operator snapshot save - | gzip >s.gz", shows: "with 0 keys and 1 database"},
 		line{typed: "wasmatrix operator snapshot inspect s.gz", shows: "gunzip", code: 1},
 		line{typed: "zcat s.gz | tee s | wasmatrix operator snapshot inspect -", shows: "undamaged … KIND … database sql shop"},
-		line{typed: "zcat s.gz | wasmatrix operator snapshot restore -", shows: "not restored, … database sql/shop; --overwrite", code: 1},
+		line{typed: "zcat s.gz | wasmatrix operator snapshot restore -", shows: "sql/shop … has kept its own data", code: 1},
 		line{typed: "wasmatrix operator snapshot restore --overwrite=false s", shows: "not restored, … database sql/shop"},
 	)
 	for _, typed := range []string{"operator snapshot restore s", "sql --load shop shop.db", "sql --delete shop"} {
@@ -137,8 +137,10 @@ func TestCSVAsPeopleTypeIt(t *testing.T) {
 	t.Parallel()
 	newUser(t).types(
 		line{typed: `printf 'Zip;Unit price\r\n01067;1,5\r\n;\r\nK\366ln;\r\n' >a.csv; wasmatrix sql --import sheet t a.csv`,
-			shows: `Windows-1252: line 4 has "Köln" CREATE TABLE "t" ("Zip" TEXT, "Unit price" REAL); ` +
-				"imported 2 rows into t, and skipped 1 empty row"},
+			shows: `line 4 … is not UTF-8 … --encoding`, code: 1},
+		line{typed: "wasmatrix sql --import --encoding excel sheet t a.csv", shows: "such as windows-1252", code: 2},
+		line{typed: "wasmatrix sql --import --encoding CP1252 sheet t a.csv",
+			shows: `CREATE TABLE "t" ("Zip" TEXT, "Unit price" REAL); imported 2 rows into t, and skipped 1 empty row`},
 		line{typed: "wasmatrix -o CSV sql sheet 'select * from t'", prints: `Zip,Unit price "01067",1.5 Köln,`},
 		line{typed: "wasmatrix sql -o csv sheet 'select char(27) c'", shows: `c \x1b`},
 		line{typed: "wasmatrix sql -o csv --list", shows: "name,provider_id,size_bytes,transactions … sheet,sql,"},

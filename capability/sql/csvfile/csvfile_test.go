@@ -17,7 +17,7 @@ import (
 
 // literals returns the columns of a file with their types, and then its rows.
 func literals(content string, decimal Mark, types []string) (all [][]string, _ error) {
-	f, err := Open(strings.NewReader(content), int64(len(content)), decimal, Unclear)
+	f, err := Open(strings.NewReader(content), int64(len(content)), Options{Decimal: decimal, Guards: Unclear})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,6 @@ func TestAllWaysToSaveASheetGiveTheSameRows(t *testing.T) {
 		"bars":              with(semicolons, ";", "|"),
 		"sep line":          "sep=:\r\n" + with(semicolons, ";", ":"),
 		"BOM and sep line":  "\uFEFFsep=;\r\n" + semicolons,
-		"Windows-1252":      in(charmap.Windows1252, semicolons),
 		"UTF-16":            in(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), semicolons),
 		"UTF-16 big-endian": in(unicode.UTF16(unicode.BigEndian, unicode.UseBOM), semicolons),
 		"UTF-16 no BOM":     in(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), semicolons),
@@ -92,6 +91,32 @@ func TestAllWaysToSaveASheetGiveTheSameRows(t *testing.T) {
 	} {
 		if got := read(content, Unknown); got != want {
 			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestOtherEncodingsNeedTheirName(t *testing.T) {
+	for _, c := range []struct {
+		content  string
+		encoding encoding.Encoding
+		want     string
+	}{
+		{"city\n\xa3\xf3d\x9f", nil, "name its encoding"},
+		{"\xa3\xf3d\x9f\ncity", nil, "name its encoding"},
+		{"city\n\xa3\xf3d\x9f", unicode.UTF8, "name its encoding"},
+		{"city\n\xa3\xf3d\x9f", charmap.Windows1250, "Łódź"},
+		{"\uFEFFcity\nŁódź", charmap.Windows1250, "Łódź"},
+		{"city\n\x81", charmap.Windows1250, "not in the encoding"},
+	} {
+		f, err := Open(strings.NewReader(c.content), int64(len(c.content)), Options{Encoding: c.encoding})
+		got := fmt.Sprint(err)
+		if err == nil {
+			for row, err := range f.Rows() {
+				got = fmt.Sprint(row, err)
+			}
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q in %v gives %s, want %s", c.content, c.encoding, got, c.want)
 		}
 	}
 }
@@ -117,7 +142,6 @@ func TestNewColumnsGetTypesThatLoseNothing(t *testing.T) {
 		"a,b\n1.234,x\n":                "a REAL,b TEXT / 1.234,'x'",
 		"a,b\n\"1,234\",0.5\n":          "a INTEGER,b REAL / 1234,0.5",
 		"name;price, net, EUR\nx;1,5\n": "name TEXT,price, net, EUR REAL / 'x',1.5",
-		"a\n\x84Fu\xdf\x93 \xe4\n":      "a TEXT / '„Fuß“ ä'",
 		"a,b\n\"x\r\ny\",it's\n\"\",\n": "a TEXT,b TEXT / 'x\r\ny','it''s' / '',NULL",
 	} {
 		if got := read(content, Unknown); got != want {

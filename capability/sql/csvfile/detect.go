@@ -7,10 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -33,10 +31,10 @@ var otherFormats = map[string]string{
 	"\x00\x00\xfe\xff":    "the file is UTF-32; save it as UTF-8",
 }
 
-// encodingOf returns the encoding of a file; nil stands for UTF-8.
-func encodingOf(content *io.SectionReader) (encoding.Encoding, error) {
-	in := bufio.NewReaderSize(content, sampleBytes)
-	peeked, _ := in.Peek(16) // reading reports the error
+// encodingOf returns the encoding that a file's first bytes show, or else the named one. nil stands
+// for UTF-8.
+func encodingOf(content *io.SectionReader, named encoding.Encoding) (encoding.Encoding, error) {
+	peeked, _ := bufio.NewReader(content).Peek(16) // reading reports the error
 	start := string(peeked)
 	for magic, advice := range otherFormats {
 		if strings.HasPrefix(start, magic) {
@@ -50,34 +48,15 @@ func encodingOf(content *io.SectionReader) (encoding.Encoding, error) {
 	case strings.HasPrefix(start, "\xff\xfe"):
 	case strings.HasPrefix(start, "\xfe\xff"), zero == 0:
 		order = unicode.BigEndian
+	case zero != 1 && named == unicode.UTF8:
+		return nil, nil
 	case zero != 1:
-		return singleByteOrUTF8(in)
+		return named, nil
 	}
 	if content.Size()%2 != 0 {
 		return nil, errors.New("the file is UTF-16, but ends in the middle of a character; save it again")
 	}
 	return unicode.UTF16(order, unicode.UseBOM), nil
-}
-
-// singleByteOrUTF8 lets the majority decide: a few characters of Windows-1252 may look like UTF-8,
-// and a few wrong bytes in UTF-8 should be reported with their line.
-func singleByteOrUTF8(in *bufio.Reader) (encoding.Encoding, error) {
-	valid, invalid := 0, 0
-	for {
-		r, size, err := in.ReadRune()
-		switch {
-		case errors.Is(err, io.EOF) && invalid > valid:
-			return charmap.Windows1252, nil
-		case errors.Is(err, io.EOF):
-			return nil, nil
-		case err != nil:
-			return nil, err
-		case size > 1:
-			valid++
-		case r == utf8.RuneError:
-			invalid++
-		}
-	}
 }
 
 // separatorLine is how a file tells Excel its separator.

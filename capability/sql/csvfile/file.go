@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
 )
 
 // File is a CSV file whose first row names its columns.
@@ -33,11 +32,22 @@ type File struct {
 	quotesText bool
 }
 
-// Open reads a file once, and returns an error that names the line of its first mistake. With an
-// unknown decimal mark, the numbers of the file decide.
-func Open(content io.ReaderAt, size int64, decimal Mark, guards Guards) (_ *File, err error) {
-	f := &File{content: io.NewSectionReader(content, 0, size), decimal: decimal, guards: guards, quotesText: true}
-	if f.encoding, err = encodingOf(f.content); err != nil {
+// Options holds what the user has said about a file.
+type Options struct {
+	Decimal Mark // if it is unknown, the numbers of the file decide
+	Guards  Guards
+	// Encoding is for a file that has no byte order mark, and isn't UTF-16. The default is UTF-8.
+	// The bytes of a file don't tell Windows-1252 from the code pages of other countries.
+	Encoding encoding.Encoding
+}
+
+const nameTheEncoding = "save the file as CSV in UTF-8, or name its encoding with --encoding, such as windows-1252 for " +
+	"Excel in Western Europe and America"
+
+// Open reads a file once, and returns an error that names the line of its first mistake.
+func Open(content io.ReaderAt, size int64, o Options) (_ *File, err error) {
+	f := &File{content: io.NewSectionReader(content, 0, size), decimal: o.Decimal, guards: o.Guards, quotesText: true}
+	if f.encoding, err = encodingOf(f.content, o.Encoding); err != nil {
 		return nil, err
 	}
 	s, header, err := f.begin()
@@ -47,7 +57,7 @@ func Open(content io.ReaderAt, size int64, decimal Mark, guards Guards) (_ *File
 	if err != nil {
 		return nil, err
 	}
-	decoded := f.encoding == charmap.Windows1252
+	named := f.encoding != nil && f.encoding == o.Encoding
 	for row, err := range f.rows(s, func() { f.EmptyRows++ }) {
 		if err != nil {
 			return nil, err
@@ -55,25 +65,19 @@ func Open(content io.ReaderAt, size int64, decimal Mark, guards Guards) (_ *File
 		for n, field := range row {
 			c := f.Columns[n]
 			if !utf8.ValidString(field.Text) {
-				return nil, c.errorf(field, "%s is not UTF-8, unlike the rest; save the file as UTF-8", shown(field))
+				return nil, c.errorf(field, "%s is not UTF-8; %s", shown(field), nameTheEncoding)
 			}
-			if decoded && utf8.RuneCountInString(field.Text) < len(field.Text) {
-				f.noteEncoding(field)
-				decoded = false
+			if named && strings.ContainsRune(field.Text, utf8.RuneError) { // which decoders put for invalid bytes
+				return nil, c.errorf(field, "%s is not in the encoding of --encoding", shown(field))
 			}
 			f.seeQuotes(field)
-			c.see(field, decimal)
+			c.see(field, o.Decimal)
 		}
 	}
 	if c := f.Columns[0]; c.Index && !c.numbers && !c.texts && !c.blobs {
 		f.Columns = f.Columns[1:]
 	}
 	return f, nil
-}
-
-func (f *File) noteEncoding(example Field) {
-	f.Notes = append(f.Notes, fmt.Sprintf("the file is not UTF-8, so it was read as Windows-1252: line %d has %s",
-		example.Line, shown(example)))
 }
 
 func (f *File) seeQuotes(field Field) {
@@ -121,7 +125,7 @@ func (f *File) nameColumns(header []Field) error {
 		case c.Name == "":
 			continue
 		case binary || !utf8.ValidString(c.Name):
-			return fmt.Errorf("line %d, column %d: %s is not text; save the file as CSV in UTF-8", h.Line, at+1, shown(h))
+			return fmt.Errorf("line %d, column %d: %s is not text; %s", h.Line, at+1, shown(h), nameTheEncoding)
 		case slices.ContainsFunc(f.Columns, func(other *Column) bool { return strings.EqualFold(other.Name, c.Name) }):
 			return fmt.Errorf("line %d, column %d: %s is there twice; the first row must name the columns", h.Line, at+1, shown(h))
 		case len(f.Columns) == maxColumns:

@@ -19,7 +19,7 @@ func TestGuardsOfFormulasAreNeverImportedUnasked(t *testing.T) {
 		if err := Write(&b, texts[:1], rows, style); err != nil {
 			t.Fatal(err)
 		}
-		f, err := Open(strings.NewReader(b.String()), int64(b.Len()), Unknown, guards)
+		f, err := Open(strings.NewReader(b.String()), int64(b.Len()), Options{Guards: guards})
 		if err != nil {
 			return nil, err
 		}
