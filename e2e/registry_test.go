@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/wasmatrix/wasmatrix/api"
+
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/ociserver"
 )
@@ -98,6 +100,24 @@ func (u *registryUser) dev(lines []string, args ...string) {
 	for _, line := range lines {
 		rig.Wait(u.t, "dev to print "+line, time.Minute, said.has(line))
 	}
+}
+
+func TestGuestOfAContainerImageNeedsItsSettings(t *testing.T) {
+	t.Parallel()
+	u := newRegistryUser(t, 1)
+	module, err := os.ReadFile(actor(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const config = `{"config": {"Env": ["MODE=safe"], "Entrypoint": ["/a.wasm", "forever"]}}`
+	u.registry.Put("shop:1", ociserver.Blob{Type: ocispec.MediaTypeImageConfig, Content: config},
+		ociserver.Blob{Type: ocispec.MediaTypeImageLayer, Content: ociserver.Tar("a.wasm", string(module), "a.conf", "text")})
+	image := u.registry.Addr + "/shop:1"
+	file := u.write("wasmatrix.yaml", "app: shop\ncomponents:\n  job: {module: '"+image+"', env: {MODE: ''}, args: [forever]}")
+	mustRefuse(t, u.Node, `the variables MODE and the arguments \"forever\" and files`, "run", image)
+	mustRefuse(t, u.Node, "would have files", "deploy", file)
+	u.Run("--env", "MODE=safe", "--files", t.TempDir()+":/etc", image, "--", "forever")
+	u.do("update", "shop", image)
 }
 
 func TestImagesRunFromTheStoreOfTheCluster(t *testing.T) {

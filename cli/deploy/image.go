@@ -34,5 +34,5 @@ func (r *Resolved) addImage(ctx context.Context, c *client.Client, req *spec.Req
 		r.modules[req.Module] = file
 	}
 	req.Spec.ModuleHash, req.Spec.Origin = file.Hash, file.Origin()
-	return nil
+	return file.CheckContainer(req)
 }

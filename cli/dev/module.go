@@ -194,6 +194,9 @@ func (d *devModule) replace(ctx context.Context) error {
 			return err
 		}
 		defer file.Close()
+		if err := file.CheckContainer(req); err != nil {
+			return err
+		}
 		if file.IsPool && !spec.AsksForPool(d.client.Context) && len(req.Spec.GetHttp()) == 0 {
 			if err := d.client.Set("http", "/"); err != nil { // with a route, the server is a process
 				return err

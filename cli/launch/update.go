@@ -78,8 +78,9 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	return CarryOutUpdate(ctx, c, u)
 }
 
-// kindAfter returns whether instances are a process, and routes if they will have some after a
-// change of their module or files. It returns an error for a project, which consists of both.
+// kindAfter returns whether instances are a process, and the routes, variables, arguments and files
+// that they have besides a change of their module or files. It returns an error for a project,
+// which consists of both.
 func kindAfter(instances []*pb.Instance, change *pb.InstanceSpec) (*pb.InstanceSpec, error) {
 	kind := &pb.InstanceSpec{Http: slices.Clone(change.GetHttp())}
 	for _, i := range instances {
@@ -88,6 +89,8 @@ func kindAfter(instances []*pb.Instance, change *pb.InstanceSpec) (*pb.InstanceS
 				"use `wasmatrix deploy`, or, without an app file, stop it and repeat `wasmatrix run --project`", i.GetSpec().GetName())
 		}
 		kind.Http, kind.Process = append(kind.Http, i.GetSpec().GetHttp()...), kind.GetProcess() || i.GetSpec().GetProcess()
+		kind.Env, kind.Secrets = i.GetSpec().GetEnv(), i.GetSpec().GetSecrets()
+		kind.Args, kind.Files = i.GetSpec().GetArgs(), i.GetSpec().GetFiles()
 	}
 	return kind, nil
 }

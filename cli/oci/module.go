@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -34,10 +33,16 @@ const maxModules = 1000
 type Module struct {
 	*os.File
 
-	Hash string
-	Size int64
-	// Remark tells the user what else the image has, and is not used. It may be empty.
-	Remark string
+	Hash      string
+	Size      int64
+	Container Container
+}
+
+// Container describes what a container of an image would give its module.
+type Container struct {
+	Variables []string // only their names
+	Args      []string
+	HasFiles  bool
 }
 
 // ModuleHash returns the hash of the module if the manifest tells it, or else "".
@@ -91,19 +96,19 @@ func (i *Image) module(ctx context.Context, limit int64, progress Progress) (*Mo
 			return nil, err
 		}
 	}
-	name, remark, err := i.choose(ctx, found)
+	name, container, err := i.choose(ctx, found)
 	if err != nil {
 		return nil, err
 	}
 	m, err := found.modules[name].extract(limit)
 	if err == nil {
-		m.Remark = remark
+		m.Container = container
 	}
 	return m, err
 }
 
-// choose returns the name of the module that the image runs, and a remark about the rest.
-func (i *Image) choose(ctx context.Context, found *search) (name, remark string, err error) {
+// choose returns the name of the module that the image runs, and how it runs it.
+func (i *Image) choose(ctx context.Context, found *search) (name string, c Container, err error) {
 	names := slices.Sorted(maps.Keys(found.modules))
 	if len(names) == 0 {
 		var types []string
@@ -111,35 +116,36 @@ func (i *Image) choose(ctx context.Context, found *search) (name, remark string,
 			types = append(types, layer.MediaType)
 		}
 		slices.Sort(types)
-		return "", "", invalid("the image has no WebAssembly in its layers (%s); wasmatrix runs modules and components, "+
+		return "", c, invalid("the image has no WebAssembly in its layers (%s); wasmatrix runs modules and components, "+
 			"not containers", someOf(slices.Compact(types)))
 	}
 	config, err := i.containerConfig(ctx)
 	if err != nil {
-		return "", "", err
+		return "", c, err
 	}
 	command := slices.Concat(config.Entrypoint, config.Cmd)
-	for _, word := range command {
+	for n, word := range command {
 		if !path.IsAbs(word) {
 			word = path.Join("/", config.WorkingDir, word)
 		}
 		if word = path.Clean(word); name == "" && slices.Contains(names, word) {
-			name = word
+			name, c.Args = word, command[n+1:]
 		}
 	}
 	if name == "" && len(names) > 1 {
-		return "", "", invalid("the image has several modules (%s); name one as its ENTRYPOINT, or push each as an image of its own",
+		return "", c, invalid("the image has several modules (%s); name one as its ENTRYPOINT, or push each as an image of its own",
 			someOf(names))
 	}
-	name = cmp.Or(name, names[0])
-	settings := slices.DeleteFunc(config.Env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }) // Docker adds it
-	switch {
-	case i.IsSpinApp():
-		remark = "the image is a Spin app, and only its module is used; `wasmatrix deploy` also uses its routes, files and variables"
-	case found.files > 1 || len(command) > 1 || len(settings) > 0:
-		remark = fmt.Sprintf("only %.128s of the image is used; give the guest its files, variables and arguments yourself", name)
+	if name == "" && len(command) > 0 { // the command is found through PATH, or is a link
+		c.Args = command[1:]
 	}
-	return name, remark, nil
+	for _, variable := range config.Env {
+		if variable, _, _ = strings.Cut(variable, "="); variable != "PATH" { // Docker adds it
+			c.Variables = append(c.Variables, variable)
+		}
+	}
+	c.HasFiles = found.hasFiles && len(command) > 0 // artifacts have no command, but may have a license
+	return cmp.Or(name, names[0]), c, nil
 }
 
 // containerConfig returns how a container of the image would run. Artifacts don't say that.
@@ -165,8 +171,8 @@ func (i *Image) containerConfig(ctx context.Context) (ocispec.ImageConfig, error
 type search struct {
 	unpacker
 
-	modules map[string]place // by path, or by the title of a layer that is no archive
-	files   int              // regular files of any kind
+	modules  map[string]place // by path, or by the title of a layer that is no archive
+	hasFiles bool             // other than modules
 }
 
 // A place is an entry of a layer.
@@ -193,8 +199,10 @@ func (s *search) add(layer io.ReaderAt, title string) error {
 		if delete(s.modules, name); content == nil {
 			return nil
 		}
-		if s.files++; begins(content, 0, wasmMagic) {
+		if begins(content, 0, wasmMagic) {
 			s.modules[name] = place{layer, entry}
+		} else {
+			s.hasFiles = true
 		}
 		if len(s.modules) > maxModules {
 			return invalid("the image has more than %d modules; push the one to run as an image of its own", maxModules)

@@ -3,6 +3,7 @@
 package oci
 
 import (
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func resolve(t *testing.T, c *Client, name string) (*Image, error) {
 	return c.Resolve(t.Context(), ref)
 }
 
-// pull returns the content of a module, followed by the remark.
+// pull returns the content of a module, followed by what its container has.
 func pull(t *testing.T, c *Client, name string) (string, error) {
 	t.Helper()
 	image, err := resolve(t, c, name)
@@ -48,7 +49,10 @@ func pull(t *testing.T, c *Client, name string) (string, error) {
 	if m.Hash != digest.FromBytes(raw).String() || m.Size != int64(len(raw)) {
 		t.Errorf("%s has %d bytes, but is described as %+v", name, len(raw), m)
 	}
-	return string(raw) + m.Remark, err
+	if len(m.Container.Variables)+len(m.Container.Args) > 0 || m.Container.HasFiles {
+		raw = fmt.Append(raw, m.Container)
+	}
+	return string(raw), err
 }
 
 func mustPull(t *testing.T, c *Client, name, want string) {
@@ -76,38 +80,39 @@ func TestModuleIsFoundInEachLayout(t *testing.T) {
 		t.Fatal(err)
 	}
 	zstdLayer := string(encoder.EncodeAll([]byte(ociserver.Tar("app.wasm", wasm)), nil))
-	const more = " of the image is used; give the guest its files, variables and arguments yourself"
 	for name, image := range map[string]struct {
-		blobs  []blob // the configuration and the layers
-		remark string
+		blobs []blob // the configuration and the layers
+		more  string
 	}{
 		"wkg": {blobs: []blob{artifactConfig, {Type: wasmLayerType, Content: wasm}, {Type: "text/plain", Content: "a license"}}},
 		"old-wash": {blobs: []blob{
 			{Type: "application/vnd.wasmcloud.actor.archive.config", Content: "{}"},
 			{Type: "application/vnd.module.wasm.content.layer.v1+wasm", Content: wasm},
 		}},
-		"spin": {
-			[]blob{container(""), {Type: spinWasm, Content: wasm}, {Type: spinAppType, Content: "{}"}},
-			"the image is a Spin app, and only its module is used; `wasmatrix deploy` also uses its routes, files and variables",
+		"spin": {blobs: []blob{container(""), {Type: spinWasm, Content: wasm}, {Type: spinAppType, Content: "{}"}}},
+		"settings": {
+			[]blob{container(`"Env": ["PATH=/bin", "A=b"], "Entrypoint": ["app"], "Cmd": ["-v"]`), layer("bin/app", wasm, "rc", "text")},
+			"{[A] [-v] true}",
 		},
+		"license":    {blobs: []blob{artifactConfig, layer("a.wasm", wasm, "LICENSE", "text")}},
 		"oras":       {blobs: []blob{artifactConfig, {Type: ocispec.MediaTypeImageLayer, Content: wasm}}},
 		"compressed": {blobs: []blob{artifactConfig, {Type: wasmLayerType, Content: ociserver.Gzip(wasm)}}},
 		"docker":     {blobs: []blob{container(`"Env": ["PATH=/bin"], "Entrypoint": ["/app"]`), layer("app", wasm)}},
 		"tar":        {blobs: []blob{container(""), {Type: ocispec.MediaTypeImageLayer, Content: ociserver.Tar("a.wasm", wasm)}}},
 		"zstd":       {blobs: []blob{container(""), {Type: ocispec.MediaTypeImageLayerZstd, Content: zstdLayer}}},
 		"entrypoint": {
-			[]blob{container(`"Cmd": ["wasmtime", "b.wasm"], "WorkingDir": "/srv"`), layer("b.wasm", otherWasm, "./srv/b.wasm", wasm)},
-			"only /srv/b.wasm" + more,
+			[]blob{container(`"Cmd": ["wasmtime", "b.wasm", "-v"], "WorkingDir": "/srv"`),
+				layer("b.wasm", otherWasm, "./srv/b.wasm", wasm)},
+			"{[] [-v] false}",
 		},
-		"replaced": {[]blob{container(""), layer("a.wasm", otherWasm), layer("a.wasm", wasm)}, "only /a.wasm" + more},
+		"replaced": {blobs: []blob{container(""), layer("a.wasm", otherWasm), layer("a.wasm", wasm)}},
 		"removed": {
-			[]blob{container(""), layer("a.wasm", otherWasm, "b/c.wasm", otherWasm, "d/e.wasm", otherWasm),
+			blobs: []blob{container(""), layer("a.wasm", otherWasm, "b/c.wasm", otherWasm, "d/e.wasm", otherWasm),
 				layer("d/f.wasm", wasm, ".wh.a.wasm", "", ".wh.b", "", "d/.wh..wh..opq", "")},
-			"only /d/f.wasm" + more,
 		},
 	} {
 		s.Put(name+":1", image.blobs[0], image.blobs[1:]...)
-		mustPull(t, c, s.Addr+"/"+name+":1", wasm+image.remark)
+		mustPull(t, c, s.Addr+"/"+name+":1", wasm+image.more)
 	}
 }
 

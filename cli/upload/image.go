@@ -2,9 +2,12 @@ package upload
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -12,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime"
@@ -113,11 +117,38 @@ func (f *File) download(ctx context.Context, c *client.Client) error {
 	if progress.End(); err != nil {
 		return err
 	}
-	if m.Remark != "" {
-		registriesOf(c.Context).remark(c.IO, f.Shown+": "+m.Remark)
+	if f.Image.IsSpinApp() {
+		registriesOf(c.Context).remark(c.IO, f.Shown+": the image is a Spin app, and only its module is used; "+
+			"`wasmatrix deploy` also uses its routes, files and variables")
 	}
-	f.File, f.Hash, f.Size = m.File, m.Hash, m.Size
+	f.File, f.Hash, f.Size, f.container = m.File, m.Hash, m.Size, m.Container
 	return nil
+}
+
+// CheckContainer returns an error if the module's image has variables, arguments or files, and a
+// request gives the guest nothing in their place.
+func (f *File) CheckContainer(req *spec.Request) error {
+	given, lacks := []*pb.InstanceSpec{req.Spec, req.Updated}, []string{}
+	unset := slices.DeleteFunc(slices.Clone(f.container.Variables), func(name string) bool {
+		return slices.ContainsFunc(given, func(s *pb.InstanceSpec) bool {
+			_, isSet := s.GetEnv()[name]
+			return isSet || s.GetSecrets()[name] != ""
+		})
+	})
+	if len(unset) > 0 {
+		lacks = append(lacks, "the variables "+output.Clean(someOf(unset)))
+	}
+	if len(f.container.Args) > 0 && len(req.Spec.GetArgs())+len(req.Updated.GetArgs()) == 0 {
+		lacks = append(lacks, fmt.Sprintf("the arguments %.300q", strings.Join(f.container.Args, " ")))
+	}
+	if f.container.HasFiles && len(req.Directories)+len(req.Updated.GetFiles()) == 0 {
+		lacks = append(lacks, "files")
+	}
+	if len(lacks) == 0 {
+		return nil
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "a container of %s would have %s, but a guest gets only the module; set them with env, "+
+		"args and files, or use the file from `wasmatrix module pull IMAGE FILE` to do without", f.Shown, strings.Join(lacks, " and "))
 }
 
 // Origin returns what a spec records about the image of the module, or nil if there is none.

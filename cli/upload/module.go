@@ -48,7 +48,8 @@ type File struct {
 	Shown string     // its name for the user
 	Image *oci.Image // where it was pulled from, or nil
 
-	pack func() (*File, error) // is set in place of File until the content is needed
+	container oci.Container         // of the image
+	pack      func() (*File, error) // is set in place of File until the content is needed
 }
 
 // IsHashBeginning reports whether s is an abbreviated hash and not the name of an existing file.

@@ -52,6 +52,9 @@ func Request(
 		CloseAll(packed)
 	}
 	uploads = slices.Concat(module, packed)
+	if err == nil && len(module) > 0 {
+		err = module[0].CheckContainer(req)
+	}
 	if err == nil {
 		err = InspectRequest(ctx, c, req.Spec, cmp.Or(req.Updated, req.Spec), module)
 	}
