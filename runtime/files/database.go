@@ -103,7 +103,7 @@ func (f *FS) findDatabase(name string) (location, error) {
 // database. It may wait, so the caller must have let other guests compute.
 func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 	defer f.waiting()()
-	at, err := f.findDatabase(name)
+	at, err := f.findUpdated(func() (location, error) { return f.findDatabase(name) })
 	if err == nil {
 		err = f.copyUpDatabase(at)
 	}

@@ -75,6 +75,8 @@ type FS struct {
 	caches  []*node           // see caches.go
 	records map[string]record // see writable.go
 
+	uncompared map[*node]string // with their paths; see unchanged.go
+
 	databases map[*node]bool
 	vacated   []string // paths that have lost their database
 }

@@ -19,7 +19,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 	} else {
 		follow = follow || slash
 	}
-	at, err := f.find(h.node, path, follow)
+	at, err := f.findUpdated(func() (location, error) { return f.find(h.node, path, follow) })
 	switch n := at.node; {
 	case err != nil:
 		return nil, err

@@ -21,12 +21,37 @@ var sideEndings = []string{walEnding, shmEnding, journalName}
 // It marks the records of the changed ones as kept.
 func (f *FS) dropUnchanged() {
 	defer f.waiting()()
+	f.uncompared = map[*node]string{}
 	for _, key := range slices.Sorted(maps.Keys(f.records)) {
-		name := path.Join(f.disk.Path, key)
-		if err := f.compareWithRelease(name); err != nil {
-			f.disk.Explain("can't update %s from the release, until the process restarts: %s", name, err)
-		}
+		_ = f.updateFromRelease(path.Join(f.disk.Path, key)) // opening the file tries again
 	}
+}
+
+// updateFromRelease remembers a file that it can't compare, because that may have old content.
+func (f *FS) updateFromRelease(name string) error {
+	err := f.compareWithRelease(name)
+	if err == nil {
+		return nil
+	}
+	f.disk.Explain("can't update %s from the release: %s", name, err)
+	if n := f.placeOf(name).node; n != nil {
+		f.uncompared[n] = name
+	}
+	return ErrIO
+}
+
+// findUpdated returns the result of find, after it has repeated a failed update of that file.
+func (f *FS) findUpdated(find func() (location, error)) (location, error) {
+	at, err := find()
+	name, failed := f.uncompared[at.node]
+	if err != nil || !failed {
+		return at, err
+	}
+	delete(f.uncompared, at.node)
+	if err := f.wait(func() error { return f.updateFromRelease(name) }); err != nil {
+		return at, err
+	}
+	return find()
 }
 
 func (f *FS) compareWithRelease(name string) error {

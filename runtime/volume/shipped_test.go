@@ -2,6 +2,7 @@ package volume
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -171,6 +172,37 @@ func TestFailedReadDoesNotMakeAChangedFileLookUnchanged(t *testing.T) {
 		p = p.restart()
 		r.equal(p.exec(p.open("/data/a.db"), words), "mine")
 	}
+}
+
+// failingCopies fails some copies of databases.
+type failingCopies struct {
+	files.Databases
+
+	left *int
+}
+
+func (d failingCopies) Copy(path string, to io.Writer) error {
+	if *d.left > 0 {
+		*d.left--
+		return files.ErrIO
+	}
+	return d.Databases.Copy(path, to)
+}
+
+func TestProcessDoesNotOpenAFileThatTheReleaseCouldNotReplace(t *testing.T) {
+	r := newRig(t)
+	r.shipWord("DELETE", "first", "")
+	p := r.run("shop")
+	p.open("/data/a.db")
+	r.shipWord("DELETE", "second", "")
+	failures := 3
+	r.disturb = func(d *files.Disk) { d.Databases = failingCopies{d.Databases, &failures} }
+	p = p.restart()
+	_, err := p.fs.OpenDatabase("/data/a.db", false)
+	r.refuses(err, files.ErrIO)
+	_, err = p.Open("data/a.db", files.How{})
+	r.refuses(err, files.ErrIO)
+	r.equal(p.exec(p.open("/data/a.db"), words), "second")
 }
 
 // lateCommit lets somebody else commit just before a database is removed.
