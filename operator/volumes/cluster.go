@@ -23,8 +23,8 @@ type Cluster struct {
 	Memory *ram.Budget
 	// Remark shows a note to the user.
 	Remark func(format string, args ...any)
-	// Confirm returns an error unless the user wants what the text says. If it is nil, the remarks
-	// are enough, because the user is watching.
+	// Confirm returns an error unless the user wants what the text says. If it is nil, nobody can
+	// be asked, so the answer is no.
 	Confirm func(what string) error
 	// Progress shows how far a copy is. It may be nil.
 	Progress func(*Copied)

@@ -114,7 +114,7 @@ func startShop(t *testing.T, s *stores) Cluster {
 		serving.Wait()
 		must(t, conn.Close())
 	})
-	return Cluster{Conn: conn, Timeout: time.Minute, Remark: func(string, ...any) {}}
+	return Cluster{Conn: conn, Timeout: time.Minute, Remark: func(string, ...any) {}, Confirm: func(string) error { return nil }}
 }
 
 // user answers whether a database may be replaced. Loading one only gives it its name.
@@ -275,6 +275,8 @@ func TestCopyThatAShippedFileHidesNeedsConsent(t *testing.T) {
 	s := &stores{}
 	s.release.ship(t, map[string]string{"config": "shipped"})
 	c := startShop(t, s)
+	c.Confirm = nil
+	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"config": {}}), "may not see (/data/config); choose another name")
 	c.Confirm = func(what string) error { return errors.New("refused to " + what) }
 	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"config": {}, "note": {}}), "may not see (/data/config)")
 	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"note": {}}), "<nil>", "file /data/note")

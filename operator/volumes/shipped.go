@@ -101,10 +101,14 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 		d.cluster.Remark("these copies take the place of shipped files: %.300s",
 			strings.Join(slices.Sorted(maps.Keys(d.replaces)), ", "))
 	}
-	if len(hidden) > 0 && d.cluster.Confirm != nil {
-		return d.cluster.Confirm(fmt.Sprintf("copy files that the app may not see (%.300s)", strings.Join(hidden, ", ")))
+	if len(hidden) == 0 {
+		return nil
 	}
-	return nil
+	what := fmt.Sprintf("copy files that the app may not see (%.300s)", strings.Join(hidden, ", "))
+	if d.cluster.Confirm == nil {
+		return rpc.Errorf(rpc.InvalidRequest, "this would %s; choose another name, or use `wasmatrix volume put`", what)
+	}
+	return d.cluster.Confirm(what)
 }
 
 // recordReplaced records the shipped files that a copied item and its directories have replaced.
