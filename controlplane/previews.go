@@ -232,7 +232,11 @@ func (v *previewService) describe(p *pb.Preview) *pb.OpenPreviewResponse {
 	if secret := s.fsm.Secret(preview.PasswordOf(p.GetApp())); secret.GetVersion() == p.GetPreviewId() { // no user has set it
 		resp.Password = strings.TrimPrefix(secret.GetValue(), preview.User+":")
 	}
-	resp.Stores = storenames.Renamed(storenames.Of(s.apps.history(p.GetOf())), p.GetOf(), p.GetApp())
+	production := s.apps.history(p.GetOf())
+	resp.Stores = storenames.Renamed(storenames.Of(production), p.GetOf(), p.GetApp())
+	for _, spec := range fact.SpecsOf(production.Current().GetComponents()) {
+		resp.SecretVariables = slices.AppendSeq(resp.SecretVariables, maps.Keys(spec.GetSecrets()))
+	}
 	return resp
 }
 

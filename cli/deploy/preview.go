@@ -105,6 +105,26 @@ func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
+// unguardedPreview stops a public preview that lacks secrets of production. An app without its
+// password or its signing key may let anybody in, and the preview has a copy of production's data.
+func (r *Resolved) unguardedPreview() []caution {
+	p := r.source.preview
+	if p == nil || !p.known.GetRules().GetPublic() {
+		return nil
+	}
+	lacked := slices.Compact(slices.Sorted(slices.Values(p.known.GetSecretVariables())))
+	for _, s := range fact.SpecsOf(r.Components) {
+		lacked = slices.DeleteFunc(lacked, func(variable string) bool {
+			return s.GetSecrets()[variable] != "" || s.GetEnv()[variable] != ""
+		})
+	}
+	if len(lacked) == 0 {
+		return nil
+	}
+	return []caution{{fmt.Sprintf("the preview is public, and has the data of %s, but lacks the secrets that may protect it: %s; "+
+		"give it its own with `wasmatrix app previews %[1]s --secret VARIABLE=SECRET`", p.of, strings.Join(lacked, ", ")), required}}
+}
+
 // urlVariable tells the guests of a preview its URL.
 const urlVariable = "WASMATRIX_URL"
 

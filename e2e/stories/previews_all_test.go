@@ -63,7 +63,11 @@ func TestPreviewHasACopyAndNothingOfProduction(t *testing.T) {
 	p.types("wasmatrix capability grant shop-7.worker sql=sql:database:shop", 1, "is a preview")
 	p.types("wasmatrix update --secret KEY=shop.KEY shop-7.worker", 1, "is a preview")
 
+	p.types("wasmatrix app previews shop --public", 0, "")
+	p.types(ci+"deploy --preview 7", 1, "is public … may protect it: KEY")
 	p.types("wasmatrix secret set test-key test && wasmatrix app previews shop --secret KEY=test-key", 0, "shop-7 +ready")
+	p.types(ci+"deploy --preview 7", 0, "")
+	p.types("wasmatrix app previews shop --public=false", 0, "")
 	p.types(ci+"sql shop-7 'INSERT INTO t VALUES (100)' && wasmatrix deploy --preview 7 && wasmatrix app ls", 0, "shop +in [67]d")
 	gets("/", password, "", "200 111,test")
 	p.types(ci+"logs shop-7.worker && wasmatrix logs shop-7 --status 200", 0, "/self")

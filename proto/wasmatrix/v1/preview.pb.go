@@ -376,9 +376,11 @@ type OpenPreviewResponse struct {
 	// The random password of a ready preview, if that is in use.
 	Password string `protobuf:"bytes,4,opt,name=password,proto3" json:"password,omitempty"`
 	// As in the Provenance of production, with the names of the copies.
-	Stores        map[string]string `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stores map[string]string `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The variables that have secrets in production. A token for previews can't read that app.
+	SecretVariables []string `protobuf:"bytes,6,rep,name=secret_variables,json=secretVariables,proto3" json:"secret_variables,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *OpenPreviewResponse) Reset() {
@@ -442,6 +444,13 @@ func (x *OpenPreviewResponse) GetPassword() string {
 func (x *OpenPreviewResponse) GetStores() map[string]string {
 	if x != nil {
 		return x.Stores
+	}
+	return nil
+}
+
+func (x *OpenPreviewResponse) GetSecretVariables() []string {
+	if x != nil {
+		return x.SecretVariables
 	}
 	return nil
 }
@@ -772,13 +781,14 @@ const file_wasmatrix_v1_preview_proto_rawDesc = "" +
 	"\x12OpenPreviewRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xb5\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xe0\x02\n" +
 	"\x13OpenPreviewResponse\x12/\n" +
 	"\apreview\x18\x01 \x01(\v2\x15.wasmatrix.v1.PreviewR\apreview\x120\n" +
 	"\x05rules\x18\x02 \x01(\v2\x1a.wasmatrix.v1.PreviewRulesR\x05rules\x12\x18\n" +
 	"\aoutside\x18\x03 \x03(\tR\aoutside\x12\x1f\n" +
 	"\bpassword\x18\x04 \x01(\tB\x03\x80\x01\x01R\bpassword\x12E\n" +
-	"\x06stores\x18\x05 \x03(\v2-.wasmatrix.v1.OpenPreviewResponse.StoresEntryR\x06stores\x1a9\n" +
+	"\x06stores\x18\x05 \x03(\v2-.wasmatrix.v1.OpenPreviewResponse.StoresEntryR\x06stores\x12)\n" +
+	"\x10secret_variables\x18\x06 \x03(\tR\x0fsecretVariables\x1a9\n" +
 	"\vStoresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"G\n" +
