@@ -46,7 +46,7 @@ func TestRuinedBackupRestoresAClusterThatLocksTheOldOneOut(t *testing.T) {
 	move := []string{"blob", "move", revoked.Storage.GetUrl(), "--s3-endpoint", revoked.Storage.GetEndpoint()}
 	tells(t, n, 0, "has no backup", move...)
 	rig.Wait(t, "a test of the bucket that ends within its two seconds", time.Minute, func() error {
-		if strings.Contains(tells(t, n, 0, ".*", "app", "erase-history", "other", "--yes")[0], "contents as versions") {
+		if strings.Contains(tells(t, n, 0, ".*", "app", "erase-history", "photos", "--yes")[0], "contents as versions") {
 			return nil
 		}
 		return errors.Join(errors.New("the erasure doesn't mention versions"), n.CLI(move...).Err())

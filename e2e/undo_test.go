@@ -50,7 +50,7 @@ func TestPreviewsNeitherEndUndoNorEscapeAnErasure(t *testing.T) {
 	tells(t, n, 0, "", "app", "restore", "shop-5", "--to", open["5"], "--plan")
 
 	tells(t, n, 0, "", "deploy", app, "--preview", "6")
-	tells(t, n, 0, "history of its previews.*keep their copies of the data: shop-6", "app", "erase-history", "shop", "--yes")
+	tells(t, n, 1, "history of its previews.*keep their copies of the data: shop-6", "app", "erase-history", "shop", "--yes")
 	forgets("5")
 
 	for _, name := range []string{"billing.a", "billing.b", "billing.c"} {

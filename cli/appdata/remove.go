@@ -40,20 +40,21 @@ func noteSecrets(ctx context.Context, c *client.Client, app string) {
 	}
 }
 
-// notePreviews names the previews that still have a copy of an app's data.
-func notePreviews(ctx context.Context, c *client.Client, app string) {
+// checkPreviews returns an error that names the previews which have a copy of an app's data.
+func checkPreviews(ctx context.Context, c *client.Client, app string) error {
 	all, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: app})
 	if err != nil && !rpc.UnknownMethod(err) {
-		c.IO.Note("its previews keep their copies of the data, if it has any; see `wasmatrix app previews %s`", app)
+		return fmt.Errorf("previews of %s may keep their copies of the data: %w", app, err)
 	}
 	var names []string
 	for _, p := range all.GetPreviews() {
 		names = append(names, p.GetApp())
 	}
-	if len(names) > 0 {
-		c.IO.Note("these previews keep their copies of the data: %s; to erase those, remove each preview with `wasmatrix app rm`, "+
-			"and then run `wasmatrix app erase-history %s`", restore.List(names), app)
+	if len(names) == 0 {
+		return nil
 	}
+	return rpc.Errorf(rpc.InvalidRequest, "these previews keep their copies of the data: %s; to erase those, remove each preview "+
+		"with `wasmatrix app rm`, and then run `wasmatrix app erase-history %s`", restore.List(names), app)
 }
 
 func presentOfArgument(ctx context.Context, c *client.Client) (*plan, error) {
@@ -96,7 +97,9 @@ func Remove(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("%w; run the same command again", err)
 		}
 		noteSecrets(ctx, p.c, p.App)
-		notePreviews(ctx, p.c, p.App)
+		if err := checkPreviews(ctx, p.c, p.App); err != nil { // the history has that data, too
+			p.c.IO.Note("%s", restore.MessageOf(err))
+		}
 		var undoAt *time.Time
 		if !p.Empty() {
 			undoAt = p.noteUndo(ctx, p.Now, false)
@@ -106,26 +109,16 @@ func Remove(ctx context.Context, c *client.Client) error {
 	})
 }
 
-// EraseHistory has the voters forget what the data of an app was before now.
+// EraseHistory has the voters forget what the data of an app was before now. It fails afterwards if
+// that data may still exist: in a preview, or under the name that the user meant.
 func EraseHistory(ctx context.Context, c *client.Client) error {
 	p, err := presentOfArgument(ctx, c)
 	if err != nil {
 		return err
 	}
-	req := &pb.EraseHistoryRequest{App: p.App}
-	for _, deleted := range []bool{false, true} {
-		all, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Deleted: deleted})
-		if err != nil {
-			return err
-		}
-		for _, d := range all.GetDatabases() {
-			if d.GetOwner() == p.App && !fact.NamedAfter(p.App, d.GetName()) && !p.Shared(d.GetName()) {
-				req.Databases = append(req.Databases, d.GetProviderId()+"/"+d.GetName())
-			}
-		}
-	}
-	if !p.deployed() && p.Empty() {
-		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.App)
+	req, known, err := p.erasure(ctx)
+	if err != nil {
+		return err
 	}
 	if err := p.c.Confirm("erase the history of " + p.App + " and its previews, so that nothing can be undone"); err != nil {
 		return err
@@ -136,8 +129,10 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	if len(erased.GetPreviews()) > 0 {
 		c.IO.Remark("this includes the history of its previews: %s", restore.List(erased.GetPreviews()))
+	} else if !known { // deleted keys and blobs can't be listed, so only an erasure is sure to end them
+		return rpc.Errorf(rpc.AppNotFound, "any history of %s is erased, but the cluster knows no such app, also no removed one; "+
+			"check the name", p.App)
 	}
-	notePreviews(ctx, c, p.App)
 	if !p.deployed() && p.Empty() {
 		_, err := client.Ask(ctx, c, c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App})
 		if err != nil && !rpc.UnknownMethod(err) {
@@ -146,7 +141,35 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	noteVersions(ctx, c)
 	c.IO.Remark("snapshots and backups keep what they have")
+	if err := checkPreviews(ctx, c, p.App); err != nil {
+		return fmt.Errorf("the history of %s is erased, but %w", p.App, err)
+	}
 	return p.report(result{}, "The voters are erasing the history of %s. An offline voter does so when it returns.", p.App)
+}
+
+// erasure returns the request that erases the app's history. known reports whether the cluster has
+// any trace of the app.
+func (p *plan) erasure(ctx context.Context) (req *pb.EraseHistoryRequest, known bool, _ error) {
+	c := p.c
+	kept, err := client.Ask(ctx, c, c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: p.App})
+	if err != nil && !rpc.UnknownMethod(err) {
+		return nil, false, err
+	}
+	req, known = &pb.EraseHistoryRequest{App: p.App}, p.deployed() || !p.Empty() || len(kept.GetStores()) > 0
+	for _, deleted := range []bool{false, true} {
+		all, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Deleted: deleted})
+		if err != nil {
+			return nil, false, err
+		}
+		for _, d := range all.GetDatabases() {
+			if fact.NamedAfter(p.App, d.GetName()) {
+				known = true
+			} else if d.GetOwner() == p.App && !p.Shared(d.GetName()) {
+				req.Databases, known = append(req.Databases, d.GetProviderId()+"/"+d.GetName()), true
+			}
+		}
+	}
+	return req, known, nil
 }
 
 // noteVersions says so if erased contents stay in S3.
