@@ -133,7 +133,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	case i.pooled:
 		s.RefusesFile = i.refusesFile
 	}
-	s.LosesDatabase, s.Remark = i.losesDatabase, i.out.remarkOnce
+	s.RefusesCommit, s.Remark = i.refusesCommit, i.out.remarkOnce
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	if s.Share == 0 { // a reservation belongs to its instance
 		s.Owner = cmp.Or(s.Owner, spec.GetApp())
@@ -158,11 +158,12 @@ func (i *instance) losesFile(name string) {
 	}
 }
 
-// losesDatabase says in the log that a guest has its own SQLite, such as Python's sqlite3.
-func (i *instance) losesDatabase(name string) {
+// refusesCommit says in the log why a guest's own SQLite, such as Python's sqlite3, can't write.
+func (i *instance) refusesCommit(name string) {
 	if !i.lostRows.Swap(true) {
-		i.out.remark("the program has written to the SQLite file %q, whose changes are lost when its guest ends, "+
-			"as it may after each request; use the cluster's database, as docs/reference/sql-drivers.md shows", i.shown(name))
+		i.out.remark("the program can't change the SQLite file %q, because the rows would end with its guest; "+
+			"use the cluster's database, as docs/reference/sql-drivers.md shows, or the `volume` of a process; "+
+			"keep temporary databases in /tmp", i.shown(name))
 	}
 }
 

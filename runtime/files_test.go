@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/internal/guest"
@@ -56,6 +57,23 @@ func TestProcessResolvesPathsAndListsAsOnLinux(t *testing.T) {
 		s := launchServer(t, e, compile(t, e, path), Spec{Scratch: 32 * mib})
 		if exit := <-s.ended; exit != (Exit{HasCode: true}) || s.said.String() != "done\n" {
 			t.Errorf("%s: %+v\n%s", path, exit, &s.said)
+		}
+	}
+}
+
+// The commits of a Flask app's sqlite3 vanished after each request, and only the log said so.
+func TestOwnSQLiteCommitsOnlyWhereItsRowsAreMeantToBe(t *testing.T) {
+	e := newEngine(t)
+	m := compile(t, e, guest.Server(t, true))
+	for _, mode := range []string{"DELETE", "WAL", "MEMORY", "OFF"} {
+		var refused []string
+		spec := Spec{Files: []files.Mount{{Path: "/data", Image: packed(t, t.TempDir())}}, Scratch: 64 * mib}
+		spec.RefusesCommit = func(name string) { refused = append(refused, name) }
+		spec.Env = map[string]string{"PRAGMAS": "ATTACH '/tmp/cache.db' AS cache; PRAGMA locking_mode = EXCLUSIVE; " +
+			"CREATE TABLE cache.t (a); PRAGMA main.journal_mode = " + mode}
+		s := launchServer(t, e, m, spec, "sql", "SELECT 1")
+		if exit := <-s.ended; exit.Code != 1 || !slices.Equal(slices.Compact(refused), []string{"items.db"}) {
+			t.Errorf("%s: it has refused %q: %+v\n%s", mode, refused, exit, &s.said)
 		}
 	}
 }

@@ -106,11 +106,12 @@ type Spec struct {
 	Object *objects.Guest
 	// Process is nil unless the guest runs as one.
 	Process *Process
-	// LosesFile is called when the guest changes a file outside of /tmp that ends with it, and
-	// LosesDatabase when it changes such a file of SQLite, also in /tmp. Both may be nil.
-	LosesFile, LosesDatabase func(name string)
-	// With RefusesFile, such a change of a file fails instead.
-	RefusesFile func(name string)
+	// LosesFile is called when the guest changes a file outside of /tmp that ends with it. It may be
+	// nil.
+	LosesFile func(name string)
+	// With RefusesFile, such a change fails instead. With RefusesCommit, it fails if the guest's own
+	// SQLite makes it.
+	RefusesFile, RefusesCommit func(name string)
 	// Remark is told what the guest's own errors don't say. It may be nil.
 	Remark func(format string, args ...any)
 	// Handler is one that a script must have when it has loaded, such as "queue". It may be empty.

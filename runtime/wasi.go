@@ -36,7 +36,7 @@ func (h *host) openFiles() *files.FS {
 		cfg := files.Config{
 			Mounts: h.spec.Files, Limit: int64(min(h.spec.Scratch, math.MaxInt64)), Dir: h.engine.scratchDir,
 			DiskFull: h.engine.diskFull, Yield: func() { h.work.yield(h.ctx) },
-			Loses: h.spec.LosesFile, LosesDatabase: h.spec.LosesDatabase, Refuses: h.spec.RefusesFile,
+			Loses: h.spec.LosesFile, Refuses: h.spec.RefusesFile, RefusesCommit: h.spec.RefusesCommit,
 		}
 		if h.spec.Process != nil {
 			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }

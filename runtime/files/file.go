@@ -10,6 +10,11 @@ type File struct {
 
 	temporary bool // see temporary.go
 
+	// See ownsqlite.go.
+	opened     location // where Open has found or created it
+	probed     *node    // the file, once this descriptor has read its start
+	isDatabase bool     // this descriptor has read or written SQLite's header
+
 	changed bool // its content, apart from the entries of a log
 	logged  int  // bytes of those entries
 }
@@ -28,6 +33,9 @@ func (f *FS) hold(n *node) *File {
 func (h *File) Close() {
 	h.fs.open--
 	h.node.open--
+	if h.probed != nil {
+		h.probed.probes--
+	}
 	if h.node.stored != 0 {
 		h.fs.disk.Volume.Closed(h.node.stored, h.changed)
 	}
@@ -71,6 +79,7 @@ func (h *File) Read(b []byte, at int64) (_ int, err error) {
 	if err := h.fs.copyDatabase(h.node); err != nil {
 		return 0, err
 	}
+	h.noteProbe(at)
 	switch c := &h.node.data; {
 	case h.node.kind != Regular:
 		return 0, ErrIsDirectory
@@ -104,6 +113,9 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 		return 0, ErrTooLarge
 	case len(b) == 0:
 		return 0, nil
+	}
+	if err := h.mayCommit(b, at); err != nil {
+		return 0, err
 	}
 	if err := h.change(MaxLimit); err != nil {
 		return 0, err

@@ -35,12 +35,12 @@ type Config struct {
 	Yield func()
 	Disk  Disk
 	// Block runs a function that may wait for the disk. Loses is told the name of the first file
-	// outside of /tmp whose change ends with the guest, and LosesDatabase that of the first SQLite
-	// file. All may be nil.
-	Block                func(func())
-	Loses, LosesDatabase func(name string)
-	// With Refuses, files outside of /tmp can't be created or changed. It is told their names.
-	Refuses func(name string)
+	// outside of /tmp whose change ends with the guest. Both may be nil.
+	Block func(func())
+	Loses func(name string)
+	// With Refuses, files outside of /tmp can't be created or changed. With RefusesCommit, the guest's
+	// own SQLite can change only databases in /tmp and in the volume. Both are told the file's name.
+	Refuses, RefusesCommit func(name string)
 }
 
 // Mount places an image at an absolute path.
@@ -69,7 +69,7 @@ type FS struct {
 	disk    Disk
 	block   func(func())
 
-	loses, losesDatabase, refuses func(name string)
+	loses, refuses, refusesCommit func(name string)
 
 	builds  []*entry          // the roots of the mounts that are builds
 	caches  []*node           // see caches.go
@@ -86,7 +86,7 @@ func New(cfg Config) *FS {
 	f := &FS{
 		limit: min(cfg.Limit, MaxLimit), scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull}, yield: cfg.Yield,
 		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block,
-		loses: cfg.Loses, losesDatabase: cfg.LosesDatabase, refuses: cfg.Refuses,
+		loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit,
 	}
 	if f.yield == nil {
 		f.yield = func() {}

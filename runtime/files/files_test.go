@@ -156,19 +156,29 @@ func TestHidingAPackedFileNeedsRoom(t *testing.T) {
 	g.want(g.Remove("b"), ErrNoSpace)
 }
 
-// The commits of a Flask app's sqlite3 vanished after each request, without a word.
-func TestFirstDatabaseThatDoesNotLastIsReported(t *testing.T) {
-	for _, ending := range []string{"-journal", "-wal"} {
-		var reported []string
-		fs := New(Config{Limit: 1 << 20, Dir: t.TempDir(), LosesDatabase: func(name string) { reported = append(reported, name) }})
-		g := guest{fs.Root(), t, fs}
-		for _, name := range []string{"my" + ending, ending, "tmp/a.db", "tmp/a.db" + ending, "b.db", "b.db" + ending} {
-			g.write(name, "")
+// A program may download a database, or restore one with its log, wherever it likes.
+func TestOnlyCommitsOutsideOfTmpAreRefused(t *testing.T) {
+	var refused []string
+	fs := New(Config{Limit: 1 << 20, Dir: t.TempDir(), RefusesCommit: func(name string) { refused = append(refused, name) }})
+	g := guest{fs.Root(), t, fs}
+	for dir, want := range map[string]error{"": ErrReadOnly, "tmp/": nil} {
+		for _, name := range []string{"a.db", "a.db-wal", "a.db-journal", "a.db"} {
+			g.write(dir+name, sqliteMagic)
+			g.read(dir + name)
 		}
-		g.want(fs.Close(), nil)
-		if len(reported) != 1 || reported[0] != "a.db" {
-			t.Errorf("%s: got %q", ending, reported)
+		g.write(dir+"my-journal", "text")
+		for name, want := range map[string]error{"a.db": want, "my-journal": nil} {
+			file := g.open(dir+name, How{})
+			_, err := file.Read(make([]byte, 100), 0)
+			g.want(err, nil)
+			_, err = file.Write([]byte("page"), 4096)
+			g.want(err, want)
+			file.Close()
 		}
+	}
+	g.want(fs.Close(), nil)
+	if !slices.Equal(refused, []string{"a.db"}) {
+		t.Errorf("it has refused %q", refused)
 	}
 }
 

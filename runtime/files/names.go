@@ -39,7 +39,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 		}
 		created := f.hold(n)
 		created.changed, n.ofSQLite = true, isJournal(at.name)
-		created.temporary = isTemporaryOfSQLite(at.name, how)
+		created.opened, created.temporary = at, isTemporaryOfSQLite(at.name, how)
 		return created, nil
 	case how.Create && how.Exclusive:
 		return nil, ErrExist
@@ -62,6 +62,7 @@ func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
 		n = n.descriptor()
 	}
 	file := f.hold(n)
+	file.opened = at
 	n.ofSQLite = n.ofSQLite || isJournal(at.name)
 	if truncate {
 		if err := file.SetSize(0); err != nil {

@@ -37,6 +37,7 @@ type node struct {
 
 	// See ownsqlite.go.
 	ofSQLite bool   // it is a database or a journal
+	probes   int32  // how many open descriptors have read its start
 	found    bool   // the volume had it before this process
 	lock     string // the name of a directory that isn't stored, because it is a lock
 }

@@ -11,6 +11,10 @@ import (
 // response, as for replicated databases, whatever the pragmas synchronous and journal_mode say.
 // WASI and Node.js have no locks, so SQLite takes one by creating the directory NAME.lock. That
 // must not outlast a kill.
+//
+// Outside of the volume and /tmp, a commit fails, because its rows would end with the guest. Copies
+// and downloads of a database work there. Unlike those, SQLite reads the start of a database
+// through the descriptor that it writes with, even if the file is empty.
 
 const lockEnding = ".lock"
 
@@ -21,9 +25,40 @@ func isJournal(name string) bool {
 // noteHeader recognizes a database by bytes that the guest has read or written. SQLite reads the
 // header when it opens a database, and writes it in the first commit to a new one.
 func (h *File) noteHeader(b []byte, at int64) {
-	if at == 0 && bytes.HasPrefix(b, []byte(sqliteMagic)) {
-		h.node.ofSQLite = true
+	if isHeader(b, at) {
+		h.node.ofSQLite, h.isDatabase = true, true
 	}
+}
+
+func isHeader(b []byte, at int64) bool { return at == 0 && bytes.HasPrefix(b, []byte(sqliteMagic)) }
+
+// noteProbe is called before each read. Only the descriptors of the guest count.
+func (h *File) noteProbe(at int64) {
+	if at == 0 && h.probed == nil && h.opened.dir != nil {
+		h.probed = h.node
+		h.probed.probes++
+	}
+}
+
+// mayCommit returns an error if a write is part of a commit that would be lost. It refuses the
+// write to a journal, and not its creation, because readers create an empty log, too.
+func (h *File) mayCommit(b []byte, at int64) error {
+	f, dir, name := h.fs, h.opened.dir, h.opened.name
+	if f.refusesCommit == nil || dir == nil || h.node.stored != 0 || h.node.links == 0 {
+		return nil
+	}
+	commits := h.probed != nil && (h.isDatabase || isHeader(b, at))
+	for _, ending := range []string{journalName, walEnding} {
+		if database, ok := strings.CutSuffix(name, ending); ok && dir.hasFile(database) && dir.child(database).probes > 0 {
+			commits, name = true, database
+			break
+		}
+	}
+	if !commits || f.lasts(dir) || f.isTmp(f.place(dir)) {
+		return nil
+	}
+	f.refusesCommit(name)
+	return ErrReadOnly
 }
 
 // noteCommit is called after a change of a stored file, or of its name. Any such change of a

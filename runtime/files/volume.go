@@ -1,9 +1,6 @@
 package files
 
-import (
-	"context"
-	"strings"
-)
+import "context"
 
 // Disk has the files of a process that last. The zero value has none.
 type Disk struct {
@@ -268,15 +265,8 @@ func (f *FS) refuse(err Error, format string, args ...any) error {
 	return err
 }
 
-// noteLoss reports the first file outside of /tmp whose change ends with the guest, and the first
-// such database anywhere. A guest with its own SQLite creates a journal when it writes.
+// noteLoss reports the first file outside of /tmp whose change ends with the guest.
 func (f *FS) noteLoss(dir *node, name string) {
-	for _, ending := range []string{journalName, walEnding} {
-		if database, ok := strings.CutSuffix(name, ending); ok && f.losesDatabase != nil && dir.hasFile(database) {
-			f.losesDatabase(database)
-			f.losesDatabase = nil
-		}
-	}
 	if f.loses != nil && !f.isTmp(f.place(dir)) {
 		f.loses(name)
 		f.loses = nil
