@@ -26,7 +26,7 @@ var exits = map[string]string{
 		childWrite childClose childSignal childHandle childSignals childListen childHasPort childDial childAccept`,
 	"it sends nothing": `bindingGranted blobSign rateLimit cacheMatch messageReceive httpRequest httpHeaders httpConnection httpLeft
 		httpLength httpRead httpReadAll httpArrived httpPipe httpPrepare httpDataURL httpBoundary httpMultipart netConnect netRead
-		netFamily netReach netFirstWarning netReceive objectClasses objectNewID objectHasID objectOpen linkReceive processArguments
+		netFamily netReach netLimitsCiphers netReceive objectClasses objectNewID objectHasID objectOpen linkReceive processArguments
 		processEvents processListen processCPU processMemory processAttached processRead clientPeer clientPort clientRead fsRead
 		fsLoad fsInfo fsList fsLookup fsReadLink fsRealPath fsSpace sqliteNext projectIsStored netRoots`,
 	"it only computes": `mapStack settings dueTime schedule clock wakeAfter environment requestTicks finish projectFind htmlTokens

@@ -30,17 +30,28 @@ func (o *tlsOptions) restrict(config *tls.Config) error {
 	if o.Curves != "" && config.CurvePreferences == nil {
 		return native.TypeError("wasmatrix has none of the curves %.100q: add X25519, P-256, P-384 or P-521", o.Curves)
 	}
-	if o.Ciphers == "" {
-		return nil
+	if o.Ciphers != "" {
+		config.CipherSuites = suitesOf(o.Ciphers)
 	}
-	rules := strings.FieldsFunc(o.Ciphers, func(r rune) bool { return strings.ContainsRune(":, @", r) })
+	return nil
+}
+
+// limitsCiphers reports whether a list rules out one of the node's suites.
+func limitsCiphers(c *native.Call) (any, error) {
+	list := c.Text(0)
+	return len(list) > longestList || len(suitesOf(list)) < len(tls.CipherSuites()), nil
+}
+
+// suitesOf returns the suites that a list with the names of OpenSSL allows.
+func suitesOf(list string) (ids []uint16) {
+	rules := strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(":, @", r) })
 	for _, suite := range tls.CipherSuites() {
 		// Go always offers all suites of TLS 1.3.
 		if slices.Contains(suite.SupportedVersions, tls.VersionTLS13) || selects(rules, namesOf(suite.Name)) {
-			config.CipherSuites = append(config.CipherSuites, suite.ID)
+			ids = append(ids, suite.ID)
 		}
 	}
-	return nil
+	return ids
 }
 
 var opensslSpelling = strings.NewReplacer(

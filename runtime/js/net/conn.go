@@ -19,7 +19,7 @@ import (
 var Functions = native.Functions{
 	"netConnect": connect, "netOpen": withConn(open), "netRead": withConn(read), "netWrite": withConn(write),
 	"netShutdown": withConn(shutdown), "netClose": closeConn, "netStartTLS": withConn(startTLS),
-	"netLookup": lookup, "netRecords": records, "netFamily": family, "netReach": reach, "netFirstWarning": firstWarning,
+	"netLookup": lookup, "netRecords": records, "netFamily": family, "netReach": reach, "netLimitsCiphers": limitsCiphers,
 	"netUpgrade": withConn(upgrade), "netSend": withConn(sendMessage), "netReceive": withConn(receiveMessage),
 	"netGoodbye": withConn(sayGoodbye), "netRoots": hostRoots,
 }

@@ -1,4 +1,4 @@
-// The settings of TLS. Each one that restricts a connection takes effect, or causes an error or a warning.
+// The settings of TLS. Each one that restricts a connection takes effect, or causes an error.
 
 import { host } from '../core/host';
 import { loadModule } from '../core/modules';
@@ -6,7 +6,6 @@ import { Buffer } from '../node/buffer';
 import { nodeError } from '../node/errors';
 import process from '../node/process';
 import { pemOf } from './certificate';
-import { ignores } from './grants';
 import type { Security } from './wire';
 
 export interface ContextOptions {
@@ -37,7 +36,7 @@ export class SecureContext {
   readonly context: Partial<Security>;
 
   constructor(options: ContextOptions = {}) {
-    const name = lacking.find((one) => Reflect.get(options, one) && !ignores(one));
+    const name = lacking.find((one) => Reflect.get(options, one));
     const advice = name === 'pfx' ? 'give cert and key in PEM' : 'remove it';
     if (name) throw nodeError(TypeError, 'ERR_OPTION_NOT_IMPLEMENTED', `wasmatrix lacks the option ${name} of TLS; ${advice}`);
     const { ca, cert, key, ecdhCurve } = options;
@@ -57,19 +56,10 @@ function pem(given: unknown): string {
     .join('\n');
 }
 
-/** Returns the name of the option that limits the versions. */
-export function versionOption({ secureProtocol, maxVersion, secureOptions = 0 }: ContextOptions): string {
-  if (secureProtocol) return 'secureProtocol';
-  if (Object.values(offBits).some((bit) => secureOptions & bit)) return 'secureOptions';
-  return (maxVersion || defaults.DEFAULT_MAX_VERSION) === 'TLSv1.3' ? 'minVersion' : 'maxVersion';
-}
-
 /** Returns undefined if the options allow both of the node's versions. */
 function onlyVersion(options: ContextOptions): string | undefined {
   const { minVersion, maxVersion, secureProtocol, secureOptions = 0 } = options;
-  const wrong = (text: string): undefined => {
-    if (!ignores(versionOption(options), text)) throw nodeError(TypeError, 'ERR_TLS_INVALID_PROTOCOL_VERSION', text);
-  };
+  const wrong = (text: string): Error => nodeError(TypeError, 'ERR_TLS_INVALID_PROTOCOL_VERSION', text);
   const method = secureProtocol?.replace(/(_client|_server)?_method$/, '').replace('_', '.');
   const fixed = method === 'TLS' || method === 'SSLv23' ? undefined : method;
   const [least, most] = [
@@ -77,9 +67,9 @@ function onlyVersion(options: ContextOptions): string | undefined {
     fixed || maxVersion || defaults.DEFAULT_MAX_VERSION,
   ];
   for (const one of [least, most])
-    if (!versions.includes(one)) return wrong(`${one} is not a version of TLS: use TLSv1.2 or TLSv1.3`);
+    if (!versions.includes(one)) throw wrong(`${one} is not a version of TLS: use TLSv1.2 or TLSv1.3`);
   const allowed = Object.keys(offBits).filter((one) => one >= least && one <= most && !(secureOptions & offBits[one]));
-  if (allowed.length === 0) return wrong('wasmatrix has only TLSv1.2 and TLSv1.3: allow one of them');
+  if (allowed.length === 0) throw wrong('wasmatrix has only TLSv1.2 and TLSv1.3: allow one of them');
   return allowed.length === 1 ? allowed[0] : undefined;
 }
 

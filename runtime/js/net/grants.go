@@ -11,9 +11,3 @@ func reach(c *native.Call) (any, error) {
 	}
 	return -1, nil
 }
-
-// firstWarning reports whether no guest of the script has given the warning with a number yet.
-func firstWarning(c *native.Call) (any, error) {
-	bit := uint64(1) << (c.Int(0) & 63)
-	return c.Warned == nil || c.Warned.Or(bit)&bit == 0, nil
-}

@@ -60,38 +60,6 @@ func TestOptionsOfRequestsTakeEffect(t *testing.T) {
 	}
 	jstest.Suite(t, "testdata/options.js", jstest.App{
 		Spec: runtime.Spec{Env: env, Scratch: 1 << 20}, Session: p.Session,
-		Settings: script.Settings{Node: true, Project: true, Modules: []string{"node:https"}},
-	})
-}
-
-// Scripts of version 0.4 failed because of options that it had ignored.
-func TestScriptsWarnOnceOfOptionsThatTheirGrantsRuleOut(t *testing.T) {
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Host) }))
-	defer web.Close()
-	address := web.Listener.Addr().String()
-	named := strings.Replace(address, "127.0.0.1", "localhost", 1)
-	p := jstest.OpenProviders(t, false)
-	// The wildcard matches the server, but doesn't reach its address.
-	p.Grants = []string{
-		"tcp=tcp:connect:*:*", "http=http:request,http:domain:a.test,http:domain:" + address + ",http:domain:" + named,
-	}
-	var output strings.Builder
-	guests := jstest.Start(t, jstest.App{
-		Source: `export { default } from './testdata/ignored.js'`, Session: p.Session,
-		Spec:     runtime.Spec{Env: map[string]string{"WEB": address, "NAMED": named}, Stderr: &output},
 		Settings: script.Settings{Node: true, Modules: []string{"node:https"}},
 	})
-	for range 2 {
-		if exit := guests.Run(t.Context(), func(*runtime.Spec) {}); exit != (runtime.Exit{HasCode: true}) {
-			t.Fatalf("%s%+v", &output, exit)
-		}
-	}
-	for _, want := range []string{
-		"Host is ignored: it needs the grant http:domain:b.test", "ciphers is ignored: it needs the grant tcp:connect:" + address,
-		"secureProtocol is", "minVersion is", "maxVersion is", "servername is", "localAddress is", "sigalgs is",
-	} {
-		if strings.Count(output.String(), want) != 1 {
-			t.Errorf("want %q once in:\n%s", want, &output)
-		}
-	}
 }

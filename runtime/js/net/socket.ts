@@ -14,7 +14,6 @@ import { initDuplex } from '../node/stream_duplex';
 import timers, { Timeout } from '../node/timers';
 import { hold } from '../process/alive';
 import { channels } from './channels';
-import { ignores } from './grants';
 import { freePort, isOwnPort, ownServer, relatives } from './ports';
 import { type Chunk, Connection, callBack, joinAddress, Pipe, splitAddress, systemError, type Wire } from './wire';
 
@@ -34,7 +33,7 @@ export interface Target extends Options {
 /** Returns the name of an option that makes a connection fail, because the node can't follow it. */
 export function lackingOption(target: Target): string | undefined {
   const isSet = (value: unknown): unknown => value && value !== '0.0.0.0' && value !== '::';
-  return ['localAddress', 'localPort', 'blockList'].find((name) => isSet(Reflect.get(target, name)) && !ignores(name));
+  return ['localAddress', 'localPort', 'blockList'].find((name) => isSet(Reflect.get(target, name)));
 }
 
 /** Returns the options and the callback of connect or listen, whose arguments have many forms. */

@@ -2,15 +2,20 @@
 
 import type { Callback } from '../core/context';
 import { host as node } from '../core/host';
-import { extraRoots, SecureContext, versionOption } from '../net/context';
-import { ignores, mayConnect } from '../net/grants';
+import { extraRoots, SecureContext } from '../net/context';
+import { mayConnect } from '../net/grants';
 import { isOwnPort } from '../net/ports';
 import { connect, lackingOption, type Socket } from '../net/socket';
 import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
-import { joinAddress } from '../net/wire';
 import { EventEmitter, initEmitter } from '../node/events';
 import type { ClientRequest } from './client';
 import { gateway, SecureGateway } from './gateway';
+
+declare module '../core/host' {
+  interface Host {
+    netLimitsCiphers(list: string): boolean;
+  }
+}
 
 export interface AgentOptions extends SecureOptions {
   keepAlive?: boolean;
@@ -19,8 +24,6 @@ export interface AgentOptions extends SecureOptions {
   socketPath?: string;
   /** The request asks for another protocol. */
   switches?: boolean;
-  /** The name in the header Host. */
-  siteName?: string;
 }
 
 export class Agent extends EventEmitter {
@@ -48,8 +51,7 @@ export class Agent extends EventEmitter {
 
   addRequest(request: ClientRequest, given: AgentOptions): void {
     const options = { ...given, ...this.options, path: given.socketPath };
-    options.siteName = serverNameOf(request);
-    options.servername ??= options.siteName;
+    options.servername ??= serverNameOf(request);
     const name = this.getName(options);
     const begin = (): void => this.createSocket(request, options, (error, socket) => request.onSocket(socket, error));
     if (hasRoom(this, name)) begin();
@@ -92,12 +94,11 @@ export class SecureAgent extends Agent {
 
   override createConnection(options: AgentOptions, ...more: unknown[]): Socket {
     if (typeof options !== 'object') return connectTLS(options, ...more);
-    if (needsSocket(options)) return connectTLS(options);
-    const own = ownSettings(options);
-    // Extra roots only add trust, so an app without the grant tcp still reaches public servers.
-    if ((own.length > 0 || extraRoots()) && mayConnect(options)) return connectTLS(options);
-    const reason = `it needs the grant tcp:connect:${joinAddress(options.host!, options.port!)}`;
-    return own.every((name) => ignores(name, reason)) ? new SecureGateway(options, own.includes('Host')) : connectTLS(options);
+    if (needsSocket(options) || options.secureContext) return connectTLS(options);
+    const { context } = new SecureContext(options);
+    if (hasOwnSettings(options, context)) return connectTLS(options);
+    // Extra roots only add trust, and Stripe's list of ciphers rules out none. So these need no grant tcp.
+    return (context.ciphers || extraRoots()) && mayConnect(options) ? connectTLS(options) : new SecureGateway(options);
   }
 }
 
@@ -138,25 +139,17 @@ function needsSocket(options: AgentOptions): boolean {
   return Boolean(path || switches || lookup || lackingOption(options) || isOwnPort(host!, Number(port)));
 }
 
-/** Returns the options that the node's shared connections can't follow. Those that are never ignored come first. */
-function ownSettings(options: AgentOptions): string[] {
-  const { host, servername, siteName, secureContext, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
-  if (secureContext) return ['secureContext'];
-  const { roots, cert, key, ciphers, curves, minVersion } = new SecureContext(options).context;
-  const differs: Record<string, unknown> = {
-    ca: roots,
-    cert,
-    checkServerIdentity,
-    socket,
-    rejectUnauthorized: trustsAll(options),
-    key,
-    ciphers,
-    ecdhCurve: curves,
-    [versionOption(options)]: minVersion,
-    [servername === siteName ? 'Host' : 'servername']: servername && servername.toLowerCase() !== host?.toLowerCase(),
-    ALPNProtocols: protocols?.length && !protocols.includes('http/1.1'),
-  };
-  return Object.keys(differs).filter((name) => differs[name]);
+/** Reports whether a request has settings that the node's shared connections can't follow. */
+function hasOwnSettings(options: AgentOptions, context: SecureContext['context']): boolean {
+  const { host, servername, checkServerIdentity, socket, ALPNProtocols: protocols } = options;
+  const { roots, cert, key, ciphers, curves, minVersion } = context;
+  return [
+    roots || cert || key || curves || minVersion || checkServerIdentity || socket,
+    trustsAll(options),
+    ciphers && node.netLimitsCiphers(ciphers),
+    servername && servername.toLowerCase() !== host?.toLowerCase(),
+    protocols?.length && !protocols.includes('http/1.1'),
+  ].some(Boolean);
 }
 
 /** Returns the name in the header Host, which the certificate must have. An IP address is no name. */

@@ -6,7 +6,7 @@ import { exchange } from '../http/fetch';
 import { headerValue } from '../http/headers';
 import { streamOf } from '../http/payload';
 import { peerCertificate } from '../net/certificate';
-import { ignores, mayConnect, mayName } from '../net/grants';
+import { mayConnect } from '../net/grants';
 import { Socket, type Target } from '../net/socket';
 import { type SecureOptions, TLSSocket } from '../net/tls';
 import { type Chunk, callBack, joinAddress, joined, type Received, type Wire } from '../net/wire';
@@ -37,7 +37,6 @@ class Gateway implements Wire, Listener {
   constructor(
     private readonly protocol: string,
     private readonly target: Target,
-    private readonly ignoresHost = false,
     private readonly beforeSending?: () => Promise<void> | undefined,
   ) {}
 
@@ -88,9 +87,7 @@ class Gateway implements Wire, Listener {
 
   /** Returns the header Host, or undefined for that of the origin. */
   #site(origin: string, named: string): string | undefined {
-    if (!named || this.ignoresHost || origin.includes(`//${named}:`) || origin.endsWith(`//${named}`)) return undefined;
-    if (mayName(named, this.protocol, this.target)) return named;
-    return ignores('Host', `it needs the grant http:domain:${named}`) ? undefined : named;
+    return !named || origin.includes(`//${named}:`) || origin.endsWith(`//${named}`) ? undefined : named;
   }
 
   read(done: Received): void {
@@ -136,11 +133,11 @@ export class SecureGateway extends TLSSocket {
   #reads = false;
   #awaited = false; // a listener waits for the handshake of a shared connection
 
-  constructor(options: SecureOptions, ignoresHost: boolean) {
+  constructor(options: SecureOptions) {
     super(undefined, options);
     this.authorized = true;
     this.#offerCertificate(undefined);
-    this.#gateway = new Gateway('https:', options, ignoresHost, () => this.#check(options));
+    this.#gateway = new Gateway('https:', options, () => this.#check(options));
     open(this, options, this.#gateway).on('newListener', (event) => {
       if (event === 'secureConnect' || event === 'secure') this.#connectDirectly(options);
     });

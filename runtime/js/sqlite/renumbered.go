@@ -9,7 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// renumbered is a bit of [native.Run.Warned]. The options of sockets have the lowest ones.
+// renumbered is a bit of [native.Run.Warned].
 const renumbered = 1 << 63
 
 // WarnIfRenumbered logs once for each script that a statement of D1 or of an object binds another

@@ -20,10 +20,13 @@ test('Host is sent if the grant allows it', async ({ WEB, NAMED }) => {
 });
 
 test('only requests with settings of their own need the grant tcp', async ({ WEB }) => {
-  for (const options of [{ servername: 'a.test' }, { headers }, { minVersion: 'TLSv1.3' }, { ciphers: 'HIGH' }])
+  for (const options of [{ servername: 'a.test' }, { headers }, { minVersion: 'TLSv1.3' }, { ciphers: 'HIGH:!SHA1' }])
     has(await ask(`https://${WEB}`, options), 'EACCES connect');
   has(await ask(`https://${WEB}`, { minVersion: 'TLSv1.2', ecdhCurve: 'auto', maxRedirects: 3 }), 'fetch GET');
   has(await ask(`http://${WEB}`, { localAddress: '127.0.0.2' }), 'lacks the option localAddress');
+  has(await ask(`http://${WEB}`, { blockList: {} }), 'lacks the option blockList');
+  const ofStripe = 'DEFAULT:!aNULL:!eNULL:!LOW:!EXPORT:!SSLv2:!MD5';
+  has(await ask(`https://${WEB}`, { ciphers: ofStripe }), 'fetch GET');
 });
 
 test('the handshake follows the options', async ({ SECURE, ROOTS: ca }) => {
