@@ -43,7 +43,7 @@ func cacheMatch(c *native.Call) (any, error) {
 		return nil, nil
 	}
 	e := cache.get(key, now)
-	if e == nil {
+	if e == nil || e.visitor != visitorOf(request, e.header) {
 		return nil, nil
 	}
 	if c.BeforeSnapshot && c.Session.Watch != nil { // in a warm guest, the entry would never expire

@@ -1,6 +1,7 @@
 package bindings
 
 import (
+	"crypto/sha256"
 	"net/http"
 	"slices"
 	"strconv"
@@ -95,6 +96,7 @@ func admit(request header, status int, response header, now time.Time) *cached {
 	}
 	age, _ := response.get("age")
 	e := &cached{status: status, header: response.without(notStored...), born: now.Add(-seconds(age))}
+	e.visitor = visitorOf(request, response)
 	date, dated := response.time("date")
 	if !dated {
 		date = now
@@ -113,6 +115,20 @@ func admit(request header, status int, response header, now time.Time) *cached {
 		e.expires = e.born.Add(date.Sub(modified) / 10)
 	}
 	return e
+}
+
+// visitorOf returns a digest of the request's credentials, as far as the response varies with them.
+// Workers ignore Vary, and apps rely on that. But one visitor must not get the page of another.
+func visitorOf(request, response header) [sha256.Size]byte {
+	vary, _ := response.get("vary")
+	var credentials []string
+	for name := range strings.SplitSeq(strings.ToLower(vary), ",") {
+		if name = strings.TrimSpace(name); (name == "cookie" || name == "authorization") && !slices.Contains(credentials, name) {
+			value, _ := request.get(name)
+			credentials = append(credentials, name, value)
+		}
+	}
+	return sha256.Sum256([]byte(strings.Join(credentials, "\n")))
 }
 
 // isUnchanged reports whether the client of a request has the response already.

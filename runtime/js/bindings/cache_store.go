@@ -2,6 +2,7 @@ package bindings
 
 import (
 	"container/list"
+	"crypto/sha256"
 	"sync"
 	"time"
 
@@ -49,6 +50,7 @@ type cached struct {
 	key     cacheKey
 	status  int
 	header  header
+	visitor [sha256.Size]byte // see [visitorOf]
 	body    []byte
 	born    time.Time // when its age was 0
 	expires time.Time

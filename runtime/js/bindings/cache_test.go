@@ -31,6 +31,19 @@ func TestCacheOutlastsGuestsAndBelongsToOneApp(t *testing.T) {
 	want(t, run("const body = new ReadableStream({ pull: (c) => c.enqueue(new Uint8Array(1 << 20)) });"+put+match), "null")
 }
 
+// A page with Vary: Cookie went to all visitors.
+func TestCacheKeepsThePagesOfVisitorsApart(t *testing.T) {
+	run := newProviders(t, false).script(jstest.App{})
+	want(t, run(`const found = [];
+		for (const name of ['Cookie', 'Authorization']) {
+			const of = (visitor) => new Request('https://vary.example/', { headers: visitor ? { [name]: visitor } : {} });
+			const headers = { 'cache-control': 'public, max-age=600', vary: 'Accept, ' + name };
+			await caches.default.put(of('ann'), new Response('page', { headers }));
+			for (const visitor of ['ann', 'bob', '']) found.push(Boolean(await caches.default.match(of(visitor))));
+		}
+		return found`), "[true,false,false,true,false,false]")
+}
+
 func TestCacheTakesNothingBehindAClosedGate(t *testing.T) {
 	p := newProviders(t, false)
 	life, kill := context.WithCancel(t.Context())
