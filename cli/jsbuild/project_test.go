@@ -164,7 +164,7 @@ func TestProcessStartsInTheDirectoryOfPWD(t *testing.T) {
 	}{
 		{"/app/api", "/app/api shop", true}, {"/", "/ shop", true},
 		{"/app/api", "/app shop", false}, // a release of version 0.6
-		{"/app/none", "no effect; correct it, or list the directory in mkdir /app shop", true},
+		{"/app/none", "PWD names no directory: /app/none; correct it, or list it in mkdir", true},
 	} {
 		all := files{"api/a.js": "console.log(process.cwd(), process.env.npm_package_name)", "package.json": `{"name": "shop"}`}
 		o := asProject(t, "api/a.js", all)

@@ -130,15 +130,17 @@ const process = Object.assign(base, {
 process.env.PORT ??= `${usualPort}`;
 process.env.PATH ??= '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** Changes to the directory of the variable PWD, and reports whether that has worked. */
+/** Changes to the directory of the variable PWD, and reports whether there is one. */
 function followPWD(): boolean {
-  if (!host.settings().followsPWD || !process.env.PWD) return false;
+  const { PWD } = process.env;
+  if (!host.settings().followsPWD || !PWD) return false;
   try {
-    process.chdir(process.env.PWD);
+    process.chdir(PWD);
     return true;
   } catch {
-    host.print(2, 'wasmatrix: note: PWD names no directory, so it has no effect; correct it, or list the directory in mkdir');
-    return false;
+    // In another directory, relative paths would name other files and databases.
+    host.print(2, `the process can't start, because PWD names no directory: ${PWD}; correct it, or list it in mkdir`);
+    return host.processExit(1);
   }
 }
 
