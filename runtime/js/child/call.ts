@@ -24,6 +24,8 @@ export interface Options {
   silent?: boolean;
   execPath?: string;
   execArgv?: string[];
+  uid?: number;
+  gid?: number;
 }
 
 /** A call, with the arguments that may be left out. */
@@ -48,7 +50,7 @@ export function spawnArgsOf(call: Call): string[] {
   return call.options.shell ? ['/bin/sh', '-c', lineOf(call)] : [call.file, ...call.args];
 }
 
-const errnos: Record<string, number> = { ENOENT: -2, EAGAIN: -11, EMFILE: -24, ENOBUFS: -105, ETIMEDOUT: -110 };
+const errnos: Record<string, number> = { EPERM: -1, ENOENT: -2, EAGAIN: -11, EMFILE: -24, ENOBUFS: -105, ETIMEDOUT: -110 };
 
 export function spawnError(what: string, call: Call, code: string, detail?: string): Error & { errno: number } {
   const [path, ...spawnargs] = spawnArgsOf(call);
@@ -129,6 +131,8 @@ export function launch(what: string, call: Call): number[] | (Error & { errno: n
   }
   if (![undefined, 'json', 'advanced'].includes(options.serialization))
     throw invalidValue('options.serialization', options.serialization);
+  if (options.uid || options.gid)
+    throw spawnError(what, call, 'EPERM', 'a child has all rights of its parent in wasmatrix; remove uid and gid');
   signalNumber(options.killSignal ?? undefined);
   const streams = streamsFor(stdioOf(options));
   try {

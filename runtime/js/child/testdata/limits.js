@@ -92,6 +92,8 @@ run({
     assert.throws(() => new Worker('./echo.js', { workerData }), /wasmatrix lacks shared memory/);
     assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, 7, 7] }), { code: 'EBADF' });
     assert.throws(() => cp.spawn('node', ['echo.js'], { stdio: [0, new (require('node:stream').PassThrough)()] }), /stdio/);
+    for (const user of [{ uid: 65534 }, { gid: 65534 }]) assert.throws(() => cp.fork('echo.js', user), { code: 'EPERM' });
+    same(cp.spawnSync('node', ['-e', ''], { uid: process.getuid(), gid: process.getgid() }).status, 0);
     for (const line of ['node -v | cat', 'node $A', 'node -v; ls', 'node -v\nls', 'node "`ls`"', 'nodemon a.js'])
       assert.throws(() => cp.execSync(line), { code: 'ENOENT', path: '/bin/sh' });
     assert.throws(() => cp.execSync('node --watch echo.js', { stdio: 'pipe' }), { status: 9, message: /lacks --watch/ });
