@@ -235,6 +235,11 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 	s := &script.Script{
 		Settings: b.Settings, Source: fileIn(built, bundleName), SourceMap: fileIn(built, bundleName+".map"), Imported: b.wasm.in(out),
 	}
+	if readsTypes(s.Source) {
+		if err := b.refuseDecoratorMetadata(); err != nil {
+			return nil, err
+		}
+	}
 	set, used := &s.Settings, usedModules(out, s.Source)
 	set.Node = set.Node || needsGlobals(out, used)
 	switch set.Listeners = !set.Process && !slices.Contains(out.Exports, "default"); {
@@ -248,7 +253,7 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 	}
 	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(used, mentionedModules(s.Source)...))))
 	set.NativeAwait = slices.Contains(set.Modules, script.AsyncHooks)
-	notes := slices.Concat(b.warnings(built.Warnings), b.substitutes(out), replacements(out), mentionedTrouble(s), b.lostTypes(s))
+	notes := slices.Concat(b.warnings(built.Warnings), b.substitutes(out), replacements(out), mentionedTrouble(s))
 	return &Result{Script: s, Notes: notes}, nil
 }
 

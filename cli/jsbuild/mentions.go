@@ -69,12 +69,3 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 	}
 	return notes
 }
-
-// lostTypes returns a note if a package, such as NestJS, reads types that only tsc records.
-func (b *bundler) lostTypes(s *script.Script) []string {
-	if extensionOf(b.entry) != ".ts" || !mentions(s.Source, "design:paramtypes", "design:type") {
-		return nil
-	}
-	return []string{"a package reads the types of decorators, but the bundler ignores emitDecoratorMetadata; " +
-		"if the app relies on that, build it with tsc, and deploy the result"}
-}

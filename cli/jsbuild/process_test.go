@@ -46,15 +46,44 @@ func TestServerWithoutTheSettingGetsAdvice(t *testing.T) {
 
 func TestPackagesThatRunDifferentlyAreNamed(t *testing.T) {
 	notes := strings.Join(build(t, project(t, files{
-		"src/index.ts": prints("import 'sodium'; import '@a/b'; import b from 'bcryptjs'", "b, 'design:paramtypes'"),
+		"src/index.ts": prints("import 'sodium'; import '@a/b'; import b from 'bcryptjs'", "b"),
 
 		"node_modules/sodium/index.js": "require('node-gyp-build')()", "node_modules/node-gyp-build/index.js": "",
 		"node_modules/@a/b/index.js": "require('./b.node')", "node_modules/@a/b/b.node": "\x7fELF",
 		"node_modules/bcryptjs/package.json": `{"version": "3.0.0"}`,
 	})).Notes, "\n")
-	for _, want := range []string{"add-ons of @a/b, sodium;", "bcryptjs gets the node's own", "ignores emitDecoratorMetadata"} {
+	for _, want := range []string{"add-ons of @a/b, sodium;", "bcryptjs gets the node's own"} {
 		if !strings.Contains(notes, want) {
 			t.Errorf("%q is not in\n%s", want, notes)
+		}
+	}
+}
+
+// NestJS validated no input, because it found no types.
+func TestAppThatNeedsTheTypesOfDecoratorsIsRefused(t *testing.T) {
+	t.Parallel()
+	const on = `{"compilerOptions": {"emitDecoratorMetadata": true,}} // of NestJS`
+	const off = `"compilerOptions": {"emitDecoratorMetadata": false}`
+	for _, c := range []struct {
+		config, reader string
+		refused        bool
+	}{
+		{on, "'design:paramtypes'", true}, {on, "1", false}, {"{}", "'design:type'", false},
+		{`{"extends": "./base"}`, "'design:type'", true}, {`{"extends": ["./off.json", "@a/b"]}`, "'design:type'", true},
+		{`{"extends": "./base.json", ` + off + "}", "'design:type'", false},
+		{`{"extends": "./tsconfig.json"}`, "'design:type'", false},
+	} {
+		for _, isProject := range []bool{false, true} {
+			o := project(t, files{
+				"package.json": "{}", "tsconfig.json": c.config, "base.json": on, "off.json": "{" + off + "}",
+				"src/index.ts":                    "import 'reader'",
+				"node_modules/@a/b/tsconfig.json": on, "node_modules/reader/index.js": "console.log(" + c.reader + ")",
+			})
+			o.Settings.Process, o.Settings.Project = true, isProject
+			_, err := jsbuild.Build(t.Context(), o)
+			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "build the app with tsc") {
+				t.Errorf("%+v, as a project: %t: got %v", c, isProject, err)
+			}
 		}
 	}
 }

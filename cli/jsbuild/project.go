@@ -99,6 +99,9 @@ func (b *bundler) checked(built api.BuildResult) (*Result, error) {
 	if len(certain) > 0 {
 		return nil, b.failure(certain)
 	}
+	if err := b.refuseDecoratorMetadata(); err != nil { // without a bundle, any package may read the types
+		return nil, err
+	}
 	return &Result{Script: &script.Script{Settings: b.Settings}, Notes: []string{b.unchecked(built.Errors[0])}}, nil
 }
 
