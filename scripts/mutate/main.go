@@ -80,33 +80,34 @@ func (o *options) choose(patterns []string, out io.Writer) (guards []*guard, err
 	return drawn, nil
 }
 
-// try prints the survivors of one package after the other. Tests that ran at the same time could
-// fail for a port or a timeout, and seem to notice a guard.
+// try runs the tests of one package after the other, and prints the survivors. Tests that ran at
+// the same time could fail for a port or a timeout, and seem to notice a guard.
 func (o *options) try(guards []*guard, out io.Writer) error {
-	noticed := 0
+	var survivors []*guard
 	for rest := guards; len(rest) > 0; {
 		p := rest[0].pkg
-		survivors := slices.DeleteFunc(slices.Clone(rest), func(g *guard) bool { return g.pkg != p })
-		all := len(survivors)
-		rest = rest[all:]
-		for _, dir := range append([]string{p.Dir}, strings.Fields(o.also)...) {
-			var err error
-			if survivors, err = survive(survivors, dir, o.tests); err != nil {
-				return fmt.Errorf("test %s: %w", dir, err)
-			}
+		own := slices.DeleteFunc(slices.Clone(rest), func(g *guard) bool { return g.pkg != p })
+		rest = rest[len(own):]
+		left, err := survive(own, []string{p.Dir}, o.tests)
+		if err != nil {
+			return err
 		}
-		fmt.Fprintf(out, "%s: %d of %d\n", p.ImportPath, all-len(survivors), all)
-		for _, g := range survivors {
-			verdict := "never fires"
-			if g.fired {
-				verdict = "not noticed"
-			}
-			fmt.Fprintf(out, "  %s  %s\n", verdict, g)
-		}
-		noticed += all - len(survivors)
+		fmt.Fprintf(out, "%s: %d of %d\n", p.ImportPath, len(own)-len(left), len(own))
+		survivors = append(survivors, left...)
 	}
-	fmt.Fprintf(out, "the tests notice %d of %d guards\n", noticed, len(guards))
-	if noticed < len(guards) {
+	survivors, err := survive(survivors, strings.Fields(o.also), o.tests)
+	if err != nil {
+		return err
+	}
+	for _, g := range survivors {
+		verdict := "never fires"
+		if g.fired {
+			verdict = "not noticed"
+		}
+		fmt.Fprintf(out, "  %s  %s\n", verdict, g)
+	}
+	fmt.Fprintf(out, "the tests notice %d of %d guards\n", len(guards)-len(survivors), len(guards))
+	if len(survivors) > 0 {
 		return errSurvivors
 	}
 	return nil

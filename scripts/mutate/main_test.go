@@ -49,10 +49,12 @@ the tests notice 3 of 12 guards
 
 func TestTestsOfAnotherPackageCanNotice(t *testing.T) {
 	enterShop(t)
-	var out strings.Builder
-	err := run([]string{"-only", "count > 0|inStock", "-also", "./till", "."}, &out)
-	if err != nil || !strings.HasSuffix(out.String(), "the tests notice 2 of 2 guards\n") {
-		t.Errorf("got %v after:\n%s", err, &out)
+	for _, other := range []string{"./till", "./kiosk"} { // the second one builds and runs a program
+		var out strings.Builder
+		err := run([]string{"-only", "count > 0|inStock", "-also", other, "."}, &out)
+		if err != nil || !strings.HasSuffix(out.String(), "the tests notice 2 of 2 guards\n") {
+			t.Errorf("with %s, got %v after:\n%s", other, err, &out)
+		}
 	}
 }
 

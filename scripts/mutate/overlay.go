@@ -19,21 +19,26 @@ var (
 	notCalled   = wrapper{"mutateCall(%q, func() error { return ", " })"}
 )
 
-// offVariable is the environment variable with the mark of the guard that is off.
-const offVariable = "MUTATE_OFF"
+// The switches use two files in the overlay's directory, because tests start programs without their
+// own variables and output.
+const (
+	offFile = "off" // has the mark of the guard that is off
+	logFile = "log" // gets the marks of the guards that fire, between the output of the tests
+)
 
-// switches is added to the package. While no guard is off, each prints its mark when it fires.
-// print needs no memory, which some tests count.
+// switches is added to each package, with the paths of those files. While no guard is off, each
+// logs its mark when it fires. That needs no memory, which some tests count.
 const switches = `
 import "os"
 
-var mutateOff = os.Getenv("` + offVariable + `")
+var mutateOff, _ = os.ReadFile(%q)
+var mutateLog, _ = os.OpenFile(%q, os.O_WRONLY|os.O_APPEND, 0)
 
 func mutateIsOff(mark string) bool {
-	if mutateOff == "" {
-		print(mark)
+	if len(mutateOff) == 0 {
+		mutateLog.WriteString(mark)
 	}
-	return mark == mutateOff
+	return mark == string(mutateOff)
 }
 
 func mutateBool[B ~bool](mark string, without, with B) B {
@@ -61,7 +66,7 @@ func mutateCall(mark string, call func() error) error {
 // markOf returns the line that stands for the guard at an index.
 func markOf(index int) string { return fmt.Sprintf("%sguard %d\n", frame, index) }
 
-// writeOverlay gives each guard of a package a switch, and returns the file for go test -overlay.
+// writeOverlay gives each guard a switch, and returns the file for go test -overlay.
 func writeOverlay(dir string, guards []*guard) (string, error) {
 	insertions := map[string]map[int]string{} // by file and offset
 	for index, g := range guards {            // outer expressions come first
@@ -74,8 +79,11 @@ func writeOverlay(dir string, guards []*guard) (string, error) {
 			at[part.to] = g.wrapper.after + at[part.to]
 		}
 	}
-	p := guards[0].pkg
-	contents := map[string][]byte{"mutate_switches.go": []byte("package " + p.Name + "\n" + switches)}
+	contents := map[string][]byte{} // by absolute path
+	for _, g := range guards {
+		contents[filepath.Join(g.pkg.Dir, "mutate_switches.go")] = fmt.Appendf(nil, "package %s\n"+switches, g.pkg.Name,
+			filepath.Join(dir, offFile), filepath.Join(dir, logFile))
+	}
 	for file, at := range insertions {
 		source, err := os.ReadFile(file)
 		if err != nil {
@@ -86,12 +94,15 @@ func writeOverlay(dir string, guards []*guard) (string, error) {
 			changed.WriteString(at[offset])
 			changed.WriteByte(b)
 		}
-		contents[filepath.Base(file)] = changed.Bytes()
+		if file, err = filepath.Abs(file); err != nil {
+			return "", err
+		}
+		contents[file] = changed.Bytes()
 	}
 	replace := map[string]string{}
-	for name, content := range contents {
-		replace[filepath.Join(p.Dir, name)] = filepath.Join(dir, name)
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+	for file, content := range contents {
+		replace[file] = filepath.Join(dir, fmt.Sprintf("%d-%s", len(replace), filepath.Base(file)))
+		if err := os.WriteFile(replace[file], content, 0o600); err != nil {
 			return "", err
 		}
 	}

@@ -23,16 +23,16 @@ const slowerBy, leastPatience = 3, 10 * time.Second
 
 // suite holds the tests of one package, built with switches.
 type suite struct {
-	binary, dir, temp string
+	binary, dir, temp, overlay string
 
 	took    map[string]time.Duration   // by test
 	firedIn map[string]map[string]bool // by mark, then by test
 }
 
-// survive returns those guards of one package that the matching tests in dir don't notice.
-func survive(guards []*guard, dir, tests string) (survivors []*guard, err error) {
-	if len(guards) == 0 {
-		return nil, nil
+// survive returns those guards that the matching tests in some directories don't notice.
+func survive(guards []*guard, dirs []string, tests string) (survivors []*guard, err error) {
+	if len(guards) == 0 || len(dirs) == 0 {
+		return guards, nil
 	}
 	temp, err := os.MkdirTemp("", "m") // tests put sockets there, whose paths must be short
 	if err != nil {
@@ -46,27 +46,41 @@ func survive(guards []*guard, dir, tests string) (survivors []*guard, err error)
 	if err != nil {
 		return nil, err
 	}
-	s := &suite{binary: filepath.Join(temp, "mutate.test"), dir: dir, temp: temp}
-	if _, err := output("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", s.binary, dir); err != nil {
-		return nil, err
+	noticed := map[*guard]bool{}
+	for _, dir := range dirs {
+		s := &suite{binary: filepath.Join(temp, "mutate.test"), dir: dir, temp: temp, overlay: overlay}
+		if err := s.try(guards, tests, noticed); err != nil {
+			return nil, fmt.Errorf("test %s: %w", dir, err)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(guards), func(g *guard) bool { return noticed[g] }), nil
+}
+
+// try builds the tests, and adds the guards that they notice to a set.
+func (s *suite) try(guards []*guard, tests string, noticed map[*guard]bool) error {
+	if err := os.RemoveAll(s.binary); err != nil {
+		return err
+	}
+	if _, err := output("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", s.overlay, "-o", s.binary, s.dir); err != nil {
+		return err
 	}
 	if _, err := os.Stat(s.binary); errors.Is(err, fs.ErrNotExist) { // the package has no tests
-		return guards, nil
+		return nil
 	}
 	if err := s.observe(tests); err != nil {
-		return nil, err
+		return err
 	}
 	for index, g := range guards {
-		noticed, err := s.notices(markOf(index))
+		if noticed[g] {
+			continue
+		}
+		failed, err := s.notices(markOf(index))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if !noticed {
-			g.fired = g.fired || s.firedIn[markOf(index)] != nil
-			survivors = append(survivors, g)
-		}
+		noticed[g], g.fired = failed, g.fired || s.firedIn[markOf(index)] != nil
 	}
-	return survivors, nil
+	return nil
 }
 
 // progress matches the lines in which tests begin, pause and end.
@@ -74,7 +88,11 @@ var progress = regexp.MustCompile(`^(?:===|---) (RUN|CONT|PAUSE|PASS|SKIP|FAIL):
 
 // observe runs the matching tests with all guards, and records which tests ran when a guard fired.
 func (s *suite) observe(tests string) error {
-	out, err := s.command("", "-test.v=test2json", "-test.timeout=30m", "-test.run="+tests).CombinedOutput()
+	ended := s.run("", "-test.v=test2json", "-test.timeout=30m", "-test.run="+tests)
+	out, err := os.ReadFile(filepath.Join(s.temp, logFile))
+	if err != nil {
+		return errors.Join(ended, err)
+	}
 	s.took, s.firedIn = map[string]time.Duration{}, map[string]map[string]bool{}
 	running := map[string]bool{}
 	var failed []string
@@ -104,8 +122,8 @@ func (s *suite) observe(tests string) error {
 			delete(running, test)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("the tests fail even with all guards: %w %v\n%s", err, failed, out[max(0, len(out)-2000):])
+	if ended != nil {
+		return fmt.Errorf("the tests fail even with all guards: %w %v\n%s", ended, failed, out[max(0, len(out)-2000):])
 	}
 	return nil
 }
@@ -122,7 +140,7 @@ func (s *suite) notices(mark string) (bool, error) {
 		for _, test := range batch {
 			patience += slowerBy * s.took[test]
 		}
-		err := s.command(mark, "-test.failfast", "-test.timeout="+patience.String(), "-test.run=^("+strings.Join(batch, "|")+")$").Run()
+		err := s.run(mark, "-test.failfast", "-test.timeout="+patience.String(), "-test.run=^("+strings.Join(batch, "|")+")$")
 		if _, failed := errors.AsType[*exec.ExitError](err); failed {
 			return true, nil
 		}
@@ -133,11 +151,19 @@ func (s *suite) notices(mark string) (bool, error) {
 	return false, nil
 }
 
-// command runs tests so that a crash or a failed property leaves no files behind.
-func (s *suite) command(off string, flags ...string) *exec.Cmd {
+// run runs tests without a guard, so that a crash or a failed property leaves no files behind.
+func (s *suite) run(off string, flags ...string) error {
+	if err := os.WriteFile(filepath.Join(s.temp, offFile), []byte(off), 0o600); err != nil {
+		return err
+	}
+	log, err := os.OpenFile(filepath.Join(s.temp, logFile), os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
 	cmd := exec.Command(s.binary, flags...) //nolint:gosec // the tests that were just built
-	cmd.Dir = s.dir
-	cmd.Env = append(cmd.Environ(), offVariable+"="+off, "TMPDIR="+s.temp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s",
-		"GOFLAGS=-trimpath") // tests build guests, which are other modules and must not get our go.mod
-	return cmd
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	// Tests build our binary, which needs the switches, and guests, which must not get our go.mod.
+	cmd.Env = append(cmd.Environ(), "TMPDIR="+s.temp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s",
+		"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -overlay="+s.overlay)
+	return errors.Join(cmd.Run(), log.Close())
 }
