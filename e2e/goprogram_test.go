@@ -43,7 +43,7 @@ func TestOrdinaryGoServerRunsInAPool(t *testing.T) {
 	text := fmt.Sprintf(`app: shop
 components:
   seed: {module: %q, release-step: true, capability: {%s}}
-  web: {module: %q, process: false, http: /,
+  web: {module: %q, process: false, http: /, env: {TZ: Asia/Tokyo},
     capability: {%[2]s, http: [http:request, "http:domain:%[4]s"], tcp: ["tcp:connect:%[4]s"]}}
 `, seed, sql, server, address)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -59,6 +59,7 @@ components:
 	})
 	for _, step := range []struct{ path, want string }{
 		{"/zone?q=Europe/Berlin", "Europe/Berlin"},
+		{"/stored-time", "1970-01-01 09:00:00+09:00"},
 		{"/mattn?q=seeded", "duplicate"},
 		{"/mattn?q=first", "stored"},
 		{"/mattn?q=second&parent=none", "orphan"},

@@ -27,7 +27,21 @@ const (
 const (
 	timeGlue = `package glue
 
-import _ "time/tzdata" // guests have no /usr/share/zoneinfo
+import (
+	"syscall"
+	"time"
+	_ "time/tzdata" // guests have no /usr/share/zoneinfo
+)
+
+// Go ignores TZ on wasip1.
+func init() {
+	name, _ := syscall.Getenv("TZ")
+	if zone, err := time.LoadLocation(name); err != nil {
+		print("wasmatrix: note: the local time is UTC, because of TZ: " + err.Error() + "\n")
+	} else if zone != time.UTC {
+		time.Local = zone
+	}
+}
 `
 	netGlue = `package glue
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
@@ -15,11 +14,6 @@ import (
 // Start runs before the program's packages are initialized.
 func Start(running, due unsafe.Pointer) {
 	network.SetPort()
-	if zone, err := time.LoadLocation(os.Getenv("TZ")); err != nil {
-		remark.Once("the local time is UTC, because of TZ: %s", err)
-	} else if zone != time.UTC {
-		time.Local = zone //nolint:reassign // Go ignores TZ on wasip1
-	}
 	if err := wasmprocess.Start(wasmprocess.Config{Running: running, Due: due, Connected: connected,
 		Terminate: terminate}); err != nil {
 		fmt.Fprintln(os.Stderr, "wasmatrix:", err)

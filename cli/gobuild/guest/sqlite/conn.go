@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
@@ -28,8 +27,10 @@ type wholeConn interface {
 type Conn struct {
 	wholeConn
 
-	driver   Driver
-	settings Settings
+	driver     Driver
+	settings   Settings
+	address    string // for package wasmsql
+	knowsTimes bool   // settings.WriteTime suits the database
 
 	// Only a process uses these fields.
 	path     string            // of the file; empty for a database in memory
@@ -68,7 +69,7 @@ func (c *Conn) Query(query string, args []driver.Value) (driver.Rows, error) {
 // ExecContext implements [driver.ExecerContext].
 func (c *Conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
 	if Locate == nil {
-		args, err := c.argumentsInPool(query, args)
+		args, err := c.argumentsInPool(ctx, query, args)
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +93,7 @@ func (c *Conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 		return c.wholeConn.QueryContext(ctx, query, args)
 	}
 	if Locate == nil {
-		args, err := c.argumentsInPool(query, args)
+		args, err := c.argumentsInPool(ctx, query, args)
 		if err != nil {
 			return nil, err
 		}
@@ -119,17 +120,11 @@ func (c *Conn) value(ctx context.Context, query string, args ...driver.NamedValu
 	return row[0], c.driver.translate(err)
 }
 
-func (c *Conn) writeTimes(args []driver.NamedValue) {
-	for n, arg := range args {
-		if t, ok := arg.Value.(time.Time); ok && c.settings.WriteTime != nil {
-			args[n].Value = c.settings.WriteTime(t)
-		}
-	}
-}
-
 // argumentsInPool returns the arguments for a node, which binds them as for our SDK.
-func (c *Conn) argumentsInPool(query string, args []driver.NamedValue) ([]driver.NamedValue, error) {
-	c.writeTimes(args)
+func (c *Conn) argumentsInPool(ctx context.Context, query string, args []driver.NamedValue) ([]driver.NamedValue, error) {
+	if err := c.writeTimes(ctx, args); err != nil {
+		return nil, err
+	}
 	if len(args) > 1 && !c.driver.Rules.BindsNumbers && strings.Contains(query, "$") &&
 		slices.ContainsFunc(split(query), func(s Statement) bool { return s.renumbered }) {
 		return nil, errors.New("in a pool, $2 is always the second argument, but this driver numbers such parameters as they appear; " +

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 )
 
 // Settings are what a data source name asks for.
@@ -25,7 +23,7 @@ type Settings struct {
 	Finish func(driver.Value) driver.Value
 	// Zone is that of the times that are read, or nil for the stored one.
 	Zone *time.Location
-	// ChoosesTimes is set if an option says how times are written. A pool follows only that.
+	// ChoosesTimes is set if an option says how times are written.
 	ChoosesTimes bool
 
 	pragmas []string
@@ -68,28 +66,20 @@ func (c *Conn) prepare(ctx context.Context) error {
 		text += "PRAGMA " + pragma + ";"
 	}
 	if Locate == nil {
-		if s.Read = nil; !s.ChoosesTimes {
-			s.WriteTime = nil
-		}
+		s.Read = nil
 	}
-	if s.WriteTime == nil { // without a query, a guest can still be warmed
+	if Locate == nil && !s.ChoosesTimes { // without a query, a guest can still be warmed
 		if _, err := c.wholeConn.ExecContext(ctx, text, nil); err != nil {
 			return fmt.Errorf("apply the options of the database: %w", c.driver.translate(err))
 		}
 		return nil
 	}
-	recorded, err := c.value(ctx, text+"SELECT count(*) FROM sqlite_schema WHERE name = 'wasmatrix_times'")
-	switch {
-	case err != nil:
+	record, err := c.value(ctx, text+selectRecord)
+	if err == nil {
+		err = c.chooseTimes(ctx, c, record)
+	}
+	if err != nil {
 		return fmt.Errorf("apply the options of the database: %w", err)
-	case recorded == int64(0):
-	case Locate == nil:
-		s.WriteTime = nil
-		remark.Once("the options for writing times are ignored, because the database has times in the format of its view " +
-			"wasmatrix_times; convert them, and drop that view")
-	default:
-		remark.Once("a pool has written times in the format of the view wasmatrix_times, and this process writes them as its " +
-			"driver does; convert the old ones if statements compare them, and drop that view")
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (d Driver) Open(name string) (*Conn, error) {
 	if err != nil {
 		return nil, needsGrant(err)
 	}
-	c.wholeConn = opened.(wholeConn)
+	c.wholeConn, c.address = opened.(wholeConn), address
 	if path, _ := pathOf(file); !strings.HasPrefix(address, inMemory) {
 		c.path, _ = absolute(path) // addressOf has checked that for a process
 	}

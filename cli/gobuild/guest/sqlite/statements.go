@@ -80,7 +80,9 @@ func (c *Conn) query(ctx context.Context, all []Statement, args []driver.NamedVa
 // bind returns the text of statements, and one value for each of their parameters. If a statement
 // lacks an argument, those before it run, as they do with the real drivers.
 func (c *Conn) bind(ctx context.Context, all []Statement, args []driver.NamedValue) (string, []driver.NamedValue, error) {
-	c.writeTimes(args)
+	if err := c.writeTimes(ctx, args); err != nil {
+		return "", nil, err
+	}
 	if len(all) == 1 && !all[0].HasNames() && all[0].Parameters == len(args) &&
 		!slices.ContainsFunc(args, func(arg driver.NamedValue) bool { return arg.Name != "" }) {
 		return all[0].text, args, nil

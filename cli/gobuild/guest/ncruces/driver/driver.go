@@ -35,6 +35,7 @@ func (*SQLite) Open(dataSource string) (driver.Conn, error) {
 
 func configure(options url.Values, s *sqlite.Settings) error {
 	format, fromNumber := options.Get("_timefmt"), anyUnit
+	s.ChoosesTimes = format != "" && format != "auto" && format != "rfc3339"
 	switch toNumber, from := sqlite.Unit(strings.TrimPrefix(format, "unixepoch")); {
 	case format == "" || format == "auto" || format == "rfc3339":
 		s.WriteTime = func(t time.Time) driver.Value { return t.Format(time.RFC3339Nano) }
@@ -49,7 +50,6 @@ func configure(options url.Values, s *sqlite.Settings) error {
 		return fmt.Errorf("_timefmt=%s: wasmatrix has auto, rfc3339, sqlite, unixepoch with _milli, _micro or _nano, "+
 			"and in a process layouts with a year", format)
 	}
-	s.ChoosesTimes = format != ""
 	s.Read = func(stored driver.Value, declared string) driver.Value { return read(stored, declared, fromNumber) }
 	return nil
 }

@@ -51,6 +51,10 @@ func routes() http.Handler {
 		return fmt.Sprint(r.Context().Value(key{}), " ", visits > 1), nil
 	})
 	handle("/zone", func(_ *http.Request, name string) (any, error) { return time.LoadLocation(name) })
+	handle("/stored-time", func(*http.Request, string) (text any, _ error) {
+		err := store.Mattn.QueryRow("SELECT ?", time.Unix(0, 0)).Scan(&text)
+		return text, err
+	})
 	handle("/mattn", func(r *http.Request, title string) (any, error) {
 		_, err := store.Mattn.Exec("INSERT INTO posts VALUES (?, nullif(?, ''))", title, r.FormValue("parent"), "surplus")
 		return store.Describe(err), nil

@@ -1,0 +1,160 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
+	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
+)
+
+// SQLite compares times as text, so the rows of a database need one format, whichever kind of guest
+// writes them. That is the format of the real driver, unless our SDK or a pool of version 0.7 has
+// recorded another one in the view wasmatrix_times. See docs/internals/decisions/020-times.md.
+
+// selectRecord returns the version of the schema and the SQL of that view, or NULL.
+const selectRecord = "SELECT (SELECT schema_version || ' ' || sql FROM pragma_schema_version, main.sqlite_schema " +
+	"WHERE name = 'wasmatrix_times')"
+
+// recordedFormats has the formats of package wasmsql. pattern is for GLOB.
+var recordedFormats = map[string]struct{ layout, pattern string }{
+	"sqlite":  {time.DateTime + ".999999999", "????-??-?? ??:??:??"},
+	"offset":  {time.DateTime + ".999999999-07:00", "????-??-?? ??:??:??*+00:00"},
+	"rfc3339": {"2006-01-02T15:04:05.000000000Z07:00", "????-??-??T??:??:??.?????????Z"},
+}
+
+// example shows how a connection writes times.
+func example() time.Time { return time.Unix(0, 5e8) }
+
+// writeTimes converts the times among the arguments of a statement.
+func (c *Conn) writeTimes(ctx context.Context, args []driver.NamedValue) error {
+	for n, arg := range args {
+		t, ok := arg.Value.(time.Time)
+		if !ok {
+			continue
+		}
+		if !c.knowsTimes {
+			if err := c.chooseTimesLate(ctx); err != nil {
+				return err
+			}
+		}
+		if c.settings.WriteTime != nil {
+			args[n].Value = c.settings.WriteTime(t)
+		}
+	}
+	return nil
+}
+
+// chooseTimesLate is for a pool, whose guests can't be warmed after a query. It asks on another
+// connection, because after a plain BEGIN, a read could make the first write fail.
+func (c *Conn) chooseTimesLate(ctx context.Context) error {
+	opened, err := wasmsql.Driver{}.Open(c.address)
+	if err != nil {
+		return needsGrant(err)
+	}
+	reader := &Conn{wholeConn: opened.(wholeConn), driver: c.driver}
+	record, err := reader.value(ctx, selectRecord)
+	if err == nil {
+		err = c.chooseTimes(ctx, reader, record)
+	}
+	if err := errors.Join(err, reader.Close()); err != nil {
+		c.knowsTimes = false
+		return fmt.Errorf("find the format of the database's times: %w", err)
+	}
+	return nil
+}
+
+// keepsOwnTimes has the results of [Conn.keepsOwn], by database, driver and record.
+var keepsOwnTimes sync.Map
+
+// chooseTimes sets how the connection writes times, given the result of selectRecord.
+func (c *Conn) chooseTimes(ctx context.Context, reader *Conn, result driver.Value) error {
+	s := &c.settings
+	c.knowsTimes = true
+	record, ok := result.(string)
+	if !ok {
+		return nil
+	}
+	_, name, _ := strings.Cut(record, "'")
+	name, _, _ = strings.Cut(name, "'")
+	format, ok := recordedFormats[name]
+	if !ok {
+		return errors.New("the view wasmatrix_times names no format that this program knows; build it with a later wasmatrix")
+	}
+	recorded := func(t time.Time) driver.Value { return t.UTC().Format(format.layout) }
+	if s.ChoosesTimes {
+		if own := s.WriteTime(example()); own != recorded(example()) {
+			return fmt.Errorf("the options write times like %v, but the view wasmatrix_times says that the rows have times like %v; "+
+				"remove the options for times, or convert the rows and run DROP VIEW wasmatrix_times", own, recorded(example()))
+		}
+		return nil
+	}
+	key := [...]string{c.address, c.driver.Name, patternOf(s.WriteTime), record}
+	keeps, known := keepsOwnTimes.Load(key)
+	if !known {
+		var err error
+		if keeps, err = reader.keepsOwn(ctx, patternOf(s.WriteTime), format.pattern); err != nil {
+			return err
+		}
+		keepsOwnTimes.Store(key, keeps)
+	}
+	switch {
+	case keeps.(bool):
+	case Locate == nil:
+		s.WriteTime = nil // the SDK follows the view, and notices a conversion
+	default:
+		s.WriteTime = recorded
+	}
+	return nil
+}
+
+// patternOf returns the pattern for the times that a driver writes without options.
+func patternOf(write func(time.Time) driver.Value) string {
+	switch text := fmt.Sprint(write(example().UTC())); {
+	case strings.HasSuffix(text, "Z"):
+		return "????-??-??T??:??:??*"
+	case strings.HasSuffix(text, "UTC"):
+		return "????-??-?? ??:??:??* [+-]???? *"
+	}
+	return "????-??-?? ??:??:??*[+-]??:??"
+}
+
+// keepsOwn reports whether the rows have the driver's own format in spite of the view. A cron job
+// of version 0.7 has created the view beside a process, for example.
+func (c *Conn) keepsOwn(ctx context.Context, own, recorded string) (bool, error) {
+	isOwn := "v GLOB '" + own + "' AND v NOT GLOB '" + recorded + "'"
+	hasOwn, err := c.anyColumn(ctx, "min("+isOwn+")") // one visitor's text must not decide
+	if err != nil || !hasOwn {
+		return false, err
+	}
+	isRecorded := "v GLOB '" + recorded + "'"
+	if !strings.ContainsAny(recorded, "+Z") { // only a fraction tells such a time from CURRENT_TIMESTAMP
+		isRecorded = "v GLOB '" + recorded + ".*' AND substr(v, 21) NOT GLOB '*[^0-9]*'"
+	}
+	mixed, err := c.anyColumn(ctx, "min("+isRecorded+")")
+	if mixed { // each kind of guest goes on as in version 0.7; an error would end an app at its next restart
+		remark.Once("the database has times in the formats of the program's driver and of the view wasmatrix_times, " +
+			"which may compare wrongly; convert them as docs/reference/go.md says")
+	}
+	return !mixed || Locate != nil, err
+}
+
+// anyColumn reports whether an aggregate of v is true for the ten newest values of some column.
+func (c *Conn) anyColumn(ctx context.Context, aggregate string) (bool, error) {
+	cases, err := c.value(ctx, `SELECT group_concat(format(
+		' WHEN (SELECT %s FROM (SELECT "%w" AS v FROM main."%w" %s LIMIT 10)) THEN 1',
+		?, c.name, t.name, iif(t.wr, '', 'ORDER BY _rowid_ DESC')), '')
+		FROM pragma_table_list t CROSS JOIN pragma_table_info(t.name, 'main') c
+		WHERE t.schema = 'main' AND t.type = 'table' AND t.name NOT GLOB 'sqlite_*' AND t.name NOT GLOB 'wasmatrix_*'`,
+		driver.NamedValue{Ordinal: 1, Value: aggregate})
+	if err != nil || cases == nil {
+		return false, err
+	}
+	found, err := c.value(ctx, fmt.Sprint("SELECT CASE", cases, " END"))
+	return found != nil, err
+}
