@@ -171,7 +171,7 @@ func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 }
 
 // formerPools names the Go servers that would become processes although the app file doesn't say
-// so. Those have one copy, write times in another format, and keep their SQLite files apart.
+// so. Those have one copy, and keep their SQLite files apart.
 func (r *Resolved) formerPools() (problems appfile.Problems) {
 	for _, c := range r.autoProcesses {
 		if slices.ContainsFunc(r.deployed().GetComponents(), func(was *pb.Component) bool {

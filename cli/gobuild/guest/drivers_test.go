@@ -60,6 +60,9 @@ func TestPoolFailsInsteadOfGivingAnotherResult(t *testing.T) {
 	for _, c := range []struct{ driver, name, want string }{
 		{"sqlite3", "app.db", "write ?2"},
 		{"sqlite", "app.db?_time_format=other", "_time_format=other"},
+		{"sqlite", "app.db?_auth&_auth_user=admin&_auth_pass=secret", "the option _auth;"},
+		{"sqlite3", "file:app.db?vfs=adiantum", "the option vfs;"},
+		{"sqlite", "app.db?_foreign_keys=maybe", "invalid _foreign_keys"},
 	} {
 		db, err := sql.Open(c.driver, c.name)
 		if err == nil {
@@ -68,6 +71,26 @@ func TestPoolFailsInsteadOfGivingAnotherResult(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+// A pool ignored these options, without a word.
+func TestPoolFollowsTheOptionsThatProtectData(t *testing.T) {
+	wasmatrixtest.Start(t, wasmatrixtest.Config{Grants: []string{"sql=sql:read,sql:write"}})
+	for options, c := range map[string]struct{ text, want string }{
+		"immutable=1":                         {"CREATE TABLE t (v)", "readonly"},
+		"_defensive=1":                        {"PRAGMA schema_version = 7", "schema_version"},
+		"_dqs=0":                              {`SELECT "misspelled"`, "no such column"},
+		"_journal_mode=wal&_auto_vacuum=full": {"SELECT nothing_else", "no such column"},
+	} {
+		db, err := sql.Open("sqlite", "file:app.db?"+options)
+		if err == nil {
+			_, err = db.Exec(c.text)
+			err = errors.Join(err, db.Close())
+		}
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", options, err, c.want)
 		}
 	}
 }

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"database/sql/driver"
 	"fmt"
-	"maps"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,9 +31,6 @@ type times struct {
 }
 
 func configure(options url.Values, s *sqlite.Settings) (err error) {
-	known := rules().Options
-	options = maps.Clone(options) // a pool still has all of them
-	maps.DeleteFunc(options, func(option string, _ []string) bool { return !slices.Contains(known, option) })
 	format, unit, zone := options.Get("_time_format"), options.Get("_time_integer_format"), options.Get("_timezone")
 	o := &times{layout: written[format], fromNumber: sqlite.Unix}
 	if format == "" && isFork {

@@ -16,7 +16,11 @@ var (
 	// uriOptions are SQLite's own, which count only after "file:".
 	uriOptions = []string{"mode", "cache", "immutable"}
 	// protections are the options without which a database would be open to more people.
-	protections = []string{"_auth", "_auth_user", "_key", "_pragma_key", "key", "hexkey", "textkey"}
+	protections = []string{"_auth", "_auth_user"}
+	// poolOptions count in a pool with any driver. Apps have them for their constraints.
+	poolOptions = []string{
+		"_case_sensitive_like", "_foreign_keys", "_ignore_check_constraints", "_query_only", "_recursive_triggers", "mode",
+	}
 )
 
 // aliases has the short names of options. A short name overrides the long one.
@@ -65,11 +69,20 @@ func (d Driver) defaults() []string {
 	return []string{"foreign_keys = 0", "lenient_syntax = 1", preset + d.Name} // voters up to version 0.6 ignore presets
 }
 
-// readOfProcess takes the options of a process's database, and removes the unsupported ones.
-func (s *Settings) readOfProcess(d Driver, file string, options url.Values) error {
-	s.Rules = *d.Rules
+// read takes the options of a database, and removes the unsupported ones.
+func (s *Settings) read(d Driver, file string, options url.Values) error {
+	if err := refuseEncryption(options); err != nil {
+		return err
+	}
+	s.pragmas = d.defaults()
+	supported := d.Rules.Options
+	if Locate == nil {
+		supported = slices.Concat(supported, poolOptions)
+	} else {
+		s.Rules = *d.Rules
+	}
 	for short, long := range aliases {
-		if options.Has(short) && slices.Contains(s.Options, long) {
+		if options.Has(short) && slices.Contains(supported, long) {
 			options.Del(long)
 		}
 	}
@@ -80,7 +93,7 @@ func (s *Settings) readOfProcess(d Driver, file string, options url.Values) erro
 		case name == "vfs" && (value == "" || value == "memdb" || value == "os" || strings.HasPrefix(value, "unix")):
 		case name == "vfs", slices.Contains(protections, name):
 			return fmt.Errorf("replicated databases don't have the option %s; remove it", option)
-		case !slices.Contains(s.Options, name) && (!slices.Contains(uriOptions, name) || !strings.HasPrefix(file, "file:")):
+		case !slices.Contains(supported, name) && (!slices.Contains(uriOptions, name) || !strings.HasPrefix(file, "file:")):
 			remark.Once("the option %s of the database %s has no effect", option, file)
 			options.Del(option)
 		case value == "" || known.values == "":

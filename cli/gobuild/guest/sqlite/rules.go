@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Rules describes how a real driver treats statements. Only a process follows them.
+// Rules describes how a real driver treats statements. A pool follows only Options.
 type Rules struct {
 	// Options has the supported options of a data source name, besides those of SQLite's URIs.
 	Options []string

@@ -4,9 +4,6 @@ import (
 	"context"
 	"database/sql/driver"
 	"fmt"
-	"maps"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 )
@@ -28,34 +25,6 @@ type Settings struct {
 
 	pragmas []string
 	lock    string // the option _txlock
-}
-
-// switches are the options that a pool follows, with their pragmas.
-var switches = map[string]string{
-	"_foreign_keys": "foreign_keys", "_fk": "foreign_keys",
-	"_recursive_triggers": "recursive_triggers", "_rt": "recursive_triggers",
-	"_case_sensitive_like": "case_sensitive_like", "_cslike": "case_sensitive_like",
-	"_ignore_check_constraints": "ignore_check_constraints", "_query_only": "query_only",
-}
-
-func (s *Settings) read(d Driver, file string, options url.Values) error {
-	if err := refuseEncryption(options); err != nil {
-		return err
-	}
-	s.pragmas = d.defaults()
-	if Locate != nil {
-		return s.readOfProcess(d, file, options)
-	}
-	for _, option := range slices.Sorted(maps.Keys(switches)) {
-		if value := options.Get(option); value != "" {
-			s.pragmas = append(s.pragmas, switches[option]+" = '"+strings.ReplaceAll(value, "'", "''")+"'")
-		}
-	}
-	s.pragmas = append(s.pragmas, options["_pragma"]...)
-	if options.Get("mode") == "ro" {
-		s.pragmas = append(s.pragmas, "query_only = 1")
-	}
-	return d.Configure(options, s)
 }
 
 // prepare applies the settings to a new connection.
