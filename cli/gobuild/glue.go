@@ -66,13 +66,14 @@ func init() { http.WasmatrixRoundTrip = client.RoundTrip }
 	serverGlue = `package glue
 
 import (
+	"crypto/tls"
 	"net/http"
 
 	"` + guestPath + `/server"
 )
 
 func init() {
-	http.WasmatrixServe = server.Serve
+	http.WasmatrixServe, tls.WasmatrixListener = server.Serve, server.Secure
 	server.Prepare()
 }
 `

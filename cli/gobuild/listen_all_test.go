@@ -21,7 +21,7 @@ import (
 // listensAsTold starts a server for each argument. Each answers with its address.
 const listensAsTold = `package main
 
-import ("net"; "net/http"; "net/netip"; "os"; "strings"; "time")
+import ("crypto/tls"; "net"; "net/http"; "net/netip"; "os"; "strings"; "time")
 
 func main() {
 	for _, word := range os.Args[1:] {
@@ -32,6 +32,9 @@ func main() {
 		var l net.Listener
 		if address, ok := strings.CutPrefix(word, "typed="); ok {
 			l, _ = net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)))
+		} else if address, ok := strings.CutPrefix(word, "mutual="); ok {
+			l, _ = net.Listen("tcp", address)
+			l = struct{ net.Listener }{tls.NewListener(l, &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert})}
 		} else {
 			l, _ = net.Listen("tcp", word)
 		}
@@ -121,7 +124,12 @@ func TestVisitorsOfAProcessReachItsPublicServer(t *testing.T) {
 func TestVisitorsOfAPoolReachItsPublicServer(t *testing.T) {
 	t.Parallel()
 	engine, module := compileServers(t, Server)
-	for _, c := range listenerCases {
+	// A server that requires certificates of its clients answered everybody.
+	for _, c := range append([][2]string{{"mutual=:3000", ""}, {"mutual=127.0.0.1:9090 :3000", ":3000"}}, listenerCases...) {
+		why := unclear
+		if strings.HasPrefix(c[0], "mutual") {
+			why = "sets ClientAuth"
+		}
 		var output bytes.Buffer
 		w := httptest.NewRecorder()
 		guest, err := engine.Instantiate(t.Context(), module, runtime.Spec{
@@ -132,7 +140,7 @@ func TestVisitorsOfAPoolReachItsPublicServer(t *testing.T) {
 			t.Fatal(err)
 		}
 		exit := guest.Run(t.Context())
-		if w.Body.String() != c[1] || strings.Contains(output.String(), unclear) != (c[1] == "") {
+		if w.Body.String() != c[1] || strings.Contains(output.String(), why) != (c[1] == "") {
 			t.Errorf("%s: got %q and %+v, want %q\n%s", c[0], w.Body, exit, c[1], &output)
 		}
 	}

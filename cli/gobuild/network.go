@@ -16,8 +16,6 @@ var networkHooks = []hook{
 	{"net", "fakeNetFD", "writeTo", "if err := $0.wasmatrixDeliverable($2); err != nil { return 0, err }", ""},
 	// If an address is in use, Go would close the descriptor 0, which such a socket never had.
 	{"net", "netFD", "Close", "if $0.fakeNetFD == nil && $0.pfd.Sysfd == 0 { return nil }", ""},
-	{"net", "Resolver", "lookupIP", "$0.wasmatrixCheck()", ""},
-	{"net", "Resolver", "lookupHost", "$0.wasmatrixCheck()", ""},
 	{ // WASI can't create the file of a socket. An empty file with a certain time stands for it.
 		"os", "", "fillFileStatFromSys",
 		"if s := &$1.sys; s.Mtime == WasmatrixSocketTime*1e9 && s.Size == 0 && s.Filetype == syscall.FILETYPE_REGULAR_FILE " +

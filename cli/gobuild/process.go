@@ -72,9 +72,10 @@ func delegate(method, statement string) hook {
 	return hook{"net", "netFD", method, "if c := $0.wasmatrix; c != nil { " + statement + " }", ""}
 }
 
-// lookupHook replaces the result of a method of Go's resolver.
+// lookupHook replaces the result of a method of Go's resolver, unless that has a name server of
+// its own.
 func lookupHook(method, result string) hook {
-	return hook{"net", "Resolver", method, "if WasmatrixLookup != nil { return " + result + " }", ""}
+	return hook{"net", "Resolver", method, "if WasmatrixLookup != nil && $0.wasmatrixAsksHost($1) { return " + result + " }", ""}
 }
 
 // socketOptions succeed without an effect. The node has the sockets, and keeps them alive.

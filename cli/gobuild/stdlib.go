@@ -49,12 +49,16 @@ var hooks = []hook{
 		"var WasmatrixDial func(context.Context, *Dialer, string, string) (Conn, error)",
 	},
 	{ // The node looks up a host when a guest connects to it, but pgx first does so itself.
-		"net", "Resolver", "LookupHost", `if $2 != "" { return []string{$2}, nil }`, "",
+		"net", "Resolver", "LookupHost", `if $2 != "" && ($0 == nil || $0.Dial == nil) { return []string{$2}, nil }`, "",
 	},
 	{
 		"net/http", "Server", "Serve",
 		"if WasmatrixServe != nil { WasmatrixServe($0, $1) }",
 		"var WasmatrixServe func(*Server, net.Listener)",
+	},
+	{
+		"crypto/tls", "", "NewListener", "if WasmatrixListener != nil { WasmatrixListener($1, $2) }",
+		"var WasmatrixListener func(net.Listener, *Config)",
 	},
 	{ // Guests get no signals. Go would wait for them in a busy loop, and never look at sockets again.
 		"os/signal", "", "Notify", "if $1 != nil { return }", "",

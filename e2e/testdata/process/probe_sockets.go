@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -71,6 +76,19 @@ func init() {
 			return "TCP: " + cause(err)
 		}
 		return cause(errOf(net.ListenPacket("udp", c.LocalAddr().String())))
+	})
+	same("dns-own-server", func() string {
+		var asked atomic.Bool
+		refusing := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+			asked.Store(true)
+			return nil, errors.New("no name server")
+		}}
+		_, err := refusing.LookupTXT(context.Background(), "shop.test.")
+		return say(asked.Load(), strings.HasSuffix(say(err), "no name server"))
+	})
+	same("dns-server-of-the-host", func() string {
+		patient := &net.Resolver{PreferGo: true, Dial: (&net.Dialer{Timeout: time.Minute}).DialContext}
+		return say(slices.Contains(must(patient.LookupHost(context.Background(), "localhost")), "127.0.0.1"))
 	})
 	noUDP := probe{Why: "it is an error", Here: "have no UDP", Log: "nothing is sent to"}
 	differs("udp-dial", noUDP, func() string { return cause(errOf(net.Dial("udp", os.Getenv("PROBE_UDP")))) })

@@ -2,6 +2,7 @@ package net
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -49,6 +50,10 @@ type wasmatrixOwn struct{}
 func wasmatrixSocket(
 	ctx context.Context, to sockaddr, control func(context.Context, string, string, syscall.RawConn) error,
 ) (*netFD, error) {
+	if dialed, ok := ctx.Value(wasmatrixTrial{}).(*atomic.Value); ok {
+		dialed.Store(to.String())
+		return nil, errCanceled
+	}
 	at, ok := to.(*TCPAddr)
 	if !ok {
 		return nil, wasmatrixNoUDP(to)
@@ -82,6 +87,23 @@ func wasmatrixCause(err error) error {
 		return outer.Err
 	}
 	return err
+}
+
+// wasmatrixTrial marks the context of a dial that only shows where it leads.
+type wasmatrixTrial struct{}
+
+// wasmatrixAsksHost reports whether a resolver asks the name servers of its host, for which the
+// node stands in. Some programs set Dial only to add a timeout.
+func (r *Resolver) wasmatrixAsksHost(ctx context.Context) bool {
+	if r == nil || r.Dial == nil {
+		return true
+	}
+	const offered = "127.0.0.53:53"
+	var dialed atomic.Value
+	if c, err := r.Dial(context.WithValue(ctx, wasmatrixTrial{}, &dialed), "udp", offered); err == nil {
+		c.Close()
+	}
+	return dialed.Load() == offered
 }
 
 func wasmatrixHosts(addrs []IPAddr, err error) (hosts []string, _ error) {

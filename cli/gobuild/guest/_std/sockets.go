@@ -108,9 +108,3 @@ func wasmatrixNoUDP(to Addr) error {
 	WasmatrixRemark("guests have no UDP, so nothing is sent to %s; use TCP or HTTP", to)
 	return errors.New("guests of wasmatrix have no UDP")
 }
-
-func (r *Resolver) wasmatrixCheck() {
-	if r != nil && r.Dial != nil {
-		WasmatrixRemark("Resolver.Dial has no effect: the node's name servers answer all lookups")
-	}
-}

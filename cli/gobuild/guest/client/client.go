@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"crypto/tls"
 	"net"
 	"net/http"
 
@@ -20,8 +21,10 @@ func RoundTrip(t *http.Transport, r *http.Request) (*http.Response, error) {
 	if own := network.DialOwn(r.Context(), r.URL.Host); own != nil {
 		return nil, own.Close()
 	}
-	err := askDialer(t, r)
-	if err == nil {
+	direct, err := askDialer(t, r)
+	if err == nil && !direct {
+		return nil, nil
+	} else if err == nil {
 		return provider.RoundTrip(forNode(r))
 	}
 	if r.Body != nil {
@@ -42,18 +45,20 @@ func forNode(r *http.Request) *http.Request {
 	return r
 }
 
-// askDialer returns an error if the transport's own dialer refuses the host of a request.
-func askDialer(t *http.Transport, r *http.Request) error {
+// askDialer reports whether the transport's own dialer would connect to the host of a request. It
+// returns an error if a Control function refuses that.
+func askDialer(t *http.Transport, r *http.Request) (direct bool, _ error) {
 	if t.DialContext == nil {
-		return nil
+		return t.Dial == nil, nil //nolint:staticcheck // programs still set it
 	}
 	var trial network.Trial
-	host, port := r.URL.Hostname(), cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme])
-	conn, err := t.DialContext(network.WithTrial(r.Context(), &trial), "tcp", net.JoinHostPort(host, port))
+	port := cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme])
+	address := net.JoinHostPort(r.URL.Hostname(), port)
+	conn, err := t.DialContext(network.WithTrial(r.Context(), &trial), "tcp", address)
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}
-	return trial.Refusal // its other errors come from what a pool lacks
+	return trial.Address == address, trial.Refusal // the transport's own attempt reports other errors
 }
 
 // needsConnection reports whether a request asks for something that the node's client would ignore.
@@ -74,5 +79,6 @@ func needsConnection(t *http.Transport, r *http.Request) bool {
 	}
 	c := t.TLSClientConfig
 	return c != nil && (c.RootCAs != nil || c.InsecureSkipVerify || c.ServerName != "" || len(c.Certificates) > 0 ||
-		c.GetClientCertificate != nil || c.VerifyPeerCertificate != nil || c.VerifyConnection != nil)
+		c.GetClientCertificate != nil || c.VerifyPeerCertificate != nil || c.VerifyConnection != nil ||
+		c.MinVersion > tls.VersionTLS12 || len(c.CipherSuites) > 0 || c.EncryptedClientHelloConfigList != nil)
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -22,6 +23,10 @@ const HostName = "wasip1"
 var errUnchecked = errors.New("in a pool, the node looks up the host of an HTTP request, " +
 	"so Dialer.Control can't check its address; set `process: true`")
 
+// errOwnResolver stops a connection whose host the node might resolve differently.
+var errOwnResolver = errors.New("in a pool, the node looks up hosts, so Resolver.Dial can't choose a name server; " +
+	"set `process: true`")
+
 // inMemory marks the context of a connection that package net makes itself.
 type inMemory struct{}
 
@@ -37,12 +42,14 @@ func Dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn
 	var err error
 	if unresolved == nil {
 		err = control(ctx, d, at)
+	} else if r := cmp.Or(d.Resolver, net.DefaultResolver); r != nil && r.Dial != nil {
+		err = errOwnResolver
 	}
 	if trial := TrialOf(ctx); trial != nil {
 		if unresolved != nil && (d.Control != nil || d.ControlContext != nil) {
 			err = errUnchecked
 		}
-		trial.Refusal = err
+		trial.Address, trial.Refusal = address, err
 		return nil, ErrTrial
 	}
 	if err != nil {

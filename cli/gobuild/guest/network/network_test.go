@@ -10,6 +10,7 @@ import (
 // A program's guard against forged requests was skipped for host names, with only a note.
 func TestPoolRefusesAHostThatControlCannotCheck(t *testing.T) {
 	guarded := &net.Dialer{Control: func(string, string, syscall.RawConn) error { return nil }}
+	resolving := &net.Dialer{Resolver: &net.Resolver{Dial: new(net.Dialer).DialContext}}
 	for _, c := range []struct {
 		dialer  *net.Dialer
 		address string
@@ -18,6 +19,8 @@ func TestPoolRefusesAHostThatControlCannotCheck(t *testing.T) {
 		{guarded, "shop.test:443", errUnchecked},
 		{guarded, "192.0.2.1:443", nil},
 		{new(net.Dialer), "shop.test:443", nil},
+		{resolving, "shop.test:443", errOwnResolver},
+		{resolving, "192.0.2.1:443", nil},
 	} {
 		var trial Trial
 		_, err := Dial(WithTrial(t.Context(), &trial), c.dialer, "tcp", c.address)

@@ -8,7 +8,9 @@ import (
 // Trial asks a pool's own dialer whether it allows a connection, without opening one. The node
 // then makes the request, so the program needs no permission for TCP.
 type Trial struct {
-	// Refusal is the error of a Control function.
+	// Address is where the dialer would connect. It is empty if it hasn't come that far.
+	Address string
+	// Refusal is the error of a Control function, or says what a pool lacks.
 	Refusal error
 }
 

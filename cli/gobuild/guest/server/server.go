@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -35,6 +36,8 @@ var (
 	servers []*server // the oldest first
 	choice  listeners.Choice
 	current *server // of the choice
+
+	guarded sync.Map // the addresses of the listeners whose handshake may reject a client
 )
 
 // server is an [http.Server] that is serving.
@@ -43,6 +46,8 @@ type server struct {
 
 	at   listeners.Listener
 	base context.Context // has the values that the contexts of its requests get
+
+	checksClients bool // with TLS, which the node does in its place
 }
 
 // reuse is never called. Its export tells the node that guests of this module are reused.
@@ -58,9 +63,17 @@ func Prepare() {
 	wasmhttp.Handle(http.HandlerFunc(serveHTTP))
 }
 
+// Secure is called first by [tls.NewListener].
+func Secure(l net.Listener, c *tls.Config) {
+	if l != nil && c != nil && (c.ClientAuth != tls.NoClientCert || c.VerifyConnection != nil || c.GetConfigForClient != nil) {
+		guarded.Store(l.Addr().String(), true)
+	}
+}
+
 // Serve is called first by [http.Server.Serve].
 func Serve(s *http.Server, l net.Listener) {
 	added := &server{Server: s, at: network.Describe(l.Addr()), base: baseContext(s, l)}
+	_, added.checksClients = guarded.Load(l.Addr().String())
 	mu.Lock()
 	defer mu.Unlock()
 	servers = append(servers, added)
@@ -94,10 +107,15 @@ func baseContext(s *http.Server, l net.Listener) context.Context {
 
 func serveHTTP(w http.ResponseWriter, r *http.Request) {
 	begin.Do(start)
+	s, _ := chosen()
+	if s.checksClients {
+		remark("the server on port %s sets ClientAuth, VerifyConnection or GetConfigForClient, but the node does TLS, "+
+			"and would let all clients in; check them in the handler instead", s.at.Port)
+		os.Exit(1)
+	}
 	if r.Method == http.MethodOptions && r.RequestURI == "*" { // the node asks whether the server starts
 		return
 	}
-	s, _ := chosen()
 	ctx, cancel := context.WithCancel(s.base)
 	defer cancel()
 	handler := s.Handler
