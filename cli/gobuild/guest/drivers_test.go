@@ -54,6 +54,39 @@ func TestEachDriverBindsInItsOwnWay(t *testing.T) {
 	}
 }
 
+// With ncruces's driver, a program took the id of an earlier row for that of an ignored one.
+func TestProcessGetsTheIDsAndColumnsOfTheRealDriver(t *testing.T) {
+	wasmatrixtest.Start(t, wasmatrixtest.Config{Grants: []string{"sql=sql:read,sql:write"}})
+	defer func() { sqlite.Locate = nil }()
+	sqlite.Locate = func(string, bool) (string, error) { return "", nil }
+	db, err := sql.Open("sqlite3", "app.db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	var ids []int64
+	for _, text := range []string{
+		"CREATE TABLE t (v UNIQUE)", "INSERT INTO t VALUES (1)", "INSERT OR IGNORE INTO t VALUES (1)", "UPDATE t SET v = 2",
+		"DELETE FROM t WHERE v = 0; INSERT INTO t VALUES (3)",
+	} {
+		r, err := db.Exec(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id, _ := r.LastInsertId()
+		ids = append(ids, id)
+	}
+	rows, err := db.Query("SELECT $2, $1 + 1", 1, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	names, err := rows.Columns()
+	if got, want := fmt.Sprint(ids, names, err), "[0 1 0 0 2] [$2 $1 + 1] <nil>"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // A pool went on with a note, and then bound other arguments, or wrote times in another format.
 func TestPoolFailsInsteadOfGivingAnotherResult(t *testing.T) {
 	wasmatrixtest.Start(t, wasmatrixtest.Config{Grants: []string{"sql=sql:read,sql:write"}})

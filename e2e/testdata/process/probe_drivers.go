@@ -59,6 +59,11 @@ func init() {
 		}
 		return all
 	}))
+	same("driver-parameter-as-column", withTable("", func(db *sql.DB) string {
+		rows := must(db.Query("SELECT $2, $1 || a, :b FROM t", 1, 2, sql.Named("b", 3)))
+		defer rows.Close()
+		return say(rows.Columns())
+	}))
 	same("driver-options", withTable("?_foreign_keys=0&_fk=1&_cache_size=77&mode=ro&_pragma=query_only(1)", func(db *sql.DB) string {
 		return say(firstValue(db, "PRAGMA foreign_keys"), firstValue(db, "PRAGMA cache_size"),
 			must(sql.Open("sqlite3", ":memory:?_fk=maybe")).Ping() != nil)

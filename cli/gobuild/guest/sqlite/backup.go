@@ -5,11 +5,8 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
-
-	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 )
 
 // vacuumTarget returns the expression after VACUUM INTO, or "" for other statements.
@@ -41,32 +38,27 @@ func (c *Conn) vacuumInto(ctx context.Context, target string, args []driver.Name
 	if !isEmpty(path) {
 		return c.driver.Translate(failed, errors.New("output file already exists"))
 	}
-	read, end := "SELECT wasmatrix_vacuumed(?)", "SELECT wasmatrix_vacuumed(-1)"
-	if _, err = c.value(ctx, "PRAGMA wasmatrix_vacuum"); errors.Is(err, io.EOF) {
-		remark.Once("the copies of VACUUM INTO may contain deleted text, because a voter has version 0.4; upgrade all nodes")
-		read, end = "SELECT wasmatrix_file(?)", "ROLLBACK"
-		_, err = c.value(ctx, "BEGIN; PRAGMA schema_version")
-	}
+	_, err = c.value(ctx, "PRAGMA wasmatrix_vacuum")
 	if err != nil {
 		return err
 	}
 	defer func() {
-		_, failure := c.wholeConn.ExecContext(context.WithoutCancel(ctx), end, nil)
+		_, failure := c.wholeConn.ExecContext(context.WithoutCancel(ctx), "SELECT wasmatrix_vacuumed(-1)", nil)
 		err = errors.Join(err, c.driver.translate(failure))
 	}()
 	file, err := os.Create(path)
 	if err != nil {
 		return c.driver.Translate(cantOpen, err)
 	}
-	if err = errors.Join(c.copyTo(ctx, file, read), file.Sync(), file.Close()); err != nil {
+	if err = errors.Join(c.copyTo(ctx, file), file.Sync(), file.Close()); err != nil {
 		return errors.Join(err, os.Remove(path))
 	}
 	return nil
 }
 
-func (c *Conn) copyTo(ctx context.Context, file *os.File, read string) error {
+func (c *Conn) copyTo(ctx context.Context, file *os.File) error {
 	for at := int64(0); ; {
-		v, err := c.value(ctx, read, driver.NamedValue{Ordinal: 1, Value: at})
+		v, err := c.value(ctx, "SELECT wasmatrix_vacuumed(?)", driver.NamedValue{Ordinal: 1, Value: at})
 		part, _ := v.([]byte)
 		if len(part) == 0 {
 			return err

@@ -4,6 +4,8 @@ import (
 	"database/sql/driver"
 	"math"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -48,11 +50,32 @@ type processRows struct {
 	rows
 
 	conn *Conn
+	all  []Statement
 	text string         // of the query; empty after the first row
 	row  []driver.Value // as it is stored; nil before the first one
 	// ahead is set if the first row was read for the types of its values. err is from that read.
 	ahead bool
 	err   error
+}
+
+// Columns undoes the replacement of parameters in the names of columns.
+func (r *processRows) Columns() []string {
+	names := r.typedRows.Columns()
+	if len(r.all) == 0 || !r.all[len(r.all)-1].renumbered {
+		return names
+	}
+	var pairs []string
+	s := &r.all[len(r.all)-1]
+	for n := s.Parameters; n > 0; n-- { // ?10 before ?1
+		if s.Name(n) != "" {
+			pairs = append(pairs, "?"+strconv.Itoa(n), s.Name(n))
+		}
+	}
+	original, names := strings.NewReplacer(pairs...), slices.Clone(names)
+	for n, name := range names {
+		names[n] = original.Replace(name)
+	}
+	return names
 }
 
 func (r *processRows) Next(to []driver.Value) error {

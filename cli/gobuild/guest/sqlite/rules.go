@@ -19,6 +19,8 @@ type Rules struct {
 	BindsNumbers bool
 	// Inputs returns how many arguments a prepared statement needs, or -1. It may be nil.
 	Inputs func(*Statement) int
+	// ResetsID is set if LastInsertId is 0 after a call that inserts nothing.
+	ResetsID bool
 	// PreparesLate is set if mistakes in a prepared statement show only when it runs.
 	PreparesLate bool
 	// Lock returns the word after BEGIN, given the option _txlock. If it is nil, the option applies.

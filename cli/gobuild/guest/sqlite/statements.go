@@ -35,7 +35,7 @@ func (c *Conn) exec(ctx context.Context, all []Statement, args []driver.NamedVal
 		}
 	}
 	if writes > 1 {
-		return c.execWrites(ctx, text, values)
+		return c.execWrites(ctx, all, text, values)
 	}
 	r, err := c.wholeConn.ExecContext(ctx, text, values)
 	if err != nil {
@@ -45,11 +45,20 @@ func (c *Conn) exec(ctx context.Context, all []Statement, args []driver.NamedVal
 		c.last.changes, _ = r.RowsAffected()
 	}
 	c.last.id, err = r.LastInsertId()
-	return c.last, err
+	return c.resultOf(all), err
+}
+
+// resultOf returns the result of the statements that have just run.
+func (c *Conn) resultOf(all []Statement) result {
+	mayInsert := func(s Statement) bool { return s.changesRows() && s.verb != "UPDATE" && s.verb != "DELETE" }
+	if c.settings.ResetsID && (c.last.changes == 0 || !slices.ContainsFunc(all, mayInsert)) {
+		return result{changes: c.last.changes}
+	}
+	return c.last
 }
 
 // execWrites asks for the changes of the last statement, because the node reports their sum.
-func (c *Conn) execWrites(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
+func (c *Conn) execWrites(ctx context.Context, all []Statement, text string, values []driver.NamedValue) (driver.Result, error) {
 	row := make([]driver.Value, 2)
 	found, err := c.wholeConn.QueryContext(ctx, text+";SELECT changes(), last_insert_rowid()", values)
 	if err == nil {
@@ -60,7 +69,7 @@ func (c *Conn) execWrites(ctx context.Context, text string, values []driver.Name
 	}
 	c.last.changes, _ = row[0].(int64)
 	c.last.id, _ = row[1].(int64)
-	return c.last, nil
+	return c.resultOf(all), nil
 }
 
 // query is like exec, and returns the rows of the last statement.
@@ -74,7 +83,7 @@ func (c *Conn) query(ctx context.Context, all []Statement, args []driver.NamedVa
 	if err != nil {
 		return nil, c.failure(ctx, err)
 	}
-	return &processRows{rows: rows{found.(typedRows), &c.settings}, conn: c, text: text}, nil
+	return &processRows{rows: rows{found.(typedRows), &c.settings}, conn: c, all: all, text: text}, nil
 }
 
 // bind returns the text of statements, and one value for each of their parameters. If a statement

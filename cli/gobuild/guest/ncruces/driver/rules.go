@@ -15,7 +15,7 @@ import (
 
 var rules = &sqlite.Rules{
 	Options: []string{"_pragma", "_timefmt", "_txlock"},
-	Choose:  choose, Bind: bind, Inputs: inputs, Lock: lock, TypeName: typeName, ScanType: scanType,
+	Choose:  choose, Bind: bind, Inputs: inputs, Lock: lock, TypeName: typeName, ScanType: scanType, ResetsID: true,
 }
 
 func choose(all []sqlite.Statement, call sqlite.Call) ([]sqlite.Statement, error) {
