@@ -66,6 +66,7 @@ components:
 		{"/modernc?q=first", "duplicate"},
 		{"/modernc?q=second&parent=none", "stored"},
 		{"/second", "/cache.db would be the same database as /board.db"},
+		{"/lock", "Not implemented"},
 		{"/upload?q=/tmp/part", "saved"},
 		{"/upload?q=avatar.png", "ead-only file system"},
 		{"/get?q=http://" + address, "from outside"},

@@ -200,7 +200,7 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 			p.dummies = slices.DeleteFunc(dummies, func(d dummy) bool {
 				return a.ports.onLinux(d.importPath) || d.extra && a.ports.system[d.importPath] == 0
 			})
-			return nil
+			return checkDummies(p.dummies)
 		}
 		if ctx.Err() != nil || !keepDummies(dummies, a.failed) {
 			return err

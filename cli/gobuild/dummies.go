@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +19,8 @@ import (
 // Many packages compile for WASI, but with a dummy in place of their locks or mappings. It returns
 // an error, or silently does nothing. A process has these calls, so such a package gets its files
 // for Linux. That must not break a program that ran with the dummy: the package keeps it if those
-// files need a call that a process lacks, or don't compile. The build then says so.
+// files need a call that a process lacks, or don't compile. The build then says so. But
+// no package keeps a dummy that pretends to lock or to store. Its calls fail instead, or the build.
 
 // facility is something that packages get from the system.
 type facility struct {
@@ -27,15 +29,17 @@ type facility struct {
 	calls string
 	// instead are the functions with which a package does without it.
 	instead string
+	// vital matches the functions that must not report success without doing anything. It may be nil.
+	vital *regexp.Regexp
 }
 
 var facilities = []facility{
-	{name: "file locks", calls: "Flock FcntlFlock SYS_FLOCK"},
+	{name: "file locks", calls: "Flock FcntlFlock SYS_FLOCK", vital: regexp.MustCompile(`(?i)^(try|acquire|file|sys|os)?[fr]?lock`)},
 	// A mapping is a copy in memory, so a package that can read the file had better do that.
 	{name: "memory mappings", calls: "Mmap SYS_MMAP", instead: "ReadAt ReadAll ReadFile ReadFull"},
 	{name: "the usage of disks", calls: "Statfs Fstatfs"},
 	{name: "file watches", calls: "InotifyInit InotifyInit1"},
-	{name: "extended attributes", calls: "Setxattr Lsetxattr Fsetxattr"},
+	{name: "extended attributes", calls: "Setxattr Lsetxattr Fsetxattr", vital: regexp.MustCompile(`(?i)setxattr`)},
 	{name: "the host's memory and load", calls: "Sysinfo"},
 }
 
@@ -47,7 +51,8 @@ var harmless = strings.Fields("Errno Signal Getpid Getppid Getuid Geteuid Getgid
 type dummy struct {
 	importPath string
 	lacks      []string
-	portable   bool // a process has all that its files for Linux call
+	pretends   string // a vital function that does nothing, or ""
+	portable   bool   // it gets its files for Linux: it pretends, or a process has all that they call
 	// extra says that Linux only adds files. If the package compiles without them, it needs none.
 	extra bool
 }
@@ -85,13 +90,25 @@ func dummyOf(pkg *listed, tags, available []string) (dummy, error) {
 	if err != nil || has.imported || pkg.isOwn() && hasAny(onWASI.AllTags, "wasip1 wasm") {
 		return d, err // its authors have provided for WebAssembly
 	}
+	onlyHere := without(onWASI.GoFiles, onLinux.GoFiles)
+	d.extra = len(onlyHere) == 0
+	if d.extra { // the package would get these files next
+		onlyHere = without(filesWith(pkg.Dir, systems[0], false, tags).GoFiles, onLinux.GoFiles)
+	}
+	own, err := readUses(pkg.Dir, onlyHere)
+	if err != nil {
+		return d, err
+	}
 	for _, f := range facilities {
-		if hasAny(gains.ofSystem, f.calls) && !hasAny(has.ofSystem, f.calls) && !hasAny(has.others, f.instead) {
-			d.lacks = append(d.lacks, f.name)
+		if !hasAny(gains.ofSystem, f.calls) || hasAny(has.ofSystem, f.calls) || hasAny(has.others, f.instead) {
+			continue
+		}
+		d.lacks = append(d.lacks, f.name)
+		if n := slices.IndexFunc(own.idle, func(name string) bool { return f.vital != nil && f.vital.MatchString(name) }); n >= 0 {
+			d.pretends = own.idle[n]
 		}
 	}
-	d.extra = len(without(onWASI.GoFiles, onLinux.GoFiles)) == 0
-	d.portable = len(onLinux.SFiles) == 0 && len(without(gains.calls, available)) == 0 &&
+	d.portable = d.pretends != "" || len(onLinux.SFiles) == 0 && len(without(gains.calls, available)) == 0 &&
 		!hasAny(gains.ofSystem, "Conn RawConn") // the descriptors of sockets can't be used
 	return d, nil
 }
@@ -108,10 +125,23 @@ func keepDummies(all []dummy, failed map[string]string) (changed bool) {
 	return changed
 }
 
+// checkDummies returns an error if a package has kept a dummy that pretends.
+func checkDummies(kept []dummy) error {
+	for _, d := range kept {
+		if d.pretends != "" {
+			return invalid("%s of package %s would silently do nothing, because its code for Linux doesn't compile for a process; "+
+				"update the package, or replace it with a copy that implements %[1]s for wasip1, or returns an error",
+				d.pretends, d.importPath)
+		}
+	}
+	return nil
+}
+
 // uses has the names that some files select from packages and values.
 type uses struct {
 	ofSystem, others []string // of the packages syscall and unix, and all others
 	calls            []string // those of the system that are called
+	idle             []string // the functions that only report success
 	imported         bool     // a function comes from the host of the module
 }
 
@@ -145,6 +175,10 @@ func (u *uses) add(file *ast.File) {
 	}
 	for node := range ast.Preorder(file) {
 		switch node := node.(type) {
+		case *ast.FuncDecl:
+			if node.Body != nil && onlySucceeds(node.Body) {
+				u.idle = append(u.idle, node.Name.Name)
+			}
 		case *ast.CallExpr:
 			if s, ok := node.Fun.(*ast.SelectorExpr); ok && ofSystem(s) {
 				u.calls = append(u.calls, s.Sel.Name)
@@ -157,6 +191,19 @@ func (u *uses) add(file *ast.File) {
 			}
 		}
 	}
+}
+
+// onlySucceeds reports whether a function is empty, or only returns a last result of nil or true.
+func onlySucceeds(body *ast.BlockStmt) bool {
+	if len(body.List) != 1 {
+		return len(body.List) == 0
+	}
+	r, ok := body.List[0].(*ast.ReturnStmt)
+	if !ok || len(r.Results) == 0 {
+		return ok
+	}
+	last, ok := r.Results[len(r.Results)-1].(*ast.Ident)
+	return ok && (last.Name == "nil" || last.Name == "true")
 }
 
 // callsOfAProcess returns the names that work in both syscall and unix.

@@ -9,22 +9,30 @@ import (
 	"testing"
 )
 
+const silentLock = "func Lock() error { return nil }"
+
 // github.com/gofrs/flock compiled for WASI, and then refused each lock.
 func TestProcessGetsTheFilesForLinuxOrANote(t *testing.T) {
 	t.Parallel()
 	const flock = "syscall.Flock(0, syscall.LOCK_EX)"
 	cases := map[string]struct {
-		onLinux, tag, elsewhere string
-		want, note              string
+		onLinux, tag, elsewhere, declares string
+		want, note                        string
 	}{
-		"lock":  {onLinux: flock, want: "Linux"},
-		"usage": {onLinux: `syscall.Statfs("/", nil)`, want: "Linux"},
-		"maps":  {onLinux: "syscall.Mmap(0, 0, 1, 0, 0)", want: "Linux"},
-		"reads": {onLinux: "syscall.Mmap(0, 0, 1, 0, 0)", elsewhere: `os.ReadFile("")`, want: "dummy"},
-		"peeks": {onLinux: "syscall.Read(0, nil)", want: "dummy"},
-		"own":   {onLinux: flock, tag: "wasip1", want: "dummy"},
-		"mixed": {onLinux: flock + "; syscall.Fallocate(0, 0, 0, 0)", want: "dummy", note: "file locks"},
-		"xattr": {onLinux: `syscall.Setxattr("", "", nil, 0)`, want: "dummy", note: "extended attributes"},
+		"lock":     {onLinux: flock, want: "Linux"},
+		"usage":    {onLinux: `syscall.Statfs("/", nil)`, want: "Linux"},
+		"maps":     {onLinux: "syscall.Mmap(0, 0, 1, 0, 0)", want: "Linux"},
+		"reads":    {onLinux: "syscall.Mmap(0, 0, 1, 0, 0)", elsewhere: `os.ReadFile("")`, want: "dummy"},
+		"peeks":    {onLinux: "syscall.Read(0, nil)", want: "dummy"},
+		"own":      {onLinux: flock, tag: "wasip1", want: "dummy"},
+		"mixed":    {onLinux: flock + "; syscall.Fallocate(0, 0, 0, 0)", want: "dummy", note: "file locks"},
+		"xattr":    {onLinux: `syscall.Setxattr("", "", nil, 0)`, want: "dummy", note: "extended attributes"},
+		"pretends": {onLinux: flock + "; syscall.Fallocate(0, 0, 0, 0)", declares: silentLock, want: "Linux"},
+		"drops":    {onLinux: `syscall.Setxattr("", "", nil, 0)`, declares: "func setxattr() error { return nil }", want: "Linux"},
+		"refuses": {
+			onLinux: flock + "; syscall.Fallocate(0, 0, 0, 0)", want: "dummy", note: "file locks",
+			declares: "func Lock() error { return syscall.ENOSYS }; func Unlock() error { return nil }",
+		},
 		"fails": {onLinux: flock + "; _ = syscall.Stat_t{}.Atim", want: "dummy", note: "file locks"},
 	}
 	files, imports := map[string]string{"go.mod": goMod}, ""
@@ -35,7 +43,7 @@ func TestProcessGetsTheFilesForLinuxOrANote(t *testing.T) {
 			c.tag = "!unix"
 		}
 		files[name+"/unix.go"] = fmt.Sprintf(file, "unix", name, name+" of Linux", c.onLinux)
-		files[name+"/other.go"] = fmt.Sprintf(file, c.tag, name, name+" of dummy", c.elsewhere)
+		files[name+"/other.go"] = fmt.Sprintf(file, c.tag, name, name+" of dummy", c.elsewhere) + c.declares
 		imports += fmt.Sprintf("import _ \"example.com/app/%s\"\n", name)
 	}
 	files["main.go"] = "package main\n" + imports + "func main() {}\n"

@@ -161,8 +161,6 @@ func (s *stubs) adaptFunction(f *ast.FuncDecl) bool {
 		}
 	}
 	switch owner {
-	case "Flock": // no other process has the guest's files
-		body = "return nil"
 	case "Getpid", "Getppid", "Getuid", "Geteuid", "Getgid", "Getegid", "Getpagesize":
 		body = "return syscall." + owner + "()"
 	case "Umask":

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"example.com/board/store"
@@ -74,6 +75,7 @@ func routes() http.Handler {
 		defer db.Close()
 		return "opened", db.Ping()
 	})
+	handle("/lock", func(*http.Request, string) (any, error) { return "locked", syscall.Flock(0, syscall.LOCK_EX) })
 	handle("/upload", func(_ *http.Request, name string) (any, error) { return "saved", os.WriteFile(name, nil, 0o600) })
 	mux.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "begun")
