@@ -14,16 +14,21 @@ import (
 // agreeing returns the transport of a node that answers each request which reaches its Raft.
 func agreeing(t *testing.T, id string, abstains bool) *Transport {
 	t.Helper()
+	return agreeingAs(t, Member{NodeID: id, Abstains: func() bool { return abstains }})
+}
+
+func agreeingAs(t *testing.T, member Member) *Transport {
+	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	cfg := &raft.NetworkTransportConfig{Stream: tcpStream{ln}, Timeout: time.Minute, Logger: hclog.NewNullLogger()}
-	transport := NewTransport(cfg, Member{NodeID: id, Abstains: func() bool { return abstains }})
+	transport := NewTransport(cfg, member)
 	var answering sync.WaitGroup
 	answering.Go(func() {
 		for {
 			select {
 			case call := <-transport.Consumer():
-				call.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ID: []byte(id)}, Granted: true}, nil)
+				call.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ID: []byte(member.NodeID)}, Granted: true}, nil)
 			case <-t.Context().Done():
 				return
 			}
