@@ -33,9 +33,10 @@ func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migra
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
 		left, leftErr := r.leftBehind(ctx, c)
-		all = slices.Concat(r.otherProject(), r.forgottenFlags(), left, foreign, r.sharedSubjects(), stranded,
+		taken, takenErr := r.takenDatabase(ctx, c)
+		all = slices.Concat(r.otherProject(), r.forgottenFlags(), left, taken, foreign, r.sharedSubjects(), stranded,
 			r.renamedComponents(), r.changedVolumes(), r.changedProjects(), all)
-		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // only new access needs the databases
+		if err := cmp.Or(foreignErr, strandedErr, leftErr, takenErr); err != nil { // only new access needs the databases
 			all = append(all, caution{"can't check which data the app starts or stops using: " + err.Error(), required})
 		}
 		r.noteRenamedApp(c)

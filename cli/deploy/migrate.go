@@ -18,7 +18,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -238,21 +237,4 @@ func settleMigrations(ctx context.Context, c *client.Client, all []*migrations.W
 			c.IO.Remark("database %s may count the next deploy as a part of this one: %s", w.Database, err)
 		}
 	}
-}
-
-// unnamedDatabase warns if a process shares the app's database, and no setting names its file.
-func (r *Resolved) unnamedDatabase() []caution {
-	specs := fact.SpecsOf(r.Components)
-	migrated := slices.ContainsFunc(r.migrations, func(d databaseFiles) bool { return d.database == r.source.App })
-	shared := migrated || slices.ContainsFunc(specs, fact.WritesDatabaseByName)
-	named := slices.ContainsFunc(specs, func(s *pb.InstanceSpec) bool { return s.GetDatabaseFile() != "" })
-	n := slices.IndexFunc(r.Components, func(c *pb.Component) bool {
-		return hasReplicatedFiles(c.GetSpec()) && slices.Contains(permissionsOf([]*pb.Component{c}), "sql:write")
-	})
-	if n < 0 || !shared || named {
-		return nil
-	}
-	return []caution{{fmt.Sprintf("%s shares the first SQLite file that it opens with migrations or other components. "+
-		"If it recreates that file, it may get a separate database; name the shared file with `database: PATH`",
-		r.Components[n].GetName()), noted}}
 }

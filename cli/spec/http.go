@@ -77,10 +77,17 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
 		}
 		if host, exact := strings.CutSuffix(host, fact.Exact); exact {
+			if placeholder.MatchString("/" + path) {
+				return usage.Errorf(c, "--http %q: routes have no named placeholders; write * for a segment", text)
+			}
 			spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: fact.Exact + "/" + path})
 			continue
 		}
-		spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: routePath(c, host, "/"+path)})
+		path, err := routePath(c, host, "/"+path)
+		if err != nil {
+			return err
+		}
+		spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: path})
 	}
 	if len(spec.GetHttp()) == 0 {
 		return nil
@@ -111,25 +118,27 @@ func readMaxBody(c *cli.Context, spec *pb.InstanceSpec) error {
 var (
 	// everything matches how other routers say "and all paths below".
 	everything = regexp.MustCompile(`/(\*{1,2}|\.\.\.|\.\*)$`)
-	// variable matches their placeholders, and what follows.
-	variable = regexp.MustCompile(`(/[:{<\[]|\*).*`)
+	// placeholder matches the beginning of their segments with a name.
+	placeholder = regexp.MustCompile(`/[:{<\[]`)
+	// variable matches a placeholder or a wildcard, and what follows.
+	variable = regexp.MustCompile(`(` + placeholder.String() + `|\*).*`)
 )
 
-// routePath returns the path of a route, and warns about the patterns of other routers. Routes
-// without = have none, so these would match nothing.
-func routePath(c *cli.Context, host, path string) string {
+// routePath returns the path of a route without =. It returns an error for the patterns of other
+// routers. These would match nothing, and another component would get the requests, maybe one
+// without a password.
+func routePath(c *cli.Context, host, path string) (string, error) {
 	plain := everything.ReplaceAllString(path, "")
 	switch prefix := variable.ReplaceAllString(plain, ""); {
 	case strings.Contains(path, ",") && strings.LastIndex(path, "/") > strings.Index(path, ","):
-		warn(c, "--http %q is one route with a comma in its path; for several routes, repeat --http, or write [%s] in an app file",
+		return "", usage.Errorf(c, "--http %q: must be one route; for several, repeat --http, or write [%s] in an app file",
 			host+path, strings.Join(flags.SplitCommas([]string{host + path}), ", "))
 	case prefix != plain:
-		warn(c, "--http %q matches only that very text, because routes have no patterns; write %s, which includes all paths below it",
+		return "", usage.Errorf(c, "--http %q: routes have no such patterns; write %s, which includes all paths below it",
 			host+path, host+cmp.Or(strings.TrimSuffix(prefix, "/"), "/"))
 	case plain != path:
 		plain = cmp.Or(plain, "/")
 		warn(c, "--http %q is taken as %s, because a route includes all paths below it", host+path, host+plain)
-		return plain
 	}
-	return path
+	return plain, nil
 }

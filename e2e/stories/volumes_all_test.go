@@ -123,4 +123,7 @@ http.createServer((req, res) => {
 	p.types("wasmatrix deploy", 0, "")
 	serves(t, p.node, "/", "200 reset")
 	p.types("wasmatrix sql shop 'SELECT * FROM cache; SELECT * FROM orders'", 1, "no such table: orders")
+
+	p.has("wasmatrix.yaml", app+", database: /data/app.db}")
+	p.types("wasmatrix deploy", 1, "has no effect, because /data/cache.db is the database shop")
 }

@@ -76,13 +76,7 @@ func specOf(ctx context.Context, c Cluster, name string) (_ *pb.InstanceSpec, ap
 // mount reads the names. Without a writer, it shows the volume as it is at this moment.
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.cluster, capability.VolumeOf(d.spec.GetName())
-	d.catalog, err = volume.OpenCatalog(ctx, volume.CatalogConfig{
-		App: d.app, OwnFile: d.spec.GetDatabaseFile(), Explain: c.Remark, Connect: func(name string) (volume.Run, func()) {
-			ctx, hangUp := context.WithCancel(ctx)
-			return restore.Connect(ctx, c.data(), capability.TypeSQL, name), hangUp
-		},
-	})
-	if err != nil {
+	if d.catalog, err = c.openCatalog(ctx, d.app, d.spec.GetDatabaseFile()); err != nil {
 		return err
 	}
 	cfg := volume.Config{
@@ -106,6 +100,31 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	d.fs.UseLinuxPaths()
 	d.root = d.fs.Root()
 	return nil
+}
+
+func (c Cluster) openCatalog(ctx context.Context, app, ownFile string) (*volume.Catalog, error) {
+	return volume.OpenCatalog(ctx, volume.CatalogConfig{
+		App: app, OwnFile: ownFile, Explain: c.Remark, Connect: func(name string) (volume.Run, func()) {
+			ctx, hangUp := context.WithCancel(ctx)
+			return restore.Connect(ctx, c.data(), capability.TypeSQL, name), hangUp
+		},
+	})
+}
+
+// OwnFile returns the path of the SQLite file that is an app's own database, or "" if none is.
+func OwnFile(ctx context.Context, c Cluster, app string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	catalog, err := c.openCatalog(ctx, app, "")
+	if err != nil {
+		return "", err
+	}
+	for _, file := range catalog.Paths() {
+		if catalog.Name(file) == app {
+			return file, nil
+		}
+	}
+	return "", nil
 }
 
 // tables returns a new connection to the volume's database.
