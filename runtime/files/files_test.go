@@ -197,11 +197,12 @@ func TestRefusedChangesLeaveAllFilesAsTheyAre(t *testing.T) {
 	_, emptied := g.Open("shipped", How{Truncate: true})
 	for _, err := range []error{
 		created, emptied, g.Remove("shipped"), g.Rename("tmp/whole", g.File, "uploads/moved"), g.Symlink("tmp", "link"),
+		g.Link("tmp/whole", g.File, "linked"),
 	} {
 		g.want(err, ErrReadOnly)
 	}
 	info, err := g.Lookup("shipped", false)
-	if got := strings.Join(refused, ","); got != "new,shipped,shipped,moved,link" || err != nil || info.Size != 4 {
+	if got := strings.Join(refused, ","); got != "new,shipped,shipped,moved,link,linked" || err != nil || info.Size != 4 {
 		t.Errorf("it has refused %q, and the shipped file has %d bytes: %v", got, info.Size, err)
 	}
 	g.want(fs.Close(), nil)

@@ -84,6 +84,13 @@ func TestShippedFilesStayUnlessTheyAreWritable(t *testing.T) {
 	r.refuses(m.Rename("data/dir", m.File, "data/moved"), files.ErrReadOnly)
 }
 
+func TestGuestCannotRemoveItsEmptyVolume(t *testing.T) {
+	r := newRig(t)
+	m := r.start()
+	r.refuses(m.RemoveDirectory("data"), files.ErrBusy)
+	r.refuses(m.RemoveDirectory("data/."), files.ErrInvalid)
+}
+
 // The records of version 0.7 have only the digest of the shipped bytes.
 func TestReleaseReplacesADatabaseThatVersion07HasOnlyRead(t *testing.T) {
 	for _, mode := range []string{"DELETE", "WAL"} {

@@ -2,6 +2,8 @@ package world
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -48,5 +50,24 @@ func TestGuestMayUseTCPOnlyWhileItHasTheGrant(t *testing.T) {
 	}
 	if denied.count != 3 {
 		t.Errorf("the guest's owner learns of %d refusals, want 3", denied.count)
+	}
+}
+
+func TestDependencyMayNotListenOnASocketOfItsGuest(t *testing.T) {
+	guest, s := &Guest{}, &Socket{process: &Process{}, state: bound}
+	if err := s.StartListen(Call{Guest: guest, Access: &Access{}}); !errors.Is(err, errAccessDenied) {
+		t.Errorf("the dependency gets %v", err)
+	}
+	if err := s.StartListen(Call{Guest: guest, Access: &guest.Granted}); err != nil {
+		t.Errorf("the guest gets %v", err)
+	}
+}
+
+func TestConnectionsWithinAGuestCountAgainstItsLimit(t *testing.T) {
+	p := &Process{guest: &Guest{}, sockets: maxSockets}
+	client, listener := &Socket{process: p, local: netip.MustParseAddrPort("127.0.0.1:2")}, &Socket{process: p}
+	err := client.connectTo(listener, netip.MustParseAddrPort("127.0.0.1:1"))
+	if !errors.Is(err, errTooManySockets) || len(listener.pending) > 0 {
+		t.Errorf("got %v, and %d connections", err, len(listener.pending))
 	}
 }
