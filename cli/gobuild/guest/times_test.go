@@ -3,6 +3,7 @@ package guest_test
 import (
 	"database/sql"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,6 @@ func TestPoolsAndProcessesWriteTheTimesOfTheirDatabase(t *testing.T) {
 	const (
 		modernc, ncruces = "2025-03-01 12:00:00.5 +0000 UTC", "2025-03-01T12:00:00.5Z"
 		plain, offset    = "2025-03-01 12:00:00.5", "2025-03-01 12:00:00.5+00:00"
-		conflict         = "remove the options for times"
 	)
 	noon := time.Date(2025, 3, 1, 12, 0, 0, 5e8, time.UTC)
 	for name, c := range map[string]struct {
@@ -33,11 +33,12 @@ func TestPoolsAndProcessesWriteTheTimesOfTheirDatabase(t *testing.T) {
 		"its other driver":   {"sqlite3", "", "sqlite", []string{plain, ""}, plain, plain},
 		"with mattn's rows":  {"sqlite", "", "offset", []string{offset, ""}, "", offset},
 		"view of a cron job": {"sqlite", "", "sqlite", []string{modernc, "2025-03-01 12:00:00"}, modernc, modernc},
-		"text of a visitor":  {"sqlite3", "", "sqlite", []string{"", "hello", "", ncruces}, plain, plain},
-		"mixed already":      {"sqlite", "", "sqlite", []string{modernc, plain}, plain, modernc},
+		"text of a visitor":  {"sqlite3", "", "sqlite", []string{plain, ncruces}, plain, plain},
+		"mixed already":      {"sqlite", "", "sqlite", []string{modernc, "", plain, ""}, plain, modernc},
+		"column of text":     {"sqlite", "", "sqlite", slices.Repeat([]string{"", modernc}, 10), modernc, modernc},
 		"option":             {"sqlite", "_time_format=sqlite", "", nil, offset, offset},
 		"fitting option":     {"sqlite", "_time_format=sqlite", "offset", nil, offset, offset},
-		"other option":       {"sqlite", "_time_integer_format=unix", "sqlite", nil, conflict, conflict},
+		"other option":       {"sqlite", "_time_integer_format=unix", "sqlite", nil, plain, "1740830400"},
 		"later format":       {"sqlite", "", "unknown", nil, "a later wasmatrix", "a later wasmatrix"},
 	} {
 		for _, isProcess := range []bool{false, true} {

@@ -29,7 +29,7 @@ var recordedFormats = map[string]struct{ layout, pattern string }{
 }
 
 // example shows how a connection writes times.
-func example() time.Time { return time.Unix(0, 5e8) }
+func example() time.Time { return time.Unix(0, 5e8).UTC() }
 
 // writeTimes converts the times among the arguments of a statement.
 func (c *Conn) writeTimes(ctx context.Context, args []driver.NamedValue) error {
@@ -88,9 +88,12 @@ func (c *Conn) chooseTimes(ctx context.Context, reader *Conn, result driver.Valu
 	}
 	recorded := func(t time.Time) driver.Value { return t.UTC().Format(format.layout) }
 	if s.ChoosesTimes {
-		if own := s.WriteTime(example()); own != recorded(example()) {
-			return fmt.Errorf("the options write times like %v, but the view wasmatrix_times says that the rows have times like %v; "+
-				"remove the options for times, or convert the rows and run DROP VIEW wasmatrix_times", own, recorded(example()))
+		if s.WriteTime(example()) == recorded(example()) {
+			return nil
+		}
+		remarkOnFormats()
+		if Locate == nil { // so it has written its earlier rows
+			s.WriteTime = nil
 		}
 		return nil
 	}
@@ -115,7 +118,7 @@ func (c *Conn) chooseTimes(ctx context.Context, reader *Conn, result driver.Valu
 
 // patternOf returns the pattern for the times that a driver writes without options.
 func patternOf(write func(time.Time) driver.Value) string {
-	switch text := fmt.Sprint(write(example().UTC())); {
+	switch text := fmt.Sprint(write(example())); {
 	case strings.HasSuffix(text, "Z"):
 		return "????-??-??T??:??:??*"
 	case strings.HasSuffix(text, "UTC"):
@@ -128,7 +131,7 @@ func patternOf(write func(time.Time) driver.Value) string {
 // of version 0.7 has created the view beside a process, for example.
 func (c *Conn) keepsOwn(ctx context.Context, own, recorded string) (bool, error) {
 	isOwn := "v GLOB '" + own + "' AND v NOT GLOB '" + recorded + "'"
-	hasOwn, err := c.anyColumn(ctx, "min("+isOwn+")") // one visitor's text must not decide
+	hasOwn, err := c.hasTimes(ctx, isOwn)
 	if err != nil || !hasOwn {
 		return false, err
 	}
@@ -136,22 +139,29 @@ func (c *Conn) keepsOwn(ctx context.Context, own, recorded string) (bool, error)
 	if !strings.ContainsAny(recorded, "+Z") { // only a fraction tells such a time from CURRENT_TIMESTAMP
 		isRecorded = "v GLOB '" + recorded + ".*' AND substr(v, 21) NOT GLOB '*[^0-9]*'"
 	}
-	mixed, err := c.anyColumn(ctx, "min("+isRecorded+")")
-	if mixed { // each kind of guest goes on as in version 0.7; an error would end an app at its next restart
-		remark.Once("the database has times in the formats of the program's driver and of the view wasmatrix_times, " +
-			"which may compare wrongly; convert them as docs/reference/go.md says")
+	mixed, err := c.hasTimes(ctx, isRecorded)
+	if mixed {
+		remarkOnFormats()
 	}
 	return !mixed || Locate != nil, err
 }
 
-// anyColumn reports whether an aggregate of v is true for the ten newest values of some column.
-func (c *Conn) anyColumn(ctx context.Context, aggregate string) (bool, error) {
+// remarkOnFormats is for a database in which each kind of guest goes on with its own format. Another
+// component can cause that at any time, so an error would end a running app.
+func remarkOnFormats() {
+	remark.Once("the program's driver and the view wasmatrix_times have different formats of times, " +
+		"which may compare wrongly; convert them as docs/reference/go.md says")
+}
+
+// hasTimes reports whether a condition on v holds among the ten newest values of a column. Unless
+// the column's type is for times, it must hold for all ten, so that one visitor's text can't decide.
+func (c *Conn) hasTimes(ctx context.Context, condition string) (bool, error) {
 	cases, err := c.value(ctx, `SELECT group_concat(format(
-		' WHEN (SELECT %s FROM (SELECT "%w" AS v FROM main."%w" %s LIMIT 10)) THEN 1',
-		?, c.name, t.name, iif(t.wr, '', 'ORDER BY _rowid_ DESC')), '')
+		' WHEN (SELECT total(%s) >= %d FROM (SELECT "%w" AS v FROM main."%w" %s LIMIT 10)) THEN 1',
+		?, iif(c.type LIKE '%date%' OR c.type LIKE '%time%', 1, 10), c.name, t.name, iif(t.wr, '', 'ORDER BY _rowid_ DESC')), '')
 		FROM pragma_table_list t CROSS JOIN pragma_table_info(t.name, 'main') c
 		WHERE t.schema = 'main' AND t.type = 'table' AND t.name NOT GLOB 'sqlite_*' AND t.name NOT GLOB 'wasmatrix_*'`,
-		driver.NamedValue{Ordinal: 1, Value: aggregate})
+		driver.NamedValue{Ordinal: 1, Value: condition})
 	if err != nil || cases == nil {
 		return false, err
 	}
