@@ -96,15 +96,15 @@ func (o *options) try(guards []*guard, out io.Writer) error {
 		survivors = append(survivors, left...)
 	}
 	survivors, err := survive(survivors, strings.Fields(o.also), o.tests)
-	if err != nil {
-		return err
-	}
 	for _, g := range survivors {
 		verdict := "never fires"
 		if g.fired {
 			verdict = "not noticed"
 		}
 		fmt.Fprintf(out, "  %s  %s\n", verdict, g)
+	}
+	if err != nil {
+		return err
 	}
 	fmt.Fprintf(out, "the tests notice %d of %d guards\n", len(guards)-len(survivors), len(guards))
 	if len(survivors) > 0 {

@@ -29,7 +29,8 @@ type suite struct {
 	firedIn map[string]map[string]bool // by mark, then by test
 }
 
-// survive returns those guards that the matching tests in some directories don't notice.
+// survive returns those guards that the matching tests in some directories don't notice. If tests
+// are broken, it returns an error with the survivors so far.
 func survive(guards []*guard, dirs []string, tests string) (survivors []*guard, err error) {
 	if len(guards) == 0 || len(dirs) == 0 {
 		return guards, nil
@@ -49,11 +50,12 @@ func survive(guards []*guard, dirs []string, tests string) (survivors []*guard, 
 	noticed := map[*guard]bool{}
 	for _, dir := range dirs {
 		s := &suite{binary: filepath.Join(temp, "mutate.test"), dir: dir, temp: temp, overlay: overlay}
-		if err := s.try(guards, tests, noticed); err != nil {
-			return nil, fmt.Errorf("test %s: %w", dir, err)
+		if err = s.try(guards, tests, noticed); err != nil {
+			err = fmt.Errorf("test %s: %w", dir, err)
+			break
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(guards), func(g *guard) bool { return noticed[g] }), nil
+	return slices.DeleteFunc(slices.Clone(guards), func(g *guard) bool { return noticed[g] }), err
 }
 
 // try builds the tests, and adds the guards that they notice to a set.
