@@ -46,6 +46,7 @@ func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
 	n.JSON(new(any), "deploy", "--timeout", "5m", dir)
 	n.JSON(new(any), "deploy", "--timeout", "5m", itemsApp(t, ""))
 	waitHostServes(t, n, "shop.test", "/", "open,10,first,.")
+	n.JSON(new(any), "secret", "set", "blog.KEY", "of 0.7")
 	w, notes := startWriter(t, c.Nodes(), storeItem), "first"
 	for at, upgraded := range c.Nodes() {
 		rig.WaitReady(t, c.Nodes()...)
@@ -81,4 +82,28 @@ func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
 	mustRefuse(t, n, "keeps its own file /data/notes.txt", "deploy", dir)
 	n.JSON(new(any), "deploy", "--timeout", "5m", "--keep-changed", dir)
 	waitHostServes(t, n, "shop.test", "/", "closed,20,"+notes+",.")
+	n.JSON(new(any), "app", "rollback", "--timeout", "5m", "shop", "1")
+	waitHostServes(t, n, "shop.test", "/", "open,10,"+notes+",.")
+	protectsOldSecretsAndHosts(t, n)
+}
+
+// protectsOldSecretsAndHosts checks records that lack the origin and earlier values of a secret,
+// and the list of host names.
+func protectsOldSecretsAndHosts(t *testing.T, n *rig.Node) {
+	t.Helper()
+	dir := t.TempDir()
+	addToApp(t, dir, map[string]string{
+		"blog.js":        "export default { fetch: (_, env) => new Response(env.KEY) }",
+		"wasmatrix.yaml": "{app: blog, components: {web: {module: blog.js, http: /, count: 1, app-secrets: [KEY]}}}",
+	})
+	mustRefuse(t, n, "set in another way", "deploy", "--set", "KEY=new", dir)
+	n.JSON(new(any), "deploy", "--timeout", "5m", "--set", "KEY=new", "--yes", dir)
+	waitHostServes(t, n, "blog.test", "/", "new")
+	n.JSON(new(any), "secret", "undo", "--timeout", "1m", "blog.KEY")
+	waitHostServes(t, n, "blog.test", "/", "of 0.7")
+
+	n.JSON(new(any), "app", "rm", "--timeout", "1m", "shop")
+	rig.Wait(t, "the host name to stay taken", time.Minute, func() error {
+		return hostAnswerHas(n, "shop.test", "/", "has or had this host name")
+	})
 }

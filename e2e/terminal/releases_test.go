@@ -162,6 +162,18 @@ func TestSiteKeepsItsSettingsPrivateAndItsOldScripts(t *testing.T) {
 	)
 }
 
+func TestOnlyAPersonSeesThePasswordOfAPreview(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	u.writes("site/index.html", "home")
+	u.writes("wasmatrix.yaml", "app: draft\ncomponents: {site: {static: site, http: /draft, count: 1}}")
+	u.types(
+		line{typed: "wasmatrix deploy", shows: "Release 1"},
+		line{typed: "CI= wasmatrix deploy --preview 1 -o json", shows: `"password": "`},
+		line{typed: "CI=true wasmatrix deploy --preview 1", shows: "with the password that this command prints"},
+	)
+}
+
 // This runs before the parallel tests, because one of them also has a cluster for development.
 func TestDevKeepsItsData(t *testing.T) {
 	u := newUser(t)
