@@ -96,7 +96,7 @@ func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
 		}
 		return foreign
 	})
-	if slices.ContainsFunc(p.leftOut, func(what string) bool { return strings.HasPrefix(what, "the secret for ") }) {
+	if len(p.leftOutSecrets()) > 0 {
 		c.IO.Remark("if a variable isn't secret, previews keep it after `wasmatrix app previews %s --plain VARIABLE`", p.of)
 	}
 	if len(p.leftOut) > 0 {
@@ -105,24 +105,39 @@ func (r *Resolved) adaptToPreview(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
+// leftOutSecrets returns the variables whose secrets a component doesn't get.
+func (p *asPreview) leftOutSecrets() (variables []string) {
+	for _, what := range p.leftOut {
+		if variable, ok := strings.CutPrefix(what, "the secret for "); ok {
+			variables = append(variables, variable)
+		}
+	}
+	return variables
+}
+
 // unguardedPreview stops a public preview that lacks secrets of production. An app without its
 // password or its signing key may let anybody in, and the preview has a copy of production's data.
 func (r *Resolved) unguardedPreview() []caution {
 	p := r.source.preview
-	if p == nil || !p.known.GetRules().GetPublic() {
+	specs := fact.SpecsOf(r.Components)
+	isOpen := func(s *pb.InstanceSpec) bool { return len(s.GetHttp()) > 0 && s.GetBasicAuth() == "" }
+	if p == nil || !p.known.GetRules().GetPublic() || !slices.ContainsFunc(specs, isOpen) {
 		return nil
 	}
-	lacked := slices.Compact(slices.Sorted(slices.Values(p.known.GetSecretVariables())))
-	for _, s := range fact.SpecsOf(r.Components) {
+	lacked := slices.Clone(p.known.GetSecretVariables()) // the file of a Worker doesn't name them
+	for _, s := range specs {
 		lacked = slices.DeleteFunc(lacked, func(variable string) bool {
 			return s.GetSecrets()[variable] != "" || s.GetEnv()[variable] != ""
 		})
 	}
+	lacked = append(lacked, p.leftOutSecrets()...)
 	if len(lacked) == 0 {
 		return nil
 	}
+	slices.Sort(lacked)
 	return []caution{{fmt.Sprintf("the preview is public, and has the data of %s, but lacks the secrets that may protect it: %s; "+
-		"give it its own with `wasmatrix app previews %[1]s --secret VARIABLE=SECRET`", p.of, strings.Join(lacked, ", ")), required}}
+		"give it its own with `wasmatrix app previews %[1]s --secret VARIABLE=SECRET`", p.of,
+		strings.Join(slices.Compact(lacked), ", ")), required}}
 }
 
 // urlVariable tells the guests of a preview its URL.

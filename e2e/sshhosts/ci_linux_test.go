@@ -48,12 +48,13 @@ func (w *world) deployFromCI(m *machine) {
 		answers("notes.localhost", greeting+" https://notes.example.test  notes.db hush")
 	}
 
-	w.types("app previews notes --public --plain DB_FILE")
+	w.types("secret set test-key trial")
+	w.types("app previews notes --public --plain DB_FILE --secret API_KEY=test-key")
 	ci.github("github-previews.yml", "preview", "opened")
 	const preview = "http://notes-7.localhost"
-	answers("notes-7.localhost", "gitlab https://notes.example.test "+preview+" notes.db")
+	answers("notes-7.localhost", "gitlab https://notes.example.test "+preview+" notes.db trial")
 	w.types("deploy notes --preview 7 --set 'APP_URL=$WASMATRIX_URL/app'")
-	answers("notes-7.localhost", "gitlab "+preview+"/app "+preview+" notes.db")
+	answers("notes-7.localhost", "gitlab "+preview+"/app "+preview+" notes.db trial")
 	ci.github("github-previews.yml", "preview", "closed")
 	w.laptop.run("! wasmatrix app ls | grep notes-7")
 	w.laptop.run("pkill -u runner")
