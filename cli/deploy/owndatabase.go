@@ -44,7 +44,7 @@ func (r *Resolved) unnamedDatabase() []caution {
 // Migrations would go on changing that other file.
 func (r *Resolved) takenDatabase(ctx context.Context, c *client.Client) ([]caution, error) {
 	file := databaseFileOf(r.Components)
-	if file == "" || r.deployed() == nil || file == databaseFileOf(r.deployed().GetComponents()) {
+	if file == "" || file == databaseFileOf(r.deployed().GetComponents()) {
 		return nil, nil
 	}
 	conn, err := c.Conn()

@@ -76,6 +76,10 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 		if !found {
 			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
 		}
+		if comma := strings.Index(path, ","); comma >= 0 && strings.LastIndex(path, "/") > comma {
+			return usage.Errorf(c, "--http %q: must be one route; for several, repeat --http, or write [%s] in an app file",
+				text, strings.Join(flags.SplitCommas([]string{text}), ", "))
+		}
 		if host, exact := strings.CutSuffix(host, fact.Exact); exact {
 			if placeholder.MatchString("/" + path) {
 				return usage.Errorf(c, "--http %q: routes have no named placeholders; write * for a segment", text)
@@ -130,9 +134,6 @@ var (
 func routePath(c *cli.Context, host, path string) (string, error) {
 	plain := everything.ReplaceAllString(path, "")
 	switch prefix := variable.ReplaceAllString(plain, ""); {
-	case strings.Contains(path, ",") && strings.LastIndex(path, "/") > strings.Index(path, ","):
-		return "", usage.Errorf(c, "--http %q: must be one route; for several, repeat --http, or write [%s] in an app file",
-			host+path, strings.Join(flags.SplitCommas([]string{host + path}), ", "))
 	case prefix != plain:
 		return "", usage.Errorf(c, "--http %q: routes have no such patterns; write %s, which includes all paths below it",
 			host+path, host+cmp.Or(strings.TrimSuffix(prefix, "/"), "/"))

@@ -34,6 +34,7 @@ func TestLimitsAndRoutesThatAllowNothingAreRefused(t *testing.T) {
 		"--http=/users/:id":    "write /users,",
 		"--http=/users/{id}/*": "write /users,",
 		"--http==/users/:id":   "write * for a segment",
+		"--http==/a,=/b":       "[=/a, =/b]",
 		"--http=/*.png":        "write /,",
 		"--http=/,b.test/":     "[/, b.test/]",
 	} {
