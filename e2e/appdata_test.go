@@ -76,7 +76,7 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 		tells(t, n, 1, "--yes", "app", "erase-history", app)
 		tells(t, n, 0, "", "app", "erase-history", app, "--yes")
 	}
-	tells(t, n, 1, "knows no such app", "app", "erase-history", "bord", "--yes")
+	tells(t, n, 1, "no trace of such an app", "app", "erase-history", "bord", "--yes")
 	keysOnly := filepath.Join(t.TempDir(), "wasmatrix.yaml")
 	app := fmt.Appendf(nil, "app: shop\ncomponents:\n  job: {module: %q, count: 0, capability: {kv: [kv:write]}}", actor(t))
 	if err := os.WriteFile(keysOnly, app, 0o600); err != nil {

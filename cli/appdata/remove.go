@@ -129,9 +129,6 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	if len(erased.GetPreviews()) > 0 {
 		c.IO.Remark("this includes the history of its previews: %s", restore.List(erased.GetPreviews()))
-	} else if !known { // deleted keys and blobs can't be listed, so only an erasure is sure to end them
-		return rpc.Errorf(rpc.AppNotFound, "any history of %s is erased, but the cluster knows no such app, also no removed one; "+
-			"check the name", p.App)
 	}
 	if !p.deployed() && p.Empty() {
 		_, err := client.Ask(ctx, c, c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App})
@@ -141,6 +138,10 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	noteVersions(ctx, c)
 	c.IO.Remark("snapshots and backups keep what they have")
+	if !known && len(erased.GetPreviews()) == 0 { // deleted keys and blobs can't be listed, so it has erased all the same
+		return rpc.Errorf(rpc.AppNotFound, "any history of %s is erased, but the cluster had no trace of such an app; "+
+			"check the name, unless you have erased it before", p.App)
+	}
 	if err := checkPreviews(ctx, c, p.App); err != nil {
 		return fmt.Errorf("the history of %s is erased, but %w", p.App, err)
 	}
