@@ -165,7 +165,7 @@ func TestRestoreOverwritesNewerDataOnlyOnRequest(t *testing.T) {
 	n.JSON(&struct{}{}, "provider", "inspect", "later")
 
 	snapshot(t, n, "[] [] kept [] []", "restore", "--metadata-only", file)
-	snapshot(t, n, "[] [{blog}] kept [{notes}] [{shop}]", "restore", file)
+	snapshot(t, n, "[] [{blog}] kept [{notes}] [{shop}]", "restore", "--overwrite=false", file)
 	stores(t, n, "get a get b get c", "get a = 10", "get b ! -6", "get c = 30")
 	wantRows(t, n, "shop", "SELECT a FROM t", "[[1],[2]]")
 	wantRows(t, n, "blog", "SELECT a FROM t", "[[7]]")

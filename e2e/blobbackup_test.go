@@ -159,6 +159,10 @@ func TestSnapshotThatIsNotFromOneMomentFails(t *testing.T) {
 		t.Errorf("the save has said %q", said)
 	}
 	tells(t, n, 1, "one moment; --incomplete", "app", "restore", "shop", "--from", file, "--yes")
+	query(t, n, "shop", "DELETE FROM t")
+	tells(t, n, 1, "isn't from one moment", "operator", "snapshot", "restore", "--overwrite", file)
+	wantRows(t, n, "shop", "SELECT count(*) FROM t", "[[0]]")
+	tells(t, n, 0, "", "operator", "snapshot", "restore", "--overwrite", "--incomplete", file)
 }
 
 func TestBlobsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
@@ -170,7 +174,6 @@ func TestBlobsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
 	upgraded.Start("--join", old.IP)
 	c.WaitFormed(2)
 	refusesBlob(t, upgraded.CLI("blob", "put", "photos", "a", blobFile(t, nil)), "upgrade all nodes first")
-	upgraded.JSON(new(any), "operator", "snapshot", "save", filepath.Join(t.TempDir(), "backup"))
 
 	old.Kill()
 	old.Install(product)

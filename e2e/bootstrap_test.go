@@ -182,8 +182,8 @@ func TestFirstRestoreTakesThePlaceOfTheBootstrap(t *testing.T) {
 	n.Start("--bootstrap-from", files[1], "--join-token", "")
 	waitRestored(t, n)
 	query(t, n, "busy", "INSERT INTO t VALUES (7)")
-	snapshot(t, n, "[{notes 1}] [{idle}] kept [] [{busy}]", "restore", files[2])
-	snapshot(t, n, "[] [] kept [{notes}] [{busy} {gone} {idle}]", "restore", files[0])
+	snapshot(t, n, "[{notes 1}] [{idle}] kept [] [{busy}]", "restore", "--overwrite=false", files[2])
+	snapshot(t, n, "[] [] kept [{notes}] [{busy} {gone} {idle}]", "restore", "--overwrite=false", files[0])
 	wantRows(t, n, "busy", "SELECT * FROM t", "[[1],[7]]")
 	wantRows(t, n, "idle", "SELECT * FROM t", "[[2]]")
 	stores(t, n, "get a", "get a = 2")
@@ -221,7 +221,7 @@ func TestDamagedDatabaseDoesNotStopTheOthers(t *testing.T) {
 		mustRefuse(t, n, "APP_NOT_FOUND", "app", "inspect", name) // it would serve an empty database
 		mustRefuse(t, n, "app "+name+" (it needs database sql/"+name, "operator", "snapshot", "restore", bad)
 	}
-	snapshot(t, n, "[] [{bank} {blog}] kept [] [{shop}]", "restore", good)
+	snapshot(t, n, "[] [{bank} {blog}] kept [] [{shop}]", "restore", "--overwrite=false", good)
 	waitServes(t, n, "/bank/page", "page of bank")
 	wantRows(t, n, "bank", "SELECT a FROM t", `[["row of bank"]]`)
 }

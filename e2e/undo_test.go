@@ -90,7 +90,7 @@ func TestLostContentsAreRepairedAndNothingIsRolledBack(t *testing.T) {
 	rig.Wait(t, "the backup", 3*time.Minute, func() error { return n.CLI("backup", "verify", "--backup-key", backup.Key).Err() })
 
 	lose(photo)
-	tells(t, c.Nodes()[0], 0, "stored again: 1", "operator", "snapshot", "restore", saved)
+	tells(t, c.Nodes()[0], 0, "stored again: 1", "operator", "snapshot", "restore", "--overwrite=false", saved)
 	hasBlob(t, n, "photo", photo)
 	lose(later)
 	tells(t, c.Nodes()[1], 1, "still unreadable.*later.*the snapshot lacks it", "operator", "repair", "--from", saved)

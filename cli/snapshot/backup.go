@@ -72,7 +72,7 @@ func CompleteFlag() cli.Flag {
 
 // IncompleteFlag returns the flag for [Accept].
 func IncompleteFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"}
+	return &cli.BoolFlag{Name: "incomplete", Usage: "accept a backup or a snapshot that lacks blobs or keys of that time"}
 }
 
 // Accept returns an error unless the user wants data that lacks something.

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -36,6 +38,12 @@ func Restore(ctx context.Context, c *client.Client) error {
 		f = &snapshotfile.File{Snapshot: snapshotfile.WithoutApps(f.Snapshot), MetadataOnly: true}
 	} else if f.MetadataOnly && c.Bool("overwrite") {
 		return rpc.Errorf(rpc.InvalidRequest, "%s has only metadata, so it has no data for --overwrite", args[0])
+	}
+	if n := slices.IndexFunc(f.Omissions, func(o *pb.Omission) bool { return o.GetWhat() == restore.OneMoment }); n >= 0 {
+		if err := Accept(c.Context, args[0]+" isn't from one moment: "+f.Omissions[n].GetWhy()); err != nil {
+			return err
+		}
+		f.Omissions = slices.Delete(f.Omissions, n, n+1)
 	}
 	conn, err := c.Conn()
 	if err != nil {
@@ -65,7 +73,7 @@ func Restore(ctx context.Context, c *client.Client) error {
 	}
 	if len(r.Problems) == 0 && r.KeptData() != "" && !chosen {
 		return rpc.Errorf(rpc.InvalidRequest, "everything else was restored, but the cluster has kept its own data; "+
-			"add --overwrite to replace that, or --overwrite=false to keep it")
+			"add --overwrite=false to keep that, as after an interrupted restore, or --overwrite to replace it")
 	}
 	return failure("everything else was restored, but not", r.Problems, "take that from an earlier snapshot")
 }
