@@ -4,8 +4,11 @@ package e2e
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -71,4 +74,26 @@ func TestContentsMoveToS3AndBackWithoutTheirCommand(t *testing.T) {
 	reach(api.OnDisks, "move", "disks")
 	next.Break(storetest.Refuse)
 	hasBlob(t, n, "photo", content)
+}
+
+func TestMoveToSmallDisksAsksBeforeItShortensTheHistory(t *testing.T) {
+	t.Parallel()
+	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 400<<20) // the history gets 40 MiB
+	if err != nil {
+		t.Skip(err)
+	}
+	c, s3 := product.New(t), storetest.Start(t)
+	useStorage(c, s3)
+	n := c.NodeOn("n1", rig.Host{DataDir: disk.Path()})
+	n.Start()
+	rig.Wait(t, "the node", time.Minute, n.Ready)
+	storeBlob(t, n, "film", blobtest.Content(1, 45<<20))
+	n.JSON(new(any), "blob", "move", "--timeout", "2m", s3.Storage.GetUrl())
+	n.JSON(new(any), "blob", "rm", "photos", "film")
+	rig.Wait(t, "the deleted content to be counted", 2*time.Minute, func() error {
+		var status api.BlobStorage
+		err := n.TryJSON(&status, "blob", "status")
+		return errors.Join(err, rig.Want(fmt.Sprintf("%+v", status), status.S3Bytes > status.SizeBytes+40<<20, true))
+	})
+	mustRefuse(t, n, "of the deleted contents that S3 keeps for undo", "blob", "move", "disks")
 }

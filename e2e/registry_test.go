@@ -116,6 +116,11 @@ func TestGuestOfAContainerImageNeedsItsSettings(t *testing.T) {
 	file := u.write("wasmatrix.yaml", "app: shop\ncomponents:\n  job: {module: '"+image+"', env: {MODE: ''}, args: [forever]}")
 	mustRefuse(t, u.Node, `the variables MODE and the arguments \"forever\" and files`, "run", image)
 	mustRefuse(t, u.Node, "would have files", "deploy", file)
+	dev := exec.CommandContext(t.Context(), product.Client, "dev", "--no-open", image)
+	dev.Env = append(append(os.Environ(), u.env...), "WASMATRIX_DATA_DIR="+t.TempDir(), "TMPDIR="+u.dir)
+	if said, err := dev.CombinedOutput(); err == nil || !strings.Contains(string(said), "the variables MODE") {
+		t.Errorf("dev has ended with %v: %s", err, said)
+	}
 	u.Run("--env", "MODE=safe", "--files", t.TempDir()+":/etc", image, "--", "forever")
 	u.do("update", "shop", image)
 }

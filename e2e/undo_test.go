@@ -52,6 +52,7 @@ func TestPreviewsNeitherEndUndoNorEscapeAnErasure(t *testing.T) {
 	tells(t, n, 0, "", "deploy", app, "--preview", "6")
 	tells(t, n, 1, "history of its previews.*keep their copies of the data: shop-6", "app", "erase-history", "shop", "--yes")
 	forgets("5")
+	tells(t, n, 0, "keep their copies of the data: shop-6", "app", "rm", "shop", "--data", "--yes")
 
 	for _, name := range []string{"billing.a", "billing.b", "billing.c"} {
 		query(t, n, name, tenMiB)

@@ -118,6 +118,9 @@ components:
 	curl := func(node, path string) string { return "curl -si http://" + cluster.Get(node).IP + ":8080" + path }
 	u.types(
 		line{typed: "wasmatrix deploy --build 2>&1", prints: "error: rules.api needs the secrets RULES_KEY, RULES_LOGIN, …", code: 1},
+		line{typed: "echo RULES_KEY= | wasmatrix secret import -", shows: "has no line KEY=VALUE with a value", code: 2},
+		line{typed: "printf 'RULES_KEY=a\\nRULES_LOGIN=%0200000d' 0 >long.env; wasmatrix secret import long.env",
+			shows: "long.env: RULES_LOGIN:", code: 2},
 		line{typed: "wasmatrix secret import secrets.env", shows: "RULES_EMPTY is empty … RULES_KEY … RULES_LOGIN"},
 		line{typed: "wasmatrix deploy", shows: `wasmatrix.yaml:6:11: http "/rules/*" is taken as /rules … Release 1`},
 		line{typed: curl("n1", "/rules/a") + " -u kim:wrong", shows: "401 … Www-Authenticate: Basic"},
@@ -171,6 +174,8 @@ func TestOnlyAPersonSeesThePasswordOfAPreview(t *testing.T) {
 		line{typed: "wasmatrix deploy", shows: "Release 1"},
 		line{typed: "CI= wasmatrix deploy --preview 1 -o json", shows: `"password": "`},
 		line{typed: "CI=true wasmatrix deploy --preview 1", shows: "with the password that this command prints"},
+		line{typed: "wasmatrix secret set draft-logins ann:own && wasmatrix app previews draft --basic-auth draft-logins"},
+		line{typed: "wasmatrix app preview-password draft 1", shows: "in the secret draft-logins, which no command prints", code: 1},
 	)
 }
 

@@ -143,6 +143,7 @@ func TestCSVAsPeopleTypeIt(t *testing.T) {
 			shows: `CREATE TABLE "t" ("Zip" TEXT, "Unit price" REAL); imported 2 rows into t, and skipped 1 empty row`},
 		line{typed: "wasmatrix -o CSV sql sheet 'select * from t'", prints: `Zip,Unit price "01067",1.5 Köln,`},
 		line{typed: "wasmatrix sql -o csv sheet 'select char(27) c'", shows: `c \x1b`},
+		line{typed: "wasmatrix sql --spreadsheet sheet 'select 1'", shows: "needs --output csv or --import", code: 2},
 		line{typed: "wasmatrix sql -o csv --list", shows: "name,provider_id,size_bytes,transactions … sheet,sql,"},
 		line{typed: `printf 'unit_price;zip\n1.234;\n' | tee b.csv | wasmatrix sql --import sheet t -`,
 			shows: `import standard input: line 2, column "unit_price": … add --decimal`, code: 1},

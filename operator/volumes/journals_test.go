@@ -132,3 +132,17 @@ func TestLoadedDatabaseLeavesNoOldLog(t *testing.T) {
 	must(t, c.put(t, ".", user{}, treeOf(map[string]string{"shop.db": "plain", "shop.db-wal": walMagic})))
 	c.want(t, c.put(t, ".", creator{}, treeOf(map[string]string{"shop.db": SQLiteMagic})), "<nil>", "database /data/shop.db")
 }
+
+func TestFileOfAWASIServerReplacesNoReplicatedDatabase(t *testing.T) {
+	t.Parallel()
+	c, dir := startShop(t, &stores{}), t.TempDir()
+	tree := treeOf(map[string]string{"shop.db": SQLiteMagic})
+	must(t, c.put(t, ".", creator{}, tree))
+	must(t, os.CopyFS(dir, tree))
+	d, err := findDisk(t.Context(), c, "shop")
+	must(t, err)
+	d.spec.WasiProcess = true
+	if _, err := d.plan(t.Context(), dir, "."); err == nil || !strings.Contains(err.Error(), "which a WASI server can't write") {
+		t.Errorf("got %v", err)
+	}
+}
