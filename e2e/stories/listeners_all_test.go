@@ -18,3 +18,12 @@ func TestReleaseThatHasServedStartsWithAnUnclearListener(t *testing.T) {
 	p.types("V=2 wasmatrix deploy", 1, "was undone … ports 3000 and 9090")
 	serves(t, p.node, "/", "200 port 3000")
 }
+
+func TestProcessThatFailsItsCheckIsUndone(t *testing.T) {
+	p := newProject(t)
+	p.has("a.js", `require('http').createServer((_, r) => r.writeHead(+process.env.STATUS).end('ok')).listen(3000)`, "wasmatrix.yaml",
+		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: 3s, env: STATUS=$STATUS}}")
+	p.types("STATUS=200 wasmatrix deploy", 0, "")
+	p.types("STATUS=500 wasmatrix deploy", 1, "was undone … 500")
+	serves(t, p.node, "/", "200 ok")
+}
