@@ -77,13 +77,7 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 		tells(t, n, 0, "", "app", "erase-history", app, "--yes")
 	}
 	tells(t, n, 1, "no trace of such an app", "app", "erase-history", "bord", "--yes")
-	keysOnly := filepath.Join(t.TempDir(), "wasmatrix.yaml")
-	app := fmt.Appendf(nil, "app: shop\ncomponents:\n  job: {module: %q, count: 0, capability: {kv: [kv:write]}}", actor(t))
-	if err := os.WriteFile(keysOnly, app, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	tells(t, n, 0, "", "deploy", keysOnly)
-	tells(t, n, 0, "", "kv", "put", "shop", "key", "--value", "1")
+	tells(t, n, 0, "", "kv", "put", "shop", "key", "--value", "1") // it has no database
 	tells(t, n, 0, "", "app", "rm", "shop", "--data", "--yes")
 	tells(t, n, 0, "", "app", "erase-history", "shop", "--yes")
 	n.Kill() // the log brings the changes back

@@ -8,6 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -93,6 +94,9 @@ func Remove(ctx context.Context, c *client.Client) error {
 			err = p.c.Persist(ctx, p.Apply)
 			progress.End()
 		}
+		if err == nil && len(p.Buckets.GetBuckets()) > 0 {
+			err = p.leaveTrace(ctx)
+		}
 		if err != nil {
 			return fmt.Errorf("%w; run the same command again", err)
 		}
@@ -107,6 +111,17 @@ func Remove(ctx context.Context, c *client.Client) error {
 		}
 		return p.report(result{UndoAt: undoAt}, "%s was removed with its data.", p.App)
 	})
+}
+
+// leaveTrace stores a record of the app if it has none, because deleted keys and blobs can't be
+// listed. So [EraseHistory] can tell its name from a mistyped one.
+func (p *plan) leaveTrace(ctx context.Context) error {
+	kept, err := client.Ask(ctx, p.c, p.c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: p.App})
+	if err == nil && len(kept.GetStores()) == 0 {
+		req := &pb.SetStoreNamesRequest{App: p.App, Stores: map[string]string{storenames.Project: ""}}
+		_, err = client.Ask(ctx, p.c, p.c.Data.SetStoreNames, req)
+	}
+	return err
 }
 
 // EraseHistory has the voters forget what the data of an app was before now. It fails afterwards if
@@ -138,7 +153,7 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	noteVersions(ctx, c)
 	c.IO.Remark("snapshots and backups keep what they have")
-	if !known && len(erased.GetPreviews()) == 0 { // deleted keys and blobs can't be listed, so it has erased all the same
+	if !known && len(erased.GetPreviews()) == 0 {
 		return rpc.Errorf(rpc.AppNotFound, "any history of %s is erased, but the cluster had no trace of such an app; "+
 			"check the name, unless you have erased it before", p.App)
 	}
