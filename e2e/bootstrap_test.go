@@ -28,11 +28,11 @@ func deployWithPage(t *testing.T, n *rig.Node, app, page string, components ...s
 	components = append(components, "site: {static: site, http: /"+app+"}")
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"site/page":      {Data: []byte(page)},
-		"wasmatrix.yaml": {Data: fmt.Appendf(nil, "app: %s\ncomponents:\n  %s\n", app, strings.Join(components, "\n  "))},
+		"wasmatrix.yaml": {Data: fmt.Appendf(nil, "app: %s\nid: test\ncomponents:\n  %s\n", app, strings.Join(components, "\n  "))},
 	}); err != nil {
 		t.Fatal(err)
 	}
-	n.JSON(new(any), "deploy", "--yes", "--timeout", "1m", filepath.Join(dir, "wasmatrix.yaml")) // its tables may exist
+	n.JSON(new(any), "deploy", "--timeout", "1m", filepath.Join(dir, "wasmatrix.yaml"))
 }
 
 // inspects checks the exit code and a text in the output of `operator snapshot inspect`.

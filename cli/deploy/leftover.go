@@ -11,9 +11,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
+
+// databaseKind precedes the name of a database in a list of data.
+const databaseKind = "database "
 
 // leftBehind names what a new app would inherit through its name, unless that comes from the same
 // project: from an app that was removed or cloned, or from a deploy that has failed.
@@ -36,6 +40,8 @@ func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) ([]caution,
 	was := parseProject(kept[storenames.Project])
 	if len(was) > 0 { // without a former app, somebody has set the secrets for this one
 		names = append(names, secrets...)
+	} else if names, err = r.withoutImports(ctx, c, names); err != nil {
+		return nil, err
 	}
 	if len(names) == 0 || r.project.continues(was) {
 		return nil, nil
@@ -45,6 +51,35 @@ func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) ([]caution,
 		text += fmt.Sprintf("; that comes from %s; %s", was, r.adviceOnProject(was))
 	}
 	return []caution{{text, required}}, nil
+}
+
+// withoutImports removes the databases that an operator has filled for the app. They have no
+// owner. Neither have those that a deploy has created, but these have a record of migrations.
+func (r *Resolved) withoutImports(ctx context.Context, c *client.Client, names []string) ([]string, error) {
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, databaseKind) }) {
+		return names, nil
+	}
+	databases, err := r.databases()
+	if err != nil {
+		return nil, err
+	}
+	ctx, hangUp := context.WithTimeout(ctx, c.Timeout)
+	defer hangUp()
+	for _, d := range databases {
+		n := slices.Index(names, databaseKind+d.GetName())
+		if n < 0 || d.GetOwner() != "" {
+			continue
+		}
+		run := restore.Connect(ctx, c.Data, d.GetProviderId(), d.GetName())
+		migrated, err := run(ctx, capability.Statement{Text: "SELECT 1 FROM sqlite_schema WHERE name = 'wasmatrix_migrations'"})
+		if err != nil {
+			return nil, fmt.Errorf("look into database %s: %w", d.GetName(), err)
+		}
+		if len(migrated.Rows) == 0 {
+			names = slices.Delete(names, n, n+1)
+		}
+	}
+	return names, nil
 }
 
 // keptRecord returns what the cluster keeps with the data of an app that has no release.
@@ -88,7 +123,7 @@ func (r *Resolved) existingData(ctx context.Context, c *client.Client) (names []
 			return nil, err
 		}
 		for _, d := range databases {
-			add("database ", d.GetName())
+			add(databaseKind, d.GetName())
 		}
 	}
 	if len(r.providersOf(capability.TypeBlob)) > 0 {
