@@ -15,8 +15,8 @@ import (
 	"time"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
-	"github.com/wasmatrix/wasmatrix/api"
 
+	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/ociserver"
 )

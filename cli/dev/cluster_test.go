@@ -16,7 +16,11 @@ func TestSecondDevLeavesTheLinkOfTheFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
 	t.Setenv("WASMATRIX_DATA_DIR", dir)
 	first, second := &devCluster{dir: filepath.Join(dir, "1")}, &devCluster{dir: filepath.Join(dir, "2")}
 	socket := rpc.SocketPath(filepath.Join(first.dir, firstNode))

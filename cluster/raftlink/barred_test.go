@@ -24,10 +24,11 @@ func TestBarredNodeNeitherLeadsNorGetsVotes(t *testing.T) {
 		at, heartbeat := to.LocalAddr(), &raft.AppendEntriesRequest{RPCHeader: fromLeader, Term: 1}
 		heartbeat.Addr = []byte(from.LocalAddr())
 		entries := &raft.AppendEntriesRequest{RPCHeader: heartbeat.RPCHeader, Term: 1, LeaderCommitIndex: 1}
+		preVote := &raft.RequestPreVoteRequest{RPCHeader: fromLeader}
 		for what, err := range map[string]error{
 			"a heartbeat": from.AppendEntries("b", at, heartbeat, &raft.AppendEntriesResponse{}),
 			"a commit":    from.AppendEntries("b", at, entries, &raft.AppendEntriesResponse{}),
-			"a pre-vote":  from.RequestPreVote("b", at, &raft.RequestPreVoteRequest{RPCHeader: fromLeader}, &raft.RequestPreVoteResponse{}),
+			"a pre-vote":  from.RequestPreVote("b", at, preVote, &raft.RequestPreVoteResponse{}),
 		} {
 			if (err == nil) != c.leads {
 				t.Errorf("%s: %s gives %v", name, what, err)

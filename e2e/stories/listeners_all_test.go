@@ -21,9 +21,10 @@ func TestReleaseThatHasServedStartsWithAnUnclearListener(t *testing.T) {
 
 func TestProcessThatFailsItsCheckIsUndone(t *testing.T) {
 	p := newProject(t)
-	p.has("a.js", `require('http').createServer((_, r) => r.writeHead(+process.env.STATUS).end('ok')).listen(3000)`, "wasmatrix.yaml",
-		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: 3s, env: STATUS=$STATUS}}")
-	p.types("STATUS=200 wasmatrix deploy", 0, "")
-	p.types("STATUS=500 wasmatrix deploy", 1, "was undone … 500")
+	p.has("a.js", `require('http').createServer((_, r) => r.writeHead(+process.env.STATUS).end('ok')).listen(3000)`)
+	p.has("wasmatrix.yaml",
+		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: 3s, env: STATUS=$S}}")
+	p.types("S=200 wasmatrix deploy", 0, "")
+	p.types("S=500 wasmatrix deploy", 1, "was undone … 500")
 	serves(t, p.node, "/", "200 ok")
 }

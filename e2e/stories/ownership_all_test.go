@@ -62,7 +62,8 @@ func TestNewAppTakesOnlyTheDataOfItsOwnProject(t *testing.T) {
 	p.types("wasmatrix sql own 'CREATE TABLE mine (n)' && sed -i s/twin/own/g wasmatrix.yaml && wasmatrix deploy", 0,
 		"Release 1 of own")
 	// An app of 0.7 leaves such a database, and no record of its project.
-	p.types("wasmatrix sql --dump shop - | wasmatrix sql --load other - && sed -i s/own/other/g wasmatrix.yaml && wasmatrix deploy", 1,
+	p.types("wasmatrix sql --dump shop - | wasmatrix sql --load other -", 0, "")
+	p.types("sed -i s/own/other/g wasmatrix.yaml && wasmatrix deploy", 1,
 		"other is a new app, but gets data that exists: database other. Nothing was changed")
 }
 

@@ -146,15 +146,15 @@ func (c *Conn) keepsOwn(ctx context.Context, own, recorded string) (bool, error)
 	return !mixed || Locate != nil, err
 }
 
-// remarkOnFormats is for a database in which each kind of guest goes on with its own format. Another
-// component can cause that at any time, so an error would end a running app.
+// remarkOnFormats is for a database in which each kind of guest goes on with its own format.
+// Another component can cause that at any time, so an error would end a running app.
 func remarkOnFormats() {
 	remark.Once("the program's driver and the view wasmatrix_times have different formats of times, " +
 		"which may compare wrongly; convert them as docs/reference/go.md says")
 }
 
 // hasTimes reports whether a condition on v holds among the ten newest values of a column. Unless
-// the column's type is for times, it must hold for all ten, so that one visitor's text can't decide.
+// the column's type is for times, it must hold for all ten, so that no visitor's text decides.
 func (c *Conn) hasTimes(ctx context.Context, condition string) (bool, error) {
 	cases, err := c.value(ctx, `SELECT group_concat(format(
 		' WHEN (SELECT total(%s) >= %d FROM (SELECT "%w" AS v FROM main."%w" %s LIMIT 10)) THEN 1',
