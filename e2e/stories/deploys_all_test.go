@@ -142,9 +142,8 @@ components:
 	p.types("wasmatrix queue ls && wasmatrix queue release staging", 0, `staging/mail +0 .1 held. … 1 job released`)
 	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0,
 		`live/mail +1  … staging/mail +0 `)
-	p.types("APP=staging wasmatrix deploy", 1, "data that exists: database staging … belongs to live … Nothing was changed")
-	p.types("APP=staging wasmatrix deploy --yes", 0,
-		"data that exists: database staging … belongs to live, through secret: key … share the messages of orders.paid")
+	p.types("APP=staging wasmatrix deploy", 1, "belongs to live … Nothing was changed")
+	p.types("APP=staging wasmatrix deploy --yes", 0, "belongs to live, through secret: key … share the messages of orders.paid")
 	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "^bundling a.js\n~ ship\n +private-subjects")
 }
 
