@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"log/slog"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -16,7 +17,10 @@ type memberWatch struct {
 	local   LocalAgent
 	log     *slog.Logger
 
-	seen map[string]string // by node id, the last state
+	// inherited has the nodes that had registered when the term began. Others may register with this
+	// leader before the watch has started.
+	inherited []*pb.Node
+	seen      map[string]string // by node id, the last state
 }
 
 // watchMembers records membership changes as events and metadata, while this node leads.
@@ -30,7 +34,8 @@ func (w *memberWatch) watchMembers() {
 			if before == m.State {
 				continue
 			}
-			if _, registered := w.fsm.Node(m.NodeID); first && registered && reachable(m) {
+			isMember := func(n *pb.Node) bool { return n.GetNodeId() == m.NodeID }
+			if first && reachable(m) && slices.ContainsFunc(w.inherited, isMember) {
 				continue // an earlier leader has recorded that
 			}
 			w.memberChanged(m, known && reachableState(before), first)

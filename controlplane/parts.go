@@ -55,7 +55,9 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	l.notary = &notary{term: t, cluster: s.cluster, fsm: s.fsm, ledger: s.ledger, log: log, recovery: l.recovery}
 	l.notary.follow()
 	t.plans.Sign, t.plans.CheckMove = l.notary.sign, l.notary.checkMove
-	l.members = &memberWatch{term: t, cluster: s.cluster, fsm: s.fsm, local: s.local, log: log, seen: map[string]string{}}
+	l.members = &memberWatch{
+		term: t, cluster: s.cluster, fsm: s.fsm, local: s.local, log: log, inherited: s.fsm.Nodes(), seen: map[string]string{},
+	}
 	l.leases = &leases{
 		term: t, nodes: nodes, fsm: s.fsm, plans: t.plans,
 		recovery: l.recovery, orders: l.orders, reporters: s.reporters, granted: map[grant]time.Time{}, withheld: map[string]int{},
