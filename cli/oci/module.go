@@ -171,7 +171,7 @@ func (i *Image) containerConfig(ctx context.Context) (ocispec.ImageConfig, error
 type search struct {
 	unpacker
 
-	modules  map[string]place // by path, or by the title of a layer that is no archive
+	modules  map[string]place // by path, or by the title of a layer that isn't an archive
 	hasFiles bool             // other than modules
 }
 
