@@ -54,6 +54,19 @@ type KV interface {
 	List(ctx context.Context, bucket, prefix, after string, limit int) (keys []string, more bool, err error)
 }
 
+// NoKey returns the error for a key that doesn't exist.
+func NoKey(bucket, key string) error {
+	return Errorf(NotFound, "key %q doesn't exist in bucket %q", key, bucket)
+}
+
+// WrongRevision returns the error for a key that is at another revision than a write expects.
+func WrongRevision(revision uint64) error {
+	if revision == 0 {
+		return Errorf(Conflict, "the key doesn't exist")
+	}
+	return Errorf(Conflict, "the key is at revision %d", revision)
+}
+
 // ValidateKey returns an error if a key is empty, too long or not UTF-8.
 func ValidateKey(key string) error {
 	switch {

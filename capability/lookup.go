@@ -27,11 +27,9 @@ func (s *Session) Resolve(ctx context.Context, host string) (addrs []netip.Addr,
 	if err != nil {
 		return nil, err
 	}
-	if rights.mayAsk(host) {
+	if err = s.mayLookUp(rights.mayAsk(host), host); err == nil {
 		addrs, err = lookUp(ctx, host)
 		s.allLinks().remember(host, addrs)
-	} else {
-		err = noGrantFor(host)
 	}
 	return addrs, s.observed(ctx, TypeTCP, "lookup", TypeTCP, began, err)
 }
@@ -50,12 +48,21 @@ func (s *Session) Records(ctx context.Context, resolver *net.Resolver, kind, nam
 	if err != nil {
 		return nil, err
 	}
-	if rights.mayDial(host) || rights.mayAsk(host) {
+	if err = s.mayLookUp(rights.mayDial(host) || rights.mayAsk(host), host); err == nil {
 		records, err = lookUpRecords(ctx, resolver, kind, name)
-	} else {
-		err = noGrantFor(host)
 	}
 	return records, s.observed(ctx, TypeTCP, "lookup", TypeTCP, began, err)
+}
+
+// mayLookUp returns an error unless the node's own resolver may be asked about a host.
+func (s *Session) mayLookUp(granted bool, host string) error {
+	if !granted {
+		return noGrantFor(host)
+	}
+	if enclosure, ok := s.directory.(Enclosure); ok {
+		return enclosure.Refuse("a lookup of " + host)
+	}
+	return nil
 }
 
 // ReachOf returns how far the grant tcp or http reaches for a server, and whether it allows the

@@ -44,6 +44,13 @@ type Directory interface {
 	Find(c Call) (any, error)
 }
 
+// Enclosure is a [Directory] whose guests must reach nothing outside of the cluster. A session asks
+// it about the calls that need no provider.
+type Enclosure interface {
+	// Refuse records a call that would have left, and returns its error.
+	Refuse(what string) *Error
+}
+
 // Find returns the provider of a call as T, which is the interface of the grant's type.
 func Find[T any](d Directory, c Call) (none T, _ error) {
 	found, err := d.Find(c)

@@ -172,7 +172,7 @@ func (e *etcdEngine) Get(ctx context.Context, bucket, key string) (capability.En
 	case err != nil:
 		return capability.Entry{}, err
 	case kv == nil:
-		return capability.Entry{}, notFound(bucket, key)
+		return capability.Entry{}, capability.NoKey(bucket, key)
 	}
 	return capability.Entry{Value: kv.Value, Revision: uint64(kv.ModRevision)}, nil
 }
@@ -207,9 +207,9 @@ func change(
 	}
 	if !done.Succeeded {
 		if kvs := done.Responses[0].GetResponseRange().GetKvs(); len(kvs) > 0 {
-			return nil, conflict(uint64(kvs[0].ModRevision))
+			return nil, capability.WrongRevision(uint64(kvs[0].ModRevision))
 		}
-		return nil, conflict(0)
+		return nil, capability.WrongRevision(0)
 	}
 	return done, nil
 }

@@ -147,17 +147,6 @@ func (u *uniform) List(ctx context.Context, bucket, prefix, after string, limit 
 	return keys, more, err
 }
 
-func notFound(bucket, key string) error {
-	return capability.Errorf(capability.NotFound, "key %q doesn't exist in bucket %q", key, bucket)
-}
-
-func conflict(revision uint64) error {
-	if revision == 0 {
-		return capability.Errorf(capability.Conflict, "the key doesn't exist")
-	}
-	return capability.Errorf(capability.Conflict, "the key is at revision %d", revision)
-}
-
 // from returns the smallest key that a page can begin with.
 func from(prefix, after string) string {
 	if after != "" && after >= prefix {

@@ -101,7 +101,7 @@ func (m *memory) Get(_ context.Context, bucket, key string) (capability.Entry, e
 	defer m.mu.RUnlock()
 	e, ok := m.findLocked(bucket, key)
 	if !ok {
-		return capability.Entry{}, notFound(bucket, key)
+		return capability.Entry{}, capability.NoKey(bucket, key)
 	}
 	return capability.Entry{Value: e.value, Revision: e.revision, Expires: e.expires}, nil
 }
@@ -121,7 +121,7 @@ func (m *memory) Set(_ context.Context, bucket, key string, value []byte, o capa
 	m.sweepLocked(memorySweep)
 	old, _ := m.findLocked(bucket, key)
 	if o.IfRevision != nil && *o.IfRevision != old.revision {
-		return 0, conflict(old.revision)
+		return 0, capability.WrongRevision(old.revision)
 	}
 	e := memoryEntry{value: bytes.Clone(value)}
 	if o.TTL > 0 {
@@ -211,7 +211,7 @@ func (m *memory) Delete(_ context.Context, bucket, key string, ifRevision *uint6
 	m.sweepLocked(memorySweep)
 	old, ok := m.findLocked(bucket, key)
 	if ifRevision != nil && *ifRevision != old.revision {
-		return false, conflict(old.revision)
+		return false, capability.WrongRevision(old.revision)
 	}
 	m.dropLocked(bucket, key)
 	return ok, nil

@@ -159,7 +159,7 @@ func (e *natsEngine) Get(ctx context.Context, bucket, key string) (entry capabil
 		case err != nil:
 			return entry, err
 		case !m.live:
-			return entry, notFound(bucket, key)
+			return entry, capability.NoKey(bucket, key)
 		case m.tail == 0:
 			return capability.Entry{Value: m.value, Revision: m.seq}, nil
 		}
@@ -294,7 +294,7 @@ func (e *natsEngine) Set(ctx context.Context, bucket, key string, value []byte, 
 			return 0, err
 		}
 		if at := m.revision(); at != *o.IfRevision {
-			return 0, conflict(at)
+			return 0, capability.WrongRevision(at)
 		}
 		revision, err := e.put(ctx, s, bucket, key, value, expires, &m)
 		if !errors.Is(err, errMoved) {
@@ -323,7 +323,7 @@ func (e *natsEngine) Delete(ctx context.Context, bucket, key string, ifRevision 
 			return false, err
 		}
 		if at := m.revision(); ifRevision != nil && *ifRevision != at {
-			return false, conflict(at)
+			return false, capability.WrongRevision(at)
 		}
 		if !m.live {
 			return false, nil

@@ -175,7 +175,7 @@ func (e *redisEngine) run(ctx context.Context, script *redis.Script, bucket, key
 		if err != nil {
 			return "", err
 		}
-		return "", conflict(n)
+		return "", capability.WrongRevision(n)
 	case "number":
 		return "", capability.Errorf(capability.InvalidRequest, "%w", decimal.ErrNotNumber)
 	case "overflow":
@@ -257,7 +257,7 @@ func (e *redisEngine) Get(ctx context.Context, bucket, key string) (entry capabi
 		case len(got) != 2:
 			return fmt.Errorf("redis returned %d values for HMGET", len(got))
 		case got[1] == nil:
-			return notFound(bucket, key)
+			return capability.NoKey(bucket, key)
 		}
 		entry.Value = got[0]
 		entry.Revision, err = strconv.ParseUint(string(got[1]), 10, 64)

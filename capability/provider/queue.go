@@ -32,11 +32,14 @@ const reportWithin = 2 * time.Second
 func (h *Host) Queues() *queue.Queues { return h.queues }
 
 // queueLimits returns the limits of the databases that hold jobs.
-func (h *Host) queueLimits() replica.Limits {
+func (h *Host) queueLimits() replica.Limits { return h.databaseLimits(capability.QueueDatabases, "") }
+
+// databaseLimits returns the limits of a provider's replicated databases, or else the defaults.
+func (h *Host) databaseLimits(providerID, owner string) replica.Limits {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if e := h.entries[capability.QueueDatabases]; e != nil && e.databases {
-		return limitsOf(e, "")
+	if e := h.entries[providerID]; e != nil && e.databases {
+		return limitsOf(e, owner)
 	}
 	return replica.Limits{Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout}
 }

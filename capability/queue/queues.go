@@ -74,7 +74,7 @@ func (p provider) Send(ctx context.Context, q capability.QueueName, j capability
 		return r, err
 	}
 	create := func() error {
-		_, _, err := db.Run(ctx, newCall(), statement("BEGIN IMMEDIATE;"+schema+"COMMIT"), limits)
+		_, _, err := db.Run(ctx, newCall(), statement(schemaAlone), limits)
 		return err
 	}
 	if len(j.Next) > 0 { // without tables or room for all, the first job goes alone

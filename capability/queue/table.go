@@ -87,6 +87,18 @@ func Insert(
 	}, q, j, quota)
 }
 
+// InsertAlone is like [Insert], outside of a transaction.
+func InsertAlone(
+	run func(capability.Statement) (capability.Result, error), q capability.QueueName, j capability.Job, quota Quota,
+) (id string, err error) {
+	return insert(run, func() error {
+		_, err := run(statement(schemaAlone))
+		return err
+	}, q, j, quota)
+}
+
+const schemaAlone = "BEGIN IMMEDIATE;" + schema + "COMMIT"
+
 // insert adds a job. It calls create if the tables don't exist yet.
 func insert(
 	run func(capability.Statement) (capability.Result, error), create func() error,

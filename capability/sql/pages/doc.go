@@ -3,6 +3,7 @@
 // A [File] is a database on disk. It changes only by whole transactions, and a [View] keeps showing
 // it as it was, without blocking them. [Changes] holds what a transaction has written so far. Views
 // and changes move to temporary files when they grow, so memory doesn't depend on their size.
+// A [Branch] takes transactions on top of a view, and leaves the file as it is.
 //
 // A file keeps the checksum of each block in memory, and checks every read. Once a block is bad,
 // all reads return a [*DamageError], while transactions are still applied. The file's owner stores

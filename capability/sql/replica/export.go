@@ -146,8 +146,12 @@ func (f *failing) ReadBlock(n uint32, offset int, to []byte) error {
 
 // end completes the export, unless other files have replaced those that it has read.
 func (e *export) end() error {
-	if e.history.Load() != e.log || !e.caughtUp.Load() || e.isBroken() {
+	if e.isOutdated() {
 		return errBehind
 	}
 	return e.packer.Flush()
+}
+
+func (e *export) isOutdated() bool {
+	return e.history.Load() != e.log || !e.caughtUp.Load() || e.isBroken()
 }

@@ -61,13 +61,10 @@ func (c *Conn) load(ctx context.Context, s capability.Statement) (err error) {
 
 func (c *Conn) commitIncoming(ctx context.Context) (err error) {
 	d, file := c.db, c.incoming
-	if file.Size() > 0 {
-		if _, err := file.WriteAt([]byte{1, 1}, fileVersions); err != nil {
-			return err
-		}
-		if err := c.checkIncoming(ctx); err != nil {
-			return err
-		}
+	began := time.Now()
+	err = file.complete(ctx, d.pool, checking{&c.txn})
+	if c.computed += time.Since(began); err != nil {
+		return err
 	}
 	if err := d.takeTurn(ctx, adminClaim); err != nil {
 		return err
@@ -90,14 +87,21 @@ func (c *Conn) commitIncoming(ctx context.Context) (err error) {
 	return err
 }
 
-// checkIncoming may take twelve times the provider's timeout, and a second for each mebibyte.
-func (c *Conn) checkIncoming(ctx context.Context) error {
-	began, mebibytes := time.Now(), c.incoming.Size()>>20
-	limit := 12*c.txn.limits.Patience + time.Duration(mebibytes)*time.Second
+// complete turns off the file's write-ahead log, and checks the file. That may take twelve times
+// the provider's timeout, and a second for each mebibyte.
+func (in *incoming) complete(ctx context.Context, p *pool, l sqlite.Limiter) error {
+	if in.Size() == 0 {
+		return nil
+	}
+	if _, err := in.WriteAt([]byte{1, 1}, fileVersions); err != nil {
+		return err
+	}
+	mebibytes := in.Size() >> 20
+	limit := 12*l.Patience() + time.Duration(mebibytes)*time.Second
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := sqlite.CheckWithin(within, c.incoming, c.db.pool.dir, c.db.pool.budget, checking{&c.txn})
-	switch c.computed += time.Since(began); {
+	err := sqlite.CheckWithin(within, in, p.dir, p.budget, l)
+	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case within.Err() != nil:

@@ -74,17 +74,8 @@ func (d *database) waitForTurn(ctx context.Context, c claim) error {
 	d.waiting.Add(1)
 	defer d.waiting.Add(-1)
 	d.wanted.send()
-	var waited time.Duration
-	stop, watched := make(chan struct{}), make(chan struct{})
-	watcher := time.AfterFunc(c.step(), func() {
-		defer close(watched)
-		waited = d.watchWriters(c, stop)
-	})
-	defer func() {
-		if close(stop); !watcher.Stop() {
-			<-watched
-		}
-	}()
+	w := c.watch(d.currentWriter)
+	defer w.end()
 	select {
 	case d.turn <- struct{}{}:
 		return nil
@@ -94,33 +85,68 @@ func (d *database) waitForTurn(ctx context.Context, c claim) error {
 		return d.gone()
 	case <-ctx.Done():
 		return capability.FromError(ctx.Err())
-	case <-watched:
-		return capability.Errorf(capability.Conflict,
-			"database is locked: other transactions have been writing to %s for %s; try it again", d.name, waited)
+	case <-w.over:
+		return w.failure(d.name)
 	}
+}
+
+// writerFunc describes the guest that has the turn. open is as in [Conn.patient], and evict is nil
+// if no guest has the turn.
+type writerFunc func() (open uint64, evict func(idle time.Duration))
+
+func (d *database) currentWriter() (open uint64, evict func(time.Duration)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.writer == nil {
+		return 0, nil
+	}
+	return d.writer.patient.Load(), d.writer.evict
+}
+
+// wait is the time that a claim spends behind other writers.
+type wait struct {
+	timer      *time.Timer
+	stop, over chan struct{}
+	waited     time.Duration // set before over is closed
+}
+
+// watch begins a wait, which the caller must end.
+func (c claim) watch(writer writerFunc) *wait {
+	w := &wait{stop: make(chan struct{}), over: make(chan struct{})}
+	w.timer = time.AfterFunc(c.step(), func() {
+		defer close(w.over)
+		w.waited = c.watchWriters(writer, w.stop)
+	})
+	return w
+}
+
+func (w *wait) end() {
+	close(w.stop)
+	if !w.timer.Stop() {
+		<-w.over
+	}
+}
+
+func (w *wait) failure(database string) error {
+	return capability.Errorf(capability.Conflict,
+		"database is locked: other transactions have been writing to %s for %s; try it again", database, w.waited)
 }
 
 // watchWriters evicts idle writers, until the claim has waited long enough or stop is closed. It
 // counts steps instead of time, so that a stall of this node ends no wait.
-func (d *database) watchWriters(c claim, stop <-chan struct{}) (waited time.Duration) {
+func (c claim) watchWriters(writer writerFunc, stop <-chan struct{}) (waited time.Duration) {
 	var (
 		last   uint64        // the transaction of a process that had the turn at the last step
 		behind time.Duration // for how long
 	)
 	for step, tick := c.step(), time.Tick(c.step()); ; {
-		d.mu.Lock()
-		writer := d.writer
-		d.mu.Unlock()
-		var open uint64
-		if writer != nil {
-			open = writer.patient.Load()
-		}
+		open, evict := writer()
 		if open != last {
 			last, behind = open, 0
 		}
 		waited, behind = waited+step, behind+step
-		if open != 0 || writer != nil && waited%max(c.patience, step) < step {
-			writer.evict(c.patience)
+		if open != 0 || evict != nil && waited%max(c.patience, step) < step {
+			evict(c.patience)
 		}
 		if waited >= c.limit() || open != 0 && c.busyTimeout != nil && behind >= *c.busyTimeout {
 			return waited

@@ -11,6 +11,8 @@ type Budget struct {
 	node *ram.Budget  // may be nil
 	app  string       // is charged there
 	used atomic.Int64 // bytes
+	// refused is nil unless the connections give way.
+	refused func(error) error
 
 	cores  Cores // of the node
 	places slots

@@ -171,6 +171,9 @@ func (c *Conn) HasState() bool { return c.hasState || c.compact != nil }
 // Broken reports whether the connection can only be closed.
 func (c *Conn) Broken() bool { return c.broken }
 
+// Discard breaks the connection, because it has cached changes that were not applied.
+func (c *Conn) Discard() { c.broken = true }
+
 // Reusable reports whether the connection is worth keeping for another guest.
 func (c *Conn) Reusable() bool {
 	return !c.broken && !c.HasState() && !c.InTransaction() && c.memory.charged == 0

@@ -55,6 +55,10 @@ func (b *Budget) ChargeTo(node *ram.Budget, app string) *Budget {
 	return b
 }
 
+// GiveWay makes statements fail instead of waiting for the node's memory, since a wait can end the
+// guests of a larger app. refused gets the cause, and returns the statement's error.
+func (b *Budget) GiveWay(refused func(error) error) { b.refused = refused }
+
 // open waits until the node has memory for a new connection.
 func (m *memory) open(ctx context.Context) error {
 	m.account = m.budget.node.Open(ram.Use{App: m.budget.app, For: ram.Databases})
@@ -62,7 +66,11 @@ func (m *memory) open(ctx context.Context) error {
 }
 
 func (m *memory) take(ctx context.Context, size int64) error {
-	if err := m.account.Take(ctx, size-m.held); err != nil {
+	if m.budget.refused != nil {
+		if !m.account.Try(size - m.held) {
+			return m.budget.refused(m.account.Refuse(size - m.held))
+		}
+	} else if err := m.account.Take(ctx, size-m.held); err != nil {
 		return cmp.Or[error](ctx.Err(), capability.Errorf(capability.Exhausted, "%v", err))
 	}
 	m.held = size
