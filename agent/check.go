@@ -35,18 +35,21 @@ func (i *instance) startTimeout(usual time.Duration) time.Duration {
 	return cmp.Or(i.rec.Load().GetSpec().GetStartTimeout().AsDuration(), usual)
 }
 
+// checkPause waits between two requests for a check path. It gets the result of the failed one.
+type checkPause func(status int, failure error)
+
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-// The time limit counts from began.
+// The time limit counts from began. pause may be nil.
 func (hs *handlers) check(
-	ctx context.Context, i *instance, r *requests, tryFirst bool, began time.Time, within time.Duration,
+	ctx context.Context, i *instance, r *requests, tryFirst bool, began time.Time, within time.Duration, pause checkPause,
 ) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
 		if !tryFirst {
 			return nil
 		}
-		if err := hs.tryRoute(i, r); err != nil {
+		if err := hs.tryRoute(ctx, i, r); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "the new version can't answer GET %s, but the old one could: %w",
 				fact.RoutePath(spec.GetHttp()[0]), err)
 		}
@@ -72,7 +75,11 @@ func (hs *handlers) check(
 			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w%s",
 				spec.GetHttpCheck(), within, err, advice)
 		}
-		retry.Pause(ctx, checkEvery)
+		if pause != nil {
+			pause(status, err)
+		} else {
+			retry.Pause(ctx, checkEvery)
+		}
 	}
 }
 
@@ -90,8 +97,8 @@ func (hs *handlers) tryServer(i *instance, r *requests) error {
 
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
 // Frameworks turn a failure into status 500. Other ones, such as 503, may be intended.
-func (hs *handlers) tryRoute(i *instance, r *requests) error {
-	switch status, err := hs.try(i, r, fact.RoutePath(i.rec.Load().GetSpec().GetHttp()[0])); {
+func (hs *handlers) tryRoute(ctx context.Context, i *instance, r *requests) error {
+	switch status, err := hs.ask(ctx, i, r, http.MethodGet, fact.RoutePath(i.rec.Load().GetSpec().GetHttp()[0])); {
 	case rpc.CodeOf(err) == rpc.Internal:
 		return err
 	case status == http.StatusInternalServerError:
@@ -108,7 +115,7 @@ func (s *agentService) TryInstance(_ context.Context, req *pb.TryInstanceRequest
 		return nil, a.self.notFound(req.GetInstanceId())
 	}
 	r := i.requests.Load()
-	return &pb.TryInstanceResponse{Answers: r != nil && a.handlers.tryRoute(i, r) == nil}, nil
+	return &pb.TryInstanceResponse{Answers: r != nil && a.handlers.tryRoute(i.ctx, i, r) == nil}, nil
 }
 
 // try sends the instance a request, and returns the status of its response.

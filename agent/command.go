@@ -40,12 +40,12 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	defer func() { times.recordRun("run", e) }()
 	ctx, over := g.contact.during(i)
 	defer over()
-	ctx, trying, tried := i.secrets.during(ctx)
+	ctx, tried := i.secrets.during(ctx)
 	timed, clock := withTimeLimit(ctx, i.rec.Load().GetSpec())
 	defer clock.stop()
 	defer g.calls.forget(i.id)
 	if i.rec.Load().GetSpec().GetProcess() {
-		return tried(i.holds(ctx, g.runProcess(timed, clock, i, module, fuel, func() { begun(); trying() })))
+		return tried(i.holds(ctx, g.runProcess(timed, clock, i, module, fuel, begun)))
 	}
 	if s := i.schedule.Load(); s != nil && fact.StopsOnPartition(i.rec.Load().GetSpec()) {
 		defer s.outlastLapses(ctx)()
@@ -59,7 +59,7 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	}
 	g.begin(i, guest)
 	begun()
-	trying()
+	i.secrets.begin()
 	began := time.Now()
 	times.begin(guest)
 	e = g.run(timed, i, guest)

@@ -55,7 +55,7 @@ func (s *supervisor) answerRequests() end {
 		}
 		if err == nil {
 			tryFirst := s.rec.Load().GetSpec().GetTryFirst() && !s.relocated
-			err = s.agent.handlers.check(s.ctx, s.instance, r, tryFirst, time.Now(), s.startTimeout(checkWithin))
+			err = s.agent.handlers.check(s.ctx, s.instance, r, tryFirst, time.Now(), s.startTimeout(checkWithin), nil)
 		}
 		if err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response

@@ -143,6 +143,7 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 	if refused != nil {
 		p.ask(refused)
 	} else {
+		p.secrets.begin()
 		p.requests.Store(p.served)
 		parts.Go(p.watch)
 		if first {
@@ -189,6 +190,13 @@ func (p *process) awaitServer(first bool) error {
 		})
 	defer slow.Stop()
 	spec, began, within := p.rec.Load().GetSpec(), time.Now(), p.startTimeout(listenWithin)
+	var pause checkPause
+	secrets := p.secrets.onTrial()
+	if p.mayGiveUpEarly(first, secrets) {
+		var stop func()
+		pause, stop = p.watchStart()
+		defer stop()
+	}
 	select {
 	case <-p.guest.Listening():
 		slow.Stop()
@@ -207,8 +215,9 @@ func (p *process) awaitServer(first bool) error {
 	if !fact.HasStartTimeout(spec) && spec.GetHttpCheck() != "" {
 		began, within = time.Now(), checkWithin
 	}
+	tryFirst := first && spec.GetTryFirst() || secrets != nil && secrets.answered
 	for {
-		err := p.handlers.check(p.asked, p.instance, p.served, first && spec.GetTryFirst(), began, within)
+		err := p.handlers.check(p.asked, p.instance, p.served, tryFirst, began, within, pause)
 		if !isLate(err) || time.Since(began) > within || !p.isMigrating() {
 			return causeOr(p.asked, err)
 		}

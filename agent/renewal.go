@@ -16,7 +16,7 @@ import (
 // If they fail with the new value, it returns to the earlier one, as an update would.
 
 const (
-	// provenAfter is how long a command must run with new secrets.
+	// provenAfter is how long a command must run with new secrets, or a server once it has started.
 	provenAfter = time.Second
 	// renewedRequests is how long the requests of guests with old secrets may take to finish.
 	renewedRequests = 30 * time.Second
@@ -28,13 +28,23 @@ var errRenewal = errors.New("a secret has changed")
 // trial is an attempt to run guests with new secrets.
 type trial struct {
 	before, next *environment
+	answered     bool        // the guests answer a request for their route, so the new ones must, too
 	failure      chan string // gets why they failed, or ""; it has room for that
+}
+
+// isAlike reports whether no variable changes, as when a failed change is taken back.
+func (t *trial) isAlike() bool { return maps.Equal(t.before.variables, t.next.variables) }
+
+// secretsRun is a run of a command or a process that has secrets.
+type secretsRun struct {
+	interrupt context.CancelCauseFunc
+	trial     *trial // may be nil
 }
 
 // offer begins a trial.
 func (i *instance) offer(t *trial) {
 	s, spec := i.secrets, i.rec.Load().GetSpec()
-	alike := maps.Equal(t.before.variables, t.next.variables) // a failed change was taken back
+	alike := t.isAlike()
 	if fact.ServesHTTP(spec) && !spec.GetProcess() && !alike {
 		select {
 		case s.offered <- t:
@@ -50,19 +60,21 @@ func (i *instance) offer(t *trial) {
 		return
 	}
 	wake.Up(s.renewed)
-	if s.interrupt == nil { // no guest runs, so nothing can get worse
+	if s.run == nil || s.failing { // nothing can get worse
 		t.failure <- ""
-		return
+	} else {
+		s.trial = t
 	}
-	s.trial = t
-	s.interrupt(errRenewal)
+	if s.run != nil {
+		s.run.interrupt(errRenewal)
+	}
 }
 
-// during returns the context of a command's run, which new secrets end. The caller must call begun
-// when the guest runs, and over with its end.
-func (s *secrets) during(ctx context.Context) (_ context.Context, begun func(), over func(end) end) {
+// during returns the context of a command's run, which new secrets end. The caller must call
+// [secrets.begin] when the guest has started, and over with its end.
+func (s *secrets) during(ctx context.Context) (_ context.Context, over func(end) end) {
 	if s == nil {
-		return ctx, func() {}, func(e end) end { return e }
+		return ctx, func(e end) end { return e }
 	}
 	ctx, interrupt := context.WithCancelCause(ctx)
 	s.mu.Lock()
@@ -71,26 +83,57 @@ func (s *secrets) during(ctx context.Context) (_ context.Context, begun func(), 
 	case <-s.renewed:
 	default:
 	}
-	s.interrupt = interrupt
-	t, stop := s.trial, func() bool { return false }
-	begun = func() { stop = time.AfterFunc(provenAfter, func() { s.decide(t, "") }).Stop }
-	return ctx, begun, func(e end) end {
-		stop()
-		if ctx.Err() == nil && s.decide(t, e.why) && e.failed() {
+	run := &secretsRun{interrupt: interrupt, trial: s.trial}
+	s.run = run
+	return ctx, func(e end) end {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		switch {
+		case ctx.Err() != nil || e.held: // somebody else has ended it
+		case !s.decideLocked(run.trial, e.why):
+			s.failing = e.failed()
+		case e.failed():
 			e.held = !e.spent // it runs again at once, without using up a retry
 		}
 		interrupt(nil)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.interrupt = nil
+		s.run = nil
 		return e
 	}
 }
 
-// decide ends the trial of a command. It reports false if there is none, or if it has ended before.
-func (s *secrets) decide(t *trial, failure string) bool {
+// begin notes that the guest of the current run has started. A server has passed its check by then.
+func (s *secrets) begin() {
+	if s == nil {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	run := s.run
+	time.AfterFunc(provenAfter, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if run != nil && s.run == run {
+			s.failing = false
+			s.decideLocked(run.trial, "")
+		}
+	})
+}
+
+// onTrial returns the trial that the current run decides, or nil.
+func (s *secrets) onTrial() *trial {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.run == nil || s.run.trial != s.trial {
+		return nil
+	}
+	return s.trial
+}
+
+// decideLocked ends the trial of a run. It reports false if there is none, or if it has ended.
+func (s *secrets) decideLocked(t *trial, failure string) bool {
 	if t == nil || s.trial != t {
 		return false
 	}
@@ -135,7 +178,7 @@ func (hs *handlers) renewUntilStopped(i *instance) {
 			hs.finishRequests(old, finishWithin(i))
 			return
 		case t := <-offered:
-			if err := hs.replaceGuests(i, old, t.next); err != nil {
+			if err := hs.replaceGuests(i, old, t); err != nil {
 				t.failure <- i.shown(err.Error())
 				continue
 			}
@@ -151,18 +194,17 @@ func (hs *handlers) renewUntilStopped(i *instance) {
 // replaceGuests sends further requests to guests with another environment, if those pass the checks
 // of an update. They get a pool of their own: the memory of the old ones may contain the old
 // values.
-func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) error {
-	r, err := hs.openRequests(i, old.module, env.variables)
+func (hs *handlers) replaceGuests(i *instance, old *requests, t *trial) error {
+	r, err := hs.openRequests(i, old.module, t.next.variables)
 	if err != nil {
 		return err
 	}
-	tryFirst := i.rec.Load().GetSpec().GetHttpCheck() == "" && hs.tryRoute(i, old) == nil
-	if err := hs.check(i.ctx, i, r, tryFirst, time.Now(), recheckWithin); err != nil {
+	if err := hs.check(i.ctx, i, r, t.answered, time.Now(), recheckWithin, nil); err != nil {
 		hs.finishRequests(r, 0)
 		return err
 	}
 	r, _ = hs.warm(i, r) // the log has the reason
-	i.secrets.now.Store(env)
+	i.secrets.now.Store(t.next)
 	hs.publish(i, r)
 	return nil
 }

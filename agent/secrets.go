@@ -36,9 +36,10 @@ type secrets struct {
 	offered chan *trial   // to the supervisor of an instance that serves HTTP requests
 	renewed chan struct{} // has a token if a command needn't wait for its restart
 
-	mu        sync.Mutex              // guards the fields below, which are for commands
-	interrupt context.CancelCauseFunc // ends the current run; nil if there is none
-	trial     *trial                  // of the current or next run; may be nil
+	mu      sync.Mutex  // guards the fields below, which are for commands and processes
+	run     *secretsRun // nil between two runs
+	trial   *trial      // of the current or next run; may be nil
+	failing bool        // the values have failed outside of a trial, and no run has worked since
 }
 
 // environment is all variables of a guest. It never changes.
@@ -158,6 +159,9 @@ func (a *Agent) renew(ctx context.Context, i *instance) error {
 		return err
 	}
 	t := &trial{before: s.now.Load(), next: next, failure: make(chan string, 1)}
+	if r := i.requests.Load(); r != nil && i.rec.Load().GetSpec().GetHttpCheck() == "" && !t.isAlike() {
+		t.answered = a.handlers.tryRoute(i.ctx, i, r) == nil
+	}
 	i.offer(t)
 	select {
 	case failure := <-t.failure:

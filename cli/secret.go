@@ -50,8 +50,8 @@ func secretCommand() *cli.Command {
 				Description: "Without a value, or with -, the command reads standard input; a terminal doesn't show what you type. A\n" +
 					"line break at the end of the input or file is dropped. No command prints the value again.\n\n" +
 					"Instances that use the secret restart their guests, one after the other, and the command waits for that.\n" +
-					"If an instance fails with the new value, it keeps the old value, and so do the other instances with the\n" +
-					"same name. --timeout limits only the time without progress.\n\n" +
+					"If an instance fails with the new value, the secret and all instances return to the old value, and the\n" +
+					"command fails. It waits for each instance as long as a start may take, unless you set --timeout.\n\n" +
 					"    wasmatrix secret set api-key\n" +
 					"    wasmatrix secret set tls-key @key.pem\n" +
 					"    wasmatrix run --secret API_KEY=api-key fetch.wasm",
@@ -150,10 +150,8 @@ func awaitSecret(ctx context.Context, c *client.Client, name string) (api.Secret
 		return api.Secret{}, err
 	}
 	if id := status.GetFailedInstanceId(); id != "" {
-		return api.Secret{}, rpc.Errorf(rpc.InvalidRequest, "secret %s is stored, but a guest failed with it: %s; %d of %d instances "+
-			"keep the earlier value until they move or their node restarts: see `wasmatrix logs %s`, and set the secret again, "+
-			"or run `wasmatrix secret undo %[1]s`",
-			name, status.GetError(), status.GetOutdated(), status.GetInstances(), id).With("instance_id", id)
+		return api.Secret{}, rpc.Errorf(rpc.InvalidRequest, "secret %s: %s; see `wasmatrix logs %s`, and set a value that "+
+			"works; `wasmatrix secret import` changes several secrets together", name, status.GetError(), id).With("instance_id", id)
 	}
 	if n := status.GetOutdated(); n > 0 {
 		c.IO.Note("%d of %d instances keep the earlier value, because they have --restart never", n, status.GetInstances())
@@ -206,10 +204,17 @@ func askHidden(ctx context.Context, c *client.Client, in *os.File, prompt string
 	}
 }
 
+// renewalPatience is how long a process may take by default to stop and to start again.
+const renewalPatience = 7 * time.Minute
+
 // awaitRenewal waits until no further instance is going to get the value of a secret.
 func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.SecretStatus, error) {
 	progress := c.IO.Progress()
 	defer progress.End()
+	patience := c.Timeout
+	if !c.IsSet("timeout") {
+		patience = renewalPatience
+	}
 	for last, pending := time.Now(), uint32(0); ; {
 		status, err := secretStatus(ctx, c, name)
 		switch {
@@ -217,7 +222,7 @@ func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.Secre
 			return status, err
 		case status.GetPending() != pending:
 			last, pending = time.Now(), status.GetPending()
-		case time.Since(last) > c.Timeout:
+		case time.Since(last) > patience:
 			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
 				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
 		}

@@ -96,6 +96,12 @@ func (x *appIndex) stagedFor(spec *pb.InstanceSpec) []*pb.Secret {
 	return x.stillDue(staged)
 }
 
+// hasStaged reports whether an instance belongs to a release in progress that brings values.
+func (x *appIndex) hasStaged(spec *pb.InstanceSpec) bool {
+	staged := x.fsm.StagedSecrets(spec.GetApp())
+	return staged != nil && staged.GetReleaseId() == spec.GetUpdateId()
+}
+
 // stillDue returns the staged values whose secrets haven't changed since the release began. A value
 // that somebody has set meanwhile wins.
 func (x *appIndex) stillDue(staged *pb.StagedSecrets) []*pb.Secret {

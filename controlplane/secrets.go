@@ -75,7 +75,7 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	switch {
 	case old != nil && req.GetDeployed(): // only a release replaces a value for a deploy
 		return &pb.SetSecretResponse{}, nil
-	case old.GetValue() == req.GetValue() && statuses[name].GetError() == "": // after a failure, it means "try again"
+	case old.GetValue() == req.GetValue() && statuses[name].GetError() == "": // a new version clears the failure, or tries again
 		return &pb.SetSecretResponse{}, c.guard(ctx, old)
 	case len(all) == 0:
 		if err := s.Supports(feature.Secrets); err != nil { // an older leader would start guests without them
@@ -158,6 +158,26 @@ func (c *secretService) erase(ctx context.Context, apps ...string) error {
 func (c *secretService) expire(ctx context.Context) error {
 	before := c.server.cfg.Clock.Limit(time.Now()).Add(-history.Kept)
 	return c.forget(ctx, func(s *pb.Secret) *pb.Secret { return secrethistory.Expire(s, before) })
+}
+
+// takeBack returns secrets to their earlier values if a guest has failed with the new ones. seen is
+// a recent view.
+func (c *secretService) takeBack(ctx context.Context, seen *renewal.View) error {
+	if len(seen.TakenBack()) == 0 {
+		return nil
+	}
+	done, err := c.beginChange(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for name, then := range renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All(), time.Now()).TakenBack() {
+		if err := c.put(ctx, then); err != nil {
+			return fmt.Errorf("store the secret %s: %w", name, err)
+		}
+		clusterEvent(ctx, c.server.local, "secret.set", "", name, nil)
+	}
+	return nil
 }
 
 // CompareSecret implements the RPC of that name.
@@ -291,7 +311,7 @@ func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStat
 	if _, err := c.current(ctx); err != nil {
 		return nil, err
 	}
-	return renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All()).Statuses(), nil
+	return renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All(), time.Now()).Statuses(), nil
 }
 
 // secretsOf returns the secrets that a spec names, by name.
@@ -331,13 +351,16 @@ func (r renewer) run() {
 		changed := s.fsm.Changed()
 		var again <-chan time.Time
 		if secrets := s.fsm.Secrets(); len(secrets) > 0 {
-			view, look := renewal.NewView(secrets, s.ledger.All()), idleRenewalLook
+			view, look := renewal.NewView(secrets, s.ledger.All(), time.Now()), idleRenewalLook
 			if view.Unfinished() {
 				look = renewalLook
 			}
 			again = time.After(look)
 			if err := s.secrets.expire(ctx); err != nil && ctx.Err() == nil {
 				s.cfg.Log.Warn("could not delete expired values of secrets; retrying", "err", err)
+			}
+			if err := s.secrets.takeBack(ctx, view); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn("could not take back the value of a secret with which a guest has failed; retrying", "err", err)
 			}
 			for name := range view.Next(s.orderable) {
 				if _, taken := busy.LoadOrStore(name, true); !taken {
@@ -358,8 +381,8 @@ func (r renewer) run() {
 func (r renewer) renewAll(name string) {
 	s, ctx := r.server, r.lead.ctx
 	for ; ctx.Err() == nil; retry.Pause(ctx, firstLook) { // the changed record is on its way
-		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, "")).Next(s.orderable)[name]
-		if i == nil || s.apps.stagedFor(i.GetSpec()) != nil { // it is ahead of the stored values
+		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, ""), time.Now()).Next(s.orderable)[name]
+		if i == nil || s.apps.hasStaged(i.GetSpec()) { // it is ahead of the stored values, or about to be undone
 			return
 		}
 		if err := r.renew(i); err != nil && ctx.Err() == nil {

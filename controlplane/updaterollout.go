@@ -101,6 +101,7 @@ func (g *updateGoal) Send(ctx context.Context, o rollout.Orders) *pb.StartFailur
 	}
 	for _, start := range o.Starts {
 		start.Spec.TryFirst = g.answered && fact.ServesHTTP(start.Spec) && len(start.Spec.GetReplaces()) > 0
+		start.Spec.HasServed = g.update.GetRollback() && start.Spec.GetProcess()
 	}
 	failure, failed := g.startAll(ctx, o.Starts, g.update.GetModuleNodeIds())
 	g.someWillEnd = g.someWillEnd || failed < len(o.Starts)
@@ -122,6 +123,9 @@ func (g updateUndo) Look(p *rollout.Part) *pb.StartFailure {
 }
 
 func (g updateUndo) Send(ctx context.Context, o rollout.Orders) *pb.StartFailure {
+	for _, start := range o.Starts {
+		start.Spec.HasServed = start.Spec.GetProcess()
+	}
 	if failure, _ := g.startAll(ctx, o.Starts, nil); failure != nil {
 		g.log.WarnContext(ctx, "could not start what ran before an update; retrying", "instance_id", failure.GetInstanceId(),
 			"err", failure.GetMessage())

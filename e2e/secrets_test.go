@@ -121,15 +121,16 @@ func (v *vault) reachOnlyTheirGuests(t *testing.T) {
 
 func (v *vault) areKeptIfTheNewValueFails(t *testing.T) {
 	t.Helper()
-	mustRefuse(t, v.via, "5 of 5 instances keep", "secret", "set", "--timeout", "60s", "key", "bad-"+planted+strings.Repeat("x", 60))
+	mustRefuse(t, v.via, "was taken back", "secret", "set", "--timeout", "60s", "key", "bad-"+planted+strings.Repeat("x", 60))
 	v.answers(t, "/web", backwards(planted+"-1"))
 	v.starts(t, "worker", planted+"-1", 4)
-	v.run("late", "--backoff", "60s", v.program, "--", "3600000")
-	rig.Wait(t, "a guest to fail", time.Minute, func() error { return rig.Want("it", v.via.Inspect("late").Status, "restarting") })
-	s := v.set("key", planted+"-1")
-	if s.Error != "" {
-		t.Errorf("after the change was taken back: %+v", s)
+	if s := v.set("key", planted+"-1"); s.Error != "" {
+		t.Errorf("after the next change: %+v", s)
 	}
+	v.set("own", "bad")
+	v.via.Run("--name", "late", "--secret", "KEY=own", "--backoff", "60s", v.program, "--", "3600000")
+	rig.Wait(t, "a guest to fail", time.Minute, func() error { return rig.Want("it", v.via.Inspect("late").Status, "restarting") })
+	s := v.set("own", planted+"-1")
 	if at := v.starts(t, "late", planted+"-1", 1); at[0].Sub(*s.ChangedAt) > 20*time.Second {
 		t.Errorf("a failed guest waited for its restart until %s", at[0])
 	}

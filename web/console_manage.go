@@ -161,8 +161,8 @@ func showSecret(v *visit) (g.Node, error) {
 	case s.GetPending() > 0:
 		return v.underway("Secret "+name, reached), nil
 	case s.GetFailedInstanceId() != "":
-		return outcome("A guest has failed with the new value", said("bad", foreign(s.GetError())), h.P(reached),
-			empty("The others keep the earlier value until they move or their node restarts. Set the secret again.")), nil
+		return outcome("A guest has failed with the new value", said("bad", foreign(s.GetError())),
+			empty("Read the output of the guest, and set a value that works.")), nil
 	}
 	return outcome("Done.", h.P(reached), g.If(s.GetOutdated() > 0, empty("The others have the restart policy never."))), nil
 }

@@ -34,7 +34,7 @@ func httpFlags() []cli.Flag {
 		&cli.GenericFlag{
 			Name: "start-timeout", Value: flags.Duration(0), EnvVars: flags.Env("start-timeout"),
 			Usage: "the `TIME` that a new instance may take to listen and to pass its --http-check. 0s means 5m to listen, " +
-				"and then 1m for the check",
+				"and then 1m for the check, but less for a new version of a process that makes no progress",
 		},
 		&cli.StringFlag{
 			Name: "http-max-body", Value: "128MiB", EnvVars: flags.Env("http-max-body"),

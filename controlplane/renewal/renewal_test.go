@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -46,13 +49,41 @@ func TestInstancesTakeTurns(t *testing.T) {
 		{"away old", "1", 2, 2, ""},
 		{"starting", "", 1, 1, ""},
 		{"orphan ended once", "", 1, 0, ""},
-		{"new failed-new old", "", 2, 0, "trap"},
+		{"new failed-new old", "", 2, 0, "the new value is stored, but a guest failed with it: trap"},
 		{"failed-old old", "0", 2, 2, ""},
 	} {
-		v := NewView(map[string]*pb.Secret{"key": {Version: "new"}}, records(c.instances))
+		v := NewView(map[string]*pb.Secret{"key": {Version: "new"}}, records(c.instances), time.Now())
 		next := v.Next(func(node string) bool { return node != "away" && node != "" })["web"].GetInstanceId()
 		if s := v.Statuses()["key"]; next != c.next || s.Outdated != c.outdated || s.Pending != c.pending || s.Error != c.err {
 			t.Errorf("%+v: next is %q, status %v", c, next, s)
+		}
+	}
+}
+
+func TestValueIsTakenBackWhileSomebodyWaitsForItsResult(t *testing.T) {
+	changed, all := time.Unix(1000, 0), records("new failed-new")
+	working := all[0].GetSecretState().GetVersions()["key"]
+	for _, c := range []struct {
+		after            time.Duration
+		release          string
+		waits, takenBack bool
+	}{
+		{quietFor / 2, "", true, false}, {quietFor, "", true, true}, {takeBackWithin, "", false, false}, {quietFor, "7", false, false},
+	} {
+		secrets := map[string]*pb.Secret{"key": {
+			Version: "new", ChangedAt: timestamppb.New(changed), ReleaseId: c.release, Earlier: []*pb.Secret{{Version: working}},
+		}}
+		v := NewView(secrets, all, changed.Add(c.after))
+		if v.Unfinished() != c.waits || (v.Statuses()["key"].Pending > 0) != c.waits || (len(v.TakenBack()) > 0) != c.takenBack {
+			t.Errorf("%+v: the status is %v, and taken back are %v", c, v.Statuses(), v.TakenBack())
+		}
+		if !c.takenBack {
+			continue
+		}
+		v = NewView(v.TakenBack(), all, changed.Add(c.after))
+		next, status := v.Next(func(string) bool { return true })["web"], v.Statuses()["key"]
+		if next.GetInstanceId() != "0" || status.Pending != 1 || !strings.Contains(status.Error, "taken back") {
+			t.Errorf("afterwards, next is %v, and the status is %v", next, status)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -194,6 +195,8 @@ func (s *Step) watch(g Goal, l line) {
 	}
 	switch status := i.GetStatus(); {
 	case i.GetSpec().GetUpdateId() != g.ID:
+	case !g.Undo && fact.Lasts(g.Spec) && hasCrashed(i): // its next run may take long to fail
+		s.Failed = i
 	case status == pb.InstanceStatus_INSTANCE_STATUS_STARTING,
 		status != pb.InstanceStatus_INSTANCE_STATUS_RUNNING && (fact.ServesHTTP(g.Spec) || i.GetNodeId() == ""):
 		s.Starting = append(s.Starting, i)
@@ -208,6 +211,13 @@ func (s *Step) watch(g Goal, l line) {
 // guestFailed reports whether the guest of a live instance has failed, and is or was restarted.
 func guestFailed(i *pb.Instance) bool {
 	return i.GetLastError() != "" && (i.GetRestartAt() != nil || i.GetRestarts() > 1)
+}
+
+// hasCrashed reports whether a live instance waits for its restart, because its guest has failed.
+func hasCrashed(i *pb.Instance) bool {
+	why := i.GetLastError()
+	return i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RESTARTING && i.GetRestartAt() != nil && i.GetNodeId() != "" &&
+		why != "" && !strings.HasPrefix(why, fact.NodeDown)
 }
 
 // starts returns count new instances. The first ones replace the old lines.

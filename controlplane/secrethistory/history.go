@@ -96,5 +96,16 @@ func Without(s *pb.Secret, undone func(releaseID string) bool) *pb.Secret {
 	return Current(all[0])
 }
 
+// TakeBack returns a secret as it was at an earlier version, or nil if that version isn't kept.
+func TakeBack(s *pb.Secret, version string) *pb.Secret {
+	n := slices.IndexFunc(s.GetEarlier(), func(v *pb.Secret) bool { return v.GetVersion() == version })
+	if n < 0 {
+		return nil
+	}
+	then := Current(s.GetEarlier()[n])
+	then.Earlier = s.GetEarlier()[n+1:]
+	return then
+}
+
 // values returns the current and the earlier values, newest first.
 func values(s *pb.Secret) []*pb.Secret { return slices.Concat([]*pb.Secret{s}, s.GetEarlier()) }

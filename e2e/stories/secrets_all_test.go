@@ -109,3 +109,23 @@ func TestSecretOfSpinDoesNotReturnToItsDefault(t *testing.T) {
 	p.types("wasmatrix secret set gate.pin 9 && wasmatrix deploy --set pin=1234", 1, "overwrites … gate.pin")
 	p.types("wasmatrix deploy --set pin= && wasmatrix deploy", 1, "Release 3 … the current release doesn't use")
 }
+
+// A value with which a server crashed used to stay stored, so the next restart took the app down.
+func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
+	p := newProject(t)
+	p.has("package.json", "{}", "a.js", `const { USER, KEY } = process.env, slow = KEY == 'slow';
+		if (KEY == 'other' && USER != 'other') throw 0;
+		const answer = (q, r) => r.writeHead(KEY == 'broken' ? 500 : 200).end('<' + KEY + '>');
+		setTimeout(() => { if (slow) throw 0; require('http').createServer(answer).listen(3000) }, slow ? 1500 : 0);
+		if (KEY == 'brief') setTimeout(() => { throw 0 }, 300);`,
+		"wasmatrix.yaml", "app: shop\ncomponents: {web: {module: a.js, process: true, http: /, app-secrets: [KEY, USER]}}")
+	p.types("wasmatrix deploy --set KEY=one --set USER=one", 0, "Release 1")
+	p.types("wasmatrix deploy --set KEY=brief", 1, "release 2 of shop failed, and was undone")
+	p.types("wasmatrix secret set shop.KEY slow", 1, "taken back … exit code 1")
+	p.types("wasmatrix secret set shop.KEY broken", 1, "taken back … status 500")
+	p.node.Kill()
+	p.node.Restart()
+	serves(t, p.node, "/", "200 <one>")
+	p.types(`printf 'shop.KEY=other\nshop.USER=other\n' | wasmatrix secret import -`, 0, "shop.KEY … 1/1 +-")
+	serves(t, p.node, "/", "200 <other>")
+}
