@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 )
@@ -32,8 +33,11 @@ func (n network) Do(_ context.Context, r *capability.HTTPRequest) (*capability.H
 	return nil, n.overlay.Refuse(cmp.Or(r.Method, "GET") + " " + to.Scheme + "://" + to.Host + to.EscapedPath())
 }
 
-// Lookup implements [capability.TCP].
+// Lookup implements [capability.TCP]. Servers look up localhost in order to listen there.
 func (n network) Lookup(_ context.Context, host string) ([]netip.Addr, error) {
+	if strings.EqualFold(strings.TrimSuffix(host, "."), "localhost") {
+		return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
+	}
 	return nil, n.overlay.Refuse("a lookup of " + host)
 }
 

@@ -70,7 +70,7 @@ func Open(ctx context.Context, cfg Config) (_ *Overlay, err error) {
 	o := &Overlay{cfg: cfg, memory: cfg.Memory.Open(ram.Use{App: account, For: ram.Work, Heap: true})}
 	o.spools = &spool.Store{Dir: cfg.Dir, Room: o.room, Memory: cfg.Memory}
 	o.databases, err = cfg.Databases.Sandbox(ctx, replica.SandboxConfig{
-		App: cfg.App, Account: account, Dir: cfg.Dir, Room: o.room, Fault: o.fault,
+		App: cfg.App, Account: account, Memory: cfg.Memory, Dir: cfg.Dir, Room: o.room, Fault: o.fault,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the databases of %s for a trial: %w", cfg.App, err)

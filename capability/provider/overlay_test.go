@@ -68,8 +68,8 @@ func newAppGuest(t *testing.T, app string, d capability.Directory) *appGuest {
 	for id, permissions := range map[string]string{
 		"sql": "sql:read sql:write sql:database:*", "pg": "sql:read", "queue": "queue:send",
 		"kv": "kv:read kv:write kv:delete", "blob": "blob:read blob:write blob:delete blob:bucket:*",
-		"http": "http:request http:domain:api.example.invalid", "tcp": "tcp:connect:mail.example.invalid:587",
-		"messaging": "msg:publish msg:subscribe",
+		"http": "http:request http:domain:api.example.invalid", "messaging": "msg:publish msg:subscribe",
+		"tcp": "tcp:connect:mail.example.invalid:587 tcp:connect:localhost:587",
 	} {
 		kind, _, _ := strings.Cut(strings.Replace(permissions, "msg", "messaging", 1), ":")
 		grants = append(grants, &pb.Grant{CapabilityId: id, ProviderType: kind, Permissions: strings.Fields(permissions)})
@@ -285,6 +285,25 @@ func (c *comparison) compare(t *rapid.T, call drawnCall) (wrote bool) {
 	return wrote
 }
 
+var schemaError = regexp.MustCompile(`INVALID_REQUEST.*(no such |already exists|duplicate column)`)
+
+// compareStatement runs a statement. If it doesn't fit the schema, SQLite notices that before or
+// after it takes its locks, depending on what a pooled connection has cached. So either side may
+// fail at a lock instead, and both then give up their locks.
+func (c *comparison) compareStatement(t *rapid.T, n int, s capability.Statement) {
+	got, want := c.trial.sql(n, s), c.trialTwin.sql(n, s)
+	unfit := schemaError.MatchString(got) || schemaError.MatchString(want)
+	if got != want && (!unfit || strings.Contains(got+want, "OK <nil>")) {
+		t.Fatalf("the overlay answers\n%.500s\nand a real database\n%.500s", got, want)
+	}
+	if unfit {
+		for _, g := range []*appGuest{c.trial, c.trialTwin} {
+			g.sql(n, capability.Statement{Text: "ROLLBACK"})
+		}
+		c.trial.states[n] = c.trialTwin.states[n]
+	}
+}
+
 // produce makes a call in production. Unlike rows, its keys and blobs show in the trial.
 func (c *comparison) produce(t *rapid.T) {
 	guests := []*appGuest{c.production, c.productionTwin}
@@ -312,7 +331,7 @@ func (c *comparison) actions() map[string]func(*rapid.T) {
 		return func(t *rapid.T) {
 			n := rapid.IntRange(0, 3).Draw(t, "connection")
 			s := capability.Statement{Text: drawStatement(t, from), ReadOnly: rapid.IntRange(0, 15).Draw(t, "read-only") == 15}
-			c.compare(t, func(g *appGuest) (string, bool) { return g.sql(n, s), false })
+			c.compareStatement(t, n, s)
 		}
 	}
 	stored := func(kind string, draw func(*rapid.T, string) drawnCall) func(*rapid.T) {
@@ -342,7 +361,11 @@ func (c *comparison) sendOrLoad(t *rapid.T) {
 		case open >= 0:
 			return fmt.Sprint(g.SendJobIn(g.ctx, uint32(open), "queue", "mail", job)), false
 		case kind >= 5:
-			return g.load([][]byte{c.file, {}, bytes.Repeat([]byte("no database"), 400)}[kind-5]), false
+			answer := g.load([][]byte{c.file, {}, bytes.Repeat([]byte("no database"), 400)}[kind-5])
+			for n := range 3 { // those with temporary tables lose them at their next read
+				answer += g.sql(n, capability.Statement{Text: "SELECT count(*) FROM sqlite_schema"})
+			}
+			return answer, false
 		}
 		return fmt.Sprint(g.SendJob(g.ctx, "queue", "mail", job)), false
 	})
@@ -368,7 +391,8 @@ func TestTrialAnswersLikeACopyAndChangesNothing(t *testing.T) {
 		c.trial, c.trialTwin, c.hidden = nil, newAppGuest(t, app, other), map[string]bool{}
 		if rapid.IntRange(0, 9).Draw(rt, "empty") < 9 {
 			for _, g := range []*appGuest{c.production, c.productionTwin, c.trialTwin} {
-				g.must(t, 0, "CREATE TABLE a(id INTEGER PRIMARY KEY, v); INSERT INTO a(v) VALUES (1), (2), (zeroblob(9000))")
+				g.must(t, 0, "BEGIN; CREATE TABLE a(id INTEGER PRIMARY KEY, v); CREATE TABLE b(id INTEGER PRIMARY KEY, v UNIQUE);"+
+					"INSERT INTO a(v) VALUES (1), (2), (zeroblob(9000)); COMMIT")
 			}
 			for range rapid.IntRange(0, 10).Draw(rt, "earlier calls") {
 				c.produce(rt)

@@ -9,6 +9,8 @@
 // [Group.ConnectHere], they also run transactions, for which they borrow the writer's turn.
 // With [EarlyCommits], a process continues while its commits are stored.
 //
+// A [Sandbox] runs transactions on top of a replica's files, and keeps them out of the log.
+//
 // Each block has a checksum. A replica serves nothing from a damaged database, and gets the bad
 // blocks from the other replicas.
 //

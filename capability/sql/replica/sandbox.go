@@ -3,10 +3,12 @@ package replica
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -19,7 +21,8 @@ type SandboxConfig struct {
 	App string
 	// Account is the name that is charged for memory.
 	Account string
-	Dir     string // for temporary files
+	Memory  *ram.Budget // nil for no limit
+	Dir     string      // for temporary files
 	// Room is called before temporary files grow. Its error becomes that of the statement.
 	Room func(bytes int64) error
 	// Fault is told of a failure that the real database wouldn't have had, and returns the error for
@@ -39,14 +42,17 @@ type Sandbox struct {
 	mu       sync.Mutex // guards the fields below, and the users of the branches
 	views    map[key]pages.View
 	branches map[key]*branch
+	closed   bool
 }
+
+var errSandboxClosed = capability.Errorf(capability.Interrupted, "the sandbox of the databases was closed")
 
 // Sandbox returns a sandbox with all transactions that were acknowledged before the call. It works
 // on any replica, and copies nothing.
 func (g *Group) Sandbox(ctx context.Context, cfg SandboxConfig) (*Sandbox, error) {
 	s := &Sandbox{
 		cfg: cfg, group: g, cores: sqlite.NewCores(1), branches: map[key]*branch{},
-		memory: g.Memory.Open(ram.Use{App: cfg.Account, For: ram.Databases, Heap: true}),
+		memory: cfg.Memory.Open(ram.Use{App: cfg.Account, For: ram.Databases, Heap: true}),
 	}
 	var err error
 	s.views, err = g.viewsOf(ctx, func(f *fsm) (own []*stored) {
@@ -103,6 +109,7 @@ func closeViews(views map[key]pages.View) {
 func (s *Sandbox) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.closed = true
 	for _, b := range s.branches {
 		b.pool.close()
 		b.file.Close()
@@ -113,33 +120,45 @@ func (s *Sandbox) Close() {
 
 // open returns a database, which the caller must release.
 func (s *Sandbox) open(ctx context.Context, k key) (*branch, error) {
+	later, err := s.viewAtFirstUse(ctx, k)
+	if err != nil {
+		return nil, err
+	}
+	defer closeViews(later)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.branches[k] == nil && !s.isOwn(k) {
-		s.mu.Unlock() // the leader may take long to answer
-		views, err := s.group.viewsOf(ctx, func(f *fsm) []*stored {
+	if s.closed {
+		return nil, errSandboxClosed
+	}
+	if s.branches[k] == nil {
+		maps.Copy(s.views, later)
+		clear(later)
+		s.branches[k] = s.newBranchLocked(k)
+	}
+	s.branches[k].users++
+	return s.branches[k], nil
+}
+
+// viewAtFirstUse returns a view of a database if it exists, and the sandbox hasn't taken it yet.
+func (s *Sandbox) viewAtFirstUse(ctx context.Context, k key) (views map[key]pages.View, err error) {
+	s.mu.Lock()
+	taken := s.branches[k] != nil || s.isOwn(k)
+	s.mu.Unlock()
+	if !taken {
+		views, err = s.group.viewsOf(ctx, func(f *fsm) []*stored {
 			if db := f.withFile(k); db != nil {
 				return []*stored{db}
 			}
 			return nil
 		})
-		s.mu.Lock()
-		switch view, exists := views[k]; {
-		case err != nil && ctx.Err() != nil:
-			return nil, ctx.Err()
-		case err != nil:
-			return nil, s.cfg.Fault(fmt.Errorf("open %s: %w", k.part(), err))
-		case s.branches[k] != nil:
-			closeViews(views)
-		case exists:
-			s.views[k] = view
-		}
 	}
-	if s.branches[k] == nil {
-		s.branches[k] = s.newBranchLocked(k)
+	switch {
+	case err == nil:
+		return views, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
 	}
-	s.branches[k].users++
-	return s.branches[k], nil
+	return nil, s.cfg.Fault(fmt.Errorf("open %s: %w", k.part(), err))
 }
 
 func (s *Sandbox) release(b *branch) {
@@ -170,7 +189,7 @@ func (s *Sandbox) newBranchLocked(k key) *branch {
 	if view, exists := s.views[k]; exists {
 		base = sandboxBase{view, k, s.cfg.Fault}
 	}
-	budget := sqlite.NewBudget(s.cores).ChargeTo(s.group.Memory, s.cfg.Account)
+	budget := sqlite.NewBudget(s.cores).ChargeTo(s.cfg.Memory, s.cfg.Account)
 	budget.GiveWay(s.cfg.Fault)
 	return &branch{
 		key: k, file: pages.NewBranch(base, s.cfg.Dir), turn: make(chan struct{}, 1),
