@@ -24,6 +24,9 @@ import (
 // nodes.
 const defaultTimeout = 10 * time.Second
 
+// outageTimeout replaces it while a command waits for work that the cluster has begun.
+const outageTimeout = time.Minute
+
 // Client is what a command needs to call a cluster. It is not safe to change its fields while calls
 // are in flight.
 type Client struct {
@@ -35,7 +38,7 @@ type Client struct {
 	// NotedEngine keeps `dev` from naming the older engine for JavaScript at each change.
 	NotedEngine bool
 
-	// The services of the node. They share conn.
+	// The services of the node. They share one connection.
 	Access       pb.AccessServiceClient
 	Alerts       pb.AlertServiceClient
 	DNS          pb.DNSServiceClient
@@ -59,7 +62,8 @@ type Client struct {
 	Secrets      pb.SecretServiceClient
 
 	conn   *lazyConn
-	chosen func() error // calls choose once
+	calls  grpc.ClientConnInterface // conn, or a failover
+	chosen func() error             // calls choose once
 }
 
 // New returns a client with the default timeout. It can't make calls before it has dialed.
@@ -147,27 +151,33 @@ func (c *Client) Dial(to destination.Destination) {
 		}
 		return c.To.Connect(ctx, c.IO.Remark)
 	}}
-	c.Access = pb.NewAccessServiceClient(c.conn)
-	c.Alerts = pb.NewAlertServiceClient(c.conn)
-	c.DNS = pb.NewDNSServiceClient(c.conn)
-	c.Previews = pb.NewPreviewServiceClient(c.conn)
-	c.Apps = pb.NewAppServiceClient(c.conn)
-	c.Restores = pb.NewRestoreServiceClient(c.conn)
-	c.Backups = pb.NewBackupServiceClient(c.conn)
-	c.Blobs = pb.NewBlobServiceClient(c.conn)
-	c.BlobStorage = pb.NewBlobStorageServiceClient(c.conn)
-	c.Catalog = pb.NewCatalogServiceClient(c.conn)
-	c.Certificates = pb.NewCertificateServiceClient(c.conn)
-	c.Control = pb.NewControlPlaneServiceClient(c.conn)
-	c.Data = pb.NewDataServiceClient(c.conn)
 	c.Health = healthpb.NewHealthClient(c.conn)
-	c.Keys = pb.NewKeyServiceClient(c.conn)
-	c.Logs = pb.NewLogServiceClient(c.conn)
-	c.Modules = pb.NewModuleServiceClient(c.conn)
-	c.Operator = pb.NewOperatorServiceClient(c.conn)
-	c.Providers = pb.NewProviderServiceClient(c.conn)
-	c.Schedules = pb.NewScheduleServiceClient(c.conn)
-	c.Secrets = pb.NewSecretServiceClient(c.conn)
+	c.callThrough(c.conn)
+}
+
+// callThrough gives the services of the cluster a connection.
+func (c *Client) callThrough(conn grpc.ClientConnInterface) {
+	c.calls = conn
+	c.Access = pb.NewAccessServiceClient(conn)
+	c.Alerts = pb.NewAlertServiceClient(conn)
+	c.DNS = pb.NewDNSServiceClient(conn)
+	c.Previews = pb.NewPreviewServiceClient(conn)
+	c.Apps = pb.NewAppServiceClient(conn)
+	c.Restores = pb.NewRestoreServiceClient(conn)
+	c.Backups = pb.NewBackupServiceClient(conn)
+	c.Blobs = pb.NewBlobServiceClient(conn)
+	c.BlobStorage = pb.NewBlobStorageServiceClient(conn)
+	c.Catalog = pb.NewCatalogServiceClient(conn)
+	c.Certificates = pb.NewCertificateServiceClient(conn)
+	c.Control = pb.NewControlPlaneServiceClient(conn)
+	c.Data = pb.NewDataServiceClient(conn)
+	c.Keys = pb.NewKeyServiceClient(conn)
+	c.Logs = pb.NewLogServiceClient(conn)
+	c.Modules = pb.NewModuleServiceClient(conn)
+	c.Operator = pb.NewOperatorServiceClient(conn)
+	c.Providers = pb.NewProviderServiceClient(conn)
+	c.Schedules = pb.NewScheduleServiceClient(conn)
+	c.Secrets = pb.NewSecretServiceClient(conn)
 }
 
 // prepare asks the user the questions that precede a call, including those of ssh. Call it before
@@ -182,7 +192,7 @@ func (c *Client) prepare(ctx context.Context) error {
 
 // Conn returns the connection for another package. It first asks the questions that precede a call.
 func (c *Client) Conn() (grpc.ClientConnInterface, error) {
-	return c.conn, c.prepare(c.Context.Context)
+	return c.calls, c.prepare(c.Context.Context)
 }
 
 // Close closes the connection.
@@ -211,6 +221,17 @@ func (c *Client) hinted(err error) error {
 
 // OnlyIDs reports whether the user wants nothing but ids. JSON contains them anyway.
 func (c *Client) OnlyIDs() bool { return c.Bool("quiet") && !c.IO.JSON }
+
+// Patient returns a client that outwaits the loss of a host, unless the user has set a limit. To
+// notice a frozen node, to change to another one and to elect a leader may take longer than the
+// default.
+func (c *Client) Patient() *Client {
+	patient := *c
+	if !c.IsSet("timeout") {
+		patient.Timeout = max(c.Timeout, outageTimeout)
+	}
+	return &patient
+}
 
 // AllowForData gives a call the time to copy or read all data, unless the user has set a limit.
 func (c *Client) AllowForData() {

@@ -47,7 +47,7 @@ type failover struct {
 
 var _ grpc.ClientConnInterface = (*failover)(nil)
 
-// WithFailover calls do with a client whose control plane any node may serve.
+// WithFailover calls do with a client whose calls any node may serve.
 func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Client) error) error {
 	first, err := c.conn.get(ctx)
 	if err != nil {
@@ -58,10 +58,7 @@ func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Cli
 		f.addr = "SSH" // the first connection may lead to any host
 	}
 	moving := *c
-	moving.BlobStorage = pb.NewBlobStorageServiceClient(f)
-	moving.Previews, moving.Operator = pb.NewPreviewServiceClient(f), pb.NewOperatorServiceClient(f)
-	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
-	moving.Data, moving.Restores = pb.NewDataServiceClient(f), pb.NewRestoreServiceClient(f)
+	moving.callThrough(f)
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {

@@ -174,7 +174,7 @@ func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req
 	}
 	// This asks which ones the release has stored. A leader of version 0.7 stores the others only now.
 	for n, s := range req.GetSecrets() {
-		resp, err := client.Ask(ctx, c, c.Secrets.SetSecret, s)
+		resp, err := client.Ask(ctx, c.Patient(), c.Secrets.SetSecret, s)
 		if err != nil {
 			return rpc.Errorf(rpc.CodeOf(err), "set the secret %s: %w; deploy again", s.GetName(), err).With(Unsettled, "true")
 		}

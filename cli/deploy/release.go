@@ -157,7 +157,7 @@ func CarryOutRelease(
 	if !c.IO.JSON && r.GetCause() == 0 {
 		fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
 	}
-	if r, err = awaitRelease(ctx, c, r); err != nil {
+	if r, err = awaitRelease(ctx, c.Patient(), r); err != nil {
 		return nil, false, unknownResult(ctx, c, req.GetApp(), err)
 	}
 	if r.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
