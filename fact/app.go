@@ -111,5 +111,9 @@ func validateComponent(app string, c *pb.Component) error {
 	case HasSchedule(s) && c.GetCount() > 1:
 		return fmt.Errorf("count %d: a schedule runs one guest at a time", c.GetCount())
 	}
-	return ValidateSpec(WithDefaults(c.GetSpec()))
+	spec := WithDefaults(c.GetSpec())
+	if err := ValidateSpec(spec); err != nil {
+		return err
+	}
+	return ValidateCopies(spec, int(c.GetCount()))
 }
