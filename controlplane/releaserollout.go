@@ -51,10 +51,15 @@ func (r *releaseRollout) Begin() (undoing bool) {
 }
 
 func (r *releaseRollout) Goals() map[string]deployer.Goal {
-	goals := map[string]deployer.Goal{}
-	for n, g := range release.Goals(r.release) {
+	goals, all := map[string]deployer.Goal{}, release.Goals(r.release)
+	retries := rollout.NewRetries(all, r.apps.records)
+	for n, g := range all {
 		g.Awaits = r.awaits(r.release)
-		goals[r.release.GetChanges()[n].GetComponent()] = componentGoal{r, g}
+		change, goal := r.release.GetChanges()[n], componentGoal{releaseRollout: r, goal: g}
+		if change.GetCountBefore() == 0 && retries.Cover(g) {
+			goal.retries = retries
+		}
+		goals[change.GetComponent()] = goal
 	}
 	return goals
 }
@@ -146,12 +151,17 @@ func (r *releaseRollout) announce(event string) {
 type componentGoal struct {
 	*releaseRollout
 
-	goal rollout.Goal
+	goal    rollout.Goal
+	retries *rollout.Retries // nil if its first failure counts
 }
 
 func (g componentGoal) Look(p *rollout.Part) *pb.StartFailure {
 	passing := lacksRoom(p.Last) || p.Last.GetErrorCode() == string(rpc.Timeout) || retryable(p.Last)
 	p.Goal, p.Step = g.goal, rollout.Reach(g.goal, g.apps.records(g.goal.Name))
+	if g.retries != nil {
+		p.Step = g.retries.Reach(g.goal, time.Now())
+		passing = passing || g.ledger.Get(p.Last.GetInstanceId()) != nil // its record decides
+	}
 	p.Full = lacksRoom(p.Last) && len(p.Step.Starts) > 0
 	switch i := p.Step.Failed; {
 	case !g.goal.Undo && g.control.canceled() != nil:

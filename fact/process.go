@@ -30,9 +30,19 @@ func TakesOver(s *pb.InstanceSpec) bool { return Lasts(s) && StopsOnPartition(s)
 
 // WritesAlone reports whether a process has data that only one copy may change.
 func WritesAlone(s *pb.InstanceSpec) bool {
-	return Lasts(s) && (s.GetVolume() != "" || slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
+	return Lasts(s) && (s.GetVolume() != "" || WritesSQL(s))
+}
+
+// UsesSQL reports whether a guest has a grant for the cluster's own databases.
+func UsesSQL(s *pb.InstanceSpec) bool {
+	return slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool { return g.GetCapabilityId() == "sql" })
+}
+
+// WritesSQL reports whether a guest may write to these databases.
+func WritesSQL(s *pb.InstanceSpec) bool {
+	return slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
 		return g.GetCapabilityId() == "sql" && slices.Contains(g.GetPermissions(), "sql:write")
-	}))
+	})
 }
 
 // CommitsEarly reports whether the commits of a process may return before they are stored.
@@ -118,9 +128,7 @@ func ShareDatabaseFile(components []*pb.Component) error {
 
 // WritesDatabaseByName reports whether a guest may write to its app's database without a file.
 func WritesDatabaseByName(s *pb.InstanceSpec) bool {
-	return !s.GetProcess() && (s.GetQueue() != "" || slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
-		return g.GetCapabilityId() == "sql" && slices.Contains(g.GetPermissions(), "sql:write")
-	}))
+	return !s.GetProcess() && (s.GetQueue() != "" || WritesSQL(s))
 }
 
 func validateVolume(s *pb.InstanceSpec) error {

@@ -128,9 +128,11 @@ func isSettled(i, newest *pb.Instance, apps []api.App) bool {
 		return true
 	}
 	return slices.ContainsFunc(apps[n].Releases, func(r api.Release) bool {
-		if r.Number == apps[n].Release {
-			return ended && r.StartedAt != nil && end.Before(*r.StartedAt)
+		if r.Number == apps[n].Release && ended && r.StartedAt != nil && end.Before(*r.StartedAt) {
+			return true
 		}
-		return r.State != "succeeded" && r.ReleaseID == spec.GetUpdateId() && (r.EndedAt == nil || ended && end.Before(*r.EndedAt))
+		retried := i.GetStartError() != "" && i.GetStartedAt() == nil // or its release wouldn't have succeeded
+		return (r.State != "succeeded" || retried) && r.ReleaseID == spec.GetUpdateId() &&
+			(r.EndedAt == nil || ended && end.Before(*r.EndedAt))
 	})
 }

@@ -278,3 +278,25 @@ func (s *processStory) hangs() {
 	prints(t, s.node, "it hangs", "ps")
 	serves(t, s.node, "/files/synced", "200 after")
 }
+
+// The first deploy used to fail if a component was faster than the one that creates the database.
+func TestComponentsThatShareADatabaseStartInAnyOrder(t *testing.T) {
+	p := newProject(t)
+	const component = "{module: a.js, process: true, volume: none, env: {TABLE: $T}, "
+	p.has("package.json", "{}", "a.js", `const role = process.argv[2];
+		setTimeout(() => {
+			const db = new (require('node:sqlite').DatabaseSync)('/shop.db');
+			if (role == 'creates') db.exec('CREATE TABLE IF NOT EXISTS t (a)');
+			else db.prepare('SELECT * FROM ' + process.env.TABLE).all();
+			require('http').createServer((q, r) => r.end(role)).listen(3000);
+		}, role == 'creates' ? 2000 : 0)`,
+		"wasmatrix.yaml", `app: $APP
+components:
+  api: `+component+`http: /$APP/api, args: [creates], capability: {sql: [sql:read, sql:write]}}
+  reports: `+component+`http: /$APP, args: [reads], capability: {sql: [sql:read]}}
+  mailer: `+component+`args: [works], capability: {sql: [sql:read, sql:write]}}`)
+	p.types("APP=shop T=t wasmatrix deploy", 0, "Release 1 of shop is running")
+	serves(t, p.node, "/shop", "200 reads")
+	p.types("wasmatrix status --check", 0, "")
+	p.types("APP=typo T=missing wasmatrix deploy", 1, "no such table … release 1 of typo failed")
+}
