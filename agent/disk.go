@@ -50,6 +50,7 @@ const (
 	checking
 	resuming
 	collecting
+	settingUp
 	loading // the first of several
 	// cataloging is the first of those that the catalog uses at once.
 	cataloging = loading - loaders

@@ -92,8 +92,9 @@ func (g *guests) runProgram(
 	defer p.memory.Close()
 	p.memory.Watch = func(capability.Step) { p.guest.Progress.Add(1) }
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk, Memory: p.memory, Restart: p.restartItself}
-	if again == nil {
-		s.Process.UnlessExists = i.rec.Load().GetSpec().GetUnlessExists()
+	finishSetUp, err := d.planSetUp(life, s.Process, again != nil)
+	if err != nil {
+		return i.notBegun(err)
 	}
 	again.apply(&s)
 	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
@@ -109,7 +110,7 @@ func (g *guests) runProgram(
 	} else if again == nil {
 		clock.start()
 	}
-	return p.run(life, g, begun)
+	return finishSetUp(p.run(life, g, begun))
 }
 
 // environment tells Go's garbage collector the limit. It would ask for twice the live memory.

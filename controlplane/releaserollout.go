@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,7 +47,18 @@ func (r *releaseRollout) Begin() (undoing bool) {
 		return true
 	}
 	r.awaitRoom()
+	if len(r.release.GetTasks()) > 0 { // an earlier leader has gone on without a set-up
+		return false
+	}
 	component, failure := r.runSteps()
+	if failure != nil && r.release.GetCause() == release.Resume && r.control.canceled() == nil {
+		// The app must not stay stopped, because it may have its set-up. The task shows as a problem.
+		r.release.Tasks = []*pb.Task{{
+			Component: component, InstanceId: failure.GetInstanceId(), Error: strings.ToValidUTF8(failure.GetMessage(), "\uFFFD"),
+		}}
+		store(r.term, r.log, raftfsm.PutRelease, r.release)
+		return false
+	}
 	return failure != nil && r.Fail(component, failure)
 }
 

@@ -95,6 +95,7 @@ func (k *restoreKeeper) Release(next *pb.Release, with uint32) error {
 		h.Repeat(next, ro.apps.records, ro.notary.proven, false)
 		if earlier, err := h.Target(with); with != 0 && err == nil {
 			release.ResumeWith(next, earlier)
+			h.AddSetUps(next)
 			staged, _, err := ro.apps.secretsFor(h, next, nil)
 			if err != nil {
 				return err
@@ -103,6 +104,8 @@ func (k *restoreKeeper) Release(next *pb.Release, with uint32) error {
 		} else if with != 0 { // a leader of version 0.4 keeps fewer releases
 			next.State, next.EndedAt = pb.UpdateState_UPDATE_STATE_FAILED, next.GetStartedAt()
 			next.Failure = &pb.StartFailure{ErrorCode: string(rpc.InvalidRequest), Message: err.Error()}
+		} else {
+			h.AddSetUps(next)
 		}
 		return ro.put(next)
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -24,6 +25,15 @@ func DataName(s *pb.InstanceSpec) string { return cmp.Or(s.GetActsFor(), s.GetNa
 // process. That process pauses meanwhile.
 func PausesProcess(s *pb.InstanceSpec) bool {
 	return s.GetVolume() != "" && (s.GetExec() || s.GetReleaseStep())
+}
+
+// StepName returns the name under which a volume knows the runs of a step, also those of `exec`.
+func StepName(s *pb.InstanceSpec) string {
+	name := s.GetName()
+	if s.GetExec() {
+		name = strings.TrimSuffix(name, ".exec")
+	}
+	return fmt.Sprintf("%.59s", name) // as much as the name of an exec has
 }
 
 // OwnVolume returns the path of a spec's volume, or "" if it has none or uses another one's.

@@ -60,10 +60,12 @@ type Process struct {
 	// UnlessExists is an absolute path, or "". If the guest has it, the guest exits with 0 before it
 	// has begun, and the disk explains that.
 	UnlessExists string
+	// BeginSetUp is called before a guest begins that lacks this file. An error ends the guest.
+	BeginSetUp func(context.Context) error
 }
 
 // isSkipped reports whether the guest has the file of [Process.UnlessExists].
-func (h *host) isSkipped() (_ bool, err error) {
+func (h *host) isSkipped(ctx context.Context) (_ bool, err error) {
 	p := h.spec.Process
 	if p == nil || p.UnlessExists == "" {
 		return false, nil
@@ -82,11 +84,12 @@ func (h *host) isSkipped() (_ bool, err error) {
 	}
 	root := h.openFiles().Root()
 	defer root.Close()
-	switch _, err := root.Lookup("."+p.UnlessExists, true); {
-	case errors.Is(err, files.ErrNotExist), errors.Is(err, files.ErrNotDirectory):
-		return false, nil
+	switch exists, err := root.Has("." + p.UnlessExists); {
 	case err != nil:
 		return false, fmt.Errorf("look for %s: %w", p.UnlessExists, err)
+	case !exists:
+		h.work.block(ctx, func() { err = p.BeginSetUp(ctx) })
+		return false, err
 	}
 	p.Disk.Explain("the step is skipped, because %s exists", p.UnlessExists)
 	return true, nil

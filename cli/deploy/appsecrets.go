@@ -183,6 +183,9 @@ func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req
 			c.IO.Remark("stored the variable %s as the secret %s", given[n].variable, s.GetName())
 		}
 	}
+	if !o.Changed {
+		return r.repeatSetUps(ctx, c, o)
+	}
 	return nil
 }
 

@@ -71,6 +71,9 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())
 	}
+	if next == nil {
+		p.addSetUps(ctx, c, r)
+	}
 	if r.source.IsTranslated() || len(r.source.givenSecrets()) > 0 {
 		p.addGrants(r)
 	}
@@ -92,6 +95,17 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 			"with the role operator, or a plan without their values", strings.Join(p.UncomparedSecrets, ", "))
 	}
 	return err
+}
+
+// addSetUps adds the steps that run although no component changes. A viewer can't read volumes.
+func (p *planned) addSetUps(ctx context.Context, c *client.Client, r *Resolved) {
+	missing, err := r.missingSetUps(ctx, c)
+	if err != nil {
+		p.Cautions = append(p.Cautions, announce(c, []caution{{"can't tell whether a step would run: " + err.Error(), noted}})...)
+	}
+	for _, m := range missing {
+		p.Changed, p.Steps = true, append(p.Steps, m.step.GetName())
+	}
 }
 
 func (p *planned) addGrants(r *Resolved) {
@@ -139,6 +153,8 @@ func (p *planned) text(out output.Screen, next *pb.Release) (text string) {
 		return p.App + " runs like this already, unless a secret has another value. Only an operator can compare these.\n"
 	case !p.Changed:
 		return p.App + " runs like this already.\n"
+	case next == nil && len(p.Steps) > 0:
+		return text + fmt.Sprintf("%s would restart, and repeat its set-up: %s.\n", p.App, strings.Join(p.Steps, ", "))
 	case next == nil:
 		return text + "The components of " + p.App + " would stay as they are.\n"
 	case p.Fits:

@@ -10,7 +10,7 @@ import (
 )
 
 // PlanRestart plans the next release as a restart of a component, or of all for "". Like a deploy,
-// it also starts the instances that are missing. It doesn't run steps and tasks again.
+// it also starts the instances that are missing. Of the steps and tasks, it only repeats set-ups.
 func (h History) PlanRestart(next *pb.Release, component string, records Records, proven func(*pb.Instance) bool) error {
 	if err := h.checkComponent(component); component != "" && err != nil {
 		return err
@@ -31,6 +31,7 @@ func (h History) PlanRestart(next *pb.Release, component string, records Records
 	}
 	next.Stopped = maps.Clone(next.GetStopped())
 	maps.DeleteFunc(next.Stopped, func(_, of string) bool { return component == "" || of == component })
+	h.AddSetUps(next)
 	return nil
 }
 

@@ -71,7 +71,8 @@ func (h History) StepsAt(at time.Time) *pb.Release {
 		return nil
 	}
 	return h.first(func(r *pb.Release) bool {
-		return succeeded(r) && len(r.GetSteps()) > 0 && at.After(r.GetStartedAt().AsTime()) && at.Before(r.GetEndedAt().AsTime())
+		return succeeded(r) && len(r.GetSteps()) > 0 && r.GetCause() == 0 &&
+			at.After(r.GetStartedAt().AsTime()) && at.Before(r.GetEndedAt().AsTime())
 	})
 }
 
@@ -87,7 +88,7 @@ func (h History) Disrupted(records Records) *pb.Release {
 }
 
 // ResumeWith changes a planned resume, so that it starts the components of an earlier release. As
-// in a rollback, revoked permissions stay revoked. Steps and tasks don't run again.
+// in a rollback, revoked permissions stay revoked. Migrations and tasks don't run again.
 func ResumeWith(next, earlier *pb.Release) {
 	revoked := slices.Concat(next.GetRevoked(), next.GetTaken())
 	next.WithRelease, next.RollbackTo, next.Provenance = true, earlier.GetNumber(), earlier.GetProvenance()

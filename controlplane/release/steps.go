@@ -18,10 +18,37 @@ import (
 func Steps(r *pb.Release) (all []*pb.Step) {
 	for _, c := range r.GetComponents() {
 		if c.GetSpec().GetReleaseStep() && c.GetCount() > 0 && r.GetRollbackTo() == 0 {
-			all = append(all, &pb.Step{Component: c.GetName(), InstanceId: rollout.Derive(r.GetReleaseId(), "step "+c.GetName())})
+			all = append(all, stepOf(r, c))
 		}
 	}
 	return all
+}
+
+// AddSetUps gives a restart or a resume the steps with unless-exists for the volumes of the
+// processes that it starts. A restore or a deletion may have taken their files away.
+func (h History) AddSetUps(next *pb.Release) {
+	for _, c := range next.GetComponents() {
+		if c.GetSpec().GetUnlessExists() == "" || c.GetCount() == 0 {
+			continue
+		}
+		owner, _ := fact.VolumeOwner(c.GetSpec(), next.GetComponents()) // checked when it was deployed
+		if slices.ContainsFunc(Goals(next), func(g rollout.Goal) bool { return g.Name == owner.GetName() && g.Count > 0 }) {
+			next.Steps = append(next.Steps, stepOf(next, c))
+		}
+	}
+	// Only the steps of a release have the order of its app file.
+	deployed := h.first(func(r *pb.Release) bool { return len(r.GetSteps()) > 0 && r.GetCause() == 0 && alike(r, next) })
+	if deployed == nil {
+		deployed = h.first(func(r *pb.Release) bool { return len(r.GetSteps()) > 0 && succeeded(r) })
+	}
+	place := func(s *pb.Step) int {
+		return slices.IndexFunc(deployed.GetSteps(), func(other *pb.Step) bool { return other.GetComponent() == s.GetComponent() })
+	}
+	slices.SortStableFunc(next.Steps, func(a, b *pb.Step) int { return place(a) - place(b) })
+}
+
+func stepOf(r *pb.Release, c *pb.Component) *pb.Step {
+	return &pb.Step{Component: c.GetName(), InstanceId: rollout.Derive(r.GetReleaseId(), "step "+c.GetName())}
 }
 
 // StepStart returns the instance of a step.
@@ -83,7 +110,9 @@ func WhyFailed(i *pb.Instance) string {
 }
 
 // Tasks returns the commands that a release has started to run once, and that have not completed.
+// They follow the failed step of a resume.
 func Tasks(r *pb.Release, records Records) (all []*pb.Task) {
+	all = r.GetTasks()
 	for _, c := range r.GetComponents() {
 		if !fact.RunsOnce(c.GetSpec()) || c.GetSpec().GetReleaseStep() {
 			continue

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
@@ -97,4 +98,51 @@ components:
 	serves(t, p.node, "/", "200 file database always one always two ")
 	p.types("wasmatrix exec shop.file -- add asked", 0, "")
 	serves(t, p.node, "/", "200 file database always one always two asked two ")
+}
+
+// A step used to be skipped for the file of a failed run and for a deleted database. A restore and
+// an unchanged deploy didn't run it at all.
+func TestAppDoesNotStayWithoutItsSetUp(t *testing.T) {
+	p := newProject(t)
+	const component = "{module: main.js, process: true, volume: /data, capability: {sql: [sql:read, sql:write]}"
+	p.has("package.json", "{}", "main.js", `const open = () => new (require('node:sqlite').DatabaseSync)('/data/shop.db');
+		if (process.argv[2] == 'setup') {
+			const db = open();
+			db.exec('CREATE TABLE IF NOT EXISTS users (name)');
+			if (process.env.FATE == 'fails') process.exit(1);
+			if (process.env.FATE == 'hangs') setInterval(() => {}, 1000); else db.exec("INSERT INTO users VALUES ('admin')");
+		} else require('http').createServer((q, r) => {
+			try { r.end('<' + open().prepare('SELECT count(*) n FROM users').get().n + '>') } catch { r.end('<none>') }
+		}).listen(3000)`,
+		"wasmatrix.yaml", `app: shop
+components:
+  web: `+component+`, http: /}
+  setup: `+component+`, release-step: true, args: [setup], unless-exists: /data/shop.db, env: {FATE: $F}, count: "${N:-1}"}`)
+	const deploy = "F=works wasmatrix deploy"
+	p.types("N=0 "+deploy, 0, "Release 1")
+	p.types("F=fails wasmatrix deploy", 1, "release 2 of shop failed")
+	hanging := p.command("F=hangs wasmatrix deploy")
+	must(t, hanging.Start())
+	rig.Wait(t, "the step to run again", time.Minute, func() error {
+		r := p.node.CLI("logs", "shop.setup")
+		return contains(r.Stdout+r.Stderr, "last run did not succeed")
+	})
+	p.node.Kill()
+	p.node.Restart()
+	if hanging.Wait() == nil {
+		t.Error("the deploy whose step was killed has succeeded")
+	}
+	p.types(deploy, 0, "last run did not succeed … Release 4")
+	p.types(deploy, 0, "runs like this already")
+	p.types("wasmatrix app scale shop.web 2", 1, "^error: [^\n]*runs once")
+	p.types("wasmatrix app restart shop", 0, `skipped … Restarted shop.web \(release 5\)`)
+	serves(t, p.node, "/", "200 <1>")
+
+	p.types("wasmatrix sql --delete --yes shop && "+deploy+" --plan --exit-code", 3, "repeat its set-up: setup")
+	p.types(deploy, 0, "the step setup runs again … Restarted shop.web")
+	serves(t, p.node, "/", "200 <1>")
+	for _, release := range []string{"2", "3"} { // without the file, and with an unfinished one
+		p.types(`wasmatrix app restore shop --yes --to "before release `+release+`"`, 0, "")
+		serves(t, p.node, "/", "200 <1>")
+	}
 }

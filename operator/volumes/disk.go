@@ -30,6 +30,7 @@ type disk struct {
 	// replaces has the digests of the shipped files that a copy replaces, by their absolute paths.
 	replaces map[string]string
 
+	writer  volume.Writer // 0 if it only reads
 	volume  *volume.Volume
 	batches *heldVolume
 	fs      *files.FS
@@ -76,6 +77,7 @@ func specOf(ctx context.Context, c Cluster, name string) (_ *pb.InstanceSpec, ap
 // mount reads the names. Without a writer, it shows the volume as it is at this moment.
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.cluster, capability.VolumeOf(d.spec.GetName())
+	d.writer = writer
 	if d.catalog, err = c.openCatalog(ctx, d.app, d.spec.GetDatabaseFile()); err != nil {
 		return err
 	}
@@ -125,6 +127,26 @@ func OwnFile(ctx context.Context, c Cluster, app string) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// IsSetUp reports whether a step with unless-exists would be skipped. owner is the process whose
+// volume it uses.
+func IsSetUp(ctx context.Context, c Cluster, app string, step, owner *pb.InstanceSpec) (bool, error) {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	d, file := &disk{cluster: c, spec: owner, app: app}, step.GetUnlessExists()
+	if err := d.mount(ctx, 0); err != nil {
+		return false, err
+	}
+	if unfinished, err := volume.IsUnfinished(ctx, d.tables(ctx), fact.StepName(step), file); unfinished || err != nil {
+		return false, err
+	}
+	if exists, err := d.root.Has(d.resolve(file)); exists || err != nil {
+		return exists, err
+	}
+	known := shipped{}
+	err := (&disk{cluster: c, spec: step}).describe(ctx, known, []string{file})
+	return known[file] != nil, err
 }
 
 // tables returns a new connection to the volume's database.

@@ -58,7 +58,12 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 				return fmt.Errorf("copy %s: %w; the volume may have a part of the files, so copy them again", it.from, err)
 			}
 		}
-		return nil
+		if err := d.volume.Sync(ctx); err != nil {
+			return err
+		}
+		return d.writer.KeepFiles(ctx, d.tables(ctx), func(file string) bool {
+			return slices.ContainsFunc(items, func(it item) bool { return "/"+it.to == file && !it.IsDir() })
+		})
 	})
 }
 

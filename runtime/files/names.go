@@ -86,6 +86,19 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 	return at.node.info(), err
 }
 
+// Has reports whether a path leads to a file or a directory. A database without content doesn't
+// count, because a deleted one keeps its path.
+func (h *File) Has(path string) (bool, error) {
+	at, err := h.fs.existing(h.node, path, true)
+	if errors.Is(err, ErrNotExist) || errors.Is(err, ErrNotDirectory) {
+		return false, nil
+	}
+	if err == nil {
+		err = h.fs.measure(at.node)
+	}
+	return err == nil && (at.node.database == nil || at.node.info().Size > 0), err
+}
+
 // IsStored reports whether the file at a path is in the volume, unlike a shipped one.
 func (h *File) IsStored(path string) bool {
 	at, err := h.fs.existing(h.node, path, true)

@@ -11,6 +11,7 @@
 //
 // SQLite's files are not in the volume. Each is a database of its own, which a [Catalog] finds.
 // A note in the volume keeps both in step during a rename: see rename.go.
+// It also records which release steps have left their set-up unfinished: see setup.go.
 // Package files decides what paths mean.
 //
 //test:core
