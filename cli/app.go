@@ -336,10 +336,13 @@ func removeInstances(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if err = deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true}); err == nil && !c.IO.JSON {
-		appdata.NoteKept(ctx, c, app.Name)
-	}
-	return err
+	return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
+		err := deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
+		if err == nil && !c.IO.JSON {
+			appdata.NoteKept(ctx, c, app.Name)
+		}
+		return err
+	})
 }
 
 func cancelRelease(ctx context.Context, c *client.Client) error {

@@ -125,14 +125,14 @@ func undoSecret(ctx context.Context, c *client.Client) error {
 
 // showRenewal waits until the instances have the value of a secret, and prints its status.
 func showRenewal(ctx context.Context, c *client.Client, name string) error {
-	secret, err := awaitSecret(ctx, c, name)
+	all, err := awaitSecrets(ctx, c, name)
 	if err != nil {
 		return err
 	}
 	if c.IO.JSON {
-		return output.JSON(c.IO.Out, secret)
+		return output.JSON(c.IO.Out, all[0])
 	}
-	return view.SecretTable(c.IO.Out, []api.Secret{secret})
+	return view.SecretTable(c.IO.Out, all)
 }
 
 func storeSecret(ctx context.Context, c *client.Client, name, value string) error {
@@ -141,6 +141,19 @@ func storeSecret(ctx context.Context, c *client.Client, name, value string) erro
 		c.IO.Note("secret %s has this value already", name)
 	}
 	return client.ExplainNoSecrets(err)
+}
+
+// awaitSecrets is [awaitSecret] for each name. It outlasts the loss of a host.
+func awaitSecrets(ctx context.Context, c *client.Client, names ...string) ([]api.Secret, error) {
+	all := make([]api.Secret, len(names))
+	return all, c.Patient().WithFailover(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		for n, name := range names {
+			if all[n], err = awaitSecret(ctx, c, name); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // awaitSecret waits until the instances have tried a new value, and returns an error if one failed.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
@@ -37,11 +36,9 @@ func importSecrets(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("%d of %d secrets are stored: %w", n, len(names), err)
 		}
 	}
-	all := make([]api.Secret, len(names))
-	for n, name := range names {
-		if all[n], err = awaitSecret(ctx, c, name); err != nil {
-			return err
-		}
+	all, err := awaitSecrets(ctx, c, names...)
+	if err != nil {
+		return err
 	}
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, all)

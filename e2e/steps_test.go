@@ -46,11 +46,9 @@ func formLabeled(t *testing.T) *rig.Cluster {
 // stepsOf returns the instances of the component step, also those that have ended.
 func stepsOf(n *rig.Node) ([]rig.Instance, error) { return n.TryPS("--all", "--name", "shop.step") }
 
-// deployDuring deploys an app, and calls fault once its step runs.
-func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.Result) {
+// awaitStep waits until the component step runs.
+func awaitStep(t *testing.T, n *rig.Node) {
 	t.Helper()
-	var deploy sync.WaitGroup
-	deploy.Go(func() { r = n.CLI("deploy", "-o", "table", "--timeout", "60s", file) })
 	rig.Wait(t, "the step", time.Minute, func() error {
 		now, err := n.TryPS("--name", "shop.step")
 		if err != nil {
@@ -58,6 +56,14 @@ func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.R
 		}
 		return rig.Want("a running step", len(now) == 1 && now[0].Status == "running", true)
 	})
+}
+
+// deployDuring deploys an app, and calls fault once its step runs.
+func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.Result) {
+	t.Helper()
+	var deploy sync.WaitGroup
+	deploy.Go(func() { r = n.CLI("deploy", "-o", "table", "--timeout", "60s", file) })
+	awaitStep(t, n)
 	fault()
 	deploy.Wait()
 	return r
@@ -81,6 +87,26 @@ func TestStepOutlastsItsLeaderButNotItsHost(t *testing.T) {
 
 	r = deployDuring(t, other, appFile(t, web+", env: V=2", stepOn(t, host, "forever")), host.Kill)
 	if r.Code != 1 || !strings.Contains(r.Stderr, "nothing was replaced: step step: its outcome is unknown") {
+		t.Errorf("%+v", r)
+	}
+}
+
+// The calls after the release used to go to the lost node, so the command failed although its
+// release had succeeded.
+func TestDeployOutlastsItsOwnNode(t *testing.T) {
+	t.Parallel()
+	c := formLabeled(t)
+	leader, own := c.Leader(), c.Followers()[0]
+	token := strings.TrimSpace(leader.CLI("token", "create", "-o", "table", "-q").Stdout)
+	file := appFile(t, "web: http: /, app-secrets: [KEY], constraint: host="+leader.Name+", "+answersOne,
+		stepOn(t, leader, "sleep, 3000"))
+	var r rig.Result
+	var deploy sync.WaitGroup
+	deploy.Go(func() { r = own.CLIAs(token, "deploy", "--set", "KEY=value", file) })
+	awaitStep(t, leader)
+	own.Kill()
+	deploy.Wait()
+	if r.Code != 0 {
 		t.Errorf("%+v", r)
 	}
 }

@@ -49,6 +49,9 @@ var _ grpc.ClientConnInterface = (*failover)(nil)
 
 // WithFailover calls do with a client whose calls any node may serve.
 func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Client) error) error {
+	if _, already := c.calls.(*failover); already {
+		return do(ctx, c)
+	}
 	first, err := c.conn.get(ctx)
 	if err != nil {
 		return err
