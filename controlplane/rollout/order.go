@@ -11,9 +11,9 @@ import (
 )
 
 // The components of a release start together, but one may need a database or a table that another
-// one creates at its start. So a new component that fails gets another try after each component that
-// may have written to the database meanwhile. A component that replaces instances gets none, because
-// its visitors may be waiting.
+// one creates at its start. So a new component that fails gets another try after each component
+// that may have written to the database meanwhile. A component that replaces instances gets none,
+// because its visitors may be waiting.
 
 // preparesWithin is how long a component may still prepare the database after it has started. One
 // without a route counts as started at once.

@@ -146,3 +146,23 @@ components:
 		serves(t, p.node, "/", "200 <1>")
 	}
 }
+
+func TestUserCanFinishASetUpAndARestoreDoesNotNeedIt(t *testing.T) {
+	p := newProject(t)
+	const component = "{module: main.js, process: true, volume: /data, capability: {sql: [sql:read, sql:write]}"
+	p.has("package.json", "{}", "mine", "mine", "main.js", `const fs = require('fs'), command = process.argv[2];
+		if (command == 'setup') { fs.writeFileSync(process.env.FILE, 'half'); process.exit(1) }
+		if (!command) require('http').createServer((q, r) => r.end(fs.readFileSync('/data/a'))).listen(3000)`,
+		"wasmatrix.yaml", `app: shop
+components:
+  web: `+component+`, http: /}
+  setup: `+component+`, release-step: true, args: [setup], unless-exists: $F, env: {FILE: $F}, count: "${N:-1}"}`)
+	p.types("N=0 F=/data/a wasmatrix deploy && F=/data/b wasmatrix deploy", 1, "release 2 of shop failed")
+	p.types("wasmatrix exec shop.setup -- mend && F=/data/b wasmatrix deploy", 0, "skipped … Release 3")
+	p.types("F=/data/a wasmatrix deploy", 1, "release 4 of shop failed")
+	p.types("wasmatrix volume put shop.web mine /data/a && F=/data/a wasmatrix deploy", 0, "skipped … Release 5")
+	serves(t, p.node, "/", "200 mine")
+	p.types(`wasmatrix app restore shop --yes --to "before release 2" && wasmatrix app releases shop`, 0,
+		"task-failed … exit code 1")
+	serves(t, p.node, "/", "200 half")
+}
