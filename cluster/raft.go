@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,7 +19,7 @@ const (
 	snapshotThreshold = 512
 	snapshotInterval  = 30 * time.Second
 	snapshotsKept     = 2
-	// How long a command may wait until the Raft loop accepts it.
+	// How long a command waits for the Raft loop before it checks that its caller still waits.
 	enqueueTimeout = 5 * time.Second
 )
 
@@ -102,8 +103,12 @@ func (k *seatKeeper) apply(ctx context.Context, cmd *pb.Command) error {
 		return err
 	}
 	began, s := time.Now(), k.current()
-	f := s.raft.Apply(raw, enqueueTimeout)
-	if err := s.copy.Wait(ctx, f); err != nil {
+	var f raft.ApplyFuture
+	err = s.enqueue(ctx, func() raft.Future {
+		f = s.raft.Apply(raw, enqueueTimeout)
+		return f
+	})
+	if err != nil {
 		return fmt.Errorf("write to the log: %w", err)
 	}
 	k.metrics.apply.Observe(time.Since(began).Seconds())
@@ -127,7 +132,18 @@ func (c *Cluster) Barrier(ctx context.Context) error { return c.seats.barrier(ct
 // barrier implements [Cluster.Barrier].
 func (k *seatKeeper) barrier(ctx context.Context) error {
 	s := k.current()
-	return s.copy.Wait(ctx, s.raft.Barrier(enqueueTimeout))
+	return s.enqueue(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) })
+}
+
+// enqueue offers an entry to Raft until its loop has accepted it, and waits for the result. That
+// loop accepts nothing during a write. If a slow disk were an error, no new leader could take over.
+func (s *seat) enqueue(ctx context.Context, offer func() raft.Future) error {
+	for {
+		err := s.copy.Wait(ctx, offer())
+		if !errors.Is(err, raft.ErrEnqueueTimeout) || ctx.Err() != nil || !s.copy.Leads() {
+			return err
+		}
+	}
 }
 
 // Term returns this node's Raft term. The node has voted in no later one.

@@ -128,6 +128,7 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 		Store: s.bolt, Snapshots: snapshots, State: k.fsm, Read: s.read,
 		Stream: stream, Gate: raftlink.NewGate(stream, founding, k.cfg.Log), Addr: k.roster.addrOf, Barred: k.roster.barred,
 		Wrote: func(took time.Duration) { k.metrics.wrote(filepath.Join(dir, logFile), took) }, Cut: k.cut,
+		Probed: k.disk.Probed,
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.bolt.Close())

@@ -271,7 +271,8 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
-		Stuck: n.cluster.Disk().Report, Unfit: n.unfit, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
+		Stuck: n.cluster.Disk().Report, Probed: n.cluster.Disk().Probed,
+		Unfit: n.unfit, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
 		Barred: n.cluster.Barred, Aside: n.cluster.IsAside, MayOverlap: n.mayOverlap, Clock: n.clock,
 	}
 }

@@ -43,6 +43,7 @@ type Watch struct {
 	write   func(path string) error
 	hurried chan struct{} // has a token when the next probe should come soon
 	bad     atomic.Bool   // changes only under mu
+	probed  atomic.Int64  // see [Watch.Probed]
 
 	mu     sync.Mutex      // guards the fields below
 	stuck  map[string]bool // the writers whose write hangs or fails
@@ -57,6 +58,9 @@ func New(cfg Config) *Watch {
 
 // Bad reports whether a write hangs or fails.
 func (w *Watch) Bad() bool { return w.bad.Load() }
+
+// Probed returns how long the last probe has taken for its one sync, or 0 if it has failed.
+func (w *Watch) Probed() time.Duration { return time.Duration(w.probed.Load()) }
 
 // Report records whether the current write of a writer hangs or fails.
 func (w *Watch) Report(writer string, stuck bool) {
@@ -113,9 +117,14 @@ func (w *Watch) probe() {
 		defer close(reported)
 		w.probeFailed(errors.New("a write hangs"))
 	})
-	op := disktime.Begin()
+	began, op := time.Now(), disktime.Begin()
 	err := w.write(w.cfg.Path)
 	op.End(err)
+	took := time.Since(began)
+	if err != nil {
+		took = 0
+	}
+	w.probed.Store(int64(took))
 	if !stop() {
 		<-reported
 	}

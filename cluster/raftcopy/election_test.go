@@ -7,94 +7,171 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
-// With syncs of 150 ms on all hosts, each round of an election ended before its votes were stored.
-func TestHostsWithSlowDisksElectALeader(t *testing.T) {
-	for _, write := range []time.Duration{0, 500 * time.Millisecond, 800 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			g := startHosts(t, 3)
-			defer g.stop()
-			g.loseLeader(write)
-			next := g.leader()
-			next.seat.KeepPace()
-			if got := next.seat.Raft.ReloadableConfig().ElectionTimeout; (got == time.Second) != (write == 0) {
-				t.Errorf("with writes of %s, the timeout is %s", write, got)
-			}
-		})
-	}
-}
-
-func TestTimeoutFollowsWhatARoundNeeds(t *testing.T) {
-	const s, ms = time.Second, time.Millisecond
-	type answers = map[raft.ServerID][]time.Duration
-	for name, c := range map[string]struct {
-		writes        []time.Duration
-		answers       answers
-		votes, rounds int
-		age, want     time.Duration
-	}{
-		"fast hosts":               {writes: []time.Duration{ms, ms, ms}, answers: answers{"a": {9 * ms}}, votes: 1, want: s},
-		"slow disks":               {writes: []time.Duration{300 * ms, 400 * ms, 300 * ms}, want: 2100 * ms},
-		"a large write":            {writes: []time.Duration{ms, ms, 3 * s}, want: s},
-		"disks that were slow":     {writes: []time.Duration{s, s, s}, age: measuredFor + 1, want: s},
-		"a very slow disk":         {writes: []time.Duration{4 * s, 4 * s, 4 * s}, want: 10 * s},
-		"a slow voter":             {answers: answers{"a": {ms, 2 * s}}, votes: 1, want: 2 * s},
-		"a voter that was slow":    {answers: answers{"a": {2 * s, ms}}, votes: 1, want: s},
-		"a slow voter and a spare": {answers: answers{"a": {2 * s}, "b": {ms}}, votes: 1, want: s},
-		"a slow voter of five":     {answers: answers{"a": {2 * s}, "b": {ms}}, votes: 2, want: 2 * s},
-		"too few answers":          {answers: answers{"a": {2 * s}}, votes: 2, want: s},
-		"a round without a winner": {rounds: 1, want: 1500 * ms},
-		"many rounds without one":  {rounds: 100, want: 4 * s},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var e elections
-			for _, took := range c.writes {
-				e.wrote(took)
-			}
-			for id, all := range c.answers {
-				for _, took := range all {
-					e.answered(id, took)
+// With syncs of 1.5 s on one of two remaining hosts, each request for its vote timed out. With
+// syncs of 150 ms on all hosts, each round ended before its votes were stored.
+func TestMajorityWithSlowDisksElectsALeader(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct{ voters, lost, slow int }{{3, 1, 1}, {3, 1, 2}, {5, 2, 1}, {5, 1, 4}} {
+		for _, write := range []time.Duration{300 * ms, 3000 * ms, 11_000 * ms} {
+			synctest.Test(t, func(t *testing.T) {
+				g := startHosts(t, c.voters)
+				defer g.stop()
+				g.loseLeader(0)
+				for range c.lost - 1 {
+					g.lose(g.all[0])
 				}
-			}
-			for term := range uint64(c.rounds) {
-				e.stands(term + 1)
-				e.stands(term + 1) // for the second voter
-			}
-			time.Sleep(c.age)
-			if got := e.timeout(Timing{Election: s, DiskHang: 5 * s}, c.votes); got != c.want {
-				t.Errorf("%s: the timeout is %s, want %s", name, got, c.want)
-			}
-		})
+				for _, h := range g.all[:c.slow] {
+					h.voteTime.Store(int64(write))
+				}
+				began := time.Now()
+				g.leader()
+				// The candidate and the voters store the term. A split vote may need a second round.
+				if took := time.Since(began); took > 4*write+6*time.Second {
+					t.Errorf("%+v: with writes of %s, the election has taken %s", c, write, took)
+				}
+			})
+		}
 	}
 }
 
-// One answer that was late during a fault delayed the next failover by seconds.
-func TestLeaderEndsTheMemoryOfAnElection(t *testing.T) {
+// The heir of a leader that shut down lost its lease while the third voter stored the new term.
+func TestHeirKeepsItsTermBesideASlowVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startHosts(t, 3)
 		defer g.stop()
-		s := g.leader().seat
-		s.elections.stands(99)
-		s.elections.answered("0", time.Minute)
-		s.elections.answered("1", time.Minute)
-		s.elections.answered("2", time.Minute)
-		s.KeepPace()
-		if got := s.Raft.ReloadableConfig().ElectionTimeout; got != time.Second {
-			t.Errorf("the timeout is %s", got)
+		first := g.leader()
+		others := slices.DeleteFunc(slices.Clone(g.all), func(h *host) bool { return h == first })
+		heir, slow := others[0], others[1]
+		time.Sleep(time.Second) // until all hosts have the entries
+		slow.voteTime.Store(int64(3 * time.Second))
+		term := first.seat.Raft.CurrentTerm()
+		must(t, first.seat.HandOver(t.Context(), func(id string) bool { return id == heir.id }))
+		time.Sleep(time.Millisecond) // for its vote
+		g.lose(first)
+		time.Sleep(10 * time.Second)
+		if now := heir.seat.Raft.CurrentTerm(); g.leader() != heir || now != term+1 {
+			t.Errorf("the term has gone from %d to %d", term, now)
 		}
 	})
 }
 
+// A voter whose disk hangs must not keep a candidate from asking one that returns.
+func TestOpenRoundReachesAVoterThatReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startHosts(t, 3)
+		defer g.stop()
+		absent := g.leader()
+		g.lose(absent)
+		candidate, hanging := g.all[0], g.all[1]
+		hanging.voteTime.Store(int64(time.Minute))
+		candidate.bars.Store(&hanging.id)
+		for !candidate.seat.round.isOpen() {
+			time.Sleep(time.Second)
+		}
+		// Its empty log keeps it from standing itself.
+		back := &host{of: g, id: absent.id, markDir: disktest.WithoutSyncs(t), StableStore: absent.StableStore}
+		back.snapshots = absent.snapshots
+		back.start(t.TempDir())
+		g.all = append(g.all, back)
+		time.Sleep(time.Second)
+		if !candidate.seat.Leads() {
+			t.Error("the candidate still waits for the hanging voter")
+		}
+	})
+}
+
+// The voter that has died never answers, and must not delay the round after a split vote.
+func TestRoundEndsWhenAMajorityHasAnswered(t *testing.T) {
+	var r round
+	request, earlier := new(raft.RequestVoteRequest), new(raft.RequestVoteRequest)
+	r.ask(earlier, 2, true)
+	r.ask(request, 2, true)
+	r.count(earlier, false)
+	r.count(request, false)
+	r.ask(request, 2, true) // the next voter
+	if !r.isOpen() || !r.awaits(request) || r.awaits(earlier) {
+		t.Error("one answer of two has ended the round")
+	}
+	r.count(request, false)
+	if r.isOpen() || r.awaits(request) {
+		t.Error("the round is still open")
+	}
+}
+
 // A candidate that was still storing its own vote granted the other's pre-vote, and both stood.
 func TestSlowCandidateGetsNoRival(t *testing.T) {
-	for range 20 {
+	const elections = 20
+	var rounds uint64
+	for range elections {
 		synctest.Test(t, func(t *testing.T) {
 			g := startHosts(t, 3)
 			defer g.stop()
-			term := g.loseLeader(800 * time.Millisecond)
-			if rounds := g.leader().seat.Raft.CurrentTerm() - term; rounds > 2 { // the first one measures the disk
-				t.Errorf("the election has taken %d rounds", rounds)
+			term := g.loseLeader(2400 * time.Millisecond)
+			rounds += g.leader().seat.Raft.CurrentTerm() - term
+		})
+	}
+	if rounds > elections+2 { // two may stand in the same millisecond
+		t.Errorf("%d elections have taken %d rounds", elections, rounds)
+	}
+}
+
+func TestNodeVotesOnceInATermAlsoAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startHosts(t, 3)
+		defer g.stop()
+		g.loseLeader(0)
+		g.lose(g.all[1]) // nobody can be elected
+		time.Sleep(5 * time.Second)
+		term := g.all[0].seat.Raft.CurrentTerm() + 1
+		others := slices.DeleteFunc([]string{"0", "1", "2"}, func(id string) bool { return id == g.all[0].id })
+		caller := &host{of: g, id: "caller", markDir: disktest.WithoutSyncs(t), StableStore: raft.NewInmemStore()}
+		caller.snapshots = raft.NewInmemSnapshotStore()
+		caller.start(t.TempDir())
+		defer caller.stop()
+		want := func(candidate string, term uint64, granted bool) {
+			t.Helper()
+			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate), Addr: []byte(candidate)}
+			req := &raft.RequestVoteRequest{RPCHeader: header, Term: term, LastLogTerm: term, LeadershipTransfer: true}
+			var resp raft.RequestVoteResponse
+			must(t, caller.seat.transport.RequestVote(raft.ServerID(g.all[0].id), raft.ServerAddress(g.all[0].id), req, &resp))
+			if resp.Granted != granted {
+				t.Errorf("the vote for %s in term %d: got %t, want %t", candidate, term, resp.Granted, granted)
+			}
+		}
+		want(others[0], term, true)
+		want(others[0], term, true) // the first answer was lost
+		want(others[1], term, false)
+		g.cutPower(func(*host) bool { return true })
+		want(others[1], term, false)
+		want(others[1], term+1, true)
+	})
+}
+
+func TestTimeOfATransferFollowsTheDisk(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	for name, c := range map[string]struct {
+		writes    []time.Duration
+		age, want time.Duration
+	}{
+		"a slow disk":          {writes: []time.Duration{300 * ms, 400 * ms, 300 * ms}, want: 2100 * ms},
+		"a large write":        {writes: []time.Duration{ms, ms, 3 * s}, want: s},
+		"a disk that was slow": {writes: []time.Duration{s, s, s}, age: measuredFor + 1, want: s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := startHosts(t, 1)
+			defer g.stop()
+			seat := g.leader().seat
+			for _, took := range c.writes {
+				seat.wrote(took)
+			}
+			time.Sleep(c.age)
+			seat.KeepPace()
+			if got := seat.Raft.ReloadableConfig().ElectionTimeout; got != c.want {
+				t.Errorf("%s: the timeout is %s, want %s", name, got, c.want)
 			}
 		})
 	}
@@ -103,11 +180,16 @@ func TestSlowCandidateGetsNoRival(t *testing.T) {
 // loseLeader makes all writes slow, and stops the leader. It returns the leader's term.
 func (g *hosts) loseLeader(write time.Duration) uint64 {
 	first := g.leader()
+	time.Sleep(time.Second) // until all hosts have its entries
 	for _, h := range g.all {
 		h.syncTime.Store(int64(write))
 		h.voteTime.Store(int64(write))
 	}
-	first.stop()
-	g.all = slices.DeleteFunc(g.all, func(h *host) bool { return h == first })
+	g.lose(first)
 	return first.seat.Raft.CurrentTerm()
+}
+
+func (g *hosts) lose(lost *host) {
+	lost.stop()
+	g.all = slices.DeleteFunc(g.all, func(h *host) bool { return h == lost })
 }

@@ -112,9 +112,6 @@ func (g *Guard) Founded(f raftlink.Founding, dir string, voters []string) error 
 	return g.change(f, func(m *Mark) { m.Dir, m.Index, m.Voters = dir, 1, voters })
 }
 
-// keyTerm is Raft's own key for its term.
-var keyTerm = []byte("CurrentTerm")
-
 // compare compares a copy with the mark, before Raft starts. If the copy lacks something, the node
 // abstains. It returns a [*damage.Error] if Raft can't start with the copy.
 func (g *Guard) compare(f raftlink.Founding, dir string, store raftlink.Store, snapshots raft.SnapshotStore) error {
@@ -161,10 +158,8 @@ func endOf(store raftlink.Store, snapshots raft.SnapshotStore) (index, term uint
 	if len(all) > 0 {
 		index = max(index, all[0].Index)
 	}
-	if term, err = store.GetUint64(keyTerm); err != nil && err.Error() != "not found" { // Raft compares the text, too
-		return 0, 0, err
-	}
-	return index, term, nil
+	term, err = storedTerm(store)
+	return index, term, err
 }
 
 // found records that the whole copy of a group with these voters is damaged.

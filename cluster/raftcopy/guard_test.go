@@ -42,7 +42,9 @@ func TestCopyThatIsBehindItsMarkKeepsItsTermAndDoesNotVote(t *testing.T) {
 		must(t, g.compare(raftlink.Founding{}, "log", store, raft.NewInmemSnapshotStore()))
 		term, err := store.GetUint64(keyTerm)
 		must(t, err)
-		err = votes{store, g}.SetUint64([]byte("LastVoteTerm"), term)
+		ballot, err := newVotes(store, g)
+		must(t, err)
+		err = ballot.SetUint64(keyVoteTerm, term)
 		if !errors.Is(err, c.want) || term != max(c.term, 5) {
 			t.Errorf("%+v: the term is %d, and a vote gives %v", c, term, err)
 		}

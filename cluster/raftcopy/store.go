@@ -83,21 +83,6 @@ func (w watched) check(err error) error {
 	return err
 }
 
-// votes is a store that refuses votes while the node abstains. The transport can't stop a node
-// that votes for itself, because an old entry names it as the only voter.
-type votes struct {
-	raft.StableStore
-
-	guard *Guard
-}
-
-func (v votes) SetUint64(key []byte, value uint64) error {
-	if string(key) == "LastVoteTerm" && v.guard.Abstains() { // Raft's own key
-		return raftlink.ErrAbstains
-	}
-	return v.StableStore.SetUint64(key, value)
-}
-
 // snapshots is a store that reports the damage that it comes across.
 type snapshots struct {
 	raft.SnapshotStore

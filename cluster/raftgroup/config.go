@@ -51,6 +51,8 @@ type Config struct {
 	Aside func() bool
 	// Stuck is called when a write to the log begins or ceases to hang or fail. nil for no calls.
 	Stuck func(group string, stuck bool)
+	// Probed returns how long the last probe of the disk has taken. nil for no probes.
+	Probed func() time.Duration
 	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
 	// nothing.
 	Missing func(voters []string) string

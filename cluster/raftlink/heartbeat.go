@@ -12,30 +12,32 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(t.answerHeartbeat)
 }
 
-// answerHeartbeat passes a heartbeat to Raft's main loop. If that is busy, and this node follows in
-// the same term, the heartbeat would change nothing, and is answered here.
+// answerHeartbeat passes a heartbeat to Raft's main loop. A follower doesn't wait for that loop,
+// which may be in a write, or begin one for a new term. A leader that needs a node with a slow disk
+// would lose its lease meanwhile. The answer only says that this node is in no later term.
 func (t *Transport) answerHeartbeat(rpc raft.RPC) {
 	if err := t.senderMayLead(rpc.Command); err != nil {
 		rpc.Respond(nil, err)
 		return
 	}
-	select {
-	case t.checked <- rpc:
-		return
-	default:
-	}
-	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.member.follows(req.Term) {
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.member.NodeID)}
-		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: header, Term: req.Term, Success: true}, nil)
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if !ok || !t.member.wouldFollow(req.Term) {
+		select {
+		case t.checked <- rpc:
+		case <-t.done:
+		}
 		return
 	}
 	select {
-	case t.checked <- rpc:
-	case <-t.done:
+	case t.checked <- raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}:
+	default: // the loop gets a later one
 	}
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.member.NodeID)}
+	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: header, Term: req.Term, Success: true}, nil)
 }
 
-func (m Member) follows(term uint64) bool {
+// wouldFollow reports whether this node is a follower in a term, or in an earlier one.
+func (m Member) wouldFollow(term uint64) bool {
 	r := m.running()
-	return r != nil && r.State() == raft.Follower && r.CurrentTerm() == term
+	return r != nil && r.State() == raft.Follower && r.CurrentTerm() <= term
 }

@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -18,7 +17,7 @@ func (s *scripted) beat(term uint64) bool {
 
 // In the simulation, a heartbeat raised the term of a leader that was about to append an entry. The
 // entry got the term of the next leader, so nothing ever replaced it, and the keys differed.
-func TestOnlyHeartbeatsOfTheSameTermOvertakeAWrite(t *testing.T) {
+func TestHeartbeatsOvertakeAWriteButDoNotRaiseTheTerm(t *testing.T) {
 	t.Parallel()
 	log := newHeldLog()
 	s := newScripted(t, log)
@@ -31,18 +30,17 @@ func TestOnlyHeartbeatsOfTheSameTermOvertakeAWrite(t *testing.T) {
 	if !s.beat(1) {
 		t.Error("a heartbeat is refused during a write")
 	}
-	newer := make(chan bool, 1)
-	calls.Go(func() { newer <- s.beat(2) })
-	select {
-	case <-newer:
-		t.Errorf("the term has become %d during a write", s.CurrentTerm())
-	case <-time.After(200 * time.Millisecond):
-		defer func() {
-			if !<-newer || s.beat(1) {
-				t.Error("after the write, the node doesn't follow the newer term")
-			}
-		}()
+	if !s.beat(2) || s.CurrentTerm() != 1 {
+		t.Errorf("a newer heartbeat is refused during a write, or has raised the term to %d", s.CurrentTerm())
 	}
 	log.token <- struct{}{}
 	calls.Wait()
+	for s.CurrentTerm() != 2 {
+		if !s.beat(2) {
+			t.Fatal("after the write, the node doesn't follow the newer term")
+		}
+	}
+	if s.beat(1) {
+		t.Error("the node still follows the older term")
+	}
 }

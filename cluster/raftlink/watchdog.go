@@ -29,15 +29,21 @@ var ErrClosed = bbolterrors.ErrDatabaseNotOpen
 // different goroutines (hashicorp/raft#503). If it can't store its term, it panics. So a write that
 // fails is repeated until it succeeds. Once the connections are cut, the others elect a new leader.
 // They are restored when a write succeeds.
+//
+// A disk that has just completed a slow write doesn't hang, and the quorum may need it. If each of
+// its writes cut the connections, no leader would last until a commit. So the next write gets more
+// time. The host's score decides whether a slow node may lead.
 type Watchdog struct {
 	Store
 
-	// Limit is how long a write may take before the connections are cut.
+	// Limit is how long a write may take before the connections are cut, unless the disk is slow.
 	Limit  time.Duration
 	Stream StreamLayer
 	Log    *slog.Logger
 	// Done is closed before Raft is shut down. Writes that fail are not repeated after that.
 	Done <-chan struct{}
+	// Probed returns how long the last probe of the disk has taken. It may be nil.
+	Probed func() time.Duration
 	// Optional hooks: Wrote runs after each write, Cut when the connections are cut or restored.
 	Wrote func(took time.Duration)
 	Cut   func(cut bool)
@@ -48,10 +54,18 @@ type Watchdog struct {
 	round   uint64      // identifies that timer, so that one that was replaced has no effect
 	cut     bool
 	failed  bool // the last write has failed
+
+	lastTook  time.Duration // by the last write, or 0 if it has failed
+	lastEnded time.Time
 }
 
-// writeAgain is the delay after a write that failed.
-const writeAgain = time.Second
+const (
+	// writeAgain is the delay after a write that failed.
+	writeAgain = time.Second
+	// For slowFor after a write, the next one may take slowFactor times as long. A write of the term
+	// has twice the syncs of a write to the log.
+	slowFor, slowFactor = time.Minute, 3
+)
 
 // StoreLog stores one entry.
 func (w *Watchdog) StoreLog(l *raft.Log) error {
@@ -101,13 +115,14 @@ func (w *Watchdog) watch(write func() error) error {
 		began, op := time.Now(), disktime.Begin() // as a whole, because bbolt also reads and syncs in it
 		err := write()
 		op.End(err)
+		took := time.Since(began)
 		if w.Wrote != nil {
-			w.Wrote(time.Since(began))
+			w.Wrote(took)
 		}
 		if errors.Is(err, ErrClosed) {
 			return err
 		}
-		w.wrote(err)
+		w.wrote(took, err)
 		if err == nil {
 			return nil
 		}
@@ -120,9 +135,13 @@ func (w *Watchdog) watch(write func() error) error {
 }
 
 // wrote cuts or restores the connections after a write.
-func (w *Watchdog) wrote(err error) {
+func (w *Watchdog) wrote(took time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.lastTook, w.lastEnded = took, time.Now()
+	if err != nil {
+		w.lastTook = 0
+	}
 	switch {
 	case err != nil && !w.failed:
 		w.failed = true
@@ -139,13 +158,25 @@ func (w *Watchdog) wrote(err error) {
 func (w *Watchdog) startTimerLocked() {
 	if w.writing > 0 && w.stop == nil {
 		w.round++
-		round := w.round
-		w.stop = diskwatch.AfterHang(w.Limit, func() { w.hangs(round) })
+		round, limit := w.round, w.limitLocked()
+		w.stop = diskwatch.AfterHang(limit, func() { w.hangs(round, limit) })
 	}
 }
 
+// limitLocked returns how long the next write may take. An idle log has only the probe to go by.
+func (w *Watchdog) limitLocked() time.Duration {
+	limit := w.Limit
+	if time.Since(w.lastEnded) < slowFor {
+		limit = max(limit, slowFactor*w.lastTook)
+	}
+	if w.Probed != nil {
+		limit = max(limit, slowFactor*w.Probed())
+	}
+	return limit
+}
+
 // hangs cuts the connections when a timer fires, unless a write ended at the same moment.
-func (w *Watchdog) hangs(round uint64) {
+func (w *Watchdog) hangs(round uint64, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.cut || w.stop == nil || w.round != round {
@@ -153,7 +184,7 @@ func (w *Watchdog) hangs(round uint64) {
 	}
 	w.cutLocked(true)
 	w.Log.Error("a write to the raft log hangs: raft connections are cut so that another node can lead; check this node's disk",
-		"duration", w.Limit)
+		"duration", limit)
 }
 
 // cutLocked cuts or restores the connections, unless that has been done.

@@ -123,3 +123,43 @@ func TestFailingWriteDoesNotPreventTheShutdown(t *testing.T) {
 	close(done)
 	<-ended
 }
+
+// With syncs of 3 s, each write cut a voter off, and the leader that needed it stepped down.
+func TestDiskThatIsOnlySlowKeepsItsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const s = time.Second
+		store, stream := &slowStore{}, &countingStream{}
+		w := &Watchdog{Store: store, Limit: 5 * s, Stream: stream, Log: slog.New(slog.DiscardHandler)}
+		for n, write := range []struct {
+			after, takes time.Duration
+			cuts         int64
+		}{
+			{0, 6 * s, 1}, {0, 6 * s, 0}, {0, 12 * s, 0},
+			{0, time.Hour, 1},        // it hangs after all
+			{0, 0, 0}, {0, 6 * s, 1}, // it was fast meanwhile
+			{slowFor, 6 * s, 1},
+		} {
+			time.Sleep(write.after)
+			store.takes = write.takes
+			if err := w.StoreLogs(nil); err != nil {
+				t.Fatal(err)
+			}
+			if cuts := stream.cut.Swap(0); cuts != write.cuts {
+				t.Errorf("write %d has cut the connections %d times, want %d", n, cuts, write.cuts)
+			}
+		}
+	})
+}
+
+func TestFirstWriteGetsMoreTimeAfterASlowProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stream := &countingStream{}
+		w := &Watchdog{
+			Store: &slowStore{takes: 8 * time.Second}, Limit: 5 * time.Second, Stream: stream, Log: slog.New(slog.DiscardHandler),
+			Probed: func() time.Duration { return 4 * time.Second },
+		}
+		if err := w.StoreLogs(nil); err != nil || stream.cut.Load() > 0 {
+			t.Errorf("the write has cut the connections %d times, and returned %v", stream.cut.Load(), err)
+		}
+	})
+}
