@@ -19,6 +19,8 @@ const mostOvertaken = 10 * time.Second
 // mistakes a jump for the real step only if no database changed for longer than the clock was off.
 type passage struct {
 	of, previous time.Time
+	whole        bool      // the history has the first change ever
+	first        time.Time // of its records
 
 	step  time.Duration // the shortest so far
 	after uint64        // the entry before that step
@@ -27,12 +29,25 @@ type passage struct {
 
 // next takes the time of the first record after an entry.
 func (p *passage) next(after uint64, t time.Time) {
+	if p.mayBegin(t) {
+		if !p.first.IsZero() && t.After(p.of) {
+			p.step, p.after, p.found = t.Sub(p.of), after, true
+		}
+		p.first = t
+	}
 	if step := t.Sub(p.previous); !p.previous.After(p.of) && t.After(p.of) && step <= p.step {
 		p.step, p.after, p.found = step, after, true
 	}
 	if t.After(p.previous) || p.previous.Sub(t) > mostOvertaken {
 		p.previous = t
 	}
+}
+
+// mayBegin reports whether a time is the first one of a whole history, or earlier. An earlier one
+// shows that the cluster began with a fast clock. Nothing says when that was corrected, so the
+// changes until then count as older than any time, and a restore keeps them.
+func (p *passage) mayBegin(t time.Time) bool {
+	return p.whole && (p.first.IsZero() || p.first.Sub(t) > mostOvertaken)
 }
 
 // EntryAt returns the last entry up to a time, among those up to an applied one. It returns 0 for a
@@ -49,14 +64,14 @@ func (l *Log) EntryAt(ctx context.Context, t time.Time, applied uint64, needed A
 func (l *Log) entryAt(ctx context.Context, t time.Time, applied uint64, needed Apps) (uint64, error) {
 	r := reader{log: l, needed: Only()}
 	since, periods, removed := l.periods()
-	p := passage{of: t, previous: since, step: math.MaxInt64}
+	p := passage{of: t, previous: since, whole: l.Covers(0), step: math.MaxInt64}
 	if since.After(t) {
 		p.step = since.Sub(t)
 	}
 	for _, s := range periods {
 		switch {
 		case s.After >= applied:
-		case s.oldest.After(t):
+		case s.oldest.After(t) && !p.mayBegin(s.oldest):
 			p.next(s.After, s.oldest)
 		case !s.newest.After(t):
 			p.next(s.After, s.newest)

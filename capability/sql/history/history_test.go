@@ -188,6 +188,39 @@ func TestWrongClockAffectsOnlyItsOwnCommits(t *testing.T) {
 	}
 }
 
+// A restore to a time after the clock's correction deleted all that was written before it.
+func TestChangesOfAClusterThatBeganWithAFastClockAreKept(t *testing.T) {
+	for _, fast := range []int{1, 2, 7} {
+		for _, later := range []int{0, 1, 5} {
+			r := newReplica(t)
+			r.skew = 100 * 365 * 24 * time.Hour
+			r.commit(fast)
+			r.skew = 0
+			r.commit(later)
+			for index := uint64(fast); index <= r.applied(); index++ {
+				got, err := r.EntryAt(t.Context(), at(index).Add(time.Second/2), r.applied(), Only())
+				if got != index || err != nil {
+					t.Errorf("after %d fast commits and %d others, the time of entry %d gives %d, %v", fast, later, index, got, err)
+				}
+			}
+		}
+	}
+}
+
+// For as long as the clock had been ahead, restores offered no undo, and few changes never expired.
+func TestHistoryThatBeganInTheFutureReachesBackAndIsSealed(t *testing.T) {
+	r := newReplica(t)
+	r.Close()
+	r.Log = Open(r.cfg, 0, time.Now().AddDate(1, 0, 0))
+	r.commit(1)
+	if since := r.Reach().Since(db); since.After(at(1)) {
+		t.Errorf("it reaches back to %s", since)
+	}
+	if r.Tidy(at(1).Add(2 * sealAfter)); len(r.files()) != 1 {
+		t.Errorf("it has the files %v", r.files())
+	}
+}
+
 func TestOldestChangesGoFirst(t *testing.T) {
 	r := newReplica(t)
 	r.commit(13)

@@ -284,7 +284,7 @@ func (l *Log) Shrink(now time.Time) {
 func (l *Log) expire(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if about := l.draft.about; now.Sub(time.Unix(0, about.GetSince())) > sealAfter {
+	if about := l.draft.about; now.Sub(time.Unix(0, beginning(now, about))) > sealAfter {
 		l.sealLocked(about.GetLast())
 	}
 	expired := 0

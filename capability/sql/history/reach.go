@@ -22,7 +22,7 @@ func (l *Log) Reach() Reach {
 	defer l.mu.Unlock()
 	tail := l.tailLocked()
 	r := Reach{
-		since: tail[0].GetSince(), after: tail[0].GetAfter(), cutoffs: cutoffsOf(tail),
+		since: beginning(time.Now(), tail...), after: tail[0].GetAfter(), cutoffs: cutoffsOf(tail),
 		lost: map[Key]*pb.DatabaseChange{}, deleted: map[Key]*pb.DatabaseChange{},
 	}
 	for _, s := range tail {
@@ -36,6 +36,22 @@ func (l *Log) Reach() Reach {
 		}
 	}
 	return r
+}
+
+// beginning returns when some adjacent segments begin. If a fast clock has put that into the
+// future, the oldest change with a better time counts.
+func beginning(now time.Time, all ...*pb.HistorySegment) int64 {
+	since := all[0].GetSince()
+	if since <= now.Add(mostOvertaken).UnixNano() {
+		return since
+	}
+	since = now.UnixNano()
+	for _, s := range all {
+		if s.GetOldest() != 0 {
+			since = min(since, s.GetOldest())
+		}
+	}
+	return since - int64(mostOvertaken)
 }
 
 // tailLocked describes the segments after the newest hole, and then the draft.
