@@ -85,7 +85,7 @@ func TestSettingsOfSQLServersAreChecked(t *testing.T) {
 }
 
 func TestAuthorityOfAnSQLServerNeedsAModeThatChecksIt(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	want(t, err, OK)
 	issued, err := authority.IssueForClients([]string{"h"}, nil, time.Now())
 	want(t, err, OK)

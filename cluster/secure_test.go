@@ -12,7 +12,7 @@ import (
 
 func authority(t *testing.T) *identity.Authority {
 	t.Helper()
-	a, err := identity.NewAuthority(time.Now())
+	a, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

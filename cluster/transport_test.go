@@ -45,7 +45,7 @@ func FuzzGossipStream(f *testing.F) {
 
 // Strangers choose the bytes that are decrypted.
 func FuzzSealedPacket(f *testing.F) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func TestClusterWithAuthenticationSurvivesFailures(t *testing.T) {
 // foreigner returns a node with a certificate of another cluster.
 func foreigner(t *testing.T, nodeID string) *identity.Keeper {
 	t.Helper()
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ type member struct {
 // startMembers starts two nodes of the same cluster: a voter and an agent.
 func startMembers(t *testing.T, users map[string]*pb.User) (voter, agent member) {
 	t.Helper()
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 // Strangers choose the bytes before the TLS handshake. None of them may reach gRPC or Raft, also on
 // nodes that pass users on.
 func FuzzBytesBeforeTLS(f *testing.F) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		f.Fatal(err)
 	}

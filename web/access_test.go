@@ -38,7 +38,7 @@ var access = map[string]string{
 }
 
 func TestEveryRouteHasItsCallers(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,7 @@ func TestStrangersDoNotLearnWhyTheDataIsNotReady(t *testing.T) {
 
 // A node without a vote passes HTTPS on to a voter, which must not answer with its own metrics.
 func TestScraperGetsTheMetricsOfANodeWithoutAVote(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func TestGuestsCanSubscribeToEvents(t *testing.T) {
 
 // NATS warns that it doesn't verify the certificates of routes. We do.
 func TestServerDoesNotWarnOfVerifiedRoutes(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestServerDoesNotWarnOfVerifiedRoutes(t *testing.T) {
 }
 
 func TestOnlyAClientWithAValidTokenIsGreeted(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

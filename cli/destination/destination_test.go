@@ -41,7 +41,7 @@ func TestUserWithoutLoginOrAgentIsToldAboutBoth(t *testing.T) {
 // newKeeper returns the identity of the only node of a new cluster.
 func newKeeper(t *testing.T) *identity.Keeper {
 	t.Helper()
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

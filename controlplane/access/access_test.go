@@ -67,7 +67,7 @@ func serve(t *testing.T, id *identity.Keeper, service pb.AccessServiceServer) *r
 func leadAlone(t *testing.T) (s *Server, addr string) {
 	t.Helper()
 	a := newApplicant(t)
-	security, err := newSecurity(nil, time.Now().AddDate(-1, 0, 0))
+	security, err := newSecurity(nil)
 	must(t, err)
 	a.Saved = security
 	s, addr, _ = runNode(t, a)
@@ -239,9 +239,9 @@ func TestNodeDoesNotRunWithACopiedIdentity(t *testing.T) {
 }
 
 func TestOnlyAVoterWithItsOwnAuthorityFoundsAQuorum(t *testing.T) {
-	ours, err := newSecurity(nil, time.Now())
+	ours, err := newSecurity(nil)
 	must(t, err)
-	theirs, err := newSecurity(nil, time.Now())
+	theirs, err := newSecurity(nil)
 	must(t, err)
 	id, err := issueOwn(ours, "n1", time.Now())
 	must(t, err)
@@ -357,8 +357,13 @@ func TestNodeKeepsAValidCertificateUntilItHasHeardOthers(t *testing.T) {
 	}
 }
 
-func TestClockBeforeTheFoundingIsNamedAsTheCause(t *testing.T) {
+// A sole node whose clock was ahead at the founding served nothing until that date came.
+func TestVoterRenewsItsCertificateAtATimeBeforeTheFounding(t *testing.T) {
 	s, _ := leadAlone(t)
-	_, err := s.successor(t.Context(), s.identity.Current(), s.files.readSecurity, time.Now().AddDate(-2, 0, 0))
-	wantError(t, err, "correct the clock")
+	corrected := time.Now().AddDate(-2, 0, 0)
+	id, err := s.successor(t.Context(), s.identity.Current(), s.files.readSecurity, corrected)
+	must(t, err)
+	if !identity.ValidAt(id.Certificate, corrected) || !identity.ValidAt(id.Authority, corrected) {
+		t.Errorf("the certificate is valid from %s, and the authority from %s", id.Certificate.NotBefore, id.Authority.NotBefore)
+	}
 }

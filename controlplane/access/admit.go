@@ -111,7 +111,7 @@ func (a *Applicant) admit(ctx context.Context, known *identity.Identity) (id *id
 
 // found creates a cluster.
 func (a *Applicant) found() (*identity.Identity, error) {
-	security, err := newSecurity(a.Token, time.Now())
+	security, err := newSecurity(a.Token)
 	if err != nil {
 		return nil, err
 	}

@@ -273,11 +273,6 @@ func renewal(cert *x509.Certificate, c *clock.Clock) (at time.Time, due bool) {
 // successor returns the identity that replaces an old one at a time.
 func (s *Server) successor(ctx context.Context, old *identity.Identity, settings func() (*pb.Security, error),
 	at time.Time) (*identity.Identity, error) {
-	if founded := old.Authority.NotBefore; at.Before(founded) {
-		return nil, fmt.Errorf("the clock says %s, but the cluster's authority is valid only from %s; correct the clock, or "+
-			"create a new cluster if the clock was wrong when this one was created",
-			at.UTC().Format(time.RFC3339), founded.Format(time.RFC3339))
-	}
 	if settings != nil {
 		security, err := settings()
 		if err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 func TestIdentityIsStoredOnceTheDiskHasSpace(t *testing.T) {
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -140,7 +140,7 @@ func (f *founding) electedLocked() bool {
 // serve answers the other waiting nodes on the gossip port, which gossip doesn't use yet.
 func (f *founding) serve(ctx context.Context) (stop func(), err error) {
 	// Nobody knows an authority yet. Both sides prove themselves with the join token.
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -16,8 +15,8 @@ import (
 
 // newSecurity returns the security settings of a new cluster. Nodes can join it with the given
 // token, unless it is nil.
-func newSecurity(known *identity.JoinToken, now time.Time) (*pb.Security, error) {
-	authority, err := identity.NewAuthority(now)
+func newSecurity(known *identity.JoinToken) (*pb.Security, error) {
+	authority, err := identity.NewAuthority()
 	if err != nil {
 		return nil, err
 	}

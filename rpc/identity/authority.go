@@ -28,12 +28,12 @@ const (
 	renewAfter = 10 * 24 * time.Hour
 	// MaxSkew is how much earlier than now a new certificate becomes valid, for hosts whose clock is
 	// slow.
-	MaxSkew       = time.Hour
-	authoritySkew = 24 * time.Hour
+	MaxSkew = time.Hour
 )
 
-// noExpiry is the end of a certificate that never expires (RFC 5280, section 4.1.2.5).
-var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+// An authority is valid at all times. Users' tokens pin its certificate, so it could never be
+// replaced if the founder's clock was wrong. RFC 5280, section 4.1.2.5, defines that end.
+var noStart, noExpiry = time.Unix(0, 0), time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 // Fingerprint identifies an authority.
 type Fingerprint [sha256.Size]byte
@@ -48,14 +48,14 @@ type Authority struct {
 }
 
 // NewAuthority creates an authority.
-func NewAuthority(now time.Time) (*Authority, error) {
+func NewAuthority() (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("create the cluster's authority: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: "wasmatrix cluster"},
-		NotBefore: now.Add(-authoritySkew), NotAfter: noExpiry, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		NotBefore: noStart, NotAfter: noExpiry, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -102,9 +102,6 @@ func (a *Authority) Issue(node Node, public crypto.PublicKey, now time.Time) ([]
 		return nil, fmt.Errorf("no certificate for a key of type %T", public)
 	}
 	from := now.Add(-MaxSkew)
-	if from.Before(a.cert.NotBefore) { // this host's clock was set back
-		from = a.cert.NotBefore
-	}
 	names := []string{node.ID}
 	if node.Role == Voter {
 		names = append(names, VoterName)
@@ -201,7 +198,7 @@ func VerifyVoter(state tls.ConnectionState, authority Fingerprint, now time.Time
 	roots := x509.NewCertPool()
 	for _, cert := range state.PeerCertificates[1:] {
 		if sha256.Sum256(cert.Raw) == authority {
-			roots.AddCert(cert)
+			roots.AddCert(anchor(cert))
 		}
 	}
 	_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, DNSName: VoterName, CurrentTime: now})
@@ -209,6 +206,15 @@ func VerifyVoter(state tls.ConnectionState, authority Fingerprint, now time.Time
 		return ErrOtherCluster
 	}
 	return explain(err)
+}
+
+// anchor returns a trusted authority's certificate without its start. An authority from version 0.7
+// or earlier starts a day before its creation, by a clock that may have been far ahead. Trust in it
+// comes from its fingerprint, and each certificate that it has issued keeps its own period.
+func anchor(authority *x509.Certificate) *x509.Certificate {
+	timeless := *authority
+	timeless.NotBefore = noStart
+	return &timeless
 }
 
 // ToCluster returns the configuration for a user's connections to a cluster.

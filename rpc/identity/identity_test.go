@@ -24,7 +24,7 @@ import (
 
 func newAuthority(t testing.TB) *Authority {
 	t.Helper()
-	a, err := NewAuthority(time.Now())
+	a, err := NewAuthority()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -143,7 +143,7 @@ func (k *Keeper) verify(state tls.ConnectionState, name string) error {
 		return errors.New("the other node sent no certificate")
 	}
 	cert, roots := state.PeerCertificates[0], x509.NewCertPool()
-	roots.AddCert(k.Current().Authority)
+	roots.AddCert(anchor(k.Current().Authority))
 	_, err := cert.Verify(x509.VerifyOptions{
 		Roots: roots, DNSName: name, CurrentTime: time.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})

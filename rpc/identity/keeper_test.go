@@ -2,7 +2,9 @@ package identity
 
 import (
 	"bufio"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -84,6 +86,43 @@ func TestCertificateCountsOnlyWithItsAuthorityAndItsKey(t *testing.T) {
 		}
 		if _, err := New(c.cert.Certificate.Raw, a.cert.Raw, own.GossipKeys, c.key.key); (err == nil) != (what == "valid") {
 			t.Errorf("%s: New returns %v", what, err)
+		}
+	}
+}
+
+// Version 0.7 dated an authority by its founder's clock. If that was ahead, no certificate was
+// valid after the clock's correction.
+func TestAuthorityFromTheFutureVouchesOnlyForCurrentCertificates(t *testing.T) {
+	a, now := newAuthority(t), time.Now()
+	template := *a.cert
+	template.NotBefore = now.AddDate(1, 0, 0)
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, a.key.Public(), a.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a.cert, err = x509.ParseCertificate(der); err != nil {
+		t.Fatal(err)
+	}
+	current := admit(t, a, Node{"current", Voter})
+	for _, c := range []struct {
+		by    *Authority
+		at    time.Time
+		valid bool
+	}{{a, now, true}, {a, now.AddDate(1, 0, 1), false}, {a, now.Add(-validFor), false}, {newAuthority(t), now, false}} {
+		id, err := c.by.Admit(Node{"other", Voter}, c.at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id.Authority = a.cert // so only the other side can refuse
+		other := NewKeeper(id)
+		for caller, err := range map[string]error{
+			"a node calls it": handshake(current.Client("other"), other.Server()),
+			"it calls a node": handshake(other.Client("current"), current.Server()),
+			"a user calls it": handshake(ToCluster(a.Fingerprint()), other.Server()),
+		} {
+			if (err == nil) != c.valid {
+				t.Errorf("a certificate from %s, by the authority: %t; %s: %v", c.at, c.by == a, caller, err)
+			}
 		}
 	}
 }

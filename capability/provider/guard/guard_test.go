@@ -127,7 +127,7 @@ func TestOnlyItsOwnNodeAndVotersCallForAGuest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	authority, err := identity.NewAuthority(time.Now())
+	authority, err := identity.NewAuthority()
 	must(err)
 	admit := func(n identity.Node) *identity.Keeper {
 		id, err := authority.Admit(n, time.Now())
