@@ -12,12 +12,26 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// promotedWithin is how long after its start a node may expect to replace a missing voter.
-const promotedWithin = 10 * time.Second
+const (
+	// promotedWithin is how long after its start a node may expect to replace a missing voter.
+	promotedWithin = 10 * time.Second
+	// enoughVoters is how many voters with current copies let any host be restarted.
+	enoughVoters = 3
+)
+
+// What [Service.Ready] has found since the node's start.
+const (
+	neverCurrent = iota
+	currentVoter
+	formerVoter // it was a current voter, and has lost its vote since
+)
 
 // Ready returns an error if this node is a voter, or is about to become one, and lacks a good,
 // current copy of any group. So the next host can be restarted when it returns nil. status is the
 // leader's: a node that has lost its copy doesn't know that it votes.
+//
+// When one of five voters leaves, a healthy one loses its vote too, and gets it back later. It has
+// served without copies meanwhile, so it stays ready while it fetches them.
 func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse) error {
 	if err := s.bootstrapStuck(); err != nil {
 		return err
@@ -33,11 +47,23 @@ func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse
 		return nil
 	}
 	if !slices.Contains(status.GetVoters(), s.cfg.NodeName) {
+		s.readiness.CompareAndSwap(currentVoter, formerVoter)
 		if len(status.GetVoters()) > 1 && time.Since(s.started) < promotedWithin && hasAbsent(status.GetCopies()) {
 			return rpc.Errorf(rpc.NoLeader, "this node is about to replace a missing voter")
 		}
 		return nil
 	}
+	err := s.copiesReady(ctx)
+	switch {
+	case err == nil:
+		s.readiness.Store(currentVoter)
+	case s.readiness.Load() == formerVoter && len(status.GetVoters()) > enoughVoters:
+		return nil
+	}
+	return err
+}
+
+func (s *Service) copiesReady(ctx context.Context) error {
 	var checks errgroup.Group
 	for _, g := range s.groups() {
 		checks.Go(func() error {

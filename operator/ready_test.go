@@ -31,6 +31,36 @@ func TestNodeThatIsAboutToVoteIsNotReady(t *testing.T) {
 	}
 }
 
+// After a reboot of one of five voters, a load balancer also dropped a healthy host.
+func TestNodeStaysReadyWhileItRegainsItsVoteAmongFive(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "e", 1)
+	waitFor(t, "a leader", func() bool { return n.leading() == nil })
+	n.foundKeys(t, n.cfg.NodeID)
+	for at, step := range []struct {
+		voters         string
+		current, ready bool
+	}{
+		{"a b c", false, true},
+		{"a b c d e", false, false}, // after a start
+		{"a b c d e", true, true},
+		{"a b c", false, true},
+		{"a b e", false, false}, // the other two aren't enough
+		{"a b c d e", false, true},
+		{"a b c d e", true, true},
+		{"a b c d e", false, false},
+	} {
+		n.data.fault.Store("not ready")
+		if step.current {
+			n.data.fault.Store("")
+		}
+		err := n.Ready(t.Context(), &pb.GetClusterStatusResponse{Voters: strings.Fields(step.voters)})
+		if (err == nil) != step.ready {
+			t.Errorf("step %d, %+v: got %v", at, step, err)
+		}
+	}
+}
+
 func TestNodeThatIsSetAsideIsNotReady(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)

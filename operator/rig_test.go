@@ -213,6 +213,7 @@ type fakeBlobs struct {
 
 func (fakeBlobs) Used() bool                     { return true }
 func (fakeBlobs) Warnings() []string             { return nil }
+func (fakeBlobs) Ready() error                   { return nil }
 func (fakeBlobs) Leftover() (bool, error)        { return true, nil }
 func (b fakeBlobs) Gather(context.Context) error { return b.data.failIf("missing blobs") }
 

@@ -97,6 +97,8 @@ type Service struct {
 	started  time.Time
 	kept     atomic.Value // the string for KeptBecause
 
+	readiness atomic.Int32 // see ready.go
+
 	revokeSoon chan string // ids of removed nodes
 
 	refounding       sync.Mutex // held while the other groups are founded again
