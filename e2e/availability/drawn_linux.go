@@ -25,6 +25,8 @@ type Drawn struct {
 
 	oneLink, noneOut, noneIn bool // of a fault of links
 	behind                   bool // of a fault of the clock
+	// The peer shuts down at the end, so that the third host needs the victim's slow disk.
+	peerLeaves bool
 
 	// All hosts have these, also before the fault. They are 0 for fast hosts.
 	sync, roundTrip time.Duration
@@ -53,6 +55,13 @@ var kinds = []*kind{
 	{name: "clock offset", unit: "s", harmless: 2, dead: 5 * year, prepare: offsetClock},
 }
 
+// reboots shuts the victim down cleanly whenever the amount changes, and starts it after that time.
+var reboots = &kind{name: "clean shutdown", unit: "s", harmless: 0.1, dead: 60, prepare: reboot}
+
+// neededDisk is slow, but can replace the peer's in the quorum. A guest waits 5 s for a commit,
+// which may have to wait for an earlier one.
+var neededDisk = &kind{name: "latency of syncs", unit: "s", harmless: 0.2, dead: 1.5, prepare: slowCalls(rig.DiskSyncs).prepare}
+
 // Draw returns the fault of a seed.
 func Draw(seed uint64) Drawn {
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -72,6 +81,13 @@ func Draw(seed uint64) Drawn {
 	if random.IntN(3) == 0 {
 		d.sync, d.roundTrip = between(0.005, 0.15), between(0.002, 0.08)
 	}
+	switch random.IntN(8) {
+	case 0:
+		d.kind, d.oneLink, d.noneOut, d.noneIn = reboots, false, false, false
+	case 2:
+		d.kind, d.oneLink, d.noneOut, d.noneIn = neededDisk, false, false, false
+		d.period, d.peerLeaves = 0, true
+	}
 	return d
 }
 
@@ -79,6 +95,9 @@ func Draw(seed uint64) Drawn {
 func onScale(first, last, level float64) float64 { return first * math.Pow(last/first, level) }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+// amount returns how much of the fault there is at its height.
+func (d Drawn) amount() float64 { return onScale(d.kind.harmless, d.kind.dead, d.level) }
 
 // amountAt returns the amount some time after the fault has begun, or 0 while it pauses.
 func (d Drawn) amountAt(age time.Duration) float64 {
@@ -97,7 +116,7 @@ func (d Drawn) lasts() time.Duration { return max(time.Minute, d.period*3/2) }
 
 // String returns all parameters.
 func (d Drawn) String() string {
-	text := fmt.Sprintf("%s: %s of %.3g %s", d.Role.Name, d.kind.name, onScale(d.kind.harmless, d.kind.dead, d.level), d.kind.unit)
+	text := fmt.Sprintf("%s: %s of %.3g %s", d.Role.Name, d.kind.name, d.amount(), d.kind.unit)
 	for _, detail := range []struct {
 		applies bool
 		text    string
@@ -107,6 +126,7 @@ func (d Drawn) String() string {
 		{d.growth > 0, fmt.Sprintf("growing for %.0f s", d.growth.Seconds())},
 		{d.period > 0, fmt.Sprintf("on for %.0f %% of every %.1f s", 100*d.onShare, d.period.Seconds())},
 		{d.sync > 0, fmt.Sprintf("all hosts with syncs of %d ms and %d ms apart", d.sync.Milliseconds(), d.roundTrip.Milliseconds())},
+		{d.peerLeaves, "and then n2 shuts down"},
 	} {
 		if detail.applies {
 			text += ", " + detail.text
@@ -203,6 +223,25 @@ func throttle(s *Site, _ Drawn) func(float64) {
 		}
 	})
 	return func(amount float64) { percent.Store(&amount) }
+}
+
+func reboot(s *Site, _ Drawn) func(float64) {
+	return func(away float64) {
+		if away == 0 {
+			return
+		}
+		s.shutDown(s.Victim)
+		<-time.After(seconds(away))
+		s.Victim.Restart()
+		rig.WaitReady(s.t, s.Victim)
+	}
+}
+
+// shutDown ends a node as its host does before a reboot.
+func (s *Site) shutDown(n *rig.Node) {
+	if code := n.Leave(2 * time.Minute); code != 0 {
+		s.t.Fatalf("%s has exited with %d", n.Name, code)
+	}
 }
 
 func offsetClock(s *Site, d Drawn) func(float64) {

@@ -3,6 +3,7 @@
 package availability
 
 import (
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"net/http"
@@ -97,6 +98,27 @@ func (r *row) runDrawn(d Drawn) {
 		r.t.Error("n1 is set aside, but no alert names it")
 	}
 	r.verify()
+	if d.peerLeaves {
+		r.losePeer()
+	}
+}
+
+// losePeer shuts the peer down. The other two hosts must go on, however slowly. The apps that need
+// many commits for a write would take longer than a visitor waits.
+func (r *row) losePeer() {
+	r.shutDown(r.Peer)
+	began, third := time.Now(), r.Get("n3")
+	for _, app := range []string{"node", "object"} {
+		v := &Visitors{App: app, Via: third}
+		rig.Wait(r.t, "a write of "+v.String(), 2*time.Minute, func() error {
+			if visit := v.send(r.t.Context(), third, http.MethodPost, rand.Text()); visit.Failed() {
+				return fmt.Errorf("status %d: %s", visit.Status, visit.Text)
+			}
+			return nil
+		})
+	}
+	rig.WaitReady(r.t, third)
+	r.t.Logf("the apps have written again %.1f s after n2 has shut down", time.Since(began).Seconds())
 }
 
 var setAsideLine = regexp.MustCompile(`a node is set aside.*?\bpeer\W+(n\d)`)
