@@ -158,6 +158,7 @@ func (a *Agent) Run(ctx context.Context) error {
 func (a *Agent) Register(s grpc.ServiceRegistrar) {
 	pb.RegisterNodeAgentServiceServer(s, &agentService{agent: a})
 	pb.RegisterModuleServiceServer(s, &moduleService{agent: a})
+	pb.RegisterNodeTrialServiceServer(s, &trialService{agent: a})
 }
 
 // StopAll is the last step of an orderly exit, before the context of Run is canceled. It rejects

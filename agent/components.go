@@ -128,7 +128,10 @@ func (s sender) RoundTrip(r *http.Request) (*http.Response, error) { return s(r)
 
 func (c *components) sender(call fact.Call) sender {
 	return func(r *http.Request) (*http.Response, error) {
-		if c.agent.cfg.Cluster == nil {
+		switch {
+		case c.of.trial != nil:
+			return nil, c.of.trial.Refuse("a request to " + strings.TrimSuffix(fact.ComponentName(call.App, call.Component), "."))
+		case c.agent.cfg.Cluster == nil:
 			return nil, errNoCluster
 		}
 		return c.agent.cfg.Cluster.Call(call, r)
@@ -181,6 +184,8 @@ func (c *components) callTo(app, component string) fact.Call {
 func (c *components) Send(ctx context.Context, service string, call *objects.Call) (m objects.Message, err error) {
 	to := c.callTo(fact.AppOf(call.Database), "")
 	switch call.Depth++; {
+	case c.of.trial != nil:
+		err = c.of.trial.Refuse("a call of " + cmp.Or(service, "a Durable Object"))
 	case c.agent.cfg.Cluster == nil:
 		err = errNoCluster
 	case call.Depth > fact.MaxDepth:

@@ -73,6 +73,8 @@ type Config struct {
 	Cluster objects.Cluster
 	// SpecsOf returns the specs of an app's components. Default: apps have none.
 	SpecsOf func(ctx context.Context, app string) ([]*pb.InstanceSpec, error)
+	// Trials has what the trial of a release needs. Default: the node runs none.
+	Trials Trials
 	// Foreign reports whether an order comes from the leader of another cluster. Optional.
 	Foreign func(*pb.Fence) bool
 	// OnLeader is called when an order comes from a newer leader than the last one. Optional.

@@ -11,8 +11,10 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -39,7 +41,7 @@ var errSlowLoad = rpc.Errorf(rpc.Timeout,
 // guests starts and runs the guests of all instances.
 type guests struct {
 	engine    *wasm.Engine
-	providers Providers
+	providers capability.Directory
 	metrics   *metrics
 	contact   *contact
 	clock     *clock.Clock
@@ -138,6 +140,12 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	if s.Share == 0 { // a reservation belongs to its instance
 		s.Owner = cmp.Or(s.Owner, spec.GetApp())
 	}
+	if i.trial != nil { // it takes nothing that was promised to the running version
+		s.Reserved, s.Owner = false, i.owner()
+		if !s.Cap {
+			s.Share = 0
+		}
+	}
 	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), s.Reuse || spec.GetHttpReuse()
 	return s
 }
@@ -173,9 +181,12 @@ func (i *instance) outOfMemory() {
 	i.out.remark("the guest has asked for more memory than its limit of %s; raise it with --memory", limit)
 }
 
-// owner returns the app of the instance, or else its name.
+// owner returns the app of the instance, or else its name. A trial counts as an app of its own.
 func (i *instance) owner() string {
 	spec := i.rec.Load().GetSpec()
+	if i.trial != nil {
+		return ram.TrialOf(spec.GetApp())
+	}
 	return cmp.Or(spec.GetApp(), spec.GetName())
 }
 

@@ -50,14 +50,7 @@ func (s *supervisor) answerRequests() end {
 		return s.notBegun(err)
 	}
 	if s.isStarting() {
-		if !s.relocated {
-			err = s.agent.handlers.tryServer(s.instance, r)
-		}
-		if err == nil {
-			tryFirst := s.rec.Load().GetSpec().GetTryFirst() && !s.relocated
-			err = s.agent.handlers.check(s.ctx, s.instance, r, tryFirst, time.Now(), s.startTimeout(checkWithin), nil)
-		}
-		if err != nil {
+		if err := s.agent.handlers.checkNew(s.instance, r); err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response
 			return end{err: err, why: clip(err.Error())}
 		}
@@ -73,6 +66,17 @@ func (s *supervisor) answerRequests() end {
 	s.agent.guests.calls.forget(s.id)
 	s.out.flush()
 	return end{began: true}
+}
+
+// checkNew returns an error unless an instance that is starting may get requests.
+func (hs *handlers) checkNew(i *instance, r *requests) error {
+	if !i.relocated {
+		if err := hs.tryServer(i, r); err != nil {
+			return err
+		}
+	}
+	tryFirst := i.rec.Load().GetSpec().GetTryFirst() && !i.relocated
+	return hs.check(i.ctx, i, r, tryFirst, time.Now(), i.startTimeout(checkWithin), nil)
 }
 
 // openRequests prepares an instance for requests. The caller must finish them.

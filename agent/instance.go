@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/agent/static"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/capability/overlay"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -69,6 +70,7 @@ type instance struct {
 	classes    map[string]fact.Class // of its objects, by binding
 	resumes    bool                  // it already ran before the agent restarted
 	relocated  bool                  // it ran on another node before
+	trial      *overlay.Overlay      // nil unless it is part of a trial, and unknown to the cluster
 
 	pooled   bool         // its module is a Go server; set before any guest starts
 	lostFile atomic.Bool  // the log says that files are lost

@@ -16,31 +16,9 @@ import (
 
 // prepare gets the instance's files, compiled module and secrets.
 func (s *supervisor) prepare() error {
-	if refused := s.order.refused.Load(); refused != nil {
-		return refused
-	}
-	load := func(ctx context.Context) (module *wasm.Module, err error) {
-		if err := s.agent.modules.openFiles(ctx, s.instance); err != nil || !fact.TraitsOf(s.rec.Load().GetSpec()).Guests {
-			return nil, err
-		}
-		return s.agent.modules.load(share.WithApp(ctx, s.owner()), s.order)
-	}
-	var module *wasm.Module
-	patience := s.agent.cfg.StartTimeout
-	err := stall.Do(tracing.Follow(s.ctx, s.starting), patience, func(ctx context.Context) (err error) {
-		stall.Follow(ctx, func() uint64 { return s.agent.fetching(s.instance).GetFetchedBytes() })
-		module, err = load(ctx)
-		if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {
-			s.agent.metrics.damagedModules.Inc()
-			module, err = load(ctx) // the store has removed it, so it is fetched again
-		}
-		s.order.refuse(err)
+	module, err := s.agent.load(s.instance)
+	if err != nil {
 		return err
-	})
-	if errors.Is(err, stall.Error{Patience: patience}) {
-		return errSlowStart
-	} else if err != nil {
-		return causeOr(s.ctx, err)
 	}
 	if err := s.awaitSecrets(); err != nil {
 		if module != nil {
@@ -52,13 +30,48 @@ func (s *supervisor) prepare() error {
 	return nil
 }
 
+// load opens the files of an instance, and returns its compiled module, or nil if no guest runs.
+func (a *Agent) load(i *instance) (*wasm.Module, error) {
+	if refused := i.order.refused.Load(); refused != nil {
+		return nil, refused
+	}
+	load := func(ctx context.Context) (module *wasm.Module, err error) {
+		if err := a.modules.openFiles(ctx, i); err != nil || !fact.TraitsOf(i.rec.Load().GetSpec()).Guests {
+			return nil, err
+		}
+		return a.modules.load(share.WithApp(ctx, i.owner()), i.order)
+	}
+	var module *wasm.Module
+	patience := a.cfg.StartTimeout
+	err := stall.Do(tracing.Follow(i.ctx, i.starting), patience, func(ctx context.Context) (err error) {
+		stall.Follow(ctx, func() uint64 { return a.fetching(i).GetFetchedBytes() })
+		module, err = load(ctx)
+		if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {
+			a.metrics.damagedModules.Inc()
+			module, err = load(ctx) // the store has removed it, so it is fetched again
+		}
+		i.order.refuse(err)
+		return err
+	})
+	if errors.Is(err, stall.Error{Patience: patience}) {
+		return nil, errSlowStart
+	} else if err != nil {
+		return nil, causeOr(i.ctx, err)
+	}
+	return module, nil
+}
+
 // preparation returns what the agent is doing before the instance can run, or nil if the instance
 // is ready.
 func (a *Agent) preparation(id string) *pb.Preparation {
-	i := a.find(id)
+	if i := a.find(id); i != nil && !i.resumes {
+		return a.preparationOf(i)
+	}
+	return nil
+}
+
+func (a *Agent) preparationOf(i *instance) *pb.Preparation {
 	switch {
-	case i == nil || i.resumes:
-		return nil
 	case i.checking.Load():
 		return &pb.Preparation{Phase: pb.Preparation_PHASE_CHECKING}
 	case i.prepared.Load():

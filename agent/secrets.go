@@ -86,7 +86,7 @@ func (s *supervisor) awaitSecrets() error {
 	}
 }
 
-// fetchSecrets returns the current environment of an instance, and masks the secrets in its output.
+// fetchSecrets returns the current environment of an instance.
 func (a *Agent) fetchSecrets(ctx context.Context, i *instance) (*environment, error) {
 	leader := a.Leader()
 	if leader.NodeID == "" {
@@ -99,21 +99,26 @@ func (a *Agent) fetchSecrets(ctx context.Context, i *instance) (*environment, er
 	if err != nil {
 		return nil, err
 	}
+	return i.environmentWith(resp.GetSecrets())
+}
+
+// environmentWith returns the instance's variables with some secrets, and masks them in its output.
+func (i *instance) environmentWith(secrets map[string]*pb.Secret) (*environment, error) {
 	spec := i.rec.Load().GetSpec()
 	env := &environment{variables: map[string]string{}, versions: map[string]string{}}
 	maps.Copy(env.variables, spec.GetEnv())
 	var values []string
 	for _, name := range fact.SecretsOf(spec) {
-		secret := resp.GetSecrets()[name]
+		secret := secrets[name]
 		if secret == nil {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "the leader's record of instance %s lacks the secret %s", i.id, name)
 		}
 		env.versions[name], values = secret.GetVersion(), append(values, secret.GetValue())
 	}
-	env.logins = resp.GetSecrets()[spec.GetBasicAuth()].GetValue()
-	env.salt = resp.GetSecrets()[rpc.PreviewSalt].GetValue()
+	env.logins = secrets[spec.GetBasicAuth()].GetValue()
+	env.salt = secrets[rpc.PreviewSalt].GetValue()
 	for variable, name := range spec.GetSecrets() {
-		env.variables[variable] = resp.GetSecrets()[name].GetValue()
+		env.variables[variable] = secrets[name].GetValue()
 		if now := i.secrets.now.Load(); now != nil { // the instance may have to keep it
 			values = append(values, now.variables[variable])
 		}

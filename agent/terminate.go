@@ -41,6 +41,9 @@ func (p *process) terminate() {
 	var finishing sync.WaitGroup
 	defer finishing.Wait()
 	finished := make(chan struct{})
+	if p.trial != nil { // it has no visitors, and nothing of it lasts
+		p.kill(errClosed)
+	}
 	if p.served != nil {
 		p.requests.Store(nil)
 		p.served.close()
@@ -50,7 +53,7 @@ func (p *process) terminate() {
 			p.handlers.finishRequests(p.served, exitWithin+2*answerWithin)
 		})
 	}
-	if errors.As(context.Cause(p.asked), new(*selfRestart)) {
+	if p.trial != nil || errors.As(context.Cause(p.asked), new(*selfRestart)) {
 		finishing.Wait()
 		p.kill(errClosed) // Exec sends no signal
 		return

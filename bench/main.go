@@ -40,6 +40,7 @@ const neighbors = "neighbours" //nolint:misspell // the name for -only
 var figures = []figure{
 	{"rented/pocketbase", rentedHosts},
 	{"rented/commits", oneConnection},
+	{"rented/deploys", badDeploys},
 	{"outages/lasting", outages},
 	{"outages/short", interruptions},
 	{"work/go", workInGo},

@@ -8,6 +8,8 @@ func distance(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func rentedHosts(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
+func badDeploys(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
+
 func outages(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }
 
 func wasiLosesPower(b *bench) { b.Fatalf("simulating rented hosts needs Linux") }

@@ -88,6 +88,15 @@ func (s *Session) SetGrants(grants []*Grant) {
 // Caller returns the instance that has the session.
 func (s *Session) Caller() Caller { return s.caller }
 
+// App returns the app with which the guest shares what nodes keep in memory, such as cached pages.
+// It is empty outside of apps. A guest in an [Enclosure] is an app of its own.
+func (s *Session) App() string {
+	if _, enclosed := s.directory.(Enclosure); enclosed {
+		return s.caller.InstanceID
+	}
+	return s.caller.App
+}
+
 // GrantOf returns the grant of the provider that is named after a type, or else the first grant of
 // that type. It returns nil if there is none.
 func (s *Session) GrantOf(providerType string) (found *Grant) {

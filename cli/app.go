@@ -22,6 +22,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func appCommand() *cli.Command {
@@ -79,7 +80,7 @@ func appCommand() *cli.Command {
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(scaleApp)),
 			},
 			{
-				Name: "cancel", Usage: "cancel and undo the release or restore in progress", ArgsUsage: "APP",
+				Name: "cancel", Usage: "cancel and undo the trial, release or restore in progress", ArgsUsage: "APP",
 				Description: "A release step or task that still runs is stopped. Data that migrations and release steps have written\n" +
 					"is kept.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(cancelRelease)),
@@ -352,6 +353,11 @@ func cancelRelease(ctx context.Context, c *client.Client) error {
 		}
 	}
 	app, err := namedApp(ctx, c, 1)
+	if err == nil && app.Releases[0].EndedAt != nil || rpc.CodeOf(err) == rpc.AppNotFound {
+		if found, err := deploy.CancelTrials(ctx, c, c.Args().First()); found || err != nil {
+			return err
+		}
+	}
 	if err != nil {
 		return err
 	}

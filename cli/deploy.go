@@ -27,8 +27,10 @@ func deployCommand() *cli.Command {
 			"      site: {static: public, http: /}\n\n" +
 			"IMAGE is a Spin app that `spin registry push` has written, as REGISTRY/REPOSITORY:TAG or with\n" +
 			"@sha256:DIGITS. The image determines the app's name and permissions; --plan shows both.\n\n" +
-			"The build commands run if a source is newer than their results. Migrations and release steps come next.\n" +
-			"If one of them fails, nothing is replaced.\n\n" +
+			"The build commands run if a source is newer than their results. Before a deploy changes data or stops a\n" +
+			"process, it has a trial: the migrations, the release steps and the new version run on the real data, but\n" +
+			"their writes are discarded, and they reach nothing outside. If the trial fails, nothing has changed.\n" +
+			"The migrations and release steps then run for real. If one of them fails, nothing is replaced.\n\n" +
 			"The command starts, replaces or stops the components that changed, waits until that is done, and prints\n" +
 			"the URLs. If a component fails, the whole release is rolled back. The cluster finishes the release even\n" +
 			"if the command is interrupted. If another deploy of the app is in progress, the command waits for it.\n" +
@@ -43,6 +45,14 @@ func deployCommand() *cli.Command {
 			&cli.BoolFlag{
 				Name: "exit-code", EnvVars: flags.Env("exit-code"),
 				Usage: "with --plan, exit with 3 if there are differences",
+			},
+			&cli.BoolFlag{
+				Name: "trial", EnvVars: flags.Env("trial"),
+				Usage: "with --plan, also upload the new version, run its trial, and stop there",
+			},
+			&cli.BoolFlag{
+				Name: "no-trial", EnvVars: flags.Env("no-trial"),
+				Usage: "run the migrations and stop old processes without trying the new version first",
 			},
 			&cli.BoolFlag{
 				Name: "build", EnvVars: flags.Env("build"),
@@ -67,6 +77,8 @@ func deployApp(ctx context.Context, c *client.Client) error {
 		return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
 	case c.Bool("exit-code") && !c.Bool("plan"):
 		return usage.Errorf(c.Context, "--exit-code needs --plan")
+	case c.IsSet("trial") && !c.Bool("plan"):
+		return usage.Errorf(c.Context, "--trial needs --plan; a deploy has a trial unless it has --no-trial")
 	}
 	if err := checkPreviewName(c.Context); err != nil {
 		return err

@@ -20,8 +20,8 @@ import (
 // These checks refuse a release that can't succeed, before it touches an instance.
 
 // complete checks the components of the next release, sorts them, and gives them the specs that
-// their instances will have.
-func (a *appService) complete(ctx context.Context, h release.History, next *pb.Release) error {
+// their instances will have. given are the values of secrets that come with the release.
+func (a *appService) complete(ctx context.Context, h release.History, next *pb.Release, given ...*pb.SetSecretRequest) error {
 	if err := fact.ValidateApp(next.GetApp(), next.GetComponents()); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
@@ -63,7 +63,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}
-	if err := checkSecrets(a.server.fsm, specs...); err != nil {
+	if err := checkSecrets(a.server.apps.secretsWith(given), specs...); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(specs, fact.PausesProcess) {

@@ -209,7 +209,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		}
 		h.RollBack(next, target)
 	}
-	return next, a.complete(ctx, h, next)
+	return next, a.complete(ctx, h, next, req.GetSecrets()...)
 }
 
 // scale makes the next release a copy of the current one, in which a component has another count.

@@ -98,6 +98,10 @@ func (d *directory) agent(m cluster.Member) pb.NodeAgentServiceClient {
 	return pb.NewNodeAgentServiceClient(d.peers.Conn(m.NodeID, m.RPCAddr))
 }
 
+func (d *directory) trials(m cluster.Member) pb.NodeTrialServiceClient {
+	return pb.NewNodeTrialServiceClient(d.peers.Conn(m.NodeID, m.RPCAddr))
+}
+
 // member returns what gossip knows of a node.
 func (d *directory) member(nodeID string) (cluster.Member, bool) { return d.cluster.Member(nodeID) }
 

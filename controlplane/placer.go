@@ -105,7 +105,7 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 		}
 		switch {
 		case p.nodes.isDraining(n):
-			c.Refusal = "it is draining"
+			c.Refusal = placement.Draining
 		case !known || m.State != "alive":
 			c.Refusal = "it is not alive"
 		case !p.nodes.inReach(m):

@@ -295,7 +295,7 @@ func (v *previewService) SetPreviewRules(
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	needs := &pb.InstanceSpec{Name: "a preview of " + of, Secrets: preview.Secrets(of, rules), BasicAuth: rules.GetBasicAuth()}
-	if err := cmp.Or(checkSecrets(s.fsm, needs), s.apps.checkPreviewHosts(preview.Limits{Of: of, Rules: rules})); err != nil {
+	if err := cmp.Or(checkSecrets(s.fsm.Secret, needs), s.apps.checkPreviewHosts(preview.Limits{Of: of, Rules: rules})); err != nil {
 		return nil, err
 	}
 	defer l.router.again()

@@ -49,6 +49,19 @@ func (x *appIndex) secretsFor(
 	return staged, kept, nil
 }
 
+// secretsWith returns a function that finds the current value of a secret, or the one that a deploy
+// brings. It returns nil for a secret that has neither.
+func (x *appIndex) secretsWith(given []*pb.SetSecretRequest) func(name string) *pb.Secret {
+	return func(name string) *pb.Secret {
+		for _, s := range given {
+			if s.GetName() == name {
+				return &pb.Secret{Name: name, Value: s.GetValue(), Version: s.GetVersion()}
+			}
+		}
+		return secrethistory.Current(x.fsm.Secret(name))
+	}
+}
+
 // changedSecrets returns those values of a deploy that differ from the stored ones.
 func changedSecrets(all map[string]*pb.Secret, given []*pb.SetSecretRequest) (changed []*pb.Secret, _ error) {
 	after := maps.Clone(all)

@@ -402,11 +402,11 @@ func (r renewer) renew(i *pb.Instance) error {
 }
 
 // checkSecrets returns an error for the user if specs name secrets that don't exist or don't fit.
-func checkSecrets(fsm *raftfsm.FSM, specs ...*pb.InstanceSpec) error {
-	err := fact.MissingSecrets(specs, func(name string) bool { return fsm.Secret(name) != nil })
+func checkSecrets(find func(name string) *pb.Secret, specs ...*pb.InstanceSpec) error {
+	err := fact.MissingSecrets(specs, func(name string) bool { return find(name) != nil })
 	for _, spec := range specs {
 		if name := spec.GetBasicAuth(); name != "" && err == nil {
-			err = fact.ValidateLogins(name, fsm.Secret(name).GetValue())
+			err = fact.ValidateLogins(name, find(name).GetValue())
 		}
 	}
 	if err != nil {

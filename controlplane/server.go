@@ -239,6 +239,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterAppServiceServer(g, &appService{server: s})
 	pb.RegisterSecretServiceServer(g, s.secrets)
 	pb.RegisterPreviewServiceServer(g, &previewService{server: s})
+	pb.RegisterTrialServiceServer(g, &trialService{apps: &appService{server: s}, running: map[string][]*context.CancelCauseFunc{}})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})

@@ -164,7 +164,7 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 	sources ...*pb.Instance) (calls map[string]*ledger.Call, mine []*ledger.Call, err error) {
 	spec := req.GetSpec()
 	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
-		if err := cmp.Or(checkSecrets(st.fsm, spec), st.notary.checkSources(spec, sources)); err != nil {
+		if err := cmp.Or(checkSecrets(st.fsm.Secret, spec), st.notary.checkSources(spec, sources)); err != nil {
 			return nil, err
 		}
 		if len(spec.GetReplaces()) > 0 {

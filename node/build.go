@@ -35,6 +35,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
+	"github.com/wasmatrix/wasmatrix/operator/data"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -311,6 +312,7 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		Cluster: objectCluster{n.databases, n}, SpecsOf: n.specsOf,
+		Trials: agent.Trials{Overlay: n.providers.Overlay, Migrate: data.TryMigration},
 	}, n.engine, n.store, n.peers, voters{n.cluster})
 	return err
 }

@@ -80,7 +80,7 @@ func (s *namedStream) RecvMsg(m any) error {
 // naming are the fields of requests that name something. The others may contain secrets.
 var naming = []protoreflect.Name{
 	"app", "spec", "update", "ref", "refs", "node", "node_id", "name", "role", "instance_id", "instance_ids", "provider_id", "hash",
-	"database", "target", "range", "bucket", "component",
+	"database", "target", "range", "bucket", "component", "release",
 }
 
 // targetOf returns what a request names, such as "name=web node=n1".

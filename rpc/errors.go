@@ -45,6 +45,10 @@ const (
 // because their node is short of memory.
 const ShortOfMemory = "short_of_memory"
 
+// TrialDisturbed is the key of a detail. It marks the error of a trial whose node is well, but has
+// met a fault such as an election.
+const TrialDisturbed = "trial_disturbed"
+
 // table maps the API's codes to gRPC codes. The first row with a code decides, in both directions.
 // Plain statuses come from gRPC itself or from other software.
 var table = []struct {

@@ -79,22 +79,29 @@ func (f *forwarder) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServe
 	}
 	ctx, done := f.whileLeading(ss.Context(), info.FullMethod, leader)
 	defer done()
-	cs, err := leader.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, info.FullMethod)
+	cs, err := leader.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: info.IsClientStream}, info.FullMethod)
 	if err != nil {
 		return forwardError(ctx, leader, err)
 	}
-	return relay(ctx, leader, ss, cs)
+	return relay(ctx, leader, ss, cs, info.IsClientStream)
 }
 
-// relay forwards the single request of a server-streaming call, and returns all responses.
-func relay(ctx context.Context, leader target, ss grpc.ServerStream, cs grpc.ClientStream) error {
-	req := new(emptypb.Empty)
-	if err := ss.RecvMsg(req); err != nil {
-		return err
-	}
-	// io.EOF means that the stream has already ended; RecvMsg returns the reason.
-	if err := cs.SendMsg(req); err != nil && !errors.Is(err, io.EOF) {
-		return forwardError(ctx, leader, err)
+// relay forwards all requests of a call, and then returns all responses. So the client must not
+// wait for a response before it has sent its last request.
+func relay(ctx context.Context, leader target, ss grpc.ServerStream, cs grpc.ClientStream, several bool) error {
+	for more := true; more; {
+		req := new(emptypb.Empty)
+		err := ss.RecvMsg(req)
+		if several && errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		// io.EOF means that the stream has already ended; RecvMsg returns the reason.
+		if err = cs.SendMsg(req); err != nil && !errors.Is(err, io.EOF) {
+			return forwardError(ctx, leader, err)
+		}
+		more = several && err == nil
 	}
 	if err := cs.CloseSend(); err != nil {
 		return forwardError(ctx, leader, err)

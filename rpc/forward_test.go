@@ -19,19 +19,36 @@ import (
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
-func TestForwardedMethodsHaveNoClientStream(t *testing.T) {
-	forwarded := 0
-	for name, onLeader := range newForwarder(nil, nil).methods {
-		if !onLeader {
-			continue
-		}
-		forwarded++
-		if ourMethods()[name].IsStreamingClient() {
-			t.Errorf("%s has a client stream, which can't be forwarded", name)
+// countingTrials answers with the number of requests that it has read. It stops at one for a plan.
+type countingTrials struct {
+	pb.UnimplementedTrialServiceServer
+}
+
+func (countingTrials) TryRelease(stream grpc.BidiStreamingServer[pb.TryReleaseRequest, pb.TryReleaseResponse]) error {
+	for count := uint32(0); ; count++ {
+		if req, err := stream.Recv(); err != nil || req.GetPlan() {
+			return stream.Send(&pb.TryReleaseResponse{Release: &pb.Release{Number: count}})
 		}
 	}
-	if forwarded < 20 {
-		t.Errorf("only %d methods are forwarded to the leader", forwarded)
+}
+
+func TestAllRequestsOfAStreamReachTheLeaderUntilItAnswers(t *testing.T) {
+	noLeaks(t)
+	const requests = 100
+	large := &pb.ApplyMigrationRequest{Database: strings.Repeat("x", 1<<18)} // more than gRPC buffers
+	for _, n := range startNodes(t) {
+		for _, last := range []uint32{3, requests} {
+			stream, err := pb.NewTrialServiceClient(dial(t, n.addr)).TryRelease(t.Context())
+			for sent := uint32(0); sent < requests && err == nil; sent++ {
+				err = stream.Send(&pb.TryReleaseRequest{Migration: large, Plan: sent == last})
+			}
+			if err != nil && !errors.Is(err, io.EOF) || stream.CloseSend() != nil {
+				t.Fatal(err)
+			}
+			if resp, err := stream.Recv(); err != nil || resp.GetRelease().GetNumber() != last {
+				t.Errorf("%s: the leader has read %d requests, want %d: %v", n.name, resp.GetRelease().GetNumber(), last, err)
+			}
+		}
 	}
 }
 

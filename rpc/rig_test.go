@@ -274,6 +274,7 @@ func startNodesWith(t testing.TB, tracer trace.Tracer) [3]*testNode {
 		n := &testNode{name: fmt.Sprintf("n%d", i), addr: p.Addr().String()}
 		n.server = NewServer(ServerConfig{Leader: n, Peers: peers, Tracer: tracer})
 		pb.RegisterControlPlaneServiceServer(n.server, n)
+		pb.RegisterTrialServiceServer(n.server, countingTrials{})
 		serve(t, p, n.server)
 		n.client = pb.NewControlPlaneServiceClient(dial(t, n.addr))
 		nodes[i] = n

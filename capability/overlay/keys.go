@@ -109,7 +109,7 @@ func (k keys) write(
 func (k keys) growLocked(bytes int64) error {
 	o := k.overlay
 	if o.keys.size+bytes > maxKeys {
-		return o.fault(fmt.Errorf("a trial can write only %d MiB of keys", maxKeys>>20))
+		return o.fault(fmt.Errorf("%w: it can write only %d MiB of keys", ErrNoRoom, maxKeys>>20))
 	}
 	if err := o.charge(bytes); err != nil {
 		return err

@@ -30,7 +30,7 @@ func (n network) Do(_ context.Context, r *capability.HTTPRequest) (*capability.H
 		e := *capability.FromError(err)
 		return nil, e.Because(capability.RequestDenied)
 	}
-	return nil, n.overlay.Refuse(cmp.Or(r.Method, "GET") + " " + to.Scheme + "://" + to.Host + to.EscapedPath())
+	return nil, n.overlay.Refuse("a request to " + to.Host) // the path may be a part of a secret
 }
 
 // Lookup implements [capability.TCP]. Servers look up localhost in order to listen there.

@@ -36,7 +36,7 @@ type Config struct {
 	Settings func(capability.Call) (capability.Settings, error)
 	// Limits returns the limits of an owner's replicated databases, by the id of their provider.
 	Limits    func(providerID, owner string) replica.Limits
-	Databases *replica.Group
+	Databases *replica.Group // nil for an app that uses none
 	// VolumeRoom answers [capability.AskVolumeRoom]; nil if the room is unknown.
 	VolumeRoom func() (forRows, forBlobs int64)
 	// Room returns an error unless the disk can take more bytes; nil if it always can.
@@ -48,27 +48,28 @@ type Config struct {
 // it, one after the other or at once.
 type Overlay struct {
 	cfg       Config
-	databases *replica.Sandbox
+	databases *replica.Sandbox // may be nil
 	spools    *spool.Store
 	keys      keyChanges
 	blobs     blobChanges
 	memory    *ram.Account // for the keys, and the names of blobs
 	written   atomic.Int64 // bytes for which room was asked
+	refusals  atomic.Int64
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	refused []string
 	doubt   error
 }
 
-// AccountOf returns the name that the node's memory charges for the trial of an app.
-func AccountOf(app string) string { return app + " (trial)" }
-
 // Open returns an overlay with all that was acknowledged before the call. It returns an error if
 // this node has no current copy of the databases.
 func Open(ctx context.Context, cfg Config) (_ *Overlay, err error) {
-	account := AccountOf(cfg.App)
+	account := ram.TrialOf(cfg.App)
 	o := &Overlay{cfg: cfg, memory: cfg.Memory.Open(ram.Use{App: account, For: ram.Work, Heap: true})}
 	o.spools = &spool.Store{Dir: cfg.Dir, Room: o.room, Memory: cfg.Memory}
+	if cfg.Databases == nil {
+		return o, nil
+	}
 	o.databases, err = cfg.Databases.Sandbox(ctx, replica.SandboxConfig{
 		App: cfg.App, Account: account, Memory: cfg.Memory, Dir: cfg.Dir, Room: o.room, Fault: o.fault,
 	})
@@ -119,21 +120,26 @@ func (o *Overlay) Refuse(what string) *capability.Error {
 		what = what[:maxWhat] + "…"
 	}
 	what = strings.ToValidUTF8(what, "")
+	o.refusals.Add(1)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.refused) < maxRefused && !slices.Contains(o.refused, what) {
 		o.refused = append(o.refused, what)
 	}
-	return capability.Errorf(capability.Unavailable, "%s was refused, because the trial of a new version reaches nothing outside",
-		what).Because(capability.ConnectionRefused)
+	return capability.Errorf(capability.Unavailable, "the trial of a new version reaches nothing outside").
+		Because(capability.ConnectionRefused)
 }
 
-// Refused returns the first distinct calls that were refused, in their order.
-func (o *Overlay) Refused() []string {
+// TakeRefused returns the first distinct calls that were refused since its last call, in order.
+func (o *Overlay) TakeRefused() (refused []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Clone(o.refused)
+	refused, o.refused = o.refused, nil
+	return refused
 }
+
+// Refusals returns how many calls were refused so far.
+func (o *Overlay) Refusals() int64 { return o.refusals.Load() }
 
 // Doubt returns the first failure that was no fault of the guest, or nil. After one, a failed trial
 // says nothing about the new version.
@@ -143,13 +149,25 @@ func (o *Overlay) Doubt() error {
 	return o.doubt
 }
 
+// ForgetDoubt lets the next guest begin without one. A fault that lasts causes another.
+func (o *Overlay) ForgetDoubt() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.doubt = nil
+}
+
 // Close frees views, temporary files and memory. All sessions must be closed.
 func (o *Overlay) Close() {
-	o.databases.Close()
+	if o.databases != nil {
+		o.databases.Close()
+	}
 	o.keys.clear()
 	o.blobs.close()
 	o.memory.Close()
 }
+
+// ErrNoRoom is wrapped by a doubt that another trial would have, too.
+var ErrNoRoom = errors.New("there is no room for the trial's changes")
 
 var errFault = errors.New("the trial can't go on")
 
@@ -186,7 +204,7 @@ func (o *Overlay) room(bytes int64) error {
 		return nil
 	}
 	if err := o.cfg.Room(bytes + spareRoom); err != nil {
-		return o.fault(fmt.Errorf("the disk has no room for the trial's changes: %w", err))
+		return o.fault(fmt.Errorf("%w on the disk: %w", ErrNoRoom, err))
 	}
 	return nil
 }

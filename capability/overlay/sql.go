@@ -6,6 +6,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -38,7 +39,10 @@ type conn struct {
 	keepsVolume       bool
 }
 
-func (o *Overlay) connect(providerID, name, owner string, keepsVolume bool) conn {
+func (o *Overlay) connect(providerID, name, owner string, keepsVolume bool) capability.SQLConn {
+	if o.databases == nil {
+		return serverConn{o, providerID}
+	}
 	return conn{o.databases.Connect(providerID, name), o, providerID, owner, keepsVolume}
 }
 
@@ -46,7 +50,7 @@ func (o *Overlay) connect(providerID, name, owner string, keepsVolume bool) conn
 func (c conn) Run(ctx context.Context, s capability.Statement) (capability.Result, error) {
 	o := c.overlay
 	limits := o.cfg.Limits(c.providerID, c.owner)
-	s.Spool = o.spools.For(&s, AccountOf(o.cfg.App), limits.Quota)
+	s.Spool = o.spools.For(&s, ram.TrialOf(o.cfg.App), limits.Quota)
 	if c.keepsVolume {
 		limits.Quota = capability.VolumeQuota
 		if s.Text == capability.AskVolumeRoom && o.cfg.VolumeRoom != nil {
@@ -65,7 +69,8 @@ func (c conn) Run(ctx context.Context, s capability.Statement) (capability.Resul
 	}
 }
 
-// serverConn stands for a connection to a server outside of the cluster.
+// serverConn stands for a connection to a server outside of the cluster, or to databases that the
+// overlay doesn't have.
 type serverConn struct {
 	overlay    *Overlay
 	providerID string

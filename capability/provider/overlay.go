@@ -6,16 +6,21 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/overlay"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 )
 
 // Overlay returns a directory for the trial of an app, which the caller must close. dir is for
-// temporary files. It returns an error if this node has no usable copy of the databases.
-func (h *Host) Overlay(ctx context.Context, app, dir string) (*overlay.Overlay, error) {
-	if h.cfg.Databases == nil || h.cfg.Databases.Current() == nil {
-		return nil, fmt.Errorf("node %s has no copy of the databases", h.cfg.NodeName)
+// temporary files. With needsDatabases, it returns an error unless this node has a usable copy of
+// the databases. Without, the overlay has none.
+func (h *Host) Overlay(ctx context.Context, app, dir string, needsDatabases bool) (*overlay.Overlay, error) {
+	var databases *replica.Group
+	if needsDatabases {
+		if databases = h.cfg.Databases; databases == nil || databases.Current() == nil {
+			return nil, fmt.Errorf("node %s has no copy of the databases", h.cfg.NodeName)
+		}
 	}
 	return overlay.Open(ctx, overlay.Config{
-		App: app, Dir: dir, Real: h, Limits: h.databaseLimits, Databases: h.cfg.Databases,
+		App: app, Dir: dir, Real: h, Limits: h.databaseLimits, Databases: databases,
 		VolumeRoom: h.cfg.VolumeRoom, Room: h.cfg.Spools.Room, Memory: h.cfg.Memory,
 		Settings: func(c capability.Call) (none capability.Settings, _ error) {
 			e, err := h.find(c, c.Grant.GetProviderType())

@@ -41,7 +41,7 @@ func TestTrialKeepsToItsBounds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(t, leader, follower) })
 	}
-	if _, err := c.agent.Overlay(t.Context(), "shop", t.TempDir()); err == nil {
+	if _, err := c.agent.Overlay(t.Context(), "shop", t.TempDir(), true); err == nil {
 		t.Error("a node without the databases has opened an overlay")
 	}
 }
@@ -75,10 +75,10 @@ func trialReachesNothing(t *testing.T, leader, _ *site) {
 		link.Close()
 	}
 	want := []string{
-		"GET https://api.example.invalid/v1", "a connection to mail.example.invalid:587", "a lookup of api.example.invalid",
+		"a request to api.example.invalid", "a connection to mail.example.invalid:587", "a lookup of api.example.invalid",
 		"a lookup of mail.example.invalid", "provider pg", "a request to subject orders",
 	}
-	if got := o.Refused(); !slices.Equal(got, want) || o.Doubt() != nil {
+	if got := o.TakeRefused(); !slices.Equal(got, want) || o.Doubt() != nil {
 		t.Errorf("the overlay has refused %q, and has the doubt %v", got, o.Doubt())
 	}
 

@@ -45,7 +45,7 @@ func newTrialCluster(t *testing.T) (c *sqlCluster, leader, follower *site) {
 
 func (s *site) trial(t *testing.T, app string) *overlay.Overlay {
 	t.Helper()
-	o, err := s.Overlay(t.Context(), app, t.TempDir())
+	o, err := s.Overlay(t.Context(), app, t.TempDir(), true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -415,8 +415,8 @@ func TestTrialAnswersLikeACopyAndChangesNothing(t *testing.T) {
 		if got, want := c.production.contents(), c.productionTwin.contents(); !slices.Equal(got, want) {
 			rt.Fatalf("production ends with\n%.200q\nand without a trial with\n%.200q", got, want)
 		}
-		if o.Doubt() != nil || len(o.Refused()) > 0 {
-			rt.Fatalf("the overlay has the doubt %v, and has refused %q", o.Doubt(), o.Refused())
+		if o.Doubt() != nil || len(o.TakeRefused()) > 0 {
+			rt.Fatalf("the overlay has the doubt %v, and has refused %q", o.Doubt(), o.TakeRefused())
 		}
 	})
 }

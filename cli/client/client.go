@@ -59,6 +59,7 @@ type Client struct {
 	Providers    pb.ProviderServiceClient
 	Schedules    pb.ScheduleServiceClient
 	Previews     pb.PreviewServiceClient
+	Trials       pb.TrialServiceClient
 	Secrets      pb.SecretServiceClient
 
 	conn   *lazyConn
@@ -178,6 +179,7 @@ func (c *Client) callThrough(conn grpc.ClientConnInterface) {
 	c.Providers = pb.NewProviderServiceClient(conn)
 	c.Schedules = pb.NewScheduleServiceClient(conn)
 	c.Secrets = pb.NewSecretServiceClient(conn)
+	c.Trials = pb.NewTrialServiceClient(conn)
 }
 
 // prepare asks the user the questions that precede a call, including those of ssh. Call it before

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
@@ -157,11 +156,6 @@ func (a *Source) givenSecrets() []appSecret {
 // the secrets stay as they were. It adds what has happened to o.
 func (r *Resolved) releaseWithSecrets(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest, o *Outcome) error {
 	given := r.source.givenSecrets()
-	for _, s := range given {
-		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{
-			Name: s.name, Value: s.value, Version: uuid.NewString(), Deployed: true, ReplaceGuarded: s.guarded,
-		})
-	}
 	created, err := r.createSecrets(ctx, c, req.GetSecrets())
 	if err == nil {
 		o.Release, o.Changed, err = CarryOutRelease(ctx, c, req)

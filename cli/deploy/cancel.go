@@ -11,6 +11,24 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
+// canceledTrials is the JSON output of app cancel before a release has begun.
+type canceledTrials struct {
+	App    string `json:"app"`
+	Trials uint32 `json:"canceled_trials"`
+}
+
+// CancelTrials ends the trials of an app, and prints that. It does nothing if there are none.
+func CancelTrials(ctx context.Context, c *client.Client, app string) (found bool, _ error) {
+	resp, err := client.Ask(ctx, c, c.Trials.CancelTrials, &pb.CancelTrialsRequest{App: app, CanceledBy: LocalUser()})
+	switch {
+	case rpc.UnknownMethod(err): // an older leader runs none
+		return false, nil
+	case resp.GetCanceled() == 0:
+		return false, err
+	}
+	return true, c.IO.Result(canceledTrials{app, resp.GetCanceled()}, "The trial of %s was canceled. Nothing has changed.", app)
+}
+
 // Cancel has the cluster undo the newest release of an app, waits for that, and prints the result.
 func Cancel(ctx context.Context, c *client.Client, newest api.Release) error {
 	if newest.EndedAt != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -24,11 +26,13 @@ type Outcome struct {
 	Undo     []string // the commands that undo them
 	Cautions []string
 
+	trial      *tried     // nil if there was none
 	newSecrets bool       // some have got another value
 	preview    *previewed // nil for other apps
 }
 
-// Deploy uploads an app, applies its migrations, and has the cluster carry out a release.
+// Deploy uploads an app, has the cluster try it, applies its migrations, and has the cluster carry
+// out a release.
 func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err error) {
 	if err := r.openPreview(ctx, c); err != nil {
 		return o, err
@@ -44,8 +48,8 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if o.Cautions, err = r.confirm(ctx, c, r.cautions(ctx, c, work)); err != nil {
 		return o, err
 	}
-	req := &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, Provenance: r.provenance}
-	if req.ModuleNodeIds, err = r.upload(ctx, c); err != nil {
+	req, err := r.uploadRelease(ctx, c)
+	if err != nil {
 		return o, err
 	}
 	hidden, err := r.checkShipped(ctx, c)
@@ -53,6 +57,11 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		return o, err
 	}
 	o.Cautions = append(o.Cautions, hidden...)
+	if !c.Bool("no-trial") && !r.source.isDev() {
+		if o.trial, err = try(ctx, c, &pb.TryReleaseRequest{Release: req}, work); err != nil {
+			return o, r.explain(err)
+		}
+	}
 	o.Ran, req.RetriedAt, err = r.migrate(ctx, c, work)
 	req.MigratedAfter, o.Undo = undoOf(work)
 	if o.preview != nil { // a new copy undoes them
@@ -81,6 +90,18 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 		r.claimData(ctx, c)
 	}
 	return o, r.explain(err)
+}
+
+// uploadRelease uploads the modules and the files, and returns the request for their release.
+func (r *Resolved) uploadRelease(ctx context.Context, c *client.Client) (req *pb.StartReleaseRequest, err error) {
+	req = &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, Provenance: r.provenance}
+	for _, s := range r.source.givenSecrets() {
+		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{
+			Name: s.name, Value: s.value, Version: uuid.NewString(), Deployed: true, ReplaceGuarded: s.guarded,
+		})
+	}
+	req.ModuleNodeIds, err = r.upload(ctx, c)
+	return req, err
 }
 
 // hadData reports whether the migrations have changed an app or a database that existed before.

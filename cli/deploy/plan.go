@@ -34,6 +34,8 @@ type planned struct {
 	Secrets []string                       `json:"secrets,omitempty"`
 	// The secrets that may get a new value. Comparing them needs a token that can set them.
 	UncomparedSecrets []string `json:"uncompared_secrets,omitempty"`
+	// Only with --trial, and if the deploy would have one.
+	Trial *tried `json:"trial,omitempty"`
 }
 
 // Plan prints what a deploy would change. It returns an error if that doesn't fit.
@@ -79,6 +81,11 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	}
 	if p.Inherited, err = r.newlyInherited(ctx, c, next); err != nil {
 		return err
+	}
+	if c.Bool("trial") && p.Fits {
+		if p.Trial, err = r.tryPlan(ctx, c, all); err != nil {
+			return r.explain(err)
+		}
 	}
 	if c.IO.JSON {
 		err = output.JSON(c.IO.Out, p)

@@ -45,6 +45,8 @@ type released struct {
 	Cautions []string `json:"cautions,omitempty"`
 	// Only for deploy --preview.
 	Preview *previewed `json:"preview,omitempty"`
+	// Only for a deploy that had a trial.
+	Trial *tried `json:"trial,omitempty"`
 }
 
 // Release has the cluster carry out a rollback, a restart or a removal, and prints the result. If
@@ -80,6 +82,7 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 		changed := o.Changed || len(o.Ran) > 0 || o.newSecrets
 		return output.JSON(c.IO.Out, released{
 			api.FromRelease(r), changed, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions, o.preview,
+			o.trial,
 		})
 	}
 	result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
@@ -144,11 +147,9 @@ func RoutesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
 func CarryOutRelease(
 	ctx context.Context, c *client.Client, req *pb.StartReleaseRequest,
 ) (r *pb.Release, changed bool, err error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return nil, false, fmt.Errorf("create a release id: %w", err)
+	if err := identify(req); err != nil {
+		return nil, false, err
 	}
-	req.ReleaseId, req.DeployedBy = id.String(), LocalUser()
 	started, err := startRelease(ctx, c, req)
 	NoteKeptSecrets(c, started.GetKeptSecrets())
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
@@ -167,6 +168,16 @@ func CarryOutRelease(
 		return r, false, releaseFailure(r)
 	}
 	return r, true, nil
+}
+
+// identify gives a request a new id, and the name of the user.
+func identify(req *pb.StartReleaseRequest) error {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return fmt.Errorf("create a release id: %w", err)
+	}
+	req.ReleaseId, req.DeployedBy = id.String(), LocalUser()
+	return nil
 }
 
 // NoteKeptSecrets names the secrets that don't return to their earlier values with a release.

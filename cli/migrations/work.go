@@ -127,20 +127,22 @@ func (w *Work) Now(ctx context.Context, c *client.Client) (*timestamppb.Timestam
 // Apply records the adopted migrations, and then runs the pending ones until one fails. It returns
 // the names of those that have run. now is a time before the call. drafts may be nil.
 func (w *Work) Apply(ctx context.Context, c *client.Client, now *timestamppb.Timestamp, drafts Drafts) (ran []string, err error) {
-	for _, f := range w.adopted {
-		if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Adopt: true}); err != nil {
-			return nil, err
-		}
-	}
 	if len(w.adopted) > 0 {
 		c.IO.Remark("another tool has run %d of the migrations, so they don't run again", len(w.adopted))
 	}
 	began := cmp.Or(w.Began, now)
-	for _, f := range w.Pending {
+	for f, req := range w.Requests {
+		if req.GetAdopt() {
+			if err := send(ctx, c, f, req); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if !c.IO.JSON {
 			fmt.Fprintln(c.IO.Out, "> migration", output.Clean(f.GetName()))
 		}
-		if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Statements: f.Statements, DeployBegan: began}); err != nil {
+		req.DeployBegan = began
+		if err := send(ctx, c, f, req); err != nil {
 			return ran, err
 		}
 		if ran, w.Began = append(ran, f.GetName()), began; drafts != nil {
@@ -150,18 +152,35 @@ func (w *Work) Apply(ctx context.Context, c *client.Client, now *timestamppb.Tim
 	return ran, nil
 }
 
+// Requests yields the files that [Work.Apply] would record or run, each with its request.
+func (w *Work) Requests(yield func(sqlfiles.File, *pb.ApplyMigrationRequest) bool) {
+	for n, f := range slices.Concat(w.adopted, w.Pending) {
+		req := &pb.ApplyMigrationRequest{ProviderId: w.Provider, Database: w.Database, Migration: f.Migration}
+		if req.Adopt = n < len(w.adopted); !req.GetAdopt() {
+			req.Statements = f.Statements
+		}
+		if !yield(f, req) {
+			return
+		}
+	}
+}
+
+// Place returns the path of a file, with a line unless that is 0.
+func Place(f sqlfiles.File, line uint32) string {
+	if line == 0 {
+		return f.Path
+	}
+	return fmt.Sprint(f.Path, ":", line)
+}
+
 // send makes the call for one file. A migration has no time limit.
-func (w *Work) send(ctx context.Context, c *client.Client, f sqlfiles.File, req *pb.ApplyMigrationRequest) error {
-	req.ProviderId, req.Database, req.Migration = w.Provider, w.Database, f.Migration
+func send(ctx context.Context, c *client.Client, f sqlfiles.File, req *pb.ApplyMigrationRequest) error {
 	var resp *pb.ApplyMigrationResponse
 	err := c.Persist(ctx, func(ctx context.Context) (err error) {
 		resp, err = c.Data.ApplyMigration(ctx, req)
 		return err
 	})
-	place := f.Path
-	if resp.GetLine() > 0 {
-		place += fmt.Sprint(":", resp.GetLine())
-	}
+	place := Place(f, resp.GetLine())
 	switch {
 	case err != nil:
 		e := rpc.FromError(err)

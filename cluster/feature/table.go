@@ -49,6 +49,7 @@ var (
 	Dependencies    = declare("dependencies", "the setting dependencies")
 	Scale           = declare("scale", "app scale")
 	EarlierSecrets  = declare("earlier-secrets", "earlier values of secrets")
+	Trials          = declare("trials", "trials")
 	UnlessExists    = declare("unless-exists", "the setting unless-exists")
 )
 

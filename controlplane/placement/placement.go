@@ -15,6 +15,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// Draining is the [Candidate.Refusal] of a node that works, but gets no new instances.
+const Draining = "it is draining"
+
 // Candidate describes a node to the placement.
 type Candidate struct {
 	NodeID string

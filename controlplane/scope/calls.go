@@ -39,7 +39,7 @@ func (c Calls) Request(user *pb.User, message any) error {
 	case *pb.StatModuleRequest, *pb.PushModuleRequest, *pb.DescribeFilesRequest, *healthpb.HealthCheckRequest:
 		return nil
 	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
-		*pb.ReleaseSchedulesRequest,
+		*pb.ReleaseSchedulesRequest, *pb.CancelTrialsRequest,
 		*pb.SearchLogsRequest, *pb.StartExecRequest, *pb.ContinueExecRequest, *pb.WaitRestoreRequest, *pb.CancelRestoreRequest:
 		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
 	case *pb.StartRestoreRequest:
@@ -50,6 +50,8 @@ func (c Calls) Request(user *pb.User, message any) error {
 			err = cmp.Or(err, apps.Check("the secret", s.GetName()))
 		}
 		return err
+	case *pb.TryReleaseRequest:
+		return c.checkTrial(user, req)
 	case *pb.SetSecretRequest, *pb.CompareSecretRequest, *pb.RemoveSecretRequest:
 		return apps.Check("the secret", req.(interface{ GetName() string }).GetName())
 	case *pb.PlanMigrationsRequest, *pb.ApplyMigrationRequest, *pb.SettleMigrationsRequest, *pb.DumpDatabaseRequest,
@@ -76,6 +78,20 @@ func (c Calls) Request(user *pb.User, message any) error {
 		return apps.checkDatabase(named)
 	}
 	return apps.checkData(message)
+}
+
+// checkTrial allows what the user could also do for real. The output and the errors of a trial may
+// quote data.
+func (c Calls) checkTrial(user *pb.User, req *pb.TryReleaseRequest) error {
+	if req.GetRelease() != nil {
+		if err := c.Request(user, req.GetRelease()); err != nil {
+			return err
+		}
+	}
+	if req.GetMigration() != nil {
+		return c.Request(user, req.GetMigration())
+	}
+	return nil
 }
 
 // checkData is the part of Request that is about keys, blobs and jobs.

@@ -91,6 +91,8 @@ func TestEachNameInARequestMustBelongToTheApps(t *testing.T) {
 			&pb.DeleteBlobRequest{Target: &pb.BlobTarget{ProviderId: "blob", Bucket: app}},
 			&pb.SetStoreNamesRequest{App: app}, &pb.SendJobRequest{Name: app + "/mail"},
 			&pb.TriggerRunRequest{Ref: app + ".daily"}, &pb.ReleaseSchedulesRequest{App: app},
+			&pb.TryReleaseRequest{Release: &pb.StartReleaseRequest{App: app}}, &pb.CancelTrialsRequest{App: app},
+			&pb.TryReleaseRequest{Migration: &pb.ApplyMigrationRequest{ProviderId: "sql", Database: app}},
 		}
 	}
 	for app, allowed := range map[string]bool{"pr-1": true, "bank": false} {

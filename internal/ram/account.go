@@ -39,6 +39,11 @@ type Use struct {
 	End func(cause error)
 }
 
+// TrialOf returns the [Use.App] for the trial of an app. Nothing is ended to make room for a trial.
+func TrialOf(app string) string { return app + trialEnding }
+
+const trialEnding = " (trial)"
+
 // Account is the memory of one holder, in bytes. It is safe for concurrent use. Its methods call no
 // function of another package, so callers may hold their own locks. An empty one needs no Close.
 type Account struct {

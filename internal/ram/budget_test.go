@@ -75,6 +75,7 @@ func TestWhoEndsTheLargestApp(t *testing.T) {
 		"a smaller app":     {Use{App: "new"}, 50 * mib, true},
 		"a larger app":      {Use{App: "new"}, 110 * mib, false},
 		"a reservation":     {Use{App: "new", Reserved: true}, 110 * mib, true},
+		"a trial":           {Use{App: TrialOf("new")}, 50 * mib, false},
 		"a compiler":        {Use{For: Compilers}, 50 * mib, false},
 		"the app's own job": {Use{App: "large"}, 50 * mib, false},
 	} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -239,7 +240,7 @@ func (b *Budget) review(left int64) (stuck []*waiter, goOn bool) {
 // account will fit. It spares apps that are no larger than this one would be. It is for callers
 // that have waited for [EndAfter] in a queue of their own. They must hold no lock.
 func (a *Account) MakeRoom(bytes int64) {
-	if a == nil {
+	if a == nil || strings.HasSuffix(a.use.App, trialEnding) {
 		return
 	}
 	ending, cause := a.budget.chooseToEnd(a, bytes)

@@ -20,6 +20,9 @@ func (b *Budget) Usage() map[string]Amounts {
 	return all
 }
 
+// Pressed reports whether a charge waits or the spare memory is in use, so that caches must shrink.
+func (b *Budget) Pressed() bool { return b != nil && b.missing() > 0 }
+
 // Short reports whether something was recently refused or ended for lack of memory.
 func (b *Budget) Short() bool {
 	if b == nil {

@@ -36,17 +36,41 @@ func (s *Service) ApplyMigration(ctx context.Context, req *pb.ApplyMigrationRequ
 		if err := s.checkNotRestoring(ctx, req.GetDatabase()); err != nil {
 			return err
 		}
-		resp.Notes, err = migrate.Apply(run, req)
-		if failed, ok := errors.AsType[*migrate.Failure](err); ok {
-			resp.Error, resp.Line = strings.ToValidUTF8(failed.Message, "\uFFFD"), failed.Line
-			return nil
-		}
+		resp, err = apply(run, req)
 		return err
 	}, func(ctx context.Context, next pb.DataServiceClient) (err error) {
 		resp, err = next.ApplyMigration(ctx, req)
 		return err
 	})
 	return resp, err
+}
+
+// TryMigration is like [Service.ApplyMigration], on the overlay of a trial.
+func TryMigration(
+	ctx context.Context, overlay capability.Directory, req *pb.ApplyMigrationRequest,
+) (*pb.ApplyMigrationResponse, error) {
+	if err := validNames(req); err != nil {
+		return nil, err
+	}
+	db, err := openDatabase(ctx, overlay, req)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close() // rolls back what is not committed
+	return apply(db.migrations(ctx), req)
+}
+
+// apply runs a migration. If that itself is at fault, the response has the error.
+func apply(run migrate.Run, req *pb.ApplyMigrationRequest) (*pb.ApplyMigrationResponse, error) {
+	notes, err := migrate.Apply(run, req)
+	if failed, ok := errors.AsType[*migrate.Failure](err); ok {
+		return &pb.ApplyMigrationResponse{Error: strings.ToValidUTF8(failed.Message, "\uFFFD"), Line: failed.Line}, nil
+	}
+	return &pb.ApplyMigrationResponse{Notes: notes}, err
+}
+
+func (db *database) migrations(ctx context.Context) migrate.Run {
+	return func(statement capability.Statement) (capability.Result, error) { return db.Run(ctx, db.id, statement) }
 }
 
 // checkNotRestoring returns an error while the app that a database is named after is restored.
@@ -92,7 +116,7 @@ func (s *Service) migrating(
 			return err
 		}
 		defer db.Close() // rolls back what is not committed
-		err = here(func(statement capability.Statement) (capability.Result, error) { return db.Run(ctx, db.id, statement) })
+		err = here(db.migrations(ctx))
 		if refused, ok := errors.AsType[*migrate.Failure](err); ok {
 			return rpc.Errorf(rpc.InvalidRequest, "%w", refused)
 		}

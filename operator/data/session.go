@@ -54,23 +54,31 @@ type database struct {
 
 // open returns the database that a request names. The caller must close it.
 func (s *Service) open(ctx context.Context, req named) (*database, error) {
+	db, err := openDatabase(ctx, s.cfg.Providers, req)
+	switch {
+	case err == nil:
+		return db, nil
+	case capability.FromError(err).Status == capability.UnknownGrant: // the leader knows it
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "node %s has not received provider %q from the leader yet; try again",
+			s.cfg.NodeName, req.GetProviderId())
+	}
+	return nil, rpc.Errorf(rpc.ProviderUnavailable, "%w", err)
+}
+
+func openDatabase(ctx context.Context, providers capability.Directory, req named) (*database, error) {
 	id := capability.Connection{CapabilityID: req.GetProviderId(), Database: req.GetDatabase()}
 	grant := &capability.Grant{
 		CapabilityId: id.CapabilityID, ProviderType: capability.TypeSQL,
 		Permissions: []string{capability.SQLRead, capability.SQLWrite, "sql:database:" + id.Database},
 	}
 	caller := capability.Caller{InstanceID: "operator", Name: capability.Operator} // no database is its own
-	session := capability.NewSession(caller, []*capability.Grant{grant}, s.cfg.Providers, unobserved{})
+	session := capability.NewSession(caller, []*capability.Grant{grant}, providers, unobserved{})
 	dialect, err := session.CheckDatabase(ctx, id.CapabilityID, id.Database)
-	if err == nil {
-		return &database{session, id, dialect}, nil
+	if err != nil {
+		session.Close()
+		return nil, err
 	}
-	session.Close()
-	if capability.FromError(err).Status == capability.UnknownGrant { // the leader knows it
-		return nil, rpc.Errorf(rpc.CommunicationFailure, "node %s has not received provider %q from the leader yet; try again",
-			s.cfg.NodeName, id.CapabilityID)
-	}
-	return nil, rpc.Errorf(rpc.ProviderUnavailable, "%w", err)
+	return &database{session, id, dialect}, nil
 }
 
 // connection is a user's connection to a database.

@@ -23,7 +23,7 @@ func cacheKeyOf(c *native.Call) (cacheKey, error) {
 	if err != nil {
 		return key, err
 	}
-	if key.owner.app = s.Caller().App; key.owner.app == "" {
+	if key.owner.app = s.App(); key.owner.app == "" {
 		key.owner.instance = s.Caller().Name
 	}
 	return key, nil

@@ -1,6 +1,7 @@
 package bindings
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sync"
 	"time"
@@ -38,8 +39,8 @@ func rateLimit(c *native.Call) (any, error) {
 	if seconds != 10 && seconds != 60 {
 		return nil, native.RangeError("the period is %d: want 10 or 60", seconds)
 	}
-	caller := session.Caller()
-	return countCall(window{caller.Database(), seconds, time.Now().Unix() / int64(seconds)}, key) <= limit, nil
+	owner := cmp.Or(session.App(), session.Caller().Name)
+	return countCall(window{owner, seconds, time.Now().Unix() / int64(seconds)}, key) <= limit, nil
 }
 
 func countCall(w window, key uint64) int {

@@ -1,0 +1,299 @@
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// A trial comes before the migrations and the release, and lasts as long as its call. The leader
+// plans it, and passes messages between the caller and one voter. The metadata only learns of a
+// failure, as a release that has changed nothing. After a fault, the caller begins again.
+
+// mostTrials is how many trials an app may have at once. Their guests count in no node's limits.
+const mostTrials = 4
+
+type (
+	trialCaller = grpc.BidiStreamingServer[pb.TryReleaseRequest, pb.TryReleaseResponse]
+	trialNode   = grpc.BidiStreamingClient[pb.RunTrialRequest, pb.RunTrialResponse]
+)
+
+// trialService has releases tried.
+type trialService struct {
+	pb.UnimplementedTrialServiceServer
+
+	apps *appService
+
+	mu      sync.Mutex                            // guards running
+	running map[string][]*context.CancelCauseFunc // by app
+}
+
+// TryRelease implements the RPC of that name.
+func (t *trialService) TryRelease(caller trialCaller) error {
+	first, err := caller.Recv()
+	if err != nil {
+		return err
+	}
+	l, err := t.apps.open(caller.Context())
+	if err != nil {
+		return err
+	}
+	leading, cancel := l.whileLeading(caller.Context())
+	defer cancel()
+	ctx, end, err := t.begin(leading, first.GetRelease().GetApp())
+	if err != nil {
+		return err
+	}
+	defer end()
+	resp, err := t.apps.try(ctx, l, first, caller)
+	switch how, canceled := errors.AsType[*cancellation](context.Cause(ctx)); {
+	case canceled:
+		return rpc.Errorf(rpc.InvalidRequest, "the trial has ended, and nothing has changed: %w", how)
+	case err != nil && l.ctx.Err() != nil:
+		return t.apps.server.notLeading()
+	case err != nil:
+		return err
+	}
+	return caller.Send(resp)
+}
+
+// begin returns the context of a trial, which [trialService.CancelTrials] ends.
+func (t *trialService) begin(ctx context.Context, app string) (_ context.Context, end func(), _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.running[app]) == mostTrials {
+		return nil, nil, rpc.Errorf(rpc.ResourceExhausted,
+			"%s has %d trials already, which is the limit; wait for them, or end them with `wasmatrix app cancel %[1]s`", app, mostTrials)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	t.running[app] = append(t.running[app], &cancel)
+	return ctx, func() {
+		cancel(nil)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.running[app] = slices.DeleteFunc(t.running[app], func(other *context.CancelCauseFunc) bool { return other == &cancel })
+		if len(t.running[app]) == 0 {
+			delete(t.running, app)
+		}
+	}, nil
+}
+
+// CancelTrials implements the RPC of that name.
+func (t *trialService) CancelTrials(ctx context.Context, req *pb.CancelTrialsRequest) (*pb.CancelTrialsResponse, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, cancel := range t.running[req.GetApp()] {
+		(*cancel)(&cancellation{by: userOf(ctx, req.GetCanceledBy())})
+	}
+	return &pb.CancelTrialsResponse{Canceled: uint32(len(t.running[req.GetApp()]))}, nil
+}
+
+// try runs the trial that a release needs, if any, and returns the last response.
+func (a *appService) try(
+	ctx context.Context, l *lead, first *pb.TryReleaseRequest, caller trialCaller,
+) (*pb.TryReleaseResponse, error) {
+	order, err := a.planTrial(ctx, l, first)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.TryReleaseResponse{Result: &pb.TrialResult{}}
+	if len(order.GetRuns()) > 0 || first.GetMigrates() {
+		resp.Result, err = a.runTrial(ctx, l, order, caller)
+	}
+	if failure := resp.GetResult().GetFailure(); failure.GetComponent() != "" && !first.GetPlan() {
+		resp.Release, err = a.recordFailedTrial(ctx, l, first.GetRelease(), failure)
+	}
+	return resp, err
+}
+
+// planTrial returns the order for a node, or the error that StartRelease would return.
+func (a *appService) planTrial(ctx context.Context, l *lead, first *pb.TryReleaseRequest) (*pb.TrialOrder, error) {
+	s, req := a.server, first.GetRelease()
+	h := s.apps.history(req.GetApp())
+	next, needed, err := a.planTried(ctx, l, h, req)
+	if err != nil {
+		return nil, err
+	}
+	if !needed {
+		next.Steps = nil
+	}
+	if err := l.rollouts.fit(next); err != nil {
+		return nil, l.placer.unplaced(err)
+	}
+	order := &pb.TrialOrder{
+		App: next.GetApp(), Fence: l.fence, Runs: h.Trial(next, first.GetMigrates(), s.apps.records),
+		Specs: fact.SpecsOf(slices.Concat(h.Current().GetComponents(), next.GetComponents())),
+	}
+	order.NeedsDatabases = first.GetMigrates() || slices.ContainsFunc(order.GetRuns(), func(run *pb.TrialRun) bool {
+		return s.usesDatabases(run.GetNext().GetSpec()) || s.usesDatabases(run.GetRunning().GetSpec())
+	})
+	equip := func(v *pb.TrialVersion, find func(name string) *pb.Secret) {
+		v.Secrets, v.ModuleSources = map[string]*pb.Secret{}, l.starter.modules.moduleSources(v.GetSpec(), next.GetModuleNodeIds())
+		for _, name := range fact.SecretsOf(v.GetSpec()) {
+			if secret := find(name); secret != nil {
+				v.Secrets[name] = secret
+			}
+		}
+	}
+	for _, run := range order.GetRuns() {
+		if err := l.starter.providers.readyGrants(ctx, run.GetNext().GetSpec(), true); err != nil {
+			return nil, fmt.Errorf("component %s: %w", run.GetComponent(), err)
+		}
+		if equip(run.GetNext(), s.apps.secretsWith(req.GetSecrets())); run.GetRunning() != nil {
+			equip(run.GetRunning(), s.apps.secretsWith(nil))
+		}
+	}
+	return order, nil
+}
+
+// usesDatabases reports whether the guests of a spec can reach the replicated databases.
+func (s *Server) usesDatabases(spec *pb.InstanceSpec) bool {
+	return spec.GetVolume() != "" || slices.ContainsFunc(spec.GetGrants(), func(g *pb.Grant) bool {
+		p, known := s.fsm.Provider(g.GetCapabilityId())
+		return known && replicates(p) && capability.GroupOf(p.GetProviderType()) == capability.DatabasesGroup
+	})
+}
+
+// planTried returns the release that is tried, with its changes, and whether it is needed.
+func (a *appService) planTried(
+	ctx context.Context, l *lead, h release.History, req *pb.StartReleaseRequest,
+) (next *pb.Release, needed bool, err error) {
+	s := a.server
+	if len(req.GetComponents()) == 0 || req.GetPause() || req.GetResume() != "" || req.Restart != nil {
+		return nil, false, rpc.Errorf(rpc.InvalidRequest, "only a deploy has a trial; begin with a release that has components")
+	}
+	if err := s.apps.checkNotRestoring(req.GetApp()); err != nil {
+		return nil, false, err
+	}
+	if next, err = a.requested(ctx, h, req); err != nil {
+		return nil, false, err
+	}
+	existing := slices.DeleteFunc(slices.Clone(req.GetSecrets()), func(given *pb.SetSecretRequest) bool {
+		return s.fsm.Secret(given.GetName()) == nil // the deploy creates it after the trial
+	})
+	if _, _, err := s.apps.secretsFor(h, next, existing); err != nil {
+		return nil, false, err
+	}
+	return next, h.PlanProven(next, s.apps.records, l.notary.proven), nil
+}
+
+// runTrial has the best node that takes the order run the trial.
+func (a *appService) runTrial(ctx context.Context, l *lead, order *pb.TrialOrder, caller trialCaller) (*pb.TrialResult, error) {
+	refusal := errors.New("no voter is available")
+	for _, node := range l.rollouts.trialNodes(order) {
+		m, _ := a.server.member(node.NodeID)
+		ctx, done := a.server.whileReachable(ctx, m)
+		stream, err := orderTrial(ctx, a.server.trials(m), order)
+		if err != nil {
+			done()
+			refusal = fmt.Errorf("node %s: %s", node.Name, rpc.FromError(err).Message)
+			continue
+		}
+		result, err := relayTrial(caller, stream)
+		if err != nil {
+			err = cmp.Or(context.Cause(ctx), err)
+		}
+		done()
+		return result, err
+	}
+	return nil, rpc.Errorf(rpc.CommunicationFailure, "%w", refusal) // a fault must not let a bad release through
+}
+
+// trialNodes returns the nodes that can run a trial, the best first.
+func (ro *rollouts) trialNodes(order *pb.TrialOrder) []placement.Candidate {
+	var need uint64
+	var homes []string
+	p := ro.starter.placer
+	for _, run := range order.GetRuns() {
+		for _, i := range ro.apps.records(fact.DataName(run.GetNext().GetSpec())) {
+			if live(i) {
+				need, homes = max(need, p.usages.gauge(ro.ledger.Get).Peak(i)), append(homes, i.GetNodeId())
+			}
+		}
+	}
+	var nodes []placement.Candidate
+	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
+	return placement.ForTrial(nodes, need, homes)
+}
+
+// orderTrial returns when a node has opened its overlay.
+func orderTrial(ctx context.Context, node pb.NodeTrialServiceClient, order *pb.TrialOrder) (trialNode, error) {
+	stream, err := node.RunTrial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := stream.Send(&pb.RunTrialRequest{Order: order}); err != nil && !errors.Is(err, io.EOF) { // Recv has the reason
+		return nil, err
+	}
+	_, err = stream.Recv()
+	return stream, err
+}
+
+// relayTrial passes the migrations to the node, and its progress to the caller.
+func relayTrial(caller trialCaller, node trialNode) (*pb.TrialResult, error) {
+	for {
+		req, err := caller.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if err := node.Send(&pb.RunTrialRequest{Migration: req.GetMigration()}); errors.Is(err, io.EOF) {
+			break // an earlier migration has failed
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if err := node.CloseSend(); err != nil {
+		return nil, err
+	}
+	if err := caller.Send(&pb.TryReleaseResponse{}); err != nil { // guests may run from now on
+		return nil, err
+	}
+	for {
+		resp, err := node.Recv()
+		if err != nil || resp.GetResult() != nil {
+			return resp.GetResult(), err
+		}
+		if err := caller.Send(&pb.TryReleaseResponse{Progress: resp.GetProgress()}); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// recordFailedTrial stores a release that has failed before it changed anything. It returns nil if
+// there is no release to store, because only migrations were new or somebody else changes the app.
+func (a *appService) recordFailedTrial(
+	ctx context.Context, l *lead, req *pb.StartReleaseRequest, failure *pb.TrialFailure,
+) (recorded *pb.Release, err error) {
+	s := a.server
+	err = l.rollouts.exclusively(ctx, func() error {
+		h := s.apps.history(req.GetApp())
+		if recorded = h.Find(req.GetReleaseId()); recorded != nil || h.Active() != nil {
+			return nil
+		}
+		next, needed, err := a.planTried(ctx, l, h, req)
+		if err != nil || !needed || s.apps.occupied(h, next) != "" {
+			return nil //nolint:nilerr // the failure of the trial says more
+		}
+		release.Fail(next, failure.GetComponent(),
+			&pb.StartFailure{ErrorCode: string(rpc.InvalidRequest), Message: "in its trial: " + failure.GetMessage()}, s.apps.records)
+		recorded = next
+		return l.rollouts.put(next)
+	})
+	return release.Shown(recorded), err
+}
