@@ -20,6 +20,7 @@ import (
 // output until they end instead.
 func Run(ctx context.Context, c *client.Client, req *spec.Request) error {
 	if c.Bool("attach") {
+		req.Spec.Attached = true
 		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error { return runAttached(ctx, c, req) })
 	}
 	ctx, release := exit.UntilEnded(ctx)

@@ -27,6 +27,7 @@ func TestEachNewFieldOfASpecNeedsAFeature(t *testing.T) {
 			case field.FullName() == "wasmatrix.v1.FileMount.build": // it counts only with writable_files
 			case field.FullName() == "wasmatrix.v1.InstanceSpec.keeps_schedule": // it asks for what older nodes do
 			case field.FullName() == "wasmatrix.v1.InstanceSpec.has_served": // likewise
+			case field.FullName() == "wasmatrix.v1.InstanceSpec.attached": // only the leader's list of problems reads it
 			case !slices.Contains(released, field.FullName()):
 				setField(m, field)
 				if lacks(Candidate{}, spec) == "" && len(NeededByAll(spec)) == 0 {

@@ -114,7 +114,7 @@ func isSettled(i, newest *pb.Instance, apps []api.App) bool {
 	ended := !fact.Live(i.GetStatus()) && i.GetFinishedAt() != nil
 	n := slices.IndexFunc(apps, func(a api.App) bool { return a.Name == spec.GetApp() })
 	switch {
-	case spec.GetExec(), spec.GetReleaseStep():
+	case spec.GetExec(), spec.GetReleaseStep(), spec.GetAttached() && ended:
 		return true
 	case i.GetRestartAt() != nil && i.GetNodeId() != "" && i.ExitCode != nil && i.GetExitCode() == 0 && len(spec.GetHttp()) == 0:
 		return true // a command that repeats

@@ -47,6 +47,7 @@ func TestOnlyFailuresThatNobodyKnowsOfAreProblems(t *testing.T) {
 		"a failed deploy": {of(crashed + `spec{app:"shop" update_id:"bad"}`), ""},
 		"a removed app":   {of(crashed + `spec{app:"gone"}`), ""},
 		"exec":            {of(crashed + `spec{app:"shop" exec:true}`), ""},
+		"run --attach":    {of(crashed + `spec{attached:true}`), ""},
 		"a repetition":    {of(waits + `exit_code:0`), ""},
 		"a crash loop":    {of(waits + `exit_code:1`), "warning 1 instance is waiting.*"},
 	}.check(t)

@@ -166,3 +166,10 @@ components:
 		"task-failed … exit code 1")
 	serves(t, p.node, "/", "200 half")
 }
+
+func TestFailureOfAnAttachedRunIsNoProblem(t *testing.T) {
+	p := newProject(t)
+	p.has("package.json", "{}", "main.js", "process.exit(1)")
+	p.types("wasmatrix run --attach --process --name seen main.js", 1, "")
+	p.types("wasmatrix status --check", 0, "")
+}

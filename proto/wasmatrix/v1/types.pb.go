@@ -686,7 +686,9 @@ type InstanceSpec struct {
 	KeepsSchedule bool `protobuf:"varint,68,opt,name=keeps_schedule,json=keepsSchedule,proto3" json:"keeps_schedule,omitempty"`
 	// A process with these settings has served before, so it starts even if it is unclear which of its
 	// listeners is for visitors. The leader sets it for rollbacks, restores, restarts and undos.
-	HasServed     bool `protobuf:"varint,69,opt,name=has_served,json=hasServed,proto3" json:"has_served,omitempty"`
+	HasServed bool `protobuf:"varint,69,opt,name=has_served,json=hasServed,proto3" json:"has_served,omitempty"`
+	// `run --attach` reports how the instance ends, so its failure is no problem of the cluster.
+	Attached      bool `protobuf:"varint,70,opt,name=attached,proto3" json:"attached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1137,6 +1139,13 @@ func (x *InstanceSpec) GetKeepsSchedule() bool {
 func (x *InstanceSpec) GetHasServed() bool {
 	if x != nil {
 		return x.HasServed
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetAttached() bool {
+	if x != nil {
+		return x.Attached
 	}
 	return false
 }
@@ -3711,7 +3720,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xc2\x14\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xde\x14\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3782,7 +3791,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x10has_dependencies\x18C \x01(\bR\x0fhasDependencies\x12%\n" +
 	"\x0ekeeps_schedule\x18D \x01(\bR\rkeepsSchedule\x12\x1d\n" +
 	"\n" +
-	"has_served\x18E \x01(\bR\thasServed\x1a6\n" +
+	"has_served\x18E \x01(\bR\thasServed\x12\x1a\n" +
+	"\battached\x18F \x01(\bR\battached\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
