@@ -100,6 +100,9 @@ components:
 	serves(t, p.node, "/", "200 file database always one always two asked two ")
 }
 
+// deployUntried lets a version fail on the real data.
+const deployUntried = "WASMATRIX_NO_TRIAL=1 wasmatrix deploy"
+
 // A step used to be skipped for the file of a failed run and for a deleted database. A restore and
 // an unchanged deploy didn't run it at all.
 func TestAppDoesNotStayWithoutItsSetUp(t *testing.T) {
@@ -120,8 +123,8 @@ components:
   setup: `+component+`, release-step: true, args: [setup], unless-exists: /data/shop.db, env: {FATE: $F}, count: "${N:-1}"}`)
 	const deploy = "F=works wasmatrix deploy"
 	p.types("N=0 "+deploy, 0, "Release 1")
-	p.types("F=fails wasmatrix deploy", 1, "release 2 of shop failed")
-	hanging := p.command("F=hangs wasmatrix deploy")
+	p.types("F=fails "+deployUntried, 1, "release 2 of shop failed")
+	hanging := p.command("F=hangs " + deployUntried)
 	must(t, hanging.Start())
 	rig.Wait(t, "the step to run again", time.Minute, func() error {
 		r := p.node.CLI("logs", "shop.setup")
@@ -157,9 +160,9 @@ func TestUserCanFinishASetUpAndARestoreDoesNotNeedIt(t *testing.T) {
 components:
   web: `+component+`, http: /}
   setup: `+component+`, release-step: true, args: [setup], unless-exists: $F, env: {FILE: $F}, count: "${N:-1}"}`)
-	p.types("N=0 F=/data/a wasmatrix deploy && F=/data/b wasmatrix deploy", 1, "release 2 of shop failed")
+	p.types("N=0 F=/data/a wasmatrix deploy && F=/data/b "+deployUntried, 1, "release 2 of shop failed")
 	p.types("wasmatrix exec shop.setup -- mend && F=/data/b wasmatrix deploy", 0, "skipped … Release 3")
-	p.types("F=/data/a wasmatrix deploy", 1, "release 4 of shop failed")
+	p.types("F=/data/a "+deployUntried, 1, "release 4 of shop failed")
 	p.types("wasmatrix volume put shop.web mine /data/a && F=/data/a wasmatrix deploy", 0, "skipped … Release 5")
 	serves(t, p.node, "/", "200 mine")
 	p.types(`wasmatrix app restore shop --yes --to "before release 2" && wasmatrix app releases shop`, 0,

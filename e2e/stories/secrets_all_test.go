@@ -120,7 +120,7 @@ func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
 		if (KEY == 'brief') setTimeout(() => { throw 0 }, 300);`,
 		"wasmatrix.yaml", "app: shop\ncomponents: {web: {module: a.js, process: true, http: /, app-secrets: [KEY, USER]}}")
 	p.types("wasmatrix deploy --set KEY=one --set USER=one", 0, "Release 1")
-	p.types("wasmatrix deploy --set KEY=brief", 1, "release 2 of shop failed, and was undone")
+	p.types(deployUntried+" --set KEY=brief", 1, "release 2 of shop failed, and was undone")
 	p.types("wasmatrix secret set shop.KEY slow", 1, "taken back … exit code 1")
 	p.types("wasmatrix secret set shop.KEY broken", 1, "taken back … status 500")
 	p.node.Kill()
