@@ -37,7 +37,9 @@ func (d *disk) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (
 		}
 		err := d.flush()
 		if err == nil {
-			err = d.writer.FinishSetUp(ctx, run, step)
+			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), volume.StoreWithin) // ctx may end with the guest
+			defer cancel()
+			err = d.writer.FinishSetUp(ending, run, step)
 		}
 		if err != nil {
 			e.exited, e.why = false, clip(fmt.Sprintf("record that the set-up has succeeded: %s", err))
