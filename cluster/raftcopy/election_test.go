@@ -148,6 +148,10 @@ func TestNodeVotesOnceInATermAlsoAfterARestart(t *testing.T) {
 		g.cutPower(func(*host) bool { return true })
 		want(others[1], term, false)
 		want(others[1], term+1, true)
+		must(t, g.all[0].seat.Stop())
+		if stored, err := g.all[0].GetUint64(keyVoteTerm); stored != term+1 {
+			t.Errorf("an older version would find a vote in term %d, want %d: %v", stored, term+1, err)
+		}
 	})
 }
 

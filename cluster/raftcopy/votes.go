@@ -83,6 +83,18 @@ func (v *votes) Set(key, value []byte) error {
 	return nil
 }
 
+// keep stores the vote when Raft has stopped, because version 0.7 would vote again after a
+// downgrade. An entry of that term does the same, since no other candidate of the term has it.
+func (v *votes) keep(store raft.StableStore, lastEntryTerm uint64) error {
+	if v.term <= lastEntryTerm {
+		return nil
+	}
+	if err := store.Set(keyCandidate, v.candidate); err != nil {
+		return err
+	}
+	return store.SetUint64(keyVoteTerm, v.term)
+}
+
 // storedTerm returns the term in a store, or 0 if it has none.
 func storedTerm(store raft.StableStore) (uint64, error) {
 	term, err := store.GetUint64(keyTerm)

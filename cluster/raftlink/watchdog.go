@@ -65,6 +65,8 @@ const (
 	// For slowFor after a write, the next one may take slowFactor times as long. A write of the term
 	// has twice the syncs of a write to the log.
 	slowFor, slowFactor = time.Minute, 3
+	// longestFactor times the limit ends that, so that one long hang doesn't excuse the next.
+	longestFactor = 12
 )
 
 // StoreLog stores one entry.
@@ -172,7 +174,7 @@ func (w *Watchdog) limitLocked() time.Duration {
 	if w.Probed != nil {
 		limit = max(limit, slowFactor*w.Probed())
 	}
-	return limit
+	return min(limit, longestFactor*w.Limit)
 }
 
 // hangs cuts the connections when a timer fires, unless a write ended at the same moment.

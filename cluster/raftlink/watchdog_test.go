@@ -136,6 +136,7 @@ func TestDiskThatIsOnlySlowKeepsItsConnections(t *testing.T) {
 		}{
 			{0, 6 * s, 1}, {0, 6 * s, 0}, {0, 12 * s, 0},
 			{0, time.Hour, 1},        // it hangs after all
+			{0, 2 * time.Minute, 1},  // which excuses no other hang
 			{0, 0, 0}, {0, 6 * s, 1}, // it was fast meanwhile
 			{slowFor, 6 * s, 1},
 		} {
