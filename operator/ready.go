@@ -57,7 +57,8 @@ func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse
 	switch {
 	case err == nil:
 		s.readiness.Store(currentVoter)
-	case s.readiness.Load() == formerVoter && len(status.GetVoters()) > enoughVoters:
+	case s.readiness.Load() == formerVoter && len(status.GetVoters()) > enoughVoters &&
+		!slices.ContainsFunc(status.GetCopies(), func(c *pb.DataCopies) bool { return len(c.GetGood()) < enoughVoters }):
 		return nil
 	}
 	return err

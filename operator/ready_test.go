@@ -58,6 +58,11 @@ func TestNodeStaysReadyWhileItRegainsItsVoteAmongFive(t *testing.T) {
 		if (err == nil) != step.ready {
 			t.Errorf("step %d, %+v: got %v", at, step, err)
 		}
+		few := []*pb.DataCopies{{Good: []string{"a", "b"}}}
+		err = n.Ready(t.Context(), &pb.GetClusterStatusResponse{Voters: strings.Fields(step.voters), Copies: few})
+		if err == nil && !step.current && strings.Contains(step.voters, "e") {
+			t.Errorf("step %d, %+v: it is ready with only two good copies", at, step)
+		}
 	}
 }
 
