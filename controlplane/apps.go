@@ -100,6 +100,9 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		}
 		return &pb.StartReleaseResponse{Busy: activity(other)}, nil
 	}
+	if busy := s.running.precede(ctx, req); busy != "" {
+		return &pb.StartReleaseResponse{Busy: busy}, nil
+	}
 	next, err := a.requested(ctx, h, req)
 	if err != nil {
 		return nil, err

@@ -24,9 +24,6 @@ import (
 // plans it, and passes messages between the caller and one voter. The metadata only learns of a
 // failure, as a release that has changed nothing. After a fault, the caller begins again.
 
-// mostTrials is how many trials an app may have at once. Their guests count in no node's limits.
-const mostTrials = 4
-
 type (
 	trialCaller = grpc.BidiStreamingServer[pb.TryReleaseRequest, pb.TryReleaseResponse]
 	trialNode   = grpc.BidiStreamingClient[pb.RunTrialRequest, pb.RunTrialResponse]
@@ -37,9 +34,6 @@ type trialService struct {
 	pb.UnimplementedTrialServiceServer
 
 	apps *appService
-
-	mu      sync.Mutex                            // guards running
-	running map[string][]*context.CancelCauseFunc // by app
 }
 
 // TryRelease implements the RPC of that name.
@@ -52,72 +46,55 @@ func (t *trialService) TryRelease(caller trialCaller) error {
 	if err != nil {
 		return err
 	}
-	leading, cancel := l.whileLeading(caller.Context())
+	ctx, cancel := l.whileLeading(caller.Context())
 	defer cancel()
-	ctx, end, err := t.begin(leading, first.GetRelease().GetApp())
+	trial, err := t.apps.server.running.begin(ctx, first)
 	if err != nil {
 		return err
 	}
+	end := sync.OnceFunc(func() { t.apps.server.running.end(trial) })
 	defer end()
-	resp, err := t.apps.try(ctx, l, first, caller)
-	switch how, canceled := errors.AsType[*cancellation](context.Cause(ctx)); {
-	case canceled:
+	resp := &pb.TryReleaseResponse{}
+	resp.Result, err = t.apps.try(l, trial, caller)
+	switch how, failure := trial.canceled(), resp.GetResult().GetFailure(); {
+	case how != nil:
+		if how.next != "" { // a rollback takes back the release that it has superseded
+			if _, err := t.apps.recordFailedTrial(ctx, l, trial, &pb.TrialFailure{Message: how.Error()}); err != nil {
+				return rpc.Errorf(rpc.Internal, "record that the trial was canceled: %s", rpc.FromError(err).Message)
+			}
+		}
 		return rpc.Errorf(rpc.InvalidRequest, "the trial has ended, and nothing has changed: %w", how)
-	case err != nil && l.ctx.Err() != nil:
+	case failure.GetComponent() != "" && !first.GetPlan():
+		resp.Release, err = t.apps.recordFailedTrial(ctx, l, trial, failure)
+	}
+	if err != nil && l.ctx.Err() != nil {
 		return t.apps.server.notLeading()
-	case err != nil:
+	} else if err != nil {
 		return err
 	}
+	end() // or the caller's own release could find it
 	return caller.Send(resp)
-}
-
-// begin returns the context of a trial, which [trialService.CancelTrials] ends.
-func (t *trialService) begin(ctx context.Context, app string) (_ context.Context, end func(), _ error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.running[app]) == mostTrials {
-		return nil, nil, rpc.Errorf(rpc.ResourceExhausted,
-			"%s has %d trials already, which is the limit; wait for them, or end them with `wasmatrix app cancel %[1]s`", app, mostTrials)
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	t.running[app] = append(t.running[app], &cancel)
-	return ctx, func() {
-		cancel(nil)
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.running[app] = slices.DeleteFunc(t.running[app], func(other *context.CancelCauseFunc) bool { return other == &cancel })
-		if len(t.running[app]) == 0 {
-			delete(t.running, app)
-		}
-	}, nil
 }
 
 // CancelTrials implements the RPC of that name.
 func (t *trialService) CancelTrials(ctx context.Context, req *pb.CancelTrialsRequest) (*pb.CancelTrialsResponse, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, cancel := range t.running[req.GetApp()] {
-		(*cancel)(&cancellation{by: userOf(ctx, req.GetCanceledBy())})
+	all := t.apps.server.running.of(req.GetApp())
+	for _, trial := range all {
+		trial.cancel(&cancellation{by: userOf(ctx, req.GetCanceledBy())})
 	}
-	return &pb.CancelTrialsResponse{Canceled: uint32(len(t.running[req.GetApp()]))}, nil
+	return &pb.CancelTrialsResponse{Canceled: uint32(len(all))}, nil
 }
 
-// try runs the trial that a release needs, if any, and returns the last response.
-func (a *appService) try(
-	ctx context.Context, l *lead, first *pb.TryReleaseRequest, caller trialCaller,
-) (*pb.TryReleaseResponse, error) {
-	order, err := a.planTrial(ctx, l, first)
+// try runs the trial that a release needs. The result is empty if it needs none.
+func (a *appService) try(l *lead, trial *runningTrial, caller trialCaller) (*pb.TrialResult, error) {
+	order, err := a.planTrial(trial.ctx, l, trial.request)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.TryReleaseResponse{Result: &pb.TrialResult{}}
-	if len(order.GetRuns()) > 0 || first.GetMigrates() {
-		resp.Result, err = a.runTrial(ctx, l, order, caller)
+	if len(order.GetRuns()) == 0 && !trial.request.GetMigrates() {
+		return &pb.TrialResult{}, nil
 	}
-	if failure := resp.GetResult().GetFailure(); failure.GetComponent() != "" && !first.GetPlan() {
-		resp.Release, err = a.recordFailedTrial(ctx, l, first.GetRelease(), failure)
-	}
-	return resp, err
+	return a.runTrial(l, trial, order, caller)
 }
 
 // planTrial returns the order for a node, or the error that StartRelease would return.
@@ -192,18 +169,18 @@ func (a *appService) planTried(
 }
 
 // runTrial has the best node that takes the order run the trial.
-func (a *appService) runTrial(ctx context.Context, l *lead, order *pb.TrialOrder, caller trialCaller) (*pb.TrialResult, error) {
+func (a *appService) runTrial(l *lead, trial *runningTrial, order *pb.TrialOrder, caller trialCaller) (*pb.TrialResult, error) {
 	refusal := errors.New("no voter is available")
 	for _, node := range l.rollouts.trialNodes(order) {
 		m, _ := a.server.member(node.NodeID)
-		ctx, done := a.server.whileReachable(ctx, m)
+		ctx, done := a.server.whileReachable(trial.ctx, m)
 		stream, err := orderTrial(ctx, a.server.trials(m), order)
 		if err != nil {
 			done()
 			refusal = fmt.Errorf("node %s: %s", node.Name, rpc.FromError(err).Message)
 			continue
 		}
-		result, err := relayTrial(caller, stream)
+		result, err := trial.relay(caller, stream)
 		if err != nil {
 			err = cmp.Or(context.Cause(ctx), err)
 		}
@@ -243,8 +220,8 @@ func orderTrial(ctx context.Context, node pb.NodeTrialServiceClient, order *pb.T
 	return stream, err
 }
 
-// relayTrial passes the migrations to the node, and its progress to the caller.
-func relayTrial(caller trialCaller, node trialNode) (*pb.TrialResult, error) {
+// relay passes the migrations to the node, and its progress to the caller.
+func (t *runningTrial) relay(caller trialCaller, node trialNode) (*pb.TrialResult, error) {
 	for {
 		req, err := caller.Recv()
 		if errors.Is(err, io.EOF) {
@@ -269,6 +246,7 @@ func relayTrial(caller trialCaller, node trialNode) (*pb.TrialResult, error) {
 		if err != nil || resp.GetResult() != nil {
 			return resp.GetResult(), err
 		}
+		t.failsFor(resp.GetProgress().GetPreparation().GetPhase() == pb.Preparation_PHASE_CHECKING)
 		if err := caller.Send(&pb.TryReleaseResponse{Progress: resp.GetProgress()}); err != nil {
 			return nil, err
 		}
@@ -278,9 +256,9 @@ func relayTrial(caller trialCaller, node trialNode) (*pb.TrialResult, error) {
 // recordFailedTrial stores a release that has failed before it changed anything. It returns nil if
 // there is no release to store, because only migrations were new or somebody else changes the app.
 func (a *appService) recordFailedTrial(
-	ctx context.Context, l *lead, req *pb.StartReleaseRequest, failure *pb.TrialFailure,
+	ctx context.Context, l *lead, trial *runningTrial, failure *pb.TrialFailure,
 ) (recorded *pb.Release, err error) {
-	s := a.server
+	s, req := a.server, trial.request.GetRelease()
 	err = l.rollouts.exclusively(ctx, func() error {
 		h := s.apps.history(req.GetApp())
 		if recorded = h.Find(req.GetReleaseId()); recorded != nil || h.Active() != nil {
@@ -292,6 +270,9 @@ func (a *appService) recordFailedTrial(
 		}
 		release.Fail(next, failure.GetComponent(),
 			&pb.StartFailure{ErrorCode: string(rpc.InvalidRequest), Message: "in its trial: " + failure.GetMessage()}, s.apps.records)
+		if how := trial.canceled(); how != nil {
+			next.CanceledBy, next.SupersededBy = how.by, how.next
+		}
 		recorded = next
 		return l.rollouts.put(next)
 	})

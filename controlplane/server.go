@@ -188,6 +188,7 @@ type Server struct {
 	metrics   *metrics
 
 	updating chan struct{} // has a token while an update or a release begins
+	running  runningTrials
 
 	usage     *usageReader
 	apps      *appIndex
@@ -239,7 +240,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterAppServiceServer(g, &appService{server: s})
 	pb.RegisterSecretServiceServer(g, s.secrets)
 	pb.RegisterPreviewServiceServer(g, &previewService{server: s})
-	pb.RegisterTrialServiceServer(g, &trialService{apps: &appService{server: s}, running: map[string][]*context.CancelCauseFunc{}})
+	pb.RegisterTrialServiceServer(g, &trialService{apps: &appService{server: s}})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})

@@ -103,8 +103,8 @@ func TestUndoOfADeployKeepsTheWritesSinceAnOldFailure(t *testing.T) {
 	t.Parallel()
 	m := &undoModel{t: t, n: product.Form(t, 1).Any()}
 	const undo = `to undo the migrations[^\n]* --to (\S+)`
-	first := tells(t, m.n, 1, undo, "deploy", m.project("shop", "1", "t1m", "?9m"))[1]
-	tells(t, m.n, 1, regexp.QuoteMeta(first), "deploy", m.project("shop", "1", "t1m", "t2m", "?9m"))
+	first := tells(t, m.n, 1, undo, "deploy", "--no-trial", m.project("shop", "1", "t1m", "?9m"))[1]
+	tells(t, m.n, 1, regexp.QuoteMeta(first), "deploy", "--no-trial", m.project("shop", "1", "t1m", "t2m", "?9m"))
 	m.do("deploy", m.project("shop", "hotfix"))
 	query(t, m.n, "shop", "INSERT INTO t1m VALUES ('order')")
 	tells(t, m.n, 0, "a failed deploy.*"+regexp.QuoteMeta(first), "deploy", m.project("shop", "2", "t1m", "t2m", "t3m"))

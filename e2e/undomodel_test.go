@@ -242,7 +242,7 @@ func (m *undoModel) migrate(app string, fails bool) (notes string, before modelA
 	if fails {
 		more, code = append(more, "?9999m"), 1
 	}
-	notes = tells(m.t, m.n, code, ".*", "deploy", m.project(app, table, more...))[0]
+	notes = tells(m.t, m.n, code, ".*", "deploy", fmt.Sprint("--no-trial=", fails), m.project(app, table, more...))[0]
 	first := cmp.Or(m.apps[app].unsettled, m.step())
 	if m.released[first] || strings.Contains(notes, "a failed deploy ran migrations") {
 		first = m.step()

@@ -135,6 +135,8 @@ func trialActivity(p *pb.TrialProgress) string {
 			p.GetComponent(), output.Size(now.GetFetchedBytes()), output.Size(now.GetTotalBytes()))
 	case pb.Preparation_PHASE_COMPILING:
 		return fmt.Sprintf("compiling %s for its trial%s", p.GetComponent(), output.Bar(now.GetCompiledPercent()))
+	case pb.Preparation_PHASE_CHECKING:
+		return fmt.Sprintf("waiting until %s answers in its trial", p.GetComponent())
 	default:
 		return "trying " + cmp.Or(p.GetComponent(), "the release")
 	}

@@ -29,7 +29,7 @@ components:
 		line{typed: "V=1 wasmatrix deploy --plan " + viewer,
 			prints: "> migration 1_users.sql > step seed > step announce + announce …"},
 		line{typed: "V=1 wasmatrix deploy",
-			prints: "> migration 1_users.sql … seed | seeding 1 announce | seeded Release 1 of board …"},
+			prints: "> trial of seed … > migration 1_users.sql … seed | seeding 1 announce | seeded Release 1 of board …"},
 		line{typed: "V=1 wasmatrix deploy", prints: "board runs like this already …"},
 		line{typed: "wasmatrix app ls", shows: "board 1 1/1 1 succeeded"},
 		line{typed: `printf 'INSERT INTO users VALUES (1);\n\nINSERT INTO none VALUES (1);' >sql/2_kim.sql; V=2 wasmatrix deploy`,
@@ -37,7 +37,7 @@ components:
 		line{typed: "wasmatrix sql board 'SELECT count(*) + 40 AS n FROM users'" + get, shows: "40 … version 1"},
 		line{typed: "echo 'INSERT INTO users VALUES (1);' >sql/2_kim.sql; V=1 wasmatrix deploy",
 			shows: "2_kim.sql … Release 1 keeps running"},
-		line{typed: "V=2 CODE=3 wasmatrix deploy", shows: "seed | seeding 2 … nothing was replaced: step seed: … 3", code: 1},
+		line{typed: "V=2 CODE=3 wasmatrix deploy --no-trial", shows: "seed | seeding 2 … nothing was replaced: step seed: … 3", code: 1},
 		line{typed: "V=2 wasmatrix deploy >/dev/null" + get, prints: "version 2"},
 		line{typed: "wasmatrix app rollback board >/dev/null; wasmatrix logs board | grep -c seeded" + get, prints: "2 version 1"},
 		line{typed: "sed -i s/board/plank/ *.yaml; V=1 wasmatrix deploy --plan", shows: "plank is a new app … board"},
@@ -82,12 +82,15 @@ components:
 		line{typed: "S=200 wasmatrix deploy && S=201 wasmatrix deploy"},
 		line{typed: "wasmatrix app cancel stuck", shows: "no release of stuck is in progress", code: 1},
 	)
+	const untried = "WASMATRIX_NO_TRIAL=1 "
 	for _, c := range []struct{ stuck, shows, typed, says, status string }{
-		{"S=202 STEP=forever", "stepping", "wasmatrix app cancel stuck", "canceled it", "201"},
-		{"S=503", "waiting until", "wasmatrix app cancel stuck", "canceled it", "201"},
-		{"S=503", "waiting until", "wasmatrix app rollback stuck", "its check was failing", "201"},
-		{"S=503", "waiting until", "S=203 wasmatrix deploy", "its check was failing", "203"},
-		{"S=503", "waiting until", "wasmatrix app rm stuck", "", "404"},
+		{untried + "S=202 STEP=forever", "stepping", "wasmatrix app cancel stuck", "canceled it", "201"},
+		{untried + "S=503", "waiting until", "wasmatrix app cancel stuck", "canceled it", "201"},
+		{untried + "S=503", "waiting until", "wasmatrix app rollback stuck", "its check was failing", "201"},
+		{untried + "S=503", "waiting until", "S=203 wasmatrix deploy", "its check was failing", "203"},
+		{"S=503", "in its trial", "wasmatrix app rollback stuck", "its check was failing", "203"},
+		{"S=503", "in its trial", "S=202 wasmatrix deploy", "its check was failing", "202"},
+		{untried + "S=503", "waiting until", "wasmatrix app rm stuck", "", "404"},
 	} {
 		deploy := u.starts(c.stuck + " wasmatrix deploy")
 		deploy.Shows(c.shows)
