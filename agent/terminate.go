@@ -41,7 +41,8 @@ func (p *process) terminate() {
 	var finishing sync.WaitGroup
 	defer finishing.Wait()
 	finished := make(chan struct{})
-	if p.trial != nil { // it has no visitors, and nothing of it lasts
+	discarded := p.trial != nil && !errors.Is(context.Cause(p.asked), errClosed) // a step's files must be stored
+	if discarded {
 		p.kill(errClosed)
 	}
 	if p.served != nil {
@@ -53,7 +54,7 @@ func (p *process) terminate() {
 			p.handlers.finishRequests(p.served, exitWithin+2*answerWithin)
 		})
 	}
-	if p.trial != nil || errors.As(context.Cause(p.asked), new(*selfRestart)) {
+	if discarded || errors.As(context.Cause(p.asked), new(*selfRestart)) {
 		finishing.Wait()
 		p.kill(errClosed) // Exec sends no signal
 		return

@@ -147,8 +147,8 @@ func (t *releaseTrial) guestsFor(i *instance) *guests {
 	return g
 }
 
-// watchTrial ends an instance on trial if the node runs short of memory, if its overlay fails, or if
-// it waits for something that it can't reach. It returns when the instance must end.
+// watchTrial ends an instance on trial if the node runs short of memory, if its overlay fails, or
+// if it waits for something that it can't reach. It returns when the instance must end.
 func (a *Agent) watchTrial(i *instance) {
 	retries, pressed := refusedRetries{count: i.trial.Refusals()}, 0
 	for retry.Pause(i.ctx, pressureEvery) {

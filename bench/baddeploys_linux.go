@@ -95,7 +95,7 @@ func (app visitedApp) badVersion(b *bench, fault string) {
 		defer app.write(b, "sql/2.sql", "")
 	}
 	d := app.deploy(b, 1, fault)
-	b.reportNone(fmt.Sprintf("a bad version (%s), which fails after %s: failed requests", fault, show(d.took, "")), float64(d.failed))
+	b.reportNone(fmt.Sprintf("a bad version (%s), refused after %s: failed requests", fault, show(d.took, "")), float64(d.failed))
 	report(b, "  the longest wait", d.longestWait, time.Second, "")
 	if fault != "migration" { // nothing would bring the table back
 		d = app.deploy(b, 1, fault, "--no-trial")

@@ -105,6 +105,10 @@ var doors = []door{
 	{name: "AppService/StartExec", who: "operator admin voter token:own"},
 	{name: "AppService/ContinueExec", who: "operator admin voter token:own"},
 
+	{name: "TrialService/TryRelease", who: "operator admin voter token:own"},
+	{name: "TrialService/CancelTrials", who: "operator admin voter token:own"},
+	{name: "NodeTrialService/RunTrial", who: "voter"},
+
 	{name: "RestoreService/StartRestore", who: "operator admin voter token:own"},
 	{name: "RestoreService/WaitRestore", who: "viewer operator admin voter token:own"},
 	{name: "RestoreService/CancelRestore", who: "operator admin voter token:own"},

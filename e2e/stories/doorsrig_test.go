@@ -227,7 +227,7 @@ func (b *bank) tryMethod(d door, m protoreflect.MethodDescriptor) {
 func about(app string, request protoreflect.MessageDescriptor) proto.Message {
 	return fill(request, map[string]string{
 		"app": app, "database": app, "bucket": app, "target": app, "name": app + "/jobs", "ref": app + ".inner",
-		"provider_id": "sql", "KeyTarget.provider_id": "kv", "BlobTarget.provider_id": "blob",
+		"provider_id": "sql", "KeyTarget.provider_id": "kv", "BlobTarget.provider_id": "blob", "TryReleaseRequest.release": app,
 	})
 }
 

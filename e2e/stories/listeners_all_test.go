@@ -15,7 +15,7 @@ func TestReleaseThatHasServedStartsWithAnUnclearListener(t *testing.T) {
 		"app: shop\ncomponents: {web: {module: a.js, process: true, volume: /data, http: /, env: V=$V}}")
 	p.types("V=1 wasmatrix deploy && wasmatrix volume put shop.web second /data/second", 0, "")
 	p.types("wasmatrix app restart shop", 0, "Restarted")
-	p.types("V=2 wasmatrix deploy", 1, "was undone … ports 3000 and 9090")
+	p.types("V=2 "+deployUntried, 1, "was undone … ports 3000 and 9090")
 	serves(t, p.node, "/", "200 port 3000")
 }
 
@@ -25,6 +25,6 @@ func TestProcessThatFailsItsCheckIsUndone(t *testing.T) {
 	p.has("wasmatrix.yaml",
 		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: 3s, env: STATUS=$S}}")
 	p.types("S=200 wasmatrix deploy", 0, "")
-	p.types("S=500 wasmatrix deploy", 1, "was undone … 500")
+	p.types("S=500 "+deployUntried, 1, "was undone … 500")
 	serves(t, p.node, "/", "200 ok")
 }
