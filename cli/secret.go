@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	"github.com/wasmatrix/wasmatrix/controlplane/renewal"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -217,16 +218,13 @@ func askHidden(ctx context.Context, c *client.Client, in *os.File, prompt string
 	}
 }
 
-// renewalPatience is how long a process may take by default to stop and to start again.
-const renewalPatience = 7 * time.Minute
-
 // awaitRenewal waits until no further instance is going to get the value of a secret.
 func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.SecretStatus, error) {
 	progress := c.IO.Progress()
 	defer progress.End()
 	patience := c.Timeout
 	if !c.IsSet("timeout") {
-		patience = renewalPatience
+		patience = renewal.TakeBackWithin
 	}
 	for last, pending := time.Now(), uint32(0); ; {
 		status, err := secretStatus(ctx, c, name)
@@ -237,7 +235,8 @@ func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.Secre
 			last, pending = time.Now(), status.GetPending()
 		case time.Since(last) > patience:
 			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
-				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
+				"the cluster goes on with that, and takes the value back if a guest fails with it within %.0f minutes of the change; "+
+				"check the result with `wasmatrix secret ls`", name, pending, status.GetInstances(), renewal.TakeBackWithin.Minutes())
 		}
 		progress.Show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
 		if !retry.Pause(ctx, secretLook) {

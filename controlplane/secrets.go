@@ -162,7 +162,7 @@ func (c *secretService) expire(ctx context.Context) error {
 
 // takeBack returns secrets to their earlier values if a guest has failed with the new ones. seen is
 // a recent view.
-func (c *secretService) takeBack(ctx context.Context, seen *renewal.View) error {
+func (c *secretService) takeBack(ctx context.Context, l *lead, seen *renewal.View) error {
 	if len(seen.TakenBack()) == 0 {
 		return nil
 	}
@@ -171,11 +171,11 @@ func (c *secretService) takeBack(ctx context.Context, seen *renewal.View) error 
 		return err
 	}
 	defer done()
-	for name, then := range renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All(), time.Now()).TakenBack() {
+	for name, then := range c.view(l, c.server.ledger.All()).TakenBack() {
 		if err := c.put(ctx, then); err != nil {
 			return fmt.Errorf("store the secret %s: %w", name, err)
 		}
-		clusterEvent(ctx, c.server.local, "secret.set", "", name, nil)
+		clusterEvent(ctx, c.server.local, "secret.set", "", name, map[string]string{"taken_back": "true"})
 	}
 	return nil
 }
@@ -308,10 +308,15 @@ func (c *secretService) current(ctx context.Context) (*lead, error) {
 }
 
 func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStatus, error) {
-	if _, err := c.current(ctx); err != nil {
+	l, err := c.current(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All(), time.Now()).Statuses(), nil
+	return c.view(l, c.server.ledger.All()).Statuses(), nil
+}
+
+func (c *secretService) view(l *lead, records []*pb.Instance) *renewal.View {
+	return renewal.NewView(c.server.fsm.Secrets(), records, l.notary.proven, time.Now())
 }
 
 // secretsOf returns the secrets that a spec names, by name.
@@ -351,7 +356,7 @@ func (r renewer) run() {
 		changed := s.fsm.Changed()
 		var again <-chan time.Time
 		if secrets := s.fsm.Secrets(); len(secrets) > 0 {
-			view, look := renewal.NewView(secrets, s.ledger.All(), time.Now()), idleRenewalLook
+			view, look := renewal.NewView(secrets, s.ledger.All(), r.lead.notary.proven, time.Now()), idleRenewalLook
 			if view.Unfinished() {
 				look = renewalLook
 			}
@@ -359,7 +364,7 @@ func (r renewer) run() {
 			if err := s.secrets.expire(ctx); err != nil && ctx.Err() == nil {
 				s.cfg.Log.Warn("could not delete expired values of secrets; retrying", "err", err)
 			}
-			if err := s.secrets.takeBack(ctx, view); err != nil && ctx.Err() == nil {
+			if err := s.secrets.takeBack(ctx, r.lead, view); err != nil && ctx.Err() == nil {
 				s.cfg.Log.Warn("could not take back the value of a secret with which a guest has failed; retrying", "err", err)
 			}
 			for name := range view.Next(s.orderable) {
@@ -381,7 +386,7 @@ func (r renewer) run() {
 func (r renewer) renewAll(name string) {
 	s, ctx := r.server, r.lead.ctx
 	for ; ctx.Err() == nil; retry.Pause(ctx, firstLook) { // the changed record is on its way
-		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, ""), time.Now()).Next(s.orderable)[name]
+		i := s.secrets.view(r.lead, s.ledger.List(name, "")).Next(s.orderable)[name]
 		if i == nil || s.apps.hasStaged(i.GetSpec()) { // it is ahead of the stored values, or about to be undone
 			return
 		}

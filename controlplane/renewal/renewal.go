@@ -13,9 +13,10 @@ const (
 	// quietFor is how long no secret must have changed before a value is taken back. An import stores
 	// one value after the other, and a guest may work only with all of them.
 	quietFor = 2 * time.Second
-	// takeBackWithin is how long after a change somebody may still wait for its result. Nobody would
-	// notice if a value that has leaked returned later.
-	takeBackWithin = 15 * time.Minute
+	// TakeBackWithin is how long after a change a value can be taken back. Commands wait at least as
+	// long by default, since nobody would notice if a value that has leaked returned later. It lets a
+	// process stop and start again.
+	TakeBackWithin = 7 * time.Minute
 )
 
 // View holds the secrets of a cluster, and the instances that use any.
@@ -28,8 +29,9 @@ type View struct {
 	now     time.Time
 }
 
-// NewView returns the view of secrets by name, and of all records.
-func NewView(secrets map[string]*pb.Secret, records []*pb.Instance, now time.Time) *View {
+// NewView returns the view of secrets by name, and of all records. Only a proven record can make a
+// secret return to its earlier value.
+func NewView(secrets map[string]*pb.Secret, records []*pb.Instance, proven func(*pb.Instance) bool, now time.Time) *View {
 	v := &View{secrets: secrets, failed: map[string]*pb.Instance{}, refused: map[string]*pb.Secret{}, now: now}
 	for _, i := range records {
 		if !fact.Live(i.GetStatus()) || len(fact.SecretsOf(i.GetSpec())) == 0 {
@@ -38,19 +40,21 @@ func NewView(secrets map[string]*pb.Secret, records []*pb.Instance, now time.Tim
 		v.users = append(v.users, i)
 		if state := i.GetSecretState(); state.GetError() != "" && v.areCurrent(i, state.GetFailedVersions()) {
 			v.failed[i.GetSpec().GetName()] = i
-			v.refuse(state.GetVersions())
+			if proven(i) {
+				v.refuse(i)
+			}
 		}
 	}
 	return v
 }
 
 // refuse notes which secrets return to the versions with which a guest works. A value of a deploy
-// stays, because its release has succeeded.
-func (v *View) refuse(working map[string]string) {
-	for name, version := range working {
+// stays, because its release has succeeded. The names come from the spec, which the proof covers.
+func (v *View) refuse(i *pb.Instance) {
+	for _, name := range fact.SecretsOf(i.GetSpec()) {
 		s := v.secrets[name]
-		then := secrethistory.TakeBack(s, version)
-		if then != nil && secrethistory.ByHand(s) && v.now.Sub(s.GetChangedAt().AsTime()) < takeBackWithin {
+		then := secrethistory.TakeBack(s, i.GetSecretState().GetVersions()[name])
+		if then != nil && secrethistory.ByHand(s) && v.now.Sub(s.GetChangedAt().AsTime()) < TakeBackWithin {
 			v.refused[name] = then
 		}
 	}

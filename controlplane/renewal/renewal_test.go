@@ -2,6 +2,7 @@ package renewal
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,8 @@ func records(words string) (all []*pb.Instance) {
 	return all
 }
 
+func allProven(*pb.Instance) bool { return true }
+
 func TestInstancesTakeTurns(t *testing.T) {
 	for _, c := range []struct {
 		instances, next   string
@@ -52,7 +55,7 @@ func TestInstancesTakeTurns(t *testing.T) {
 		{"new failed-new old", "", 2, 0, "the new value is stored, but a guest failed with it: trap"},
 		{"failed-old old", "0", 2, 2, ""},
 	} {
-		v := NewView(map[string]*pb.Secret{"key": {Version: "new"}}, records(c.instances), time.Now())
+		v := NewView(map[string]*pb.Secret{"key": {Version: "new"}}, records(c.instances), allProven, time.Now())
 		next := v.Next(func(node string) bool { return node != "away" && node != "" })["web"].GetInstanceId()
 		if s := v.Statuses()["key"]; next != c.next || s.Outdated != c.outdated || s.Pending != c.pending || s.Error != c.err {
 			t.Errorf("%+v: next is %q, status %v", c, next, s)
@@ -68,22 +71,47 @@ func TestValueIsTakenBackWhileSomebodyWaitsForItsResult(t *testing.T) {
 		release          string
 		waits, takenBack bool
 	}{
-		{quietFor / 2, "", true, false}, {quietFor, "", true, true}, {takeBackWithin, "", false, false}, {quietFor, "7", false, false},
+		{quietFor / 2, "", true, false}, {quietFor, "", true, true}, {TakeBackWithin, "", false, false}, {quietFor, "7", false, false},
 	} {
 		secrets := map[string]*pb.Secret{"key": {
 			Version: "new", ChangedAt: timestamppb.New(changed), ReleaseId: c.release, Earlier: []*pb.Secret{{Version: working}},
 		}}
-		v := NewView(secrets, all, changed.Add(c.after))
+		v := NewView(secrets, all, allProven, changed.Add(c.after))
 		if v.Unfinished() != c.waits || (v.Statuses()["key"].Pending > 0) != c.waits || (len(v.TakenBack()) > 0) != c.takenBack {
 			t.Errorf("%+v: the status is %v, and taken back are %v", c, v.Statuses(), v.TakenBack())
 		}
 		if !c.takenBack {
 			continue
 		}
-		v = NewView(v.TakenBack(), all, changed.Add(c.after))
+		v = NewView(v.TakenBack(), all, allProven, changed.Add(c.after))
 		next, status := v.Next(func(string) bool { return true })["web"], v.Statuses()["key"]
 		if next.GetInstanceId() != "0" || status.Pending != 1 || !strings.Contains(status.Error, "taken back") {
 			t.Errorf("afterwards, next is %v, and the status is %v", next, status)
+		}
+	}
+}
+
+// A node could undo any secret with a forged record, and an instance that had missed a change
+// brought back the value before that change.
+func TestOnlyAProvenUserTakesBackOnlyTheLastChange(t *testing.T) {
+	changed := time.Unix(1000, 0)
+	secret := &pb.Secret{Version: "new", ChangedAt: timestamppb.New(changed), Earlier: []*pb.Secret{{Version: "2"}, {Version: "1"}}}
+	for _, c := range []struct {
+		name    string
+		proven  bool
+		working map[string]string
+		want    []string
+	}{
+		{"forged record", false, map[string]string{"key": "2"}, nil},
+		{"secret of another app", true, map[string]string{"key": "2", "other": "2"}, []string{"key"}},
+		{"missed change", true, map[string]string{"key": "1"}, nil},
+	} {
+		all := records("failed-new")
+		all[0].SecretState.Versions = c.working
+		proven := func(*pb.Instance) bool { return c.proven }
+		v := NewView(map[string]*pb.Secret{"key": secret, "other": secret}, all, proven, changed.Add(quietFor))
+		if got := slices.Sorted(maps.Keys(v.TakenBack())); !slices.Equal(got, c.want) {
+			t.Errorf("%s: taken back are %v, want %v", c.name, got, c.want)
 		}
 	}
 }

@@ -96,14 +96,15 @@ func Without(s *pb.Secret, undone func(releaseID string) bool) *pb.Secret {
 	return Current(all[0])
 }
 
-// TakeBack returns a secret as it was at an earlier version, or nil if that version isn't kept.
+// TakeBack returns a secret as it was before its last change, or nil unless it had this version
+// then. An older value may have been replaced because it has leaked.
 func TakeBack(s *pb.Secret, version string) *pb.Secret {
-	n := slices.IndexFunc(s.GetEarlier(), func(v *pb.Secret) bool { return v.GetVersion() == version })
-	if n < 0 {
+	earlier := s.GetEarlier()
+	if len(earlier) == 0 || earlier[0].GetVersion() != version {
 		return nil
 	}
-	then := Current(s.GetEarlier()[n])
-	then.Earlier = s.GetEarlier()[n+1:]
+	then := Current(earlier[0])
+	then.Earlier = earlier[1:]
 	return then
 }
 
