@@ -13,37 +13,72 @@ import (
 // caller must pass the guest's end to finish before it closes the disk. `exec` can finish a step,
 // too.
 func (d *disk) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (finish func(end) end, _ error) {
-	spec := d.of.rec.Load().GetSpec()
-	step, file, run := fact.StepName(spec), spec.GetUnlessExists(), d.tables(settingUp)
-	if d.volume == nil || file == "" && !spec.GetExec() {
-		return func(e end) end { return e }, nil
+	spec, asItIs := d.of.rec.Load().GetSpec(), func(e end) end { return e }
+	if d.volume == nil {
+		return asItIs, nil
 	}
-	unfinished, err := volume.IsUnfinished(ctx, run, step, file)
+	step, file := fact.StepName(spec), spec.GetUnlessExists()
+	setUps := volume.SetUps{Run: d.tables(settingUp), Writer: d.writer, Catalog: d.catalog, Path: d.Path}
+	if !restarted {
+		if err := d.meetSetUps(ctx, setUps); err != nil {
+			return nil, fmt.Errorf("look for unfinished release steps: %w", err)
+		}
+	}
+	if file == "" && !spec.GetExec() {
+		return asItIs, nil
+	}
+	unfinished, err := setUps.IsUnfinished(ctx, step, file)
+	begin := func(ctx context.Context) error {
+		unfinished = true
+		return setUps.Begin(ctx, step, file, spec.GetUpdateId())
+	}
 	switch {
-	case err != nil:
-		return nil, fmt.Errorf("look for an unfinished run of %s: %w", step, err)
-	case file == "", restarted:
+	case err != nil, restarted:
+	case file == "" && unfinished:
+		err = setUps.Resume(ctx, step)
 	case unfinished:
 		d.Explain("the step runs even if %s exists, because its last run did not succeed", file)
-	default:
-		p.UnlessExists, p.BeginSetUp = file, func(ctx context.Context) error {
-			unfinished = true
-			return d.writer.BeginSetUp(ctx, run, step, file)
-		}
+		err = begin(ctx)
+	case file != "":
+		p.UnlessExists, p.BeginSetUp = file, begin
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for an unfinished run of %s: %w", spec.GetName(), err)
 	}
 	return func(e end) end {
-		if !unfinished || e.failed() {
+		if !unfinished {
 			return e
 		}
-		err := d.flush()
-		if err == nil {
-			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), volume.StoreWithin) // ctx may end with the guest
-			defer cancel()
-			err = d.writer.FinishSetUp(ending, run, step)
+		return d.endSetUp(ctx, setUps, step, e)
+	}, nil
+}
+
+// meetSetUps records what a step that has lost its host has left, before this guest can change it.
+// A process that starts although a step of its own release has failed makes that step's file count.
+func (d *disk) meetSetUps(ctx context.Context, setUps volume.SetUps) error {
+	if spec := d.of.rec.Load().GetSpec(); !fact.PausesProcess(spec) {
+		if err := setUps.Keep(ctx, func(_, releaseID string) bool { return releaseID == spec.GetUpdateId() }); err != nil {
+			return err
 		}
-		if err != nil {
-			e.exited, e.why = false, clip(fmt.Sprintf("record that the set-up has succeeded: %s", err))
+	}
+	return setUps.Settle(ctx)
+}
+
+func (d *disk) endSetUp(ctx context.Context, setUps volume.SetUps, step string, e end) end {
+	err := d.flush()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), volume.StoreWithin) // ctx may end with the guest
+	defer cancel()
+	if e.failed() {
+		if err == nil {
+			_ = setUps.Settle(ctx) // the next guest on the volume tries again
 		}
 		return e
-	}, nil
+	}
+	if err == nil {
+		err = setUps.Finish(ctx, step)
+	}
+	if err != nil {
+		e.exited, e.why = false, clip(fmt.Sprintf("record that the set-up has succeeded: %s", err))
+	}
+	return e
 }

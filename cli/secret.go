@@ -235,8 +235,9 @@ func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.Secre
 			last, pending = time.Now(), status.GetPending()
 		case time.Since(last) > patience:
 			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
-				"the cluster goes on with that, and takes the value back if a guest fails with it within %.0f minutes of the change; "+
-				"check the result with `wasmatrix secret ls`", name, pending, status.GetInstances(), renewal.TakeBackWithin.Minutes())
+				"the cluster goes on with that, and takes the value back if a guest fails with it within %.0f minutes "+
+				"of the change; check the result with `wasmatrix secret ls`",
+				name, pending, status.GetInstances(), renewal.TakeBackWithin.Minutes())
 		}
 		progress.Show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
 		if !retry.Pause(ctx, secretLook) {

@@ -28,12 +28,14 @@ func PausesProcess(s *pb.InstanceSpec) bool {
 }
 
 // StepName returns the name under which a volume knows the runs of a step, also those of `exec`.
+// It is the same in a clone or a preview.
 func StepName(s *pb.InstanceSpec) string {
 	name := s.GetName()
 	if s.GetExec() {
 		name = strings.TrimSuffix(name, ".exec")
 	}
-	return fmt.Sprintf("%.59s", name) // as much as the name of an exec has
+	_, component, _ := strings.Cut(name, ".")
+	return fmt.Sprintf("%.27s", component) // as much as the name of an exec has in any app
 }
 
 // OwnVolume returns the path of a spec's volume, or "" if it has none or uses another one's.

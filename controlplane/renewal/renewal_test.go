@@ -71,7 +71,8 @@ func TestValueIsTakenBackWhileSomebodyWaitsForItsResult(t *testing.T) {
 		release          string
 		waits, takenBack bool
 	}{
-		{quietFor / 2, "", true, false}, {quietFor, "", true, true}, {TakeBackWithin, "", false, false}, {quietFor, "7", false, false},
+		{quietFor / 2, "", true, false}, {quietFor, "", true, true},
+		{TakeBackWithin, "", false, false}, {quietFor, "7", false, false},
 	} {
 		secrets := map[string]*pb.Secret{"key": {
 			Version: "new", ChangedAt: timestamppb.New(changed), ReleaseId: c.release, Earlier: []*pb.Secret{{Version: working}},
@@ -95,7 +96,8 @@ func TestValueIsTakenBackWhileSomebodyWaitsForItsResult(t *testing.T) {
 // brought back the value before that change.
 func TestOnlyAProvenUserTakesBackOnlyTheLastChange(t *testing.T) {
 	changed := time.Unix(1000, 0)
-	secret := &pb.Secret{Version: "new", ChangedAt: timestamppb.New(changed), Earlier: []*pb.Secret{{Version: "2"}, {Version: "1"}}}
+	earlier := []*pb.Secret{{Version: "2"}, {Version: "1"}}
+	secret := &pb.Secret{Version: "new", ChangedAt: timestamppb.New(changed), Earlier: earlier}
 	for _, c := range []struct {
 		name    string
 		proven  bool

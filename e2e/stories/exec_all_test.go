@@ -112,7 +112,7 @@ func TestAppDoesNotStayWithoutItsSetUp(t *testing.T) {
 		if (process.argv[2] == 'setup') {
 			const db = open();
 			db.exec('CREATE TABLE IF NOT EXISTS users (name)');
-			if (process.env.FATE == 'fails') process.exit(1);
+			if (process.env.FATE == 'fails' || require('fs').existsSync('/data/broken')) process.exit(1);
 			if (process.env.FATE == 'hangs') setInterval(() => {}, 1000); else db.exec("INSERT INTO users VALUES ('admin')");
 		} else require('http').createServer((q, r) => {
 			try { r.end('<' + open().prepare('SELECT count(*) n FROM users').get().n + '>') } catch { r.end('<none>') }
@@ -148,6 +148,16 @@ components:
 		p.types(`wasmatrix app restore shop --yes --to "before release `+release+`"`, 0, "")
 		serves(t, p.node, "/", "200 <1>")
 	}
+
+	// A set-up that had failed used to run again on the data that was written since.
+	p.types("wasmatrix sql --delete --yes shop && touch broken && wasmatrix volume put shop.web broken /data/broken", 0, "")
+	broken := time.Now().UTC().Format(time.RFC3339Nano)
+	p.types("wasmatrix app restart shop", 1, "failed")
+	p.types(`wasmatrix sql shop "INSERT INTO users VALUES ('a'), ('b')" && wasmatrix app restart shop`, 0, "skipped")
+	serves(t, p.node, "/", "200 <2>")
+	p.types("wasmatrix app restore shop --yes --to "+broken, 0, "") // the app starts without its set-up
+	p.types("wasmatrix app restart shop", 0, "skipped")
+	serves(t, p.node, "/", "200 <0>")
 }
 
 func TestUserCanFinishASetUpAndARestoreDoesNotNeedIt(t *testing.T) {

@@ -138,7 +138,7 @@ func IsSetUp(ctx context.Context, c Cluster, app string, step, owner *pb.Instanc
 	if err := d.mount(ctx, 0); err != nil {
 		return false, err
 	}
-	if unfinished, err := volume.IsUnfinished(ctx, d.tables(ctx), fact.StepName(step), file); unfinished || err != nil {
+	if unfinished, err := d.setUps(ctx).IsUnfinished(ctx, fact.StepName(step), file); unfinished || err != nil {
 		return false, err
 	}
 	if exists, err := d.root.Has(d.resolve(file)); exists || err != nil {
@@ -147,6 +147,10 @@ func IsSetUp(ctx context.Context, c Cluster, app string, step, owner *pb.Instanc
 	known := shipped{}
 	err := (&disk{cluster: c, spec: step}).describe(ctx, known, []string{file})
 	return known[file] != nil, err
+}
+
+func (d *disk) setUps(ctx context.Context) volume.SetUps {
+	return volume.SetUps{Run: d.tables(ctx), Writer: d.writer, Catalog: d.catalog, Path: d.spec.GetVolume()}
 }
 
 // tables returns a new connection to the volume's database.

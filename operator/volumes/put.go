@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,8 +62,8 @@ func Put(ctx context.Context, c Cluster, name, from, to string, databases Databa
 		if err := d.volume.Sync(ctx); err != nil {
 			return err
 		}
-		return d.writer.KeepFiles(ctx, d.tables(ctx), func(file string) bool {
-			return slices.ContainsFunc(items, func(it item) bool { return "/"+it.to == file && !it.IsDir() })
+		return d.setUps(ctx).Keep(ctx, func(file, _ string) bool {
+			return slices.ContainsFunc(items, func(it item) bool { return strings.HasPrefix("/"+it.to+"/", file+"/") })
 		})
 	})
 }

@@ -168,6 +168,21 @@ func TestChangesAreStoredWhenTheCommandReturns(t *testing.T) {
 	c.want(t, Remove(t.Context(), c, "shop", "note"), "<nil>")
 }
 
+func TestUnfinishedStepAcceptsADirectoryThatWasPut(t *testing.T) {
+	t.Parallel()
+	c := startShop(t, &stores{})
+	d, err := findDisk(t.Context(), c, "shop")
+	must(t, err)
+	must(t, d.alone(t.Context(), func(ctx context.Context) error { return d.setUps(ctx).Begin(ctx, "setup", "/data/conf", "1") }))
+	for _, name := range []string{"config", "conf/a"} {
+		must(t, c.put(t, ".", user{}, fstest.MapFS{name: {Data: []byte("text")}}))
+		unfinished, err := d.setUps(t.Context()).IsUnfinished(t.Context(), "setup", "")
+		if unfinished != (name == "config") || err != nil {
+			t.Errorf("after %s, the step is unfinished: %v, %v", name, unfinished, err)
+		}
+	}
+}
+
 func TestDatabaseIsReplacedOnlyWithConsentAndRemovedOnlyOnceDeleted(t *testing.T) {
 	t.Parallel()
 	s := &stores{}

@@ -38,6 +38,9 @@ const unreserved = "(reserved < unixepoch() OR reserved_by = ?1)"
 // Take ends the writes of all earlier writers. It creates the volume if there is none.
 func (w Writer) Take(ctx context.Context, run Run) error {
 	return run.within(ctx, "BEGIN IMMEDIATE;"+schema, func() error {
+		if err := w.inheritSetUps(ctx, run); err != nil {
+			return err
+		}
 		rows, err := run.rows(ctx, "UPDATE writer SET number = ?1, batch = 0, open = 1 WHERE "+unreserved+" RETURNING 1", int(w))
 		if err == nil && len(rows) == 0 {
 			return ErrReserved
