@@ -210,13 +210,14 @@ func TestChangesOfAClusterThatBeganWithAFastClockAreKept(t *testing.T) {
 // For as long as the clock had been ahead, restores offered no undo, and few changes never expired.
 func TestHistoryThatBeganInTheFutureReachesBackAndIsSealed(t *testing.T) {
 	r := newReplica(t)
-	r.Close()
-	r.Log = Open(r.cfg, 0, time.Now().AddDate(1, 0, 0))
+	r.skew = 365 * 24 * time.Hour
 	r.commit(1)
-	if since := r.Reach().Since(db); since.After(at(1)) {
+	r.skew = 0
+	r.commit(1)
+	if since := r.Reach().Since(db); since.After(at(2)) {
 		t.Errorf("it reaches back to %s", since)
 	}
-	if r.Tidy(at(1).Add(2 * sealAfter)); len(r.files()) != 1 {
+	if r.Tidy(at(2).Add(2 * sealAfter)); len(r.files()) != 1 {
 		t.Errorf("it has the files %v", r.files())
 	}
 }
