@@ -62,7 +62,7 @@ func awaitStep(t *testing.T, n *rig.Node) {
 func deployDuring(t *testing.T, n *rig.Node, file string, fault func()) (r rig.Result) {
 	t.Helper()
 	var deploy sync.WaitGroup
-	deploy.Go(func() { r = n.CLI("deploy", "-o", "table", "--timeout", "60s", file) })
+	deploy.Go(func() { r = n.CLI("deploy", "--no-trial", "-o", "table", "--timeout", "60s", file) })
 	awaitStep(t, n)
 	fault()
 	deploy.Wait()

@@ -91,6 +91,8 @@ func TestOwnSQLiteOutlastsKillsRestoresAndPreviews(t *testing.T) {
 			w := startWriter(t, []*rig.Node{n}, storeItem)
 			w.waitForMore(t, "the first run")
 			had, then := w.acknowledged(), time.Now()
+			next := itemsApp(t, "    env: {PRAGMAS: '"+pragmas+"', V: 2}\n    http-check: /wasi/check\n")
+			saysAll(t, n, []string{"deploy", "--timeout", "2m", "--plan", "--trial", next}, "trial of web: started")
 			for range 2 {
 				w.waitForMore(t, "a later run")
 				n.Kill()

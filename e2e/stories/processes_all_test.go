@@ -223,6 +223,8 @@ func (s *processStory) isReplaced() {
 	serves(t, s.node, "/publish?v=news", "200 1") // the new version has got the poll
 	must(t, contains(<-polled, "200 news"))
 	s.answers("/", "", "200 2")
+	s.types("V=broken wasmatrix deploy", 1, "this version is broken … failed its trial")
+	s.answers("/files/stopped", "", "200 1")
 	s.types("V=broken "+deployUntried, 1, "this version is broken")
 	s.answers("/files/stopped", "", "200 2")
 	s.answers("/drivers", "before.db", natively)
