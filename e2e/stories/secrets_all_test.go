@@ -123,6 +123,7 @@ func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
 	p.types(deployUntried+" --set KEY=brief", 1, "release 2 of shop failed, and was undone")
 	p.types("wasmatrix secret set shop.KEY slow", 1, "taken back … exit code 1")
 	p.types("wasmatrix secret set shop.KEY broken", 1, "taken back … status 500")
+	p.types("wasmatrix events", 0, "taken_back")
 	p.node.Kill()
 	p.node.Restart()
 	serves(t, p.node, "/", "200 <one>")
