@@ -47,6 +47,7 @@ func TestTrialKeepsToItsBounds(t *testing.T) {
 }
 
 func trialReachesNothing(t *testing.T, leader, _ *site) {
+	t.Helper()
 	ctx, o := t.Context(), leader.trial(t, "mail")
 	production, g := newAppGuest(t, "mail", leader), newAppGuest(t, "mail", o)
 	if dialect, err := g.CheckDatabase(ctx, "pg", ""); err != nil || dialect != capability.Postgres {
@@ -95,6 +96,7 @@ func trialReachesNothing(t *testing.T, leader, _ *site) {
 }
 
 func trialLosesItsView(t *testing.T, leader, _ *site) {
+	t.Helper()
 	production := newAppGuest(t, "busy", leader)
 	production.must(t, 0, "CREATE TABLE t AS SELECT printf('%.8000000c', '-') AS v")
 	o := leader.trial(t, "busy")
@@ -107,6 +109,7 @@ func trialLosesItsView(t *testing.T, leader, _ *site) {
 }
 
 func trialLosesABlob(t *testing.T, leader, follower *site) {
+	t.Helper()
 	ctx, o, volume := t.Context(), follower.trial(t, "files"), capability.VolumeOf("files")
 	production, blobs := newAppGuest(t, "files", leader).Blobs("blob"), newAppGuest(t, "files", o).Blobs("blob")
 	for _, key := range []string{"a", "b"} {
@@ -121,6 +124,7 @@ func trialLosesABlob(t *testing.T, leader, follower *site) {
 }
 
 func trialFillsTheDisk(t *testing.T, _, follower *site) {
+	t.Helper()
 	follower.cfg.Spools.Room = func(int64) error { return errors.New("it is full") }
 	defer func() { follower.cfg.Spools.Room = nil }()
 	for _, fill := range []func(*appGuest) error{
@@ -142,6 +146,7 @@ func trialFillsTheDisk(t *testing.T, _, follower *site) {
 }
 
 func trialLacksMemory(t *testing.T, leader, follower *site) {
+	t.Helper()
 	memory, group := ram.New(64<<20), follower.cfg.Databases
 	open := func() (*overlay.Overlay, *appGuest) {
 		o, err := overlay.Open(t.Context(), overlay.Config{
@@ -180,6 +185,7 @@ func trialLacksMemory(t *testing.T, leader, follower *site) {
 }
 
 func trialRunsAllStatements(t *testing.T, _, follower *site) {
+	t.Helper()
 	follower.cfg.VolumeRoom = func() (forRows, forBlobs int64) { return 7, 8 }
 	o := follower.trial(t, "all")
 	g := newAppGuest(t, "all", o)
@@ -214,6 +220,7 @@ func trialRunsAllStatements(t *testing.T, _, follower *site) {
 }
 
 func trialHasSessionsAtOnce(t *testing.T, _, follower *site) {
+	t.Helper()
 	o := follower.trial(t, "crowd")
 	first := newAppGuest(t, "crowd", o)
 	first.must(t, 0, "CREATE TABLE t AS SELECT 0 AS n")
@@ -246,18 +253,20 @@ func trialHasSessionsAtOnce(t *testing.T, _, follower *site) {
 }
 
 func trialConforms(t *testing.T, leader, _ *site) {
+	t.Helper()
 	blobtest.Run(t, newAppGuest(t, "suite", leader.trial(t, "suite")).Blobs("blob"))
 	var mu sync.Mutex // guards overlays
 	overlays := map[string]*overlay.Overlay{}
-	kvtest.Run(t, func(sub *testing.T, providerID string) capability.KV {
+	kvtest.Run(t, func(t *testing.T, providerID string) capability.KV {
+		t.Helper()
 		mu.Lock()
 		defer mu.Unlock()
 		if overlays[providerID] == nil {
-			overlays[providerID] = leader.trial(sub, "suite")
+			overlays[providerID] = leader.trial(t, "suite")
 		}
 		call := capability.Call{Caller: &capability.Caller{Name: "suite"}, Grant: &pb.Grant{CapabilityId: "kv", ProviderType: "kv"}}
 		keys, err := capability.Find[capability.KV](overlays[providerID], call)
-		wantStatus(sub, err, capability.OK)
+		wantStatus(t, err, capability.OK)
 		return keys
 	})
 }

@@ -175,7 +175,7 @@ func (g *appGuest) contents() (all []string) {
 	}
 	for _, key := range drawnKeys {
 		e, err := g.Get(g.ctx, "kv", "", key)
-		all = append(all, fmt.Sprint(e.Value, statusIn(err)), g.blob(key, 0))
+		all = append(all, fmt.Sprint(string(e.Value), statusIn(err)), g.blob(key, 0))
 	}
 	return all
 }
@@ -232,7 +232,7 @@ func drawKeyCall(t *rapid.T, key string) drawnCall {
 			return fmt.Sprint(sum, err), err == nil
 		case 3:
 			e, err := g.Get(g.ctx, "kv", "", key)
-			return fmt.Sprint(e.Value, e.Revision == before, e.Expires.IsZero(), err), false
+			return fmt.Sprint(string(e.Value), e.Revision == before, e.Expires.IsZero(), err), false
 		}
 		keys, more, err := g.List(g.ctx, "kv", "", prefix, key[:min(len(value), len(key))], number+1)
 		return fmt.Sprint(keys, more, err), false
