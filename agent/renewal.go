@@ -25,24 +25,24 @@ const (
 // errRenewal ends the run of a command that gets new secrets.
 var errRenewal = errors.New("a secret has changed")
 
-// trial is an attempt to run guests with new secrets.
-type trial struct {
+// secretsTrial is an attempt to run guests with new secrets.
+type secretsTrial struct {
 	before, next *environment
 	answered     bool        // the guests answer a request for their route, so the new ones must, too
 	failure      chan string // gets why they failed, or ""; it has room for that
 }
 
 // isAlike reports whether no variable changes, as when a failed change is taken back.
-func (t *trial) isAlike() bool { return maps.Equal(t.before.variables, t.next.variables) }
+func (t *secretsTrial) isAlike() bool { return maps.Equal(t.before.variables, t.next.variables) }
 
 // secretsRun is a run of a command or a process that has secrets.
 type secretsRun struct {
 	interrupt context.CancelCauseFunc
-	trial     *trial // may be nil
+	trial     *secretsTrial // may be nil
 }
 
 // offer begins a trial.
-func (i *instance) offer(t *trial) {
+func (i *instance) offer(t *secretsTrial) {
 	s, spec := i.secrets, i.rec.Load().GetSpec()
 	alike := t.isAlike()
 	if fact.ServesHTTP(spec) && !spec.GetProcess() && !alike {
@@ -120,7 +120,7 @@ func (s *secrets) begin() {
 }
 
 // onTrial returns the trial that the current run decides, or nil.
-func (s *secrets) onTrial() *trial {
+func (s *secrets) onTrial() *secretsTrial {
 	if s == nil {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (s *secrets) onTrial() *trial {
 }
 
 // decideLocked ends the trial of a run. It reports false if there is none, or if it has ended.
-func (s *secrets) decideLocked(t *trial, failure string) bool {
+func (s *secrets) decideLocked(t *secretsTrial, failure string) bool {
 	if t == nil || s.trial != t {
 		return false
 	}
@@ -165,7 +165,7 @@ func (i *instance) backOff(d time.Duration) bool {
 // renewUntilStopped replaces the guests that serve HTTP requests whenever their secrets change. It
 // returns when the instance was stopped, and all requests have finished.
 func (hs *handlers) renewUntilStopped(i *instance) {
-	var offered chan *trial
+	var offered chan *secretsTrial
 	if i.secrets != nil {
 		offered = i.secrets.offered
 	}
@@ -194,7 +194,7 @@ func (hs *handlers) renewUntilStopped(i *instance) {
 // replaceGuests sends further requests to guests with another environment, if those pass the checks
 // of an update. They get a pool of their own: the memory of the old ones may contain the old
 // values.
-func (hs *handlers) replaceGuests(i *instance, old *requests, t *trial) error {
+func (hs *handlers) replaceGuests(i *instance, old *requests, t *secretsTrial) error {
 	r, err := hs.openRequests(i, old.module, t.next.variables)
 	if err != nil {
 		return err

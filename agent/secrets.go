@@ -32,14 +32,14 @@ type secrets struct {
 	now   atomic.Pointer[environment]    // for the next guest; nil until it is fetched
 	state atomic.Pointer[pb.SecretState] // for the record
 
-	turn    chan struct{} // has a token during a renewal
-	offered chan *trial   // to the supervisor of an instance that serves HTTP requests
-	renewed chan struct{} // has a token if a command needn't wait for its restart
+	turn    chan struct{}      // has a token during a renewal
+	offered chan *secretsTrial // to the supervisor of an instance that serves HTTP requests
+	renewed chan struct{}      // has a token if a command needn't wait for its restart
 
-	mu      sync.Mutex  // guards the fields below, which are for commands and processes
-	run     *secretsRun // nil between two runs
-	trial   *trial      // of the current or next run; may be nil
-	failing bool        // the values have failed outside of a trial, and no run has worked since
+	mu      sync.Mutex    // guards the fields below, which are for commands and processes
+	run     *secretsRun   // nil between two runs
+	trial   *secretsTrial // of the current or next run; may be nil
+	failing bool          // the values have failed outside of a trial, and no run has worked since
 }
 
 // environment is all variables of a guest. It never changes.
@@ -54,7 +54,7 @@ func newSecrets(spec *pb.InstanceSpec) *secrets {
 	if len(fact.SecretsOf(spec)) == 0 {
 		return nil
 	}
-	return &secrets{turn: make(chan struct{}, 1), offered: make(chan *trial), renewed: make(chan struct{}, 1)}
+	return &secrets{turn: make(chan struct{}, 1), offered: make(chan *secretsTrial), renewed: make(chan struct{}, 1)}
 }
 
 // env returns the variables of the instance's next guest.
@@ -163,7 +163,7 @@ func (a *Agent) renew(ctx context.Context, i *instance) error {
 	if err != nil || maps.Equal(next.versions, fact.TriedSecrets(s.state.Load())) {
 		return err
 	}
-	t := &trial{before: s.now.Load(), next: next, failure: make(chan string, 1)}
+	t := &secretsTrial{before: s.now.Load(), next: next, failure: make(chan string, 1)}
 	if r := i.requests.Load(); r != nil && i.rec.Load().GetSpec().GetHttpCheck() == "" && !t.isAlike() {
 		t.answered = a.handlers.tryRoute(i.ctx, i, r) == nil
 	}
@@ -176,7 +176,7 @@ func (a *Agent) renew(ctx context.Context, i *instance) error {
 	return nil
 }
 
-func (a *Agent) recordTrial(i *instance, t *trial, failure string) {
+func (a *Agent) recordTrial(i *instance, t *secretsTrial, failure string) {
 	state, event := &pb.SecretState{Versions: t.next.versions}, a.self.event(eventRenewed, i.rec.Load(), nil)
 	if failure != "" {
 		state = &pb.SecretState{Versions: t.before.versions, FailedVersions: t.next.versions, Error: failure}

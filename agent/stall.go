@@ -34,7 +34,7 @@ const (
 // mayGiveUpEarly reports whether a start that has stalled should fail before its time is over.
 // Nothing would be gained without an older version or older secrets, and settings that have served
 // before are what the cluster goes back to.
-func (p *process) mayGiveUpEarly(first bool, secrets *trial) bool {
+func (p *process) mayGiveUpEarly(first bool, secrets *secretsTrial) bool {
 	spec := p.rec.Load().GetSpec()
 	replaces := first && !p.resumes && len(spec.GetReplaces()) > 0 && !spec.GetHasServed()
 	return (replaces || secrets != nil) && !fact.HasStartTimeout(spec)
