@@ -78,7 +78,7 @@ func wantAllExitsToFail(t *testing.T, s *Session, withheld error) {
 	}{
 		{s, `Get Exists Set Delete Increment List Run SendJob SendJobIn SendJobInTransaction Publish Ask Answer Subscribe
 			Request RequestOfProcess Lookup Resolve Records`,
-			`Activity Blobs Caller ChargeTo CheckBlobs CheckBucket CheckDatabase CheckTCP Close Connect Detach Disconnect Dropped
+			`Activity App Blobs Caller ChargeTo CheckBlobs CheckBucket CheckDatabase CheckTCP Close Connect Detach Disconnect Dropped
 			EndSubscription Follow GrantOf JobStatement LastSubscription Link MayCall MayDial ReachOf Receive Refuse SetGrants
 			SkipSubscriptions Unsubscribe Uses WatchMessages
 			ClaimJobs ReportJobs`}, // only the node calls these two
