@@ -23,6 +23,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/sqlshell"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
+	"github.com/wasmatrix/wasmatrix/operator/volumes"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -253,6 +254,9 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 	case file.Doubt != "": // --yes may have been meant for the old data only
 		c.IO.Note("%s", file.Doubt)
 	}
+	if err := keepData(ctx, c, name); err != nil {
+		return err
+	}
 	if old == nil {
 		return reportDatabase(c, c.IO.Out, size, "created database %s from %s", name, path)
 	}
@@ -288,7 +292,16 @@ func importTable(ctx context.Context, c *client.Client) error {
 	if err := sqlshell.Import(ctx, c, file, size, csvfile.Options{Decimal: decimal, Encoding: encoding}); err != nil {
 		return fmt.Errorf("import %s: %w", nameOfInput(args[2]), err)
 	}
-	return nil
+	return keepData(ctx, c, args[0])
+}
+
+// keepData protects what a command has put into a database from an interrupted set-up.
+func keepData(ctx context.Context, c *client.Client, name string) error {
+	cluster, err := clusterOfVolumes(c)
+	if err != nil || c.String("provider") != capability.TypeSQL {
+		return err
+	}
+	return volumes.KeepData(ctx, cluster, name)
 }
 
 // nameOfInput returns how messages name the argument FILE.

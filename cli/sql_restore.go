@@ -58,6 +58,9 @@ func restoreDatabase(ctx context.Context, c *client.Client) error {
 		defer c.IO.Note("this can't be undone: the history could not keep what database %s had before", r.target)
 	}
 	defer noteUndo(c, r.target, resp.GetUndoAt())
+	if err := keepData(ctx, c, r.target); err != nil {
+		return err
+	}
 	if c.IO.JSON {
 		result := restored{Info: restore.Info{ProviderID: r.provider, Name: r.target, SizeBytes: resp.GetSizeBytes()}, At: r.at.UTC()}
 		if resp.GetUndoAt() != nil {

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -158,6 +159,47 @@ components:
 	p.types("wasmatrix app restore shop --yes --to "+broken, 0, "") // the app starts without its set-up
 	p.types("wasmatrix app restart shop", 0, "skipped")
 	serves(t, p.node, "/", "200 <0>")
+}
+
+// The next deploy took the user's rows for what the step had left, and set the database up again.
+func TestDataThatFollowsALostSetUpIsKept(t *testing.T) {
+	p := newProject(t)
+	const component = "{module: main.js, process: true, volume: /data, capability: {sql: [sql:read, sql:write]}"
+	p.has("package.json", "{}", "users.csv", "name\nann\n", "main.js", `
+		const db = new (require('node:sqlite').DatabaseSync)('/data/shop.db');
+		if (process.argv[2] == 'setup') {
+			db.exec('DROP TABLE IF EXISTS users; CREATE TABLE users (name)');
+			console.log('created');
+		}
+		if (process.env.FATE != 'ends') setInterval(() => {}, 1000)`,
+		"wasmatrix.yaml", `app: $APP
+components:
+  main: `+component+`}
+  setup: `+component+`, release-step: true, args: [setup], unless-exists: /data/shop.db, env: {FATE: $F}}`)
+	fill := map[string]string{
+		"loaded": "--load --yes loaded mine.db", "imported": "--import imported users users.csv",
+		"restored": "--restore --yes --to 0s --as restored mine",
+	}
+	p.types("wasmatrix sql --import mine users users.csv && wasmatrix sql --dump mine mine.db", 0, "")
+	var deploys []*exec.Cmd
+	for app := range fill {
+		deploys = append(deploys, p.command("F=hangs APP="+app+" wasmatrix deploy"))
+		must(t, deploys[len(deploys)-1].Start())
+		rig.Wait(t, "the step to create its table", time.Minute, func() error {
+			return contains(p.node.CLI("logs", app+".setup").Stdout, "created")
+		})
+	}
+	p.node.Kill()
+	p.node.Restart()
+	for _, deploy := range deploys {
+		if deploy.Wait() == nil {
+			t.Fatal("a deploy whose step was killed has succeeded")
+		}
+	}
+	for app, flags := range fill {
+		p.types("wasmatrix sql "+flags+" && F=ends APP="+app+" wasmatrix deploy", 0, "skipped")
+		p.types("wasmatrix sql "+app+" 'SELECT * FROM users'", 0, "ann")
+	}
 }
 
 func TestUserCanFinishASetUpAndARestoreDoesNotNeedIt(t *testing.T) {

@@ -129,30 +129,6 @@ func OwnFile(ctx context.Context, c Cluster, app string) (string, error) {
 	return "", nil
 }
 
-// IsSetUp reports whether a step with unless-exists would be skipped. owner is the process whose
-// volume it uses.
-func IsSetUp(ctx context.Context, c Cluster, app string, step, owner *pb.InstanceSpec) (bool, error) {
-	ctx, hangUp := context.WithCancel(ctx)
-	defer hangUp()
-	d, file := &disk{cluster: c, spec: owner, app: app}, step.GetUnlessExists()
-	if err := d.mount(ctx, 0); err != nil {
-		return false, err
-	}
-	if unfinished, err := d.setUps(ctx).IsUnfinished(ctx, fact.StepName(step), file); unfinished || err != nil {
-		return false, err
-	}
-	if exists, err := d.root.Has(d.resolve(file)); exists || err != nil {
-		return exists, err
-	}
-	known := shipped{}
-	err := (&disk{cluster: c, spec: step}).describe(ctx, known, []string{file})
-	return known[file] != nil, err
-}
-
-func (d *disk) setUps(ctx context.Context) volume.SetUps {
-	return volume.SetUps{Run: d.tables(ctx), Writer: d.writer, Catalog: d.catalog, Path: d.spec.GetVolume()}
-}
-
 // tables returns a new connection to the volume's database.
 func (d *disk) tables(ctx context.Context) volume.Run {
 	return restore.Connect(ctx, d.cluster.data(), capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))

@@ -92,6 +92,16 @@ func (s SetUps) Keep(ctx context.Context, isKept func(file, releaseID string) bo
 	return err
 }
 
+// KeepUnsettled makes the steps accept their files whose remains nobody has recorded, because they
+// have lost their hosts. It needs no writer: a record that is missing can only skip a step.
+func (s SetUps) KeepUnsettled(ctx context.Context) error {
+	if rows, err := s.find(ctx, "step", "stamp = ''"); len(rows) == 0 {
+		return err
+	}
+	_, err := s.Run.rows(ctx, "DELETE FROM setups WHERE stamp = ''")
+	return err
+}
+
 // listFile sums up the names at and below ?2, and the journals of a program's own SQLite. It leaves
 // out a link at ?2, because a change of the target would go unnoticed.
 const listFile = `WITH RECURSIVE tree (path, file) AS (SELECT rtrim(?1, '/'), ?3 UNION ALL
