@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,13 +14,14 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
+	"github.com/wasmatrix/wasmatrix/capability/overlay"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// If the node only rejected the order, the leader would send the instance to the next one.
-func TestInstanceEndsIfItMovesToANodeThatItHasCrashedTwice(t *testing.T) {
-	s, dir := spec(newHost(t, "n0", nil, nil).push(actor(t)), "forever"), t.TempDir()
-	s.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}
+// crashedTwice returns the log of a node that the guest of a spec has crashed twice.
+func crashedTwice(t *testing.T, s *pb.InstanceSpec) crashlog.Log {
+	t.Helper()
+	dir := t.TempDir()
 	report := fmt.Appendf(nil, "goroutine 1 [running] {guest: %q}:\n", guestOf(&pb.Instance{Spec: s}))
 	var crashes crashlog.Log
 	for _, ago := range []time.Duration{time.Hour, time.Minute} {
@@ -32,7 +34,14 @@ func TestInstanceEndsIfItMovesToANodeThatItHasCrashedTwice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h, id := newHost(t, "n1", nil, func(c *Config) { c.Crashes = crashes }), newID()
+	return crashes
+}
+
+// If the node only rejected the order, the leader would send the instance to the next one.
+func TestInstanceEndsIfItMovesToANodeThatItHasCrashedTwice(t *testing.T) {
+	s := spec(newHost(t, "n0", nil, nil).push(actor(t)), "forever")
+	s.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}
+	h, id := newHost(t, "n1", nil, func(c *Config) { c.Crashes = crashedTwice(t, s) }), newID()
 	h.push(actor(t))
 	resp, err := h.client.StartInstance(t.Context(), &pb.NodeAgentServiceStartInstanceRequest{
 		Fence: fence, Spec: s, Orders: []*pb.StartOrder{{InstanceId: id, Generation: 2, MovedFrom: &pb.Instance{}}},
@@ -42,5 +51,29 @@ func TestInstanceEndsIfItMovesToANodeThatItHasCrashedTwice(t *testing.T) {
 	}
 	if rec := h.waitFor(id, crashed); !strings.Contains(rec.GetLastError(), "has crashed this node 2 times") {
 		t.Errorf("it ended with %q", rec.GetLastError())
+	}
+}
+
+func TestGuestThatHasCrashedANodeTwiceFailsItsTrialThere(t *testing.T) {
+	s := spec(newHost(t, "n0", nil, nil).push(actor(t)), "forever")
+	h := newHost(t, "n1", nil, func(c *Config) {
+		c.Crashes = crashedTwice(t, s)
+		c.Trials.Overlay = func(ctx context.Context, app, dir string, _ bool) (*overlay.Overlay, error) {
+			return overlay.Open(ctx, overlay.Config{App: app, Dir: dir})
+		}
+	})
+	h.push(actor(t))
+	trial, err := h.trials.RunTrial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	order := &pb.TrialOrder{Fence: fence, Runs: []*pb.TrialRun{{Component: "web", Next: &pb.TrialVersion{Spec: s}}}}
+	err = errors.Join(trial.Send(&pb.RunTrialRequest{Order: order}), trial.CloseSend())
+	var resp *pb.RunTrialResponse
+	for err == nil && resp.GetResult() == nil {
+		resp, err = trial.Recv()
+	}
+	if !strings.Contains(resp.GetResult().GetFailure().GetMessage(), "has crashed this node 2 times") {
+		t.Errorf("the trial has ended with %v, %v", resp, err)
 	}
 }

@@ -55,6 +55,7 @@ type host struct {
 	addr    string
 	client  pb.NodeAgentServiceClient
 	modules pb.ModuleServiceClient
+	trials  pb.NodeTrialServiceClient
 }
 
 // newHost starts an agent. Without voters it reports to nobody.
@@ -115,7 +116,7 @@ func newHost(t testing.TB, name string, voters VoterFinder, change func(*Config)
 	})
 	return &host{
 		Agent: a, t: t, ctx: t.Context(), dir: dir, addr: l.Addr().String(),
-		client: pb.NewNodeAgentServiceClient(conn), modules: pb.NewModuleServiceClient(conn),
+		client: pb.NewNodeAgentServiceClient(conn), modules: pb.NewModuleServiceClient(conn), trials: pb.NewNodeTrialServiceClient(conn),
 	}
 }
 

@@ -175,6 +175,7 @@ func TestAppHasOnlyComponentsThatAUserMayWrite(t *testing.T) {
 		{all{of("a.b", 1, "")}, "at both ends"},
 		{all{of("web", 1, ""), of("web", 1, "")}, "the same name"},
 		{many(1, 1, "attempts: 1"), "needs --queue"},
+		{many(1, 2, withVolume), "would have 2 copies"},
 		{many(1, 1, replacing), "only the leader sets replaces"},
 		{many(1, 1, `app: "blog"`), "only the leader sets replaces"},
 		{many(1, 1, neverAgain+`exec: true acts_for: "shop.web"`), "only the leader sets exec"},

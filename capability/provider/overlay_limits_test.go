@@ -55,6 +55,7 @@ func trialReachesNothing(t *testing.T, leader, _ *site) {
 	}
 	wantStatus(t, errorOf(g.Request(ctx, "http", &capability.HTTPRequest{URL: "https://other.example.invalid"})),
 		capability.PermissionDenied)
+	wantStatus(t, errorOf(g.Request(ctx, "http", &capability.HTTPRequest{URL: "/path"})), capability.InvalidRequest)
 	if addrs, err := g.Resolve(ctx, "localhost"); err != nil || !addrs[0].IsLoopback() {
 		t.Errorf("localhost has the addresses %v: %v", addrs, err)
 	}

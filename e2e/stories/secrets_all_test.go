@@ -113,10 +113,10 @@ func TestSecretOfSpinDoesNotReturnToItsDefault(t *testing.T) {
 // A value with which a server crashed used to stay stored, so the next restart took the app down.
 func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
 	p := newProject(t)
-	p.has("package.json", "{}", "a.js", `const { USER, KEY } = process.env, slow = KEY == 'slow';
+	p.has("package.json", "{}", "a.js", `const { USER, KEY } = process.env, slow = KEY == 'slow', delay = {slow: 1500, late: 4000}[KEY];
 		if (KEY == 'other' && USER != 'other') throw 0;
 		const answer = (q, r) => r.writeHead(KEY == 'broken' ? 500 : 200).end('<' + KEY + '>');
-		setTimeout(() => { if (slow) throw 0; require('http').createServer(answer).listen(3000) }, slow ? 1500 : 0);
+		setTimeout(() => { if (slow) throw 0; require('http').createServer(answer).listen(3000) }, delay);
 		if (KEY == 'brief') setTimeout(() => { throw 0 }, 300);`,
 		"wasmatrix.yaml", "app: shop\ncomponents: {web: {module: a.js, process: true, http: /, app-secrets: [KEY, USER]}}")
 	p.types("wasmatrix deploy --set KEY=one --set USER=one", 0, "Release 1")
@@ -129,4 +129,6 @@ func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
 	serves(t, p.node, "/", "200 <one>")
 	p.types(`printf 'shop.KEY=other\nshop.USER=other\n' | wasmatrix secret import -`, 0, "shop.KEY … 1/1 +-")
 	serves(t, p.node, "/", "200 <other>")
+	p.types("wasmatrix secret set --timeout 2s shop.KEY late", 1, "is stored, but 1 of 1 instances don't have it yet")
+	serves(t, p.node, "/", "200 <late>")
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // outsideService returns the address of a server, and how many connections it has had.
@@ -154,6 +155,48 @@ func TestTrialGivesWayToRunningApps(t *testing.T) {
 	p.types("MIB=301 wasmatrix deploy --plan --trial", 0, "component web couldn't be tried: the node has no memory")
 	stop()
 	p.types("MIB=301 wasmatrix deploy", 0, "Release 2")
+}
+
+func TestTrialsThatCannotRunAreRefused(t *testing.T) {
+	t.Parallel()
+	p := project{t, product.Form(t, 1, "--label", "zone=north").Any(), t.TempDir()}
+	p.has("step.js", "if (process.env.V == 'hangs') setInterval(() => {}, 1000)", "sql/1.sql", "CREATE TABLE a (v);",
+		"api.js", "export default { fetch: (_, env) => new Response('', {status: env.V == 'sick' ? 500 : 200}) }",
+		"wasmatrix.yaml", `
+app: shop
+migrations: sql
+components:
+  prepare: {module: step.js, process: true, release-step: true, env: V=$V}
+  api: {module: api.js, http: /, http-check: /up, env: V=$V, constraint: "zone=${ON:-north}"}`)
+	p.types("V=1 wasmatrix deploy --trial", 2, "--trial needs --plan")
+	p.types("V=1 wasmatrix deploy", 0, "Release 1")
+	p.has("sql/2.sql", "CREATE TABLE b (v);")
+	p.types("V=2 ON=south wasmatrix deploy", 1, "shop.api does not fit")
+	p.types("V=sick wasmatrix deploy", 1, "failed its trial … status 500")
+	p.types("wasmatrix sql shop 'SELECT * FROM b'", 1, "no such table")
+
+	conn, err := p.node.Connect()
+	must(t, err)
+	defer conn.Close()
+	restart, err := pb.NewTrialServiceClient(conn).TryRelease(t.Context())
+	must(t, err)
+	must(t, restart.Send(&pb.TryReleaseRequest{Release: &pb.StartReleaseRequest{App: "shop"}}))
+	_, err = restart.Recv()
+	must(t, contains(fmt.Sprint(err), "only a deploy has a trial"))
+
+	const oneTooMany = 5
+	ended := make(chan string, oneTooMany)
+	for range oneTooMany {
+		go func() {
+			out, _ := p.command("V=hangs wasmatrix deploy --plan --trial").CombinedOutput() // it says what has failed
+			ended <- string(out)
+		}()
+	}
+	must(t, contains(<-ended, "has 4 trials already"))
+	p.types("wasmatrix app cancel shop", 0, "")
+	for range oneTooMany - 1 {
+		must(t, contains(<-ended, "canceled it"))
+	}
 }
 
 // The actions of testdata/shop. Visitors only take those that can be repeated.

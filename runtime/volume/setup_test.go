@@ -40,6 +40,9 @@ func TestUnfinishedSetUpCountsOnlyWhileItsFileIsAsItWasLeft(t *testing.T) {
 			r.command("shop", "CREATE TABLE users AS SELECT 'a' AS name")
 
 			process, _ := start()
+			if s.Finish(t.Context(), "setup") == nil {
+				t.Error("a step that has lost the volume has finished its set-up")
+			}
 			c.meanwhile(process)
 			_, s = start()
 			if got, err := s.IsUnfinished(t.Context(), "setup", c.file); got != c.unfinished || err != nil {

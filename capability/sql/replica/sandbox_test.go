@@ -132,3 +132,53 @@ func TestSandboxRollsBackAnIdleWriterThatIsInTheWay(t *testing.T) {
 		t.Errorf("the idle writer got %q", got)
 	}
 }
+
+// Each step names one of two connections. A real connection is the judge of the answers.
+func TestSandboxRefusesWhatAConnectionRefuses(t *testing.T) {
+	t.Parallel()
+	type step struct {
+		conn int
+		capability.Statement
+	}
+	on := func(conn int, text string, args ...any) step { return step{conn, statement(text, args...)} }
+	reading := func(s step) step { s.ReadOnly = true; return s }
+	const load, write, quota = capability.LoadFile, "INSERT INTO t VALUES ('new')", 1 << 20
+	file := sqliteFile(t, "CREATE TABLE t AS SELECT 'loaded' AS v")
+	send := func(conn int) step { return on(conn, load, 0, file) }
+	finish := func(conn int) step { return on(conn, load, len(file), nil) }
+	n := founded(t, 1).leader()
+	for name, steps := range map[string][]step{
+		"reader-writes":    {reading(on(0, write)), reading(send(0))},
+		"outdated":         {on(0, "BEGIN; SELECT v FROM t"), on(1, write), on(0, write), on(0, "ROLLBACK")},
+		"outdated-beside":  {on(0, "BEGIN; SELECT v FROM t"), on(1, write), on(1, "BEGIN IMMEDIATE"), on(0, write), on(1, "COMMIT")},
+		"quota":            {on(0, "INSERT INTO t VALUES (zeroblob(?))", 2*quota), on(0, load, 0, make([]byte, 2*quota))},
+		"load":             {send(0), finish(0)},
+		"load-order":       {finish(0), send(0), on(0, load, 1, file), on(0, load, 0)},
+		"load-in-begin":    {on(0, "BEGIN"), send(0), on(0, "ROLLBACK")},
+		"load-after-write": {send(0), on(1, write), finish(0)},
+		"load-after-load":  {send(0), send(1), finish(1), finish(0)},
+		"replaced":         {on(0, "CREATE TEMP TABLE own(v)"), send(1), finish(1), on(0, "SELECT v FROM t"), on(0, "SELECT * FROM own")},
+	} {
+		production := [2]*guest{n.connect(t, name), n.connect(t, name)}
+		production[0].do("CREATE TABLE t AS SELECT 'old' AS v")
+		s, err := n.sandbox(t, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		trial := [2]*SandboxConn{s.Connect("sql", name), s.Connect("sql", name)}
+		limits := Limits{Quota: quota, Patience: patience}
+		for at, step := range append(steps, on(1, "SELECT v FROM t")) {
+			want, _, wantErr := production[step.conn].Run(t.Context(), newCall(), step.Statement, limits)
+			got, err := trial[step.conn].Run(t.Context(), step.Statement, limits)
+			if textOf(got) != textOf(want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+				t.Errorf("%s, step %d: got %q, %v; want %q, %v", name, at, textOf(got), err, textOf(want), wantErr)
+			}
+		}
+		trial[0].Close()
+		trial[1].Close()
+		s.Close()
+		if got := inSandbox(t, s, name, limits)("SELECT v FROM t"); got != errSandboxClosed.Error() {
+			t.Errorf("a closed sandbox answers %q", got)
+		}
+	}
+}
