@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -180,5 +181,30 @@ func TestSandboxRefusesWhatAConnectionRefuses(t *testing.T) {
 		if got := inSandbox(t, s, name, limits)("SELECT v FROM t"); got != errSandboxClosed.Error() {
 			t.Errorf("a closed sandbox answers %q", got)
 		}
+	}
+}
+
+func TestSandboxRefusesAWriteWhoseReadWasOutdatedWhileItWaited(t *testing.T) {
+	t.Parallel()
+	s, err := founded(t, 1).leader().sandbox(t, "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, second := inSandbox(t, s, "shop", sandboxLimits), s.Connect("sql", "shop")
+	defer second.Close()
+	first("CREATE TABLE t AS SELECT 0 AS n; BEGIN; UPDATE t SET n = n + 1")
+	if _, err := second.Run(t.Context(), statement("BEGIN; SELECT n FROM t"), sandboxLimits); err != nil {
+		t.Fatal(err)
+	}
+	waiting := &second.db.urgent
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		_, err = second.Run(t.Context(), capability.Statement{Text: "UPDATE t SET n = n + 1", Urgent: true}, sandboxLimits)
+	})
+	waitFor(t, "the second update to wait", func() bool { return waiting.Load() > 0 })
+	first("COMMIT")
+	writer.Wait()
+	if !errors.Is(err, errOutdated) {
+		t.Errorf("the second update has returned %v", err)
 	}
 }
