@@ -55,7 +55,7 @@ var sentences = map[string]string{ //nolint:gosec // it names tokens and secrets
 	"backup.lost":              "lost the restore points of the backup| from {from}| to {to}",
 	"backup.moved":             "moved the backup| from {from}| to {to}",
 	"blobs.moving":             "began to move the contents of blobs| to {to}",
-	"secret.set":               "got a new value",
+	"secret.set":               "got a new value| (the earlier one was restored: {taken_back})",
 	"secret.removed":           "was removed",
 	"data.damaged":             "found damage| in {part}| of the {group}|: {reason}",
 	"data.healed":              "repaired damage| in {part}| of the {group}|: {reason}",
