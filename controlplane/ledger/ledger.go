@@ -50,6 +50,7 @@ func (g *Ledger) entry(id string) *entry {
 
 // file stores an entry after a change.
 func (g *Ledger) file(e *entry) {
+	g.promoteDuplicates(e)
 	if now := e.counts(); now != e.filed {
 		if e.filed != nil {
 			g.index.Remove(e.id, e.filed.GetNodeId())

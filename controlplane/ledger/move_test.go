@@ -115,3 +115,21 @@ func TestRefusedMoveReservesNothing(t *testing.T) {
 		t.Errorf("n2 has %v: %v", g.OnNode("n2"), err)
 	}
 }
+
+// The copy on n2 was stopped as a duplicate of an earlier generation. When n1 was lost, a late
+// report of n2 then replaced the orphan, and the next report left nothing.
+func TestFailedSecondMoveReturnsToTheFirstOne(t *testing.T) {
+	g := New("me")
+	term := g.Lead()
+	first := instance("i", "n2", 2, 1, startingStatus)
+	g.Heard(instance("i", "n1", 1, 2, running), first)
+	second, err := term.Move("i", "n2", onNode("n3"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Heard(instance("i", "n3", 3, 1, startingStatus))
+	term.Refused(second, &pb.StartFailure{RefusedGeneration: 3})
+	if _, duplicates, _ := g.Duplicates(); g.Get("i") != first || g.Shown("i").GetNodeId() != "n1" || duplicates > 0 {
+		t.Errorf("%v counts, %v is shown, and there are %d duplicates", g.Get("i"), g.Shown("i"), duplicates)
+	}
+}

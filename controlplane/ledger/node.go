@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -224,6 +225,17 @@ func (g *Ledger) comeBack(e *entry) bool {
 		e.record, e.hidden = i, nil
 	}
 	return true
+}
+
+// promoteDuplicates treats duplicates that win over the record as their nodes' next reports would.
+// That happens when an earlier record has come back. If the leader stopped such a duplicate, a late
+// report could make it count, and the instance would vanish with it.
+func (g *Ledger) promoteDuplicates(e *entry) {
+	for _, i := range slices.Clone(e.duplicates) {
+		if fact.Live(e.record.GetStatus()) && isReal(i) && !g.taken(i) && fact.Merge(e.record, i) == i {
+			e.merge(i)
+		}
+	}
 }
 
 // JournalHeard records the version of a node's journal. It reports whether the node has returned

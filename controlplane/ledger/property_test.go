@@ -423,6 +423,11 @@ func (w *world) check(after string) {
 			u := usage[i.GetNodeId()]
 			usage[i.GetNodeId()] = fact.Usage{Instances: u.Instances + 1, Memory: u.Memory + i.GetSpec().GetMemoryLimitBytes()}
 		}
+		for _, other := range e.duplicates {
+			if fact.Live(e.record.GetStatus()) && isReal(other) && !w.g.taken(other) && fact.Merge(e.record, other) == other {
+				w.t.Fatalf("after %s, the duplicate %v wins over the record %v", after, other, e.record)
+			}
+		}
 		on := map[string]bool{e.record.GetNodeId(): e.record != nil}
 		for _, other := range append(slices.Clone(e.duplicates), e.hidden) {
 			if other != nil && on[other.GetNodeId()] {
