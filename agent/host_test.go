@@ -116,7 +116,8 @@ func newHost(t testing.TB, name string, voters VoterFinder, change func(*Config)
 	})
 	return &host{
 		Agent: a, t: t, ctx: t.Context(), dir: dir, addr: l.Addr().String(),
-		client: pb.NewNodeAgentServiceClient(conn), modules: pb.NewModuleServiceClient(conn), trials: pb.NewNodeTrialServiceClient(conn),
+		client: pb.NewNodeAgentServiceClient(conn), modules: pb.NewModuleServiceClient(conn),
+		trials: pb.NewNodeTrialServiceClient(conn),
 	}
 }
 

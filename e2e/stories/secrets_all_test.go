@@ -113,7 +113,8 @@ func TestSecretOfSpinDoesNotReturnToItsDefault(t *testing.T) {
 // A value with which a server crashed used to stay stored, so the next restart took the app down.
 func TestSecretWithWhichAServerFailsIsTakenBack(t *testing.T) {
 	p := newProject(t)
-	p.has("package.json", "{}", "a.js", `const { USER, KEY } = process.env, slow = KEY == 'slow', delay = {slow: 1500, late: 4000}[KEY];
+	p.has("package.json", "{}", "a.js", `const { USER, KEY } = process.env, slow = KEY == 'slow';
+		const delay = {slow: 1500, late: 4000}[KEY];
 		if (KEY == 'other' && USER != 'other') throw 0;
 		const answer = (q, r) => r.writeHead(KEY == 'broken' ? 500 : 200).end('<' + KEY + '>');
 		setTimeout(() => { if (slow) throw 0; require('http').createServer(answer).listen(3000) }, delay);

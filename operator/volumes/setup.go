@@ -31,7 +31,7 @@ func IsSetUp(ctx context.Context, c Cluster, app string, step, owner *pb.Instanc
 	return known[file] != nil, err
 }
 
-// KeepData prevents that an unfinished step repeats its set-up on a database that a user has filled.
+// KeepData keeps an unfinished step from repeating its set-up on a database that a user has filled.
 // A step notices that by itself, unless it has lost its host and no guest has started since.
 func KeepData(ctx context.Context, c Cluster, database string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)

@@ -158,7 +158,7 @@ func TestSandboxRefusesWhatAConnectionRefuses(t *testing.T) {
 		"load-in-begin":    {on(0, "BEGIN"), send(0), on(0, "ROLLBACK")},
 		"load-after-write": {send(0), on(1, write), finish(0)},
 		"load-after-load":  {send(0), send(1), finish(1), finish(0)},
-		"replaced":         {on(0, "CREATE TEMP TABLE own(v)"), send(1), finish(1), on(0, "SELECT v FROM t"), on(0, "SELECT * FROM own")},
+		"replaced":         {on(0, "CREATE TEMP TABLE u(v)"), send(1), finish(1), on(0, "SELECT v FROM t"), on(0, "SELECT v FROM u")},
 	} {
 		production := [2]*guest{n.connect(t, name), n.connect(t, name)}
 		production[0].do("CREATE TABLE t AS SELECT 'old' AS v")
