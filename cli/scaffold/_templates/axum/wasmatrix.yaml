@@ -12,7 +12,7 @@ components:
     watch: [src, .cargo, Cargo.toml, Cargo.lock]
     process: true # main runs once, and its server gets all requests
     http: /api # the component answers this path and those below it
-    http-check: /api/notes # a new version must answer this, or the old one returns
+    http-check: /api/notes # a new version must answer this, or the old one stays
     volume: /data # the cluster replicates this directory, with the database and the uploads
     files: ["migrations:/migrations"]
 

@@ -15,6 +15,7 @@ components:
     database: /app.db # this SQLite file is the app's database
     args: [-migrate=false] # the cluster applies the migrations
     http: /api # the component answers this path and those below it
+    http-check: /api/notes # a new version must answer this, or the old one stays
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write]
 

@@ -11,6 +11,7 @@ components:
   api:
     module: src/index.ts # dev and deploy bundle it with all that it imports
     http: /api # the component answers this path and those below it
+    http-check: /api/notes # a new version must answer this, or the old one stays
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write] # env.DB

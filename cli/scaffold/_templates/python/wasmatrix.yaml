@@ -17,6 +17,7 @@ components:
       pip install --quiet --disable-pip-version-check -r requirements.txt
       componentize-py --quiet -d host/world.wit -w app componentize main -o app.wasm
     http: /api # the component answers this path and those below it
+    http-check: /api/notes # a new version must answer this, or the old one stays
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write]

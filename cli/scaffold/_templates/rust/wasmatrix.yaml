@@ -14,6 +14,7 @@ components:
     build: cargo build --release --target wasm32-wasip2 --target-dir target
     watch: [src, wit, Cargo.toml, Cargo.lock]
     http: /api # the component answers this path and those below it
+    http-check: /api/notes # a new version must answer this, or the old one stays
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write]
