@@ -50,7 +50,7 @@ func (s *supervisor) answerRequests() end {
 		return s.notBegun(err)
 	}
 	if s.isStarting() {
-		if err := s.agent.handlers.checkNew(s.instance, r); err != nil {
+		if err := s.agent.handlers.checkNew(s.ctx, s.instance, r, nil); err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response
 			return end{err: err, why: clip(err.Error())}
 		}
@@ -68,15 +68,15 @@ func (s *supervisor) answerRequests() end {
 	return end{began: true}
 }
 
-// checkNew returns an error unless an instance that is starting may get requests.
-func (hs *handlers) checkNew(i *instance, r *requests) error {
+// checkNew returns an error unless an instance that is starting may get requests. pause may be nil.
+func (hs *handlers) checkNew(ctx context.Context, i *instance, r *requests, pause checkPause) error {
 	if !i.relocated {
 		if err := hs.tryServer(i, r); err != nil {
 			return err
 		}
 	}
 	tryFirst := i.rec.Load().GetSpec().GetTryFirst() && !i.relocated
-	return hs.check(i.ctx, i, r, tryFirst, time.Now(), i.startTimeout(checkWithin), nil)
+	return hs.check(ctx, i, r, tryFirst, time.Now(), i.startTimeout(checkWithin), pause)
 }
 
 // openRequests prepares an instance for requests. The caller must finish them.

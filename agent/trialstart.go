@@ -202,7 +202,7 @@ func (g *guests) startOnTrial(i *instance, module *wasm.Module, tryRoute bool) (
 			return trialStart{failure: errors.New(i.notBegun(err).why)}
 		}
 		defer g.handlers.finishRequests(r, 0)
-		if s.failure = g.handlers.checkNew(i, r); s.failure == nil {
+		if s.failure = g.handlers.checkOnTrial(i, r); s.failure == nil {
 			started(r)
 		}
 		return s
@@ -224,4 +224,27 @@ func (g *guests) startOnTrial(i *instance, module *wasm.Module, tryRoute bool) (
 		s.took = time.Since(began)
 	}
 	return s
+}
+
+// checkOnTrial checks a handler. As with a process, a new version that keeps failing its check
+// doesn't get the rest of its time.
+func (hs *handlers) checkOnTrial(i *instance, r *requests) error {
+	spec := i.rec.Load().GetSpec()
+	if len(spec.GetReplaces()) == 0 || fact.HasStartTimeout(spec) {
+		return hs.checkNew(i.ctx, i, r, nil)
+	}
+	ctx, giveUp := context.WithCancelCause(i.ctx)
+	defer giveUp(nil)
+	var failing time.Duration
+	return hs.checkNew(ctx, i, r, func(status int, failure error) {
+		failing += checkEvery
+		switch answered := status != 0 || rpc.CodeOf(failure) == rpc.Internal; {
+		case !answered || asksForPatience(status):
+			failing = 0
+		case failing > failWithin:
+			giveUp(fmt.Errorf("GET %s (--http-check) has failed for %s: %w; if the start needs longer, set --start-timeout",
+				spec.GetHttpCheck(), failWithin, failure))
+		}
+		retry.Pause(ctx, checkEvery)
+	})
 }

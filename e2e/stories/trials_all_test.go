@@ -161,18 +161,25 @@ func TestTrialsThatCannotRunAreRefused(t *testing.T) {
 	t.Parallel()
 	p := project{t, product.Form(t, 1, "--label", "zone=north").Any(), t.TempDir()}
 	p.has("step.js", "if (process.env.V == 'hangs') setInterval(() => {}, 1000)", "sql/1.sql", "CREATE TABLE a (v);",
-		"api.js", "export default { fetch: (_, env) => new Response('', {status: env.V == 'sick' ? 500 : 200}) }",
+		"api.js", `export default { async fetch(_, env) {
+			if (env.V != 'waking') return new Response('', {status: env.V == 'sick' ? 500 : 200})
+			const checks = await env.DB.prepare('INSERT INTO a VALUES (1) RETURNING rowid AS n').first('n')
+			return new Response('', {status: checks < 14 ? 503 : 200})
+		} }`,
 		"wasmatrix.yaml", `
 app: shop
 migrations: sql
 components:
   prepare: {module: step.js, process: true, release-step: true, env: V=$V}
-  api: {module: api.js, http: /, http-check: /up, env: V=$V, constraint: "zone=${ON:-north}"}`)
+  api:
+    {module: api.js, http: /, http-check: /up, env: V=$V, constraint: "zone=${ON:-north}",
+     capability: {sql: [sql:read, sql:write]}}`)
 	p.types("V=1 wasmatrix deploy --trial", 2, "--trial needs --plan")
 	p.types("V=1 wasmatrix deploy", 0, "Release 1")
 	p.has("sql/2.sql", "CREATE TABLE b (v);")
 	p.types("V=2 ON=south wasmatrix deploy", 1, "shop.api does not fit")
-	p.types("V=sick wasmatrix deploy", 1, "failed its trial … status 500")
+	p.types("V=sick wasmatrix deploy", 1, "failed its trial … has failed for 5s: status 500")
+	p.types("V=waking wasmatrix deploy --plan --trial", 0, "trial of api: started")
 	p.types("wasmatrix sql shop 'SELECT * FROM b'", 1, "no such table")
 
 	conn, err := p.node.Connect()
