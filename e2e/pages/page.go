@@ -41,6 +41,11 @@ func (c Command) Check(output string) error {
 	return nil
 }
 
+// Fails reports whether the page shows that the command prints an error.
+func (c Command) Fails() bool {
+	return slices.ContainsFunc(c.step.output, func(line string) bool { return strings.HasPrefix(line, "error: ") })
+}
+
 // Follow gives each command of a page to run, and checks the output. Each function in before runs
 // once, before the first command that begins with its key, which is "SECTION: COMMAND".
 func Follow(path string, before map[string]func(), run func(Command) (output string)) error {

@@ -120,8 +120,12 @@ func (r *reader) types(c pages.Command) (output string) {
 	if c.Prompt != "" {
 		home = "/home/" + c.Prompt
 	}
+	script := r.ours.Replace(c.Text)
+	if c.Fails() {
+		script = "code=0; " + script + " || code=$?; [ $code = 1 ]"
+	}
 	run := func() error {
-		out, err := r.w.laptop.try("HOME=" + home + "; cd; . ./shell\n" + r.ours.Replace(c.Text) +
+		out, err := r.w.laptop.try("HOME=" + home + "; cd; . ./shell\n" + script +
 			"\n" + `[ $? = 0 ]; { export -p; echo "before='$before'; cd '$PWD'"; } >~/shell`)
 		output = strings.ReplaceAll(out, "example.test", "example.com")
 		return cmp.Or(err, c.Check(output))
