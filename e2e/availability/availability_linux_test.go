@@ -144,11 +144,17 @@ func (r *row) verify() {
 	}
 }
 
-// watchUntil asks each node for /readyz once a second.
+// watchUntil asks each node for /readyz once a second. It logs pauses of the test's own process,
+// because they stop all simulated disks and links, which no cluster can hide.
 func (r *row) watchUntil(end time.Time) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
+	last := time.Now()
 	for tick := time.Tick(time.Second); time.Now().Before(end); <-tick {
+		if late := time.Since(last) - time.Second; late > time.Second {
+			r.t.Logf("the test itself has stood still for %.0f s, until %s", late.Seconds(), time.Now().Format(time.TimeOnly))
+		}
+		last = time.Now()
 		for _, n := range r.Nodes() {
 			probes.Go(func() {
 				probe := request(r.t.Context(), n, http.MethodGet, n.PlainHTTP()+"/readyz", slowest)
