@@ -42,7 +42,8 @@ type Peer struct {
 	Nearest time.Duration
 	// Probes have ended, or used up the patience. A node that is watched gets one in each tick.
 	Probes []Probe
-	// Answered is set if any probe was answered, however late, or the node has returned in gossip.
+	// Answered is set if any probe was answered or has connected late, or the node has returned in
+	// gossip.
 	Answered bool
 	// Suspects is set if the scoring node is this node's [Links.Suspect].
 	Suspects bool

@@ -17,8 +17,13 @@ import (
 // The pings of gossip and the routine probes cost nothing extra, but are too rare for a score. So a
 // slow one only raises a doubt, and the node then gets a timed probe in each tick.
 
-// doubtFor is how long a doubt lasts.
-const doubtFor = 3 * time.Second
+const (
+	// doubtFor is how long a doubt lasts.
+	doubtFor = 3 * time.Second
+	// connectWithin is how long a timed probe may take to connect. With longer round trips, gossip
+	// takes a node for dead.
+	connectWithin = 8 * time.Second
+)
 
 // timings holds the times of the links to other nodes, by node id.
 type timings struct {
@@ -60,7 +65,9 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 // Time sends one probe, and returns when it has ended. [Watch.Timed] has its result earlier if it
 // is late. A port that refuses the connection gives no result: its node has stopped or restarts.
 func (w *Watch) Time(ctx context.Context, dial Dial, nodeID, addr string) {
-	ctx, cancel := context.WithTimeout(ctx, portPatience)
+	dialing, cancel := context.WithTimeout(ctx, connectWithin)
+	defer cancel()
+	ctx, cancel = context.WithTimeout(ctx, portPatience)
 	defer cancel()
 	began, connected := time.Now(), make(chan time.Duration, 1)
 	record := func() {
@@ -73,7 +80,7 @@ func (w *Watch) Time(ctx context.Context, dial Dial, nodeID, addr string) {
 		w.timings.edit(nodeID, func(p *health.Peer) { p.Probes = append(p.Probes, probe) })
 	}
 	overdue := time.AfterFunc(health.Patience, record)
-	conn, err := dial(ctx, "tcp", addr)
+	conn, err := dial(dialing, "tcp", addr)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		overdue.Stop()
 	}
@@ -84,6 +91,9 @@ func (w *Watch) Time(ctx context.Context, dial Dial, nodeID, addr string) {
 	took := time.Since(began)
 	connected <- took
 	w.timings.measured(nodeID, took)
+	if took >= health.Patience { // a pause can't explain that, so the link must not count as silent
+		w.timings.edit(nodeID, func(p *health.Peer) { p.Answered = true })
+	}
 	_, _ = conn.Write(make([]byte, routineSize)) // if the port has closed the connection, so much the faster
 	for !getsClosed(conn) {
 	}

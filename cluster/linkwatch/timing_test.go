@@ -28,6 +28,7 @@ func TestProbeIsTimedOnceAndAtTheLatestAfterThePatience(t *testing.T) {
 		"a slow node":   {ms, 2 * time.Second, nil, "[{1ms 1s}] false", "[] true"},
 		"a frozen node": {ms, time.Hour, nil, "[{1ms 1s}] false", "[] false"},
 		"a slow link":   {2 * time.Second, ms, nil, "[{1s 1s}] false", "[] true"},
+		"a long delay":  {5 * time.Second, 5 * time.Second, nil, "[{1s 1s}] false", "[] true"},
 		"a cut link":    {time.Hour, 0, nil, "[{1s 1s}] false", "[] false"},
 		"no route":      {0, 0, syscall.EHOSTUNREACH, "[{1s 1s}] false", "[] false"},
 		"a closed port": {0, 0, syscall.ECONNREFUSED, "[] false", "[] false"},
