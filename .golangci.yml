@@ -143,7 +143,7 @@ linters:
         text: G305|G703
         linters: [gosec]
       # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
-      - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
+      - path: ^builder/gobuild/guest/(mattn|modernc|ncruces)/
         linters: [gochecknoinits, revive, staticcheck]
       # Logs and histories are stored in the format S2, so its successor would be a new data format.
       - text: 'SA1019: github.com/klauspost/compress/s2\.'

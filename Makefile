@@ -172,7 +172,7 @@ check-packages:
 	$(GOLANGCI) run --build-tags '$(TAGS),all' $(CHANGED)
 	$(if $(filter ./proto%,$(CHANGED)),$(LINT_PROTO))
 	$(if $(filter ./runtime/js%,$(CHANGED)),scripts/lint-js.sh)
-	$(if $(filter ./cli/scaffold ./examples% ./bench,$(CHANGED)),scripts/lint-templates.sh)
+	$(if $(filter ./builder/scaffold ./examples% ./bench,$(CHANGED)),scripts/lint-templates.sh)
 	$(TESTS_PLAIN) $(if $(filter ./e2e%,$(CHANGED)),-count=1) $(CHANGED)
 
 # `make mutate MUTATE_FLAGS=-help` lists the flags.
@@ -256,7 +256,7 @@ NOT_NIGHTLY = $(if $(SHORT),&& !nightly)
 RACED = !norace && !pure $(if $(SHORT),&& core)
 
 # These take the longest, so they run first.
-SLOWEST := ./runtime ./cluster ./capability/sql/replica ./runtime/js ./runtime/volume ./runtime/meter ./web ./internal/guest
+SLOWEST := ./runtime ./cluster ./store/sql/replica ./runtime/js ./runtime/volume ./runtime/meter ./web ./internal/guest
 
 # RACE=1 adds the race detector, which needs a C compiler. The first time, it compiles six minutes longer.
 RACE ?=
@@ -348,7 +348,7 @@ test-large: setup ## test large guests, and components in JavaScript, Python and
 	$(call pick,large && !storm,./...) WASMATRIX_TEST_LARGE=1 $(TESTS_PLAIN) -count=1 -v -p 1 -timeout 1h $$tests
 
 test-s3: setup ## test backups and blobs with a real server for S3; needs weed, of SeaweedFS
-	scripts/with-seaweedfs.sh env $(TESTS_PLAIN) -count=1 ./operator/backup/... ./capability/blob/s3
+	scripts/with-seaweedfs.sh env $(TESTS_PLAIN) -count=1 ./backup/... ./store/blob/s3
 	$(call pick,s3,./e2e) scripts/with-seaweedfs.sh $(NICE) $(TESTS_PLAIN) -count=1 $$tests
 
 DEBIAN ?= $(HOME)/.cache/wasmatrix-debian
@@ -412,7 +412,7 @@ undo: setup ## compare random deploys, restores and backups with a model; UNDO_S
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(call pick,schedules,./e2e/sim) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
-	$(call pick,schedules,./capability/kv/lease) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED)
+	$(call pick,schedules,./store/kv/lease) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v $$tests -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED)
 	$(MAKE) sim-data
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases

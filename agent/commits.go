@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // earlyCommits is a [sqlreplica.EarlyCommits].

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
-	"github.com/wasmatrix/wasmatrix/capability/overlay"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/overlay"
 )
 
 // crashedTwice returns the log of a node that the guest of a spec has crashed twice.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/budget"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // exchange is an HTTP request that a guest is answering, and its response.

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/budget"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // handlers answers the HTTP requests of all instances. Their guests share the node's memory.

@@ -11,13 +11,13 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/agent/static"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/overlay"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/overlay"
 )
 
 var (

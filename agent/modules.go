@@ -11,10 +11,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/share"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // maxPushes is the number of modules that one sender may push at the same time. Each may take

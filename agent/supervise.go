@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // supervisor takes one instance through its life. Only its own goroutine uses it.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
+	"github.com/wasmatrix/wasmatrix/store/blob/memory"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // The leader may answer the request by giving the volume to another writer.

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/agent/budget"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/overlay"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/overlay"
 )
 
 const (

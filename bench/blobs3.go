@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/store/blob"
 )
 
 // seaweedURL returns a new place in the server of scripts/with-seaweedfs.sh. Without that server,

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cli/gobuild"
+	"github.com/wasmatrix/wasmatrix/builder/gobuild"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )

@@ -13,11 +13,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/builder/scaffold"
+	"github.com/wasmatrix/wasmatrix/builder/toolchain"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/scaffold"
-	"github.com/wasmatrix/wasmatrix/cli/toolchain"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 

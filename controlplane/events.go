@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // keepEvents is how many events a voter keeps; the oldest are dropped first.

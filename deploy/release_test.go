@@ -117,7 +117,7 @@ func TestInstallScriptDownloadsAndVerifies(t *testing.T) {
 func TestShellScriptsAreClean(t *testing.T) {
 	shellcheck := program(t, "shellcheck")
 	scripts := []string{"../scripts/install.sh", "../scripts/lint-templates.sh", "../e2e/testdata/systemd.sh",
-		"../cli/scaffold/_templates/static/test.sh", "../cli/scaffold/_templates/pocketbase/test.sh", "../.ci/run"}
+		"../builder/scaffold/_templates/static/test.sh", "../builder/scaffold/_templates/pocketbase/test.sh", "../.ci/run"}
 	for _, file := range files(t) {
 		if filepath.Ext(file) == ".sh" {
 			scripts = append(scripts, file)

@@ -12,12 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
+	"github.com/wasmatrix/wasmatrix/store/blob"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 // blobsAs returns a client that calls voters with the certificate of a node.

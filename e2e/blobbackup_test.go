@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 func blobKeys(n *rig.Node) (keys []string) {

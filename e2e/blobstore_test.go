@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 func blobFile(t *testing.T, content []byte) string {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 )
 
 func TestBootstrapWithContentsInS3ReadsThemFromTheBackupAlsoAfterARestart(t *testing.T) {

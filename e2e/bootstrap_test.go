@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 )
 
 // deployWithPage deploys an app with a static page at /APP, and further components.

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	storage "github.com/wasmatrix/wasmatrix/backup/store"
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	storage "github.com/wasmatrix/wasmatrix/operator/backup/store"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 // ruin overwrites and then deletes all objects in a directory.

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
 // useStorage gives the nodes and commands of a cluster the variables for a server.

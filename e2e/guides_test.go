@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/pages"
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
 //test:large

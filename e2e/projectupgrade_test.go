@@ -15,10 +15,10 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/knot"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 // releasedWithProjects is version 0.5, which added projects, previews, DNS records and contents in

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cli/scaffold"
+	"github.com/wasmatrix/wasmatrix/builder/scaffold"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/browser"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 func TestPreviewsNeitherEndUndoNorEscapeAnErasure(t *testing.T) {

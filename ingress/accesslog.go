@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // maxUnwritten limits the bytes of an access log that wait to be written. Further lines are

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // Config configures a [Log].

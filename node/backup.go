@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
-	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/backup"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
-	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	blobreplica "github.com/wasmatrix/wasmatrix/store/blob/replica"
+	"github.com/wasmatrix/wasmatrix/store/kv/replica"
 )
 
 // openBackups creates what writes the continuous backup while this node leads.

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
-	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/provider"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	blobreplica "github.com/wasmatrix/wasmatrix/store/blob/replica"
 )
 
 // openBlobs creates the engine of the replicated blobs.

@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 

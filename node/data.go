@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // dataService returns the service through which people reach keys and databases.

@@ -7,10 +7,6 @@ import (
 	"slices"
 	"time"
 
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
-	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	"github.com/wasmatrix/wasmatrix/capability/sql/history"
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -18,6 +14,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	blobreplica "github.com/wasmatrix/wasmatrix/store/blob/replica"
+	"github.com/wasmatrix/wasmatrix/store/kv/replica"
+	"github.com/wasmatrix/wasmatrix/store/sql/history"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // eraseAgain is how often erasures are repeated, for changes that have arrived late.

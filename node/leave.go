@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent"
-	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/store/kv/replica"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 	"github.com/wasmatrix/wasmatrix/web"
 )
 

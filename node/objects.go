@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"slices"
 
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // objectCluster implements [objects.Cluster].

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent"
-	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/store/kv/replica"
+	sqlreplica "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // emptyTimeout limits the check whether the cluster is empty.

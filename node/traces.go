@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/tracing/otlp"
+	"github.com/wasmatrix/wasmatrix/logging/tracing/otlp"
 )
 
 // tracesTimeout limits how long a node that stops waits for the collector to accept the last spans.

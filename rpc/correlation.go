@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // incomingCorrelation returns the caller's correlation id if it is valid, or a new one.

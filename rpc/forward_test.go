@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // countingTrials answers with the number of requests that it has read. It stops at one for a plan.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // latencyBuckets range from a call over loopback (0.2 ms) to the client's default timeout (10 s).

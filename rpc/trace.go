@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // Every call carries the trace of its context (W3C Trace Context). Servers pass the trace on even

@@ -12,8 +12,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // recorded returns a tracer, and a function that returns the spans that have ended as "KIND NAME <

@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // maxCGIHead limits the headers that a guest prints. fieldCost is added to the length of each.

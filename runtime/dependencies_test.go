@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 func mathPart(t *testing.T, name string) []byte {

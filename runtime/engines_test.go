@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobmemory "github.com/wasmatrix/wasmatrix/capability/blob/memory"
-	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
-	"github.com/wasmatrix/wasmatrix/capability/tcp"
+	httpclient "github.com/wasmatrix/wasmatrix/provider/http"
+	"github.com/wasmatrix/wasmatrix/provider/tcp"
+	blobmemory "github.com/wasmatrix/wasmatrix/store/blob/memory"
 )
 
 // engines implements the capability providers in a simple but real way: keys in a map, messages

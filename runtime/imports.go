@@ -11,11 +11,11 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // ABIVersion is the version of the functions that module wasmatrix provides to guests. New

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // blobArg is a capability, a bucket and a key.

@@ -8,8 +8,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 func TestRustUsesBlobs(t *testing.T) {

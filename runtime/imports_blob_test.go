@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 const allBlobs = "blob=blob:read,blob:write,blob:delete"

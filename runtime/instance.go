@@ -14,7 +14,6 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
@@ -24,6 +23,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // ErrOutOfFuel means that a module's start section used up all fuel before the guest could run.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // shop is a component of a Spin app with these variables.

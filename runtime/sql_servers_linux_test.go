@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/external"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	"github.com/wasmatrix/wasmatrix/internal/sqlserver"
+	"github.com/wasmatrix/wasmatrix/store/sql/external"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // serverOf returns a provider for a real server.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqlite"
 )
 
 // RunSQL implements [native.Guest].

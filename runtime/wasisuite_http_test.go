@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
+	httpclient "github.com/wasmatrix/wasmatrix/provider/http"
 )
 
 // suiteServer is a server that a test of the official suite sends requests to.

@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // statuses maps error codes to HTTP status codes.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // policy is the content security policy: scripts, styles, connections and forms of this node only,

@@ -14,9 +14,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 func TestEveryViewWorksWithoutJavaScript(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // traced continues the caller's trace and starts a span for API requests and the overview. Health

@@ -8,9 +8,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wasmatrix/wasmatrix/backup/inspect"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

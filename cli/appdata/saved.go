@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/backup/inspect"
+	"github.com/wasmatrix/wasmatrix/backup/restore"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/fact"
-	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

@@ -3,10 +3,10 @@ package bucket
 import (
 	"context"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/store/blob"
 )
 
 // Open returns a bucket of a provider. It makes no call.

@@ -9,9 +9,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing/otlp"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
-	"github.com/wasmatrix/wasmatrix/tracing/otlp"
 )
 
 // tracesTimeout bounds how long a finished command waits for the collector to accept its spans.

@@ -9,7 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3/util/ioutil"
 	"github.com/ncruces/go-sqlite3/vfs/readervfs"
 
-	"github.com/wasmatrix/wasmatrix/operator/restore"
+	"github.com/wasmatrix/wasmatrix/backup/restore"
 )
 
 // Jobs returns how many jobs in the file wait or run. It returns 0 for a file that SQLite can't

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/builder/toolchain"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/toolchain"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 

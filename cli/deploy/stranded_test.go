@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
-	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/builder/gobuild"
+	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
-	"github.com/wasmatrix/wasmatrix/cli/gobuild"
-	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/internal/retry"

@@ -3,7 +3,7 @@ package launch
 import (
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

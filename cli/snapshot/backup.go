@@ -14,14 +14,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/backup"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
+	"github.com/wasmatrix/wasmatrix/backup/store"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/moment"
-	"github.com/wasmatrix/wasmatrix/operator/backup"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

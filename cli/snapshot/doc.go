@@ -2,6 +2,6 @@
 // `backup verify`.
 //
 // All readers get their snapshot from [Open], which also decrypts it, or builds it from a
-// continuous backup. Package operator/snapshotfile defines the format of the file, and package
-// operator/restore decides what a restore changes.
+// continuous backup. Package backup/snapshotfile defines the format of the file, and package
+// backup/restore decides what a restore changes.
 package snapshot

@@ -3,9 +3,9 @@ package snapshot
 import (
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/backup/restore"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

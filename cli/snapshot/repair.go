@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/wasmatrix/wasmatrix/backup"
+	"github.com/wasmatrix/wasmatrix/backup/restore"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/operator/backup"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/backup/restore"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

@@ -14,13 +14,13 @@ import (
 
 	"google.golang.org/protobuf/encoding/protodelim"
 
+	"github.com/wasmatrix/wasmatrix/backup/restore"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/cli/bucket"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/blob"
+	blobreplica "github.com/wasmatrix/wasmatrix/store/blob/replica"
 )
 
 // noteBlobs remembers the blobs that a range of keys names.

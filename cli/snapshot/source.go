@@ -17,9 +17,9 @@ import (
 	"filippo.io/age/armor"
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/backup/restore"
+	"github.com/wasmatrix/wasmatrix/backup/snapshotfile"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
-	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/wasmatrix/wasmatrix/builder/gobuild"
+	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/gobuild"
-	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
 )
 
 // projectIgnoreFile lists what is left out of a project, after .dockerignore and in its format.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/tracing"
+	"github.com/wasmatrix/wasmatrix/logging/tracing"
 )
 
 // Event prints an event as one line. The columns have fixed widths, since later events are

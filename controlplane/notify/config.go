@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/wasmatrix/wasmatrix/capability/messaging"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	"github.com/wasmatrix/wasmatrix/store/messaging"
 )
 
 // Config configures a [Notifier].

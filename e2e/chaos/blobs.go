@@ -9,8 +9,8 @@ import (
 	"math/rand/v2"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/blob"
 )
 
 const blobBucket = "storm"

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
 // Two faults overlap while S3 is slow or away, and the disks have no room for a cache. Every third

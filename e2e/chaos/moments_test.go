@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 )
 
 const (

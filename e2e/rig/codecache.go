@@ -29,7 +29,7 @@ var compilerSum = sync.OnceValues(func() ([]byte, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, runtime.Version(), patch.Compiler(), tags)
 	for _, dir := range []string{
-		"runtime/codecache", "runtime/meter", "runtime/optimize", "runtime/js/quickjs", "cli/gobuild", "sdk/go",
+		"runtime/codecache", "runtime/meter", "runtime/optimize", "runtime/js/quickjs", "builder/gobuild", "sdk/go",
 	} {
 		err = errors.Join(err, copySources(sum, filepath.Join(root, dir)))
 	}

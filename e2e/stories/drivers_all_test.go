@@ -26,7 +26,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/knownfailures"
 )
 
-const standIns = "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/"
+const standIns = "github.com/wasmatrix/wasmatrix/builder/gobuild/guest/"
 
 // driverSuite is a package of tests in the module of a real driver.
 type driverSuite struct {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/internal/sqlitedriver"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // answersFile has a row for each statement, and a column for each real driver.

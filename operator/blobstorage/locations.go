@@ -13,10 +13,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/store/blob/replica"
 )
 
 // Locations holds a client for each location in the setting.

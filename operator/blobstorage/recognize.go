@@ -13,9 +13,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/replica"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store"
+	"github.com/wasmatrix/wasmatrix/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/blob/replica"
 )
 
 // resembling returns the known location that an address most likely means.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
-	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
 )
 
 func TestURLsAreTakenAsPeopleTypeThem(t *testing.T) {

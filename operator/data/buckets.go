@@ -13,15 +13,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/backup/inspect"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
-	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
-	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/fact"
-	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/store/blob"
+	blobreplica "github.com/wasmatrix/wasmatrix/store/blob/replica"
+	keys "github.com/wasmatrix/wasmatrix/store/kv/replica"
+	"github.com/wasmatrix/wasmatrix/store/sql/history"
 )
 
 // History reaches the earlier states of keys, blobs and databases.

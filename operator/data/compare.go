@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
-	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
-	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
+	"github.com/wasmatrix/wasmatrix/backup/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/sql/pages"
+	"github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // CompareDatabases implements the RPC.

@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 func TestEndedAttemptOfARestoreChangesNoDatabase(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	keys "github.com/wasmatrix/wasmatrix/store/kv/replica"
 )
 
 // A snapshot takes minutes, and reads everything from the history as it was at its beginning.

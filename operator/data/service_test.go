@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
-	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
+	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/store/blob/memory"
 )
 
 // presentAttempt is the attempt of a restore that fakeNode lets change data.

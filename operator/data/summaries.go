@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
-	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
-	"github.com/wasmatrix/wasmatrix/operator/data/inspect"
+	"github.com/wasmatrix/wasmatrix/backup/inspect"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/sql/pages"
+	"github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // The limits of [summaries]. Each migration counts as its name and migrationBytes.

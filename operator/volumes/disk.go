@@ -10,14 +10,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/backup/restore"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/fact"
-	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
+	"github.com/wasmatrix/wasmatrix/store/blob"
 )
 
 // disk is the file system of a process. Its connections end with the context that has opened it.

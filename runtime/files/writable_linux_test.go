@@ -16,10 +16,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
+	"github.com/wasmatrix/wasmatrix/store/blob/memory"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // Shipped files behave like those of Linux, also after restarts. A crash at any moment of an

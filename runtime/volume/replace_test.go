@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/store/sql/replica"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // inWAL leaves the word "new" in the file, and "logged" in its log.

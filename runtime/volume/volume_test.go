@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/store/blob/memory"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // rig has the database and the bucket of a volume at /data.

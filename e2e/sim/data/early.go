@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // earlyProcess is a copy of the process that commits early. Its answers count only after its gate.

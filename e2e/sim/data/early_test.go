@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // burstScript is a script whose process has made two commits in a row. The next one may be early.

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 const (

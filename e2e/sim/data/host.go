@@ -11,13 +11,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	"github.com/wasmatrix/wasmatrix/capability/queue"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	kv "github.com/wasmatrix/wasmatrix/store/kv/replica"
+	"github.com/wasmatrix/wasmatrix/store/queue"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // host is a machine with a disk. Its name is also its address.

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // instant is enough for some round trips, and much shorter than a lease or an election.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
-	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	kv "github.com/wasmatrix/wasmatrix/store/kv/replica"
+	sql "github.com/wasmatrix/wasmatrix/store/sql/replica"
 )
 
 // bucket stores each slot as a key.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // database is a replicated database. Each call gets a connection of its own, as in a node.

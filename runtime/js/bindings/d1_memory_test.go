@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/store/sql/memory"
 )
 
 type unobserved struct{ capability.Observer }

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	jshttp "github.com/wasmatrix/wasmatrix/runtime/js/http"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // r2Refusal is an error with the code and the text that R2 has for it.

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // downloads limits the open blobs of a run, whose buffers and files aren't the guest's memory.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
+	httpclient "github.com/wasmatrix/wasmatrix/provider/http"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 )

@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
+	"github.com/wasmatrix/wasmatrix/store/sql/replica"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // Class is the export that [Objects] runs. Its binding is OBJECTS.

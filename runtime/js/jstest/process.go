@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
+	"github.com/wasmatrix/wasmatrix/store/sql/memory"
 )
 
 // RunProcess runs a script as the process of a new app, until it exits or ctx ends. It also returns

@@ -10,11 +10,11 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobmemory "github.com/wasmatrix/wasmatrix/capability/blob/memory"
-	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
-	"github.com/wasmatrix/wasmatrix/capability/kv"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
-	"github.com/wasmatrix/wasmatrix/capability/tcp"
+	httpclient "github.com/wasmatrix/wasmatrix/provider/http"
+	"github.com/wasmatrix/wasmatrix/provider/tcp"
+	blobmemory "github.com/wasmatrix/wasmatrix/store/blob/memory"
+	"github.com/wasmatrix/wasmatrix/store/kv"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // Providers are real providers of a new app. Only further grants reach the network.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -16,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
 // Run is the host's state while a guest loads its script, or handles one request, job or schedule.

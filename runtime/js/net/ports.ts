@@ -26,7 +26,7 @@ export function freePort(): number {
   return isTaken(port) ? freePort() : port;
 }
 
-/** Returns the address of a process's eth0. See wasmatrixAddress in cli/gobuild/guest/_linux/net. */
+/** Returns the address of a process's eth0. See wasmatrixAddress in builder/gobuild/guest/_linux/net. */
 export function ownAddress(): string {
   relatives.address ??= `172.29.${Math.floor(Math.random() * 256)}.${1 + Math.floor(Math.random() * 254)}`;
   return relatives.address;

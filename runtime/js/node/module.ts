@@ -8,7 +8,7 @@ import { lacks } from './lacking';
 import path from './path';
 import { fileURLToPath } from './url';
 
-/** Loads the packages that a process asks for by a computed name. See cli/jsbuild/process.go. */
+/** Loads the packages that a process asks for by a computed name. See builder/jsbuild/process.go. */
 const _bundled: Record<string, Callback | undefined> = Object.create(null);
 
 const builtinModules = offeredModules().flatMap((name) => /^node:(.*)/.exec(name)?.[1] ?? []);

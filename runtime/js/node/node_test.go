@@ -12,7 +12,7 @@ import (
 )
 
 // Node.js passes the same files, except for process.js. The tests of AsyncLocalStorage need the
-// bundler, and are in cli/jsbuild.
+// bundler, and are in builder/jsbuild.
 func TestModulesBehaveAsInNode(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"buffer", "events", "stream", "small", "process"} {

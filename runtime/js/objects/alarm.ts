@@ -1,4 +1,4 @@
-// An object's alarm is in the header of its database; see capability/sql/replica/alarms.go.
+// An object's alarm is in the header of its database; see store/sql/replica/alarms.go.
 
 import { report } from '../core/errors';
 import { own } from './sql';

@@ -14,7 +14,7 @@ export const bare = new Set(ofNode.filter((name) => name !== 'sqlite'));
 export const isBuiltin = (name: string): boolean => offered.has(name) || bare.has(name);
 export const loadBuiltin = (name: string): unknown => loadModule(bare.has(name) ? `node:${name}` : name);
 
-/** Makes the node's own version of a package. See also ownVersions in cli/jsbuild/provided.go. */
+/** Makes the node's own version of a package. See also ownVersions in builder/jsbuild/provided.go. */
 type Replace = (name: string, version: string, loader: Loader) => unknown;
 
 const versioned =
@@ -33,7 +33,7 @@ const ownVersions = new Map<string, Replace>([
   ['real-require', (_name, _version, loader) => loader],
 ]);
 
-/** Recognizes a provided package under any name. See signature in cli/jsbuild/provided.go. */
+/** Recognizes a provided package under any name. See signature in builder/jsbuild/provided.go. */
 export interface Signature {
   package: string;
   entry: string;

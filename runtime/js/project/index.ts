@@ -14,7 +14,7 @@ import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation
 import { directoryOf, fileAt, findModule, packageAround, packagePaths, readJSON, readText, type Search } from './resolve';
 import { type Loader, threadOfTransports } from './transports';
 
-/** The value of a project's script. See cli/jsbuild/project.go. */
+/** The value of a project's script. See builder/jsbuild/project.go. */
 export interface Project {
   dir: string;
   entry: string;
@@ -199,7 +199,7 @@ function requireOf(module: Module): Callback {
   });
 }
 
-/** Runs the function of a file. Its parameters are those of cli/jsbuild/translate.go. */
+/** Runs the function of a file. Its parameters are those of builder/jsbuild/translate.go. */
 function run(module: Module, file: string, source: string): unknown {
   const code = host.vmRun(file, source, 0) as Callback;
   const dynamic = (name: unknown): Promise<object> => importLater(name, module);

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobs "github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
+	blobs "github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // blobCapability is the provider that wasi:blobstore uses, as it has no name for it.

@@ -6,9 +6,9 @@ import (
 	"math"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	blobs "github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
+	blobs "github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // The streams of blobs are always ready, like those of files. A guest waits in the call that reads

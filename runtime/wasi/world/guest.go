@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // Config configures a guest.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/blob/memory"
 )
 
 // Blobs returns the instance's own bucket of blobs for the test. Its method Bucket reaches all

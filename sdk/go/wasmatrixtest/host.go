@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // host passes the SDK's calls to sessions, as package runtime does with the calls of a guest.

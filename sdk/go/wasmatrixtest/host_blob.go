@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/blob/links"
-	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
+	"github.com/wasmatrix/wasmatrix/store/blob/links"
+	"github.com/wasmatrix/wasmatrix/store/blob/stream"
 )
 
 // lastBlobOfGuest separates the ids of the guest's readers and writers from those of the test.

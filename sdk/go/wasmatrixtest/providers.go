@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/kv"
-	"github.com/wasmatrix/wasmatrix/capability/messaging"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
+	"github.com/wasmatrix/wasmatrix/store/kv"
+	"github.com/wasmatrix/wasmatrix/store/messaging"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // kind describes a type of provider that tests can have.

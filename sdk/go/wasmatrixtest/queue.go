@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqltest"
 )
 
 // queues is the engine of all providers of that type.

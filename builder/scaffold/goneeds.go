@@ -1,0 +1,215 @@
+package scaffold
+
+import (
+	"io/fs"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+
+	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
+	"github.com/wasmatrix/wasmatrix/builder/gobuild"
+)
+
+// emptyEnvFile is what a program gets in place of .env. godotenv fails without that file.
+const emptyEnvFile = "wasmatrix.env.example"
+
+var (
+	// builtPages matches the usual results of a front end's build.
+	builtPages = regexp.MustCompile(`^.*/(dist|build|out|\.output)\b`)
+	readsEnv   = regexp.MustCompile(`godotenv|gotenv|cleanenv|spf13/viper`)
+)
+
+// complete adds what a program needs besides its code: builds, files, variables and data. The image
+// may be nil.
+func (g *goProject) complete(program string, image *goImage) error {
+	imports := map[string]bool{}
+	for _, pkg := range g.partsOf(program) {
+		maps.Copy(imports, pkg.imports)
+		g.embeds = append(g.embeds, pkg.embeds...)
+	}
+	if image != nil {
+		g.followImage(program, image)
+	} else {
+		g.followMakefile(program)
+		g.addFrontEnds(g.embeds)
+		g.takeUsualFiles(".", "/")
+		if len(g.files) > 0 {
+			g.notef("check that `files` has all that the program reads, and no keys that must stay on this machine")
+		}
+	}
+	names := slices.Sorted(maps.Keys(imports))
+	for _, name := range names {
+		g.imports += strconv.Quote(name)
+		if advice, mayWork := gobuild.Alternative(name); !mayWork {
+			g.notef("%s can't work: %s", name, advice)
+		}
+	}
+	for _, line := range g.missingTemplates() {
+		g.addBuild(".", line)
+	}
+	g.guestDir = strings.TrimSuffix(g.server.dir, "/")
+	if err := g.takeVariables(only(names, readsEnv.MatchString)); err != nil {
+		return err
+	}
+	return g.takeData(g.embeds, func(dir string) bool { return g.packages[dir] != nil })
+}
+
+// followImage takes the settings of an image. If that only copies a finished binary, as with
+// GoReleaser, the build comes from another Dockerfile or from the Makefile.
+func (g *goProject) followImage(program string, image *goImage) {
+	g.Dockerfile = image.Name
+	image.takePrograms(g)
+	g.takeSteps(image.Image)
+	compiles := func(i *goImage) bool { return i.program == program && len(i.builds) > 0 }
+	switch at := slices.IndexFunc(g.images, compiles); {
+	case image.takeFlags(&g.project, program, image.Name):
+	case at >= 0:
+		g.takeSteps(g.images[at].Image)
+		g.images[at].takeFlags(&g.project, program, g.images[at].Name)
+	case !g.followMakefile(program):
+		g.imageNotef("it doesn't run `go build` itself; if the program needs build tags, add `build-tags`")
+	}
+	read := slices.Clone(g.embeds)
+	for _, f := range image.Files {
+		if dockerfile.BuildOutput.MatchString(f.Source) {
+			read = append(read, f.Source)
+		}
+	}
+	g.addFrontEnds(read)
+	g.takeImage(image.Image, layout{})
+}
+
+// followMakefile takes the steps and tags of `make build`, and reports whether that compiles the
+// program.
+func (g *goProject) followMakefile(program string) bool {
+	image := newGoImage(g.goSource, dockerfile.Assume(g.root, "/src", "make", "build"))
+	g.takeSteps(image.Image)
+	return image.takeFlags(&g.project, program, "Makefile")
+}
+
+// addFrontEnds builds the packages whose results the program reads, unless the steps build one.
+func (g *goProject) addFrontEnds(read []string) {
+	if g.buildsWithNode() {
+		return
+	}
+	isMissing := func(pattern string) bool {
+		dir, _, _ := strings.Cut(pattern, "*")
+		return !g.holds(path.Clean(dir), func(name string) bool { return path.Base(name)[0] != '.' })
+	}
+	var lines []buildLine
+	for _, dir := range g.manifests {
+		n, err := openNodeProject(project{dir: g.local(dir)})
+		if err != nil || auxiliary.MatchString(dir) {
+			continue
+		}
+		script := n.scriptWriting(dir, read)
+		if script == "" && n.manifest.Scripts["build"] != "" && slices.ContainsFunc(read, func(pattern string) bool {
+			build := builtPages.FindString("/" + pattern) // one that is checked in needs no tools for JavaScript
+			return isBelow("/"+dir, "/"+pattern) && build != "" && g.isUntracked(build[1:]) || isMissing(pattern)
+		}) {
+			script = "build"
+		}
+		if script != "" {
+			g.builds = slices.DeleteFunc(g.builds, func(b buildLine) bool { return b.installs && b.dir == dir })
+			lines = append(lines, buildLine{dir, n.packageManager() + " install", true},
+				buildLine{dir: dir, text: n.packageManager() + " run " + shellLine([]string{script})})
+			lines = append(lines, g.copiesToEmbed(dir, only(g.embeds, isMissing))...)
+		}
+	}
+	g.builds = append(lines, g.builds...)
+}
+
+// copiesToEmbed puts the build of the package in dir where the program embeds a missing build, as
+// the project's script for releases would.
+func (g *goProject) copiesToEmbed(dir string, missing []string) (lines []buildLine) {
+	outputs := only(g.outputsOf(dir), filepath.IsLocal)
+	at := slices.IndexFunc(outputs, dockerfile.BuildOutput.MatchString)
+	for _, pattern := range missing {
+		to := strings.TrimPrefix(builtPages.FindString("/"+pattern), "/")
+		if at >= 0 && to != "" && !overlaps(outputs, to) && filepath.IsLocal(g.resolve(to)) {
+			from := "./" + outputs[at]
+			line := "(test ! -d " + shellLine([]string{from}) + " || " + shellLine([]string{"cp", "-R", from + "/.", "./" + to}) + ")"
+			lines = appendNew(lines, buildLine{dir: ".", text: line})
+		}
+	}
+	return lines
+}
+
+// scriptWriting returns the script of the package in dir that writes one of some paths outside of
+// that package, or "".
+func (n *nodeProject) scriptWriting(dir string, paths []string) string {
+	for _, name := range slices.Sorted(maps.Keys(n.manifest.Scripts)) {
+		for _, m := range outputOption.FindAllStringSubmatch(n.manifest.Scripts[name], -1) {
+			if strings.HasPrefix(m[1], "../../cli/") && overlaps(paths, path.Join(dir, m[1])) && !developmentScript.MatchString(name) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// missingTemplates returns the command that generates the code of templ, if Git doesn't have it.
+func (g *goProject) missingTemplates() []string {
+	const templ = "github.com/a-h/templ"
+	isGenerated := func(name string) bool { return g.has(strings.TrimSuffix(name, ".templ") + "_templ.go") }
+	text, _ := fs.ReadFile(g.root, "go.mod") // the build reports mistakes
+	mod, err := modfile.ParseLax("go.mod", text, nil)
+	if err != nil || len(only(g.templates, isGenerated)) == len(g.templates) {
+		return nil
+	}
+	for _, r := range mod.Require {
+		if r.Mod.Path == templ {
+			return []string{shellLine([]string{"go", "run", templ + "/cmd/templ@" + r.Mod.Version, "generate"})}
+		}
+	}
+	return nil
+}
+
+// takeVariables makes secrets of .env. If the program has packages that read that file, it gets one
+// without values.
+func (g *goProject) takeVariables(readers []string) error {
+	p := &g.project
+	p.EnvFiles = only(appendNew([]string{".env"}, p.service.EnvFiles...), p.has)
+	if err := p.takeDotEnv(); err != nil || len(readers) == 0 || len(p.secrets) == 0 {
+		return err
+	}
+	text := "# The program gets this file as .env. The values come from app-secrets in wasmatrix.yaml.\n"
+	if len(readers) == 1 && strings.Contains(readers[0], "viper") { // it needs the names, but others may clear those variables
+		text += strings.Join(p.secrets, "=\n") + "=\n"
+	}
+	p.created, p.files = map[string]string{emptyEnvFile: text}, append(p.files, emptyEnvFile+":"+p.guestDir+"/.env")
+	return nil
+}
+
+// takeData finds the uploads and databases of a compiled program, which contains some files and has
+// its source in some directories. It gets only the listed files, so nothing needs to be ignored.
+func (p *project) takeData(embeds []string, isSource func(dir string) bool) error {
+	unsure, err := p.findData()
+	isEmbedded := func(name string) bool { return overlaps(embeds, name) }
+	for _, rule := range p.ignored {
+		if dir, ok := strings.CutSuffix(rule, "/*"); ok && p.has(dir) {
+			p.mkdir = append(p.mkdir, p.guestPath(dir))
+		}
+	}
+	p.files = p.mountsWithout(p.files, p.privatePaths())
+	p.ignored, p.Data = nil, slices.DeleteFunc(p.Data, isEmbedded)
+	for _, name := range p.Data {
+		p.HasDatabases = p.HasDatabases || p.holds(name, func(file string) bool { return isSQLite(p.local(file)) })
+		if isSQLite(p.local(name)) && path.Dir(name) != "." {
+			p.mkdir = append(p.mkdir, p.guestPath(path.Dir(name)))
+		}
+	}
+	for _, name := range unsure {
+		isMounted := slices.ContainsFunc(p.files, func(mount string) bool { return strings.HasPrefix(mount, name+":") })
+		if !isMounted && !isEmbedded(name) && !isSource(name) {
+			p.notef("the program doesn't get %s: add it to `files`, or copy it with `wasmatrix volume put` if it changes", name)
+		}
+	}
+	return err
+}
