@@ -12,8 +12,8 @@
 // the leader and the command line.
 //
 // The providers of a type implement one small interface, such as [KV]. Their engines are in the
-// packages below this one. A Session finds them through a [Directory], which hides on which node
-// they run. Every failure is an [*Error] with the [Status] that the guest gets.
+// directory store. A Session finds them through a [Directory], which hides on which node they
+// run. Every failure is an [*Error] with the [Status] that the guest gets.
 //
 // The package doesn't access guest memory (package runtime does), and knows nothing about nodes,
 // gossip or Raft.

@@ -13,7 +13,8 @@
 // Each type of provider has a driver in its file NAME.go, which opens its engines, and sends and
 // serves its calls between nodes.
 //
-// Grants are checked by package capability, and data is stored by its engines.
+// Grants are checked by package capability, and data is stored by the engines in the directory
+// store.
 //
 //test:core
 package provider

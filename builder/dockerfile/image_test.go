@@ -185,7 +185,7 @@ func FuzzRead(f *testing.F) {
 			step.Copies()
 		}
 		for _, file := range image.Files {
-			if strings.HasPrefix(file.Source, "/") || strings.HasPrefix(file.Source+"/", "../../cli/") {
+			if strings.HasPrefix(file.Source, "/") || strings.HasPrefix(file.Source+"/", "../") {
 				t.Errorf("%s is outside of the project", file.Source)
 			}
 		}

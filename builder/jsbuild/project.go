@@ -146,7 +146,7 @@ func (b *bundler) ownImports(ctx context.Context, built api.BuildResult) (import
 	return imports, nil
 }
 
-func isAbove(relative string) bool { return strings.HasPrefix(relative, "../../cli/") }
+func isAbove(relative string) bool { return strings.HasPrefix(relative, "../") }
 
 // linksOf returns the files that TypeScript imports by the paths of tsconfig.json.
 func linksOf(imports []fileImport) map[string]map[string]string {

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
-	"github.com/wasmatrix/wasmatrix/cli/database"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
@@ -107,7 +107,7 @@ func (p *project) takeOtherEnvFiles(server map[string]string) error {
 			}
 		}
 	}
-	for _, name := range upload.EnvFiles(p.dir) {
+	for _, name := range projectfiles.EnvFiles(p.dir) {
 		isKnown := slices.ContainsFunc(known, func(other string) bool { return path.Clean(other) == name })
 		if !isKnown && !auxiliary.MatchString(path.Dir(name)) {
 			p.notef("%s isn't deployed: if the app reads it, list its variables in app-secrets, and pass their values", name)
@@ -256,7 +256,7 @@ func (p *project) holds(top string, matches func(name string) bool) (found bool)
 
 // privatePaths returns the env files and the data, which `files` must not contain.
 func (p *project) privatePaths() []string {
-	private := slices.Concat(upload.EnvFiles(p.dir), p.EnvFiles, p.Data)
+	private := slices.Concat(projectfiles.EnvFiles(p.dir), p.EnvFiles, p.Data)
 	for _, rule := range p.ignored {
 		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
 	}
@@ -310,8 +310,8 @@ func isSQLite(name string) bool {
 		return false
 	}
 	defer f.Close()
-	magic, err := io.ReadAll(io.LimitReader(f, int64(len(database.SQLiteMagic))))
-	return err == nil && string(magic) == database.SQLiteMagic
+	magic, err := io.ReadAll(io.LimitReader(f, int64(len(sqltext.FileMagic))))
+	return err == nil && string(magic) == sqltext.FileMagic
 }
 
 // guestPath returns where the guest expects some data of the project.

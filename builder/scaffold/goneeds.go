@@ -146,7 +146,7 @@ func (g *goProject) copiesToEmbed(dir string, missing []string) (lines []buildLi
 func (n *nodeProject) scriptWriting(dir string, paths []string) string {
 	for _, name := range slices.Sorted(maps.Keys(n.manifest.Scripts)) {
 		for _, m := range outputOption.FindAllStringSubmatch(n.manifest.Scripts[name], -1) {
-			if strings.HasPrefix(m[1], "../../cli/") && overlaps(paths, path.Join(dir, m[1])) && !developmentScript.MatchString(name) {
+			if strings.HasPrefix(m[1], "../") && overlaps(paths, path.Join(dir, m[1])) && !developmentScript.MatchString(name) {
 				return name
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 const (
@@ -147,10 +147,10 @@ func TestGoProjectGetsWhatItShows(t *testing.T) {
 			`app-secrets: [PIN] … - "wasmatrix.env.example:/w/.env"`,
 		},
 		"data": {
-			sources{"var/shop.db": database.SQLiteMagic, "uploads/cat.jpg": "", "storage/s.go": "package storage", "data/seeds.csv": ""},
+			sources{"var/shop.db": sqltext.FileMagic, "uploads/cat.jpg": "", "storage/s.go": "package storage", "data/seeds.csv": ""},
 			"doesn't get data … put clone.web ./uploads /uploads … ./var/shop.db /var/shop.db … mkdir: [/uploads, /var]",
 		},
-		"embedded data": {sources{"a.go": "package main\n//go:embed geo.db", "geo.db": database.SQLiteMagic}, `^app: "clone"`},
+		"embedded data": {sources{"a.go": "package main\n//go:embed geo.db", "geo.db": sqltext.FileMagic}, `^app: "clone"`},
 		"generators": {
 			sources{"Dockerfile": fmt.Sprintf(image, "cd sub && go generate ./... && cd .. && go build -o /x"), "sub/a": ""},
 			`build: "(cd sub && go generate ./...)"`,

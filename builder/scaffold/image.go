@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
@@ -310,7 +310,7 @@ func (p *project) standsForBuild(image *dockerfile.Image, f dockerfile.File) boo
 func (p *project) hasReleased(image *dockerfile.Image, f dockerfile.File) bool {
 	name := path.Base(f.Made)
 	return slices.Contains(slices.Concat(usualSettings, readDirectories), name) && p.isDir(name) &&
-		p.resolve(name) == name && !p.isUntracked(name) && !upload.DockerEmpties(p.dir, name) &&
+		p.resolve(name) == name && !p.isUntracked(name) && !projectfiles.DockerEmpties(p.dir, name) &&
 		!slices.ContainsFunc(image.Files, func(other dockerfile.File) bool { return other.Source == name })
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // imageCase is a project, parts of what init writes for it, and what it must not write.
@@ -527,7 +527,7 @@ func TestComposeFileCompletesTheImage(t *testing.T) {
 		"existing data": {
 			files: sources{
 				"compose.yaml": service + "    volumes: ['./state:/var/lib/shop']", ".gitignore": "state/",
-				"state/a.db": database.SQLiteMagic,
+				"state/a.db": sqltext.FileMagic,
 			},
 			want: "volume put shop.web ./state /var/lib/shop … ignored: state/*", not: " files: ",
 		},

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // adoptFiles returns the error, or what init writes and advises, with single spaces.
@@ -120,7 +120,7 @@ func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
 func TestMemberOfAWorkspaceIsABundle(t *testing.T) {
 	wantInOrder(t, adoptFiles(t, map[string]string{
 		"package.json": `{"dependencies": {"express": "5"}}`, "../node_modules/express/index.js": "",
-		"server.js": "", "views/a.ejs": "", "a.db": database.SQLiteMagic,
+		"server.js": "", "views/a.ejs": "", "a.db": sqltext.FileMagic,
 	}), `./a.db /a.db … module: "server.js" files: … "views:/views"`)
 }
 
@@ -128,7 +128,7 @@ func TestSecretsAndDataStayOutOfTheDeploy(t *testing.T) {
 	got := adoptFiles(t, map[string]string{
 		"package.json": `{"scripts": {"start": "MODE=a node web"}}`, "web.js": "", ".env": "PIN=sesame\nMODE=sesame\nNONE=",
 		".gitignore": "/storage/\ndb.json", "storage/a.js": "", "db.json": "", "data/countries.csv": "", "public/uploads/a.png": "",
-		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": database.SQLiteMagic, "test/a.db": database.SQLiteMagic,
+		"src/uploads/routes.js": "", "uploads/.gitkeep": "", "db/main": sqltext.FileMagic, "test/a.db": sqltext.FileMagic,
 	})
 	wantInOrder(t, got, `unset: NONE … put shop.web ./db/main /app/db/main … app-secrets: [PIN] … --env-file .env.production.local `+
 		`ignored: db.json public/uploads/* storage/* uploads/* … data: [db/main db.json public/uploads storage]`)

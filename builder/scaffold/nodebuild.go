@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 )
 
 var (
@@ -47,7 +47,7 @@ func (n *nodeProject) keepBuilds() {
 		made = append(made, n.likelyOutputs()...)
 	}
 	for _, name := range made {
-		if filepath.IsLocal(name) && name != "." && !overlaps(n.mounted, name) && upload.DockerEmpties(n.dir, name) &&
+		if filepath.IsLocal(name) && name != "." && !overlaps(n.mounted, name) && projectfiles.DockerEmpties(n.dir, name) &&
 			!slices.ContainsFunc(made, func(other string) bool {
 				return other != name && slices.Contains(rules, "!"+other) && isBelow(other, name)
 			}) {

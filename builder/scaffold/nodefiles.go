@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
-	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 )
 
 // envFileByMode matches code that names the file for production, or computes its name.
@@ -51,7 +51,7 @@ func (n *nodeProject) addMountPoints() {
 		name, ok := dockerfile.Below(projectDir, dir)
 		top, _, _ := strings.Cut(name, "/")
 		if ok && n.Dockerfile != "" && top != "." && !withoutData.MatchString(top) && !isBelow(name, n.server.module) &&
-			!dockerfile.BuildOutput.MatchString(name) && upload.DockerEmpties(n.dir, name) &&
+			!dockerfile.BuildOutput.MatchString(name) && projectfiles.DockerEmpties(n.dir, name) &&
 			!n.holds(name, scriptName.MatchString) {
 			n.mounted = appendNew(n.mounted, name)
 		}
@@ -61,7 +61,7 @@ func (n *nodeProject) addMountPoints() {
 // ships reports whether a directory of the project is deployed with some content.
 func (p *project) ships(dir string) bool {
 	isContent := func(name string) bool { return path.Base(name)[0] != '.' }
-	return isBelow("/"+dir, "/"+p.server.module) || p.holds(dir, isContent) && !upload.DockerEmpties(p.dir, dir)
+	return isBelow("/"+dir, "/"+p.server.module) || p.holds(dir, isContent) && !projectfiles.DockerEmpties(p.dir, dir)
 }
 
 // usualEnvFiles returns the files that the server loads if no command names any. Later ones win.
@@ -96,7 +96,7 @@ func (n *nodeProject) codeMatches(pattern *regexp.Regexp) (found bool) {
 }
 
 func (n *nodeProject) ignoreEnvFile(name string) {
-	if filepath.IsLocal(name) && !upload.IsEnvFile(name) {
+	if filepath.IsLocal(name) && !projectfiles.IsEnvFile(name) {
 		n.ignore(literalPattern(name))
 	}
 }

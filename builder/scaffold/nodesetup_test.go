@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 func TestScriptForMigrationsBecomesAStep(t *testing.T) {
@@ -22,7 +22,7 @@ func TestScriptForMigrationsBecomesAStep(t *testing.T) {
 	} {
 		got := adoptFiles(t, map[string]string{
 			"package.json": fmt.Sprintf(`{"dependencies": {"knex": "3"}, "scripts": {"start": %q, "migrate": %q}}`, c.start, c.migrate),
-			"web.js":       "", "reset.js": "", "a.db": database.SQLiteMagic,
+			"web.js":       "", "reset.js": "", "a.db": sqltext.FileMagic,
 			"node_modules/knex/package.json": `{"bin": "cli.js"}`, "node_modules/knex/cli.js": "",
 		})
 		if wantInOrder(t, got, c.want); strings.Contains(got, c.not) {

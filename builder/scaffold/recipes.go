@@ -121,7 +121,7 @@ func (n *nodeProject) followStandalone(r *recipe) {
 	}
 	// Next.js would take the highest directory with a lock file for its root, and nest the server.
 	root := "pwd -P"
-	if top := path.Join(n.workspace, n.pkg, strings.Repeat("../../cli/", strings.Count(nested, "/"))); top != "." {
+	if top := path.Join(n.workspace, n.pkg, strings.Repeat("../", strings.Count(nested, "/"))); top != "." {
 		root = "cd " + shellLine([]string{top}) + " && " + root
 	}
 	n.builds = slices.Insert(n.builds, 0,

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 const aCrate = "[package]\nname = 'shop'\n[dependencies]\n"
@@ -70,7 +70,7 @@ func TestInitWritesTheBuildOfACargoProject(t *testing.T) {
 			"src/main.rs:2: #[tokio::main] needs a thread … src/main.rs:3: spawn_blocking needs", "use std::fs",
 		},
 		"data": {
-			sources{"data/app.db": database.SQLiteMagic, "static/uploads/a.png": "", "static/css/a.css": ""},
+			sources{"data/app.db": sqltext.FileMagic, "static/uploads/a.png": "", "static/css/a.css": ""},
 			`"static/css:/static/css" mkdir: [/data, /static/uploads]`, `"static:/static"`,
 		},
 		"broken":     {sources{cargoFile: "[package"}, "read Cargo.toml: … `cargo check`", ""},

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 )
 
 // shipTrackedDatabases takes the SQLite files that Git tracks out of the data. They are a part of
@@ -24,7 +24,7 @@ func (p *project) shipTrackedDatabases() {
 			return false
 		})
 	}
-	tracked := upload.Tracked(p.dir, all)
+	tracked := projectfiles.Tracked(p.dir, all)
 	for _, name := range tracked {
 		isIgnored := slices.ContainsFunc(p.ignored, func(rule string) bool {
 			matches, _ := path.Match(rule, name) // a wrong pattern matches nothing

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 func TestSQLiteFilesThatGitTracksAreNoData(t *testing.T) {
@@ -36,7 +36,7 @@ func TestSQLiteFilesThatGitTracksAreNoData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir, tree := t.TempDir(), fstest.MapFS{".gitignore": {Data: []byte("data")}}
 			for _, name := range []string{"seed/empty.db", "data/places.db", "local.db"} {
-				tree[name] = &fstest.MapFile{Data: []byte(database.SQLiteMagic)}
+				tree[name] = &fstest.MapFile{Data: []byte(sqltext.FileMagic)}
 			}
 			for name, text := range c.program {
 				tree[name] = &fstest.MapFile{Data: []byte(text)}

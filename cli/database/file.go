@@ -13,12 +13,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/backup/restore"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/operator/volumes"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// SQLiteMagic starts every SQLite file.
-const SQLiteMagic = volumes.SQLiteMagic
 
 const (
 	// headerBytes covers the header of a database, with its count of changes, and that of a journal.
@@ -69,7 +66,7 @@ func read(database, name string, from *os.File) (*File, error) {
 		return nil, err
 	case before.size == 0:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is empty, not an SQLite file", name)
-	case !bytes.HasPrefix(before.header[:], []byte(SQLiteMagic)):
+	case !bytes.HasPrefix(before.header[:], []byte(sqltext.FileMagic)):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is not an SQLite file; to run a script, use `wasmatrix sql %s < FILE`, "+
 			"and for CSV, use --import", name, database)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
@@ -104,7 +105,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 			paths = append(paths, existing(a.Local(cmp.Or(c.Text("project"), ".")), ".env", ".env.production")...)
 		}
 		if dir := a.Local(c.Text("project")); c.Text("project") != "" {
-			for _, name := range upload.EnvFiles(dir) {
+			for _, name := range projectfiles.EnvFiles(dir) {
 				if notForProduction.MatchString(name) {
 					minor = append(minor, filepath.Join(dir, name))
 				} else {
@@ -115,7 +116,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 		readsEnv = readsEnv || c.Text("project") != ""
 		for _, given := range c.Get("files").Words {
 			dir := a.Local(spec.ParseDirectory(given).Dir)
-			mounted = slices.Concat(mounted, []string{dir}, existing(dir, upload.EnvFiles(dir)...))
+			mounted = slices.Concat(mounted, []string{dir}, existing(dir, projectfiles.EnvFiles(dir)...))
 		}
 	}
 	check := func(file string, variables map[string]string, severity level) {

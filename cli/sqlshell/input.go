@@ -18,10 +18,10 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -51,7 +51,7 @@ func (s *shell) script(ctx context.Context, from io.Reader, split bufio.SplitFun
 	lines.Buffer(nil, maxScriptLine)
 	lines.Split(split)
 	for failed == nil && lines.Scan() && failed == nil && lines.Err() == nil { // after an error, the line may be incomplete
-		if s.lines.Lines() == 0 && strings.HasPrefix(lines.Text(), database.SQLiteMagic) {
+		if s.lines.Lines() == 0 && strings.HasPrefix(lines.Text(), sqltext.FileMagic) {
 			return rpc.Errorf(rpc.InvalidRequest, "this is an SQLite file, not a script; use `wasmatrix sql --load %s FILE`", s.database)
 		}
 		failed = s.take(ctx, lines.Text())

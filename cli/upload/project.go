@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
@@ -64,7 +65,7 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process. "+
 			"If one is a part of the program, list it in `files`", someOf(left))
 	}
-	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !hasVariables(name) }); len(names) > 0 {
+	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !projectfiles.HasVariables(name) }); len(names) > 0 {
 		fmt.Fprintf(c.IO.Err, "these env files stay on your machine: %s\n", output.Clean(strings.Join(names, ", ")))
 	}
 	for n, part := range parts {
@@ -108,7 +109,7 @@ func (p *project) shipDatabases(req *spec.Request) (shipped, left []string) {
 	}
 	process := cmp.Or(req.Owner, req.Spec)
 	if process.GetWritableFiles() && (!req.Migrated || process.GetDatabaseFile() != "") {
-		shipped = slices.DeleteFunc(Tracked(p.dir, left), func(name string) bool {
+		shipped = slices.DeleteFunc(projectfiles.Tracked(p.dir, left), func(name string) bool {
 			file := databaseOf(path.Join(jsbuild.ProjectPath, name))
 			inVolume := strings.HasPrefix(file, strings.TrimSuffix(process.GetVolume(), "/")+"/")
 			return !inVolume || file == path.Clean(process.GetDatabaseFile())

@@ -4,55 +4,19 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
-
-var (
-	envName     = regexp.MustCompile(`^#?\.env[^a-z]|\.env([~#]|\.(bak|backup|old|orig|save|swp|local))?$`)
-	exampleName = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist|schema)($|[._-])`)
-	// templateName matches the examples that are surely meant for a repository.
-	templateName = regexp.MustCompile(`^(\.env(\.\w+)?[._-](example|sample|template|schema|defaults)|` +
-		`\.?(example|sample|template)\.env)$`)
-)
-
-// IsEnvFile reports whether a path has a name like .env, and is no template. No project is
-// deployed with such a file.
-func IsEnvFile(name string) bool {
-	base := strings.ToLower(path.Base(name))
-	return strings.Contains(base, ".env") && envName.MatchString(base) && !templateName.MatchString(base)
-}
-
-func hasVariables(name string) bool {
-	return IsEnvFile(name) && !exampleName.MatchString(path.Base(name))
-}
-
-// EnvFiles returns the relative paths of a project's env files, except for examples and those of
-// packages. A directory that can't be read counts as empty; packing reports it.
-func EnvFiles(dir string) (names []string) {
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, _ error) error { // it returns no error
-		switch {
-		case entry == nil:
-		case entry.IsDir() && slices.Contains([]string{"node_modules", ".git", ".wasmatrix"}, entry.Name()):
-			return fs.SkipDir
-		case !entry.IsDir() && hasVariables(name):
-			names = append(names, name)
-		}
-		return nil
-	})
-	return names
-}
 
 // PeekAtEnvFile reads a file that the user hasn't named. It skips a pipe, with which password
 // managers provide such files, because reading one may block.
@@ -80,7 +44,7 @@ func (p *project) replacedEnvFiles(guest *pb.InstanceSpec) []string {
 				return true
 			}
 		}
-		return err != nil || !hasVariables(name) && (len(variables) == 0 || IsEnvFile(name))
+		return err != nil || !projectfiles.HasVariables(name) && (len(variables) == 0 || projectfiles.IsEnvFile(name))
 	})
 }
 
@@ -93,8 +57,7 @@ func (p *project) switchedOff(name string, guest *pb.InstanceSpec) ([]byte, erro
 	}
 	var lines []string
 	for _, f := range p.own {
-		if base := path.Base(f.name); path.Dir(f.name) != path.Dir(name) ||
-			!strings.HasSuffix(base, "defaults") || !templateName.MatchString(base) {
+		if base := path.Base(f.name); path.Dir(f.name) != path.Dir(name) || !projectfiles.IsEnvDefaults(base) {
 			continue
 		}
 		defaults, err := PeekAtEnvFile(p.local(f.name))

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/builder/jsbuild"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // projectIgnoreFile lists what is left out of a project, after .dockerignore and in its format.
@@ -24,9 +26,9 @@ type project struct {
 	dir   string // absolute and without links
 	entry string // the module, relative to dir
 
-	rules, dockerRules projectRules
-	built              string       // the directory that a Dockerfile would create, or ""
-	builtRules         projectRules // they replace dockerRules there
+	rules, dockerRules projectfiles.Rules
+	built              string             // the directory that a Dockerfile would create, or ""
+	builtRules         projectfiles.Rules // they replace dockerRules there
 	private            []fs.FileInfo
 
 	own, packages []projectFile // outside and inside of node_modules
@@ -64,7 +66,7 @@ func readProject(dir, module, workdir string, private []string) (_ *project, err
 	if p.rules, err = p.readRules(projectIgnoreFile, workdir); err != nil {
 		return nil, err
 	}
-	p.built, p.builtRules = p.dockerRules.forBuild(p.entry)
+	p.built, p.builtRules = p.dockerRules.ForBuild(p.entry)
 	if err := p.walk("", true, false); err != nil {
 		return nil, err
 	}
@@ -83,13 +85,13 @@ func readProject(dir, module, workdir string, private []string) (_ *project, err
 }
 
 // readRules reads a file at the top of the project, and then the one in the working directory.
-func (p *project) readRules(name, workdir string) (projectRules, error) {
-	all, err := readRules(p.local(name), "")
+func (p *project) readRules(name, workdir string) (projectfiles.Rules, error) {
+	all, err := projectfiles.ReadRules(p.local(name), "")
 	member, isBelow := strings.CutPrefix(path.Clean(workdir), jsbuild.ProjectPath+"/")
 	if err != nil || !isBelow {
 		return all, err
 	}
-	own, err := readRules(p.local(path.Join(member, name)), member)
+	own, err := projectfiles.ReadRules(p.local(path.Join(member, name)), member)
 	return append(all, own...), err
 }
 
@@ -158,10 +160,10 @@ func (p *project) add(dir string, info fs.FileInfo, inDocker, inPackages bool) e
 	if !isPackage { // a Dockerfile installs the packages by itself
 		inDocker = p.dockerKeeps(name)
 	}
-	kept := p.rules.keep(name, inDocker)
+	kept := p.rules.Keep(name, inDocker)
 	switch file := (projectFile{name, info.Size(), info.ModTime().UnixNano(), info.Mode()}); {
 	case !kept:
-		if dir == "" && info.IsDir() && name[0] != '.' && p.rules.keep(name+anyName, true) {
+		if dir == "" && info.IsDir() && name[0] != '.' && p.rules.KeepContent(name) {
 			p.notInImage = append(p.notInImage, name)
 		}
 	case isPackage:
@@ -201,7 +203,7 @@ func (p *project) neverTravels(name string, info fs.FileInfo) bool {
 	case ".git", ".env", ".npmrc", ".yarnrc", ".yarnrc.yml", ".netrc", ".wasmatrix", "wasmatrix.yaml", "wasmatrix.yml":
 		return true
 	}
-	return strings.HasPrefix(base, ".env.") && !info.Mode().IsRegular() || IsEnvFile(base) && !info.IsDir() ||
+	return strings.HasPrefix(base, ".env.") && !info.Mode().IsRegular() || projectfiles.IsEnvFile(base) && !info.IsDir() ||
 		strings.HasPrefix(base, ".envrc") || strings.HasPrefix(base, ".dev.vars") ||
 		slices.ContainsFunc(compilerCaches, func(cache string) bool { return strings.HasSuffix(name, cache) }) ||
 		info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 ||
@@ -215,13 +217,12 @@ func (p *project) dockerKeeps(name string) bool {
 	if isWithin(name, p.built) {
 		rules = p.builtRules
 	}
-	return isWithin(p.entry, name) || rules.keep(name, true)
+	return isWithin(p.entry, name) || rules.Keep(name, true)
 }
 
 // hasExceptions reports whether a rule may keep a file in a directory that is left out.
 func (p *project) hasExceptions() bool {
-	keeps := func(r projectRule) bool { return r.keeps }
-	return slices.ContainsFunc(p.rules, keeps) || slices.ContainsFunc(p.dockerRules, keeps)
+	return p.rules.HaveExceptions() || p.dockerRules.HaveExceptions()
 }
 
 // databaseOf returns the database to which a file such as its write-ahead log would belong.
@@ -240,7 +241,10 @@ func isDatabase(name string) bool {
 		return false // packing reports that
 	}
 	defer f.Close()
-	const header = "SQLite format 3\x00"
-	start, _ := io.ReadAll(io.LimitReader(f, int64(len(header)))) // likewise
-	return string(start) == header || len(start) == 0 && slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, filepath.Ext(name))
+	start, _ := io.ReadAll(io.LimitReader(f, int64(len(sqltext.FileMagic)))) // likewise
+	return string(start) == sqltext.FileMagic ||
+		len(start) == 0 && slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, filepath.Ext(name))
 }
+
+// isWithin reports whether a path is another one, or below it.
+func isWithin(name, top string) bool { return strings.HasPrefix(name+"/", top+"/") }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -37,7 +39,7 @@ func exposedFiles(image *files.Image, ignored ignoreRules) (faults []string, err
 var (
 	// databaseStart matches the files of SQLite, DuckDB, Access and Redis, and the dumps of
 	// SQLite, PostgreSQL and MySQL. A dot also matches a byte that isn't valid UTF-8.
-	databaseStart = regexp.MustCompile(`(?s)^(SQLite format 3\x00|.{2,8}DUCK.\x00|\x00\x01\x00\x00Standard (Jet|ACE) DB|` +
+	databaseStart = regexp.MustCompile(`(?s)^(` + sqltext.FileMagic + `|.{2,8}DUCK.\x00|\x00\x01\x00\x00Standard (Jet|ACE) DB|` +
 		`REDIS\d{4}|PGDMP|PRAGMA foreign_keys=OFF;\s+BEGIN|` +
 		`((--|/\*)[^\n]*\n){0,2}-- (PostgreSQL database (cluster )?|MySQL |MariaDB )dump)`)
 	// sqliteSideStarts begin the logs and journals of SQLite, which hold rows too.
@@ -74,7 +76,7 @@ func privateKind(name string, start []byte) string {
 		return "a private key"
 	case extension == ".key" && !publicKeyText.Match(start) && !slices.ContainsFunc([]string{"\x98", "\x99", "\xc6"}, begins):
 		return "a private key" // these bytes begin a public key of OpenPGP
-	case hasVariables(base) && isText(start) && assignment.Match(bytes.ReplaceAll(start, []byte{0}, nil)):
+	case projectfiles.HasVariables(base) && isText(start) && assignment.Match(bytes.ReplaceAll(start, []byte{0}, nil)):
 		return "an env file"
 	case settingsName.MatchString(base):
 		return "the configuration of an app"

@@ -33,7 +33,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 			hosts := newLAN(t, checkout(t, root), filepath.Dir(product.Client), "host-5", "host-6", "host-7")
 			r := reader{hosts: hosts, at: "host-5"}
 			code, found := product.KeptCode(t, "tour of "+pages[0],
-				filepath.Join(root, "examples"), filepath.Join(root, "cli", "scaffold", "_templates"))
+				filepath.Join(root, "examples"), filepath.Join(root, "builder", "scaffold", "_templates"))
 			for n, page := range pages {
 				// The time until the first app answers includes its compilation.
 				if found && n == slices.Index(pages, firstAppPage)+1 {

@@ -12,9 +12,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// SQLiteMagic starts every SQLite file.
-const SQLiteMagic = "SQLite format 3\x00"
-
 // Cluster holds what a command or the console needs to reach volumes.
 type Cluster struct {
 	Conn    grpc.ClientConnInterface // to any node, with the user's token

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	guestfiles "github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -33,7 +34,7 @@ func (c Cluster) stored(t *testing.T) string {
 		n, err := f.Read(content, 0)
 		must(t, err)
 		f.Close()
-		all = append(all, name+"="+strings.NewReplacer(SQLiteMagic, "", walMagic, "").Replace(string(content[:n])))
+		all = append(all, name+"="+strings.NewReplacer(sqltext.FileMagic, "", walMagic, "").Replace(string(content[:n])))
 	}
 	return strings.Join(all, " ")
 }
@@ -42,7 +43,7 @@ func (c Cluster) stored(t *testing.T) string {
 // write of the command, and reads what a crash would leave.
 func TestDatabaseAndItsLogArriveTogether(t *testing.T) {
 	t.Parallel()
-	const sqlite, wal = SQLiteMagic, walMagic
+	const sqlite, wal = sqltext.FileMagic, walMagic
 	for name, c := range map[string]struct {
 		old, next map[string]string
 		alone     bool
@@ -122,7 +123,7 @@ func TestNoBatchHasAPartOfAReplacement(t *testing.T) {
 
 func TestCopyOfADatabaseHidesTheShippedLog(t *testing.T) {
 	s := startWritableShop(t, map[string]string{"old.db": "1", "old.db-wal": "1"})
-	must(t, s.put(t, ".", user{}, treeOf(map[string]string{"old.db": SQLiteMagic})))
+	must(t, s.put(t, ".", user{}, treeOf(map[string]string{"old.db": sqltext.FileMagic})))
 	s.wantSeen("old.db-wal=absent")
 }
 
@@ -130,13 +131,13 @@ func TestLoadedDatabaseLeavesNoOldLog(t *testing.T) {
 	t.Parallel()
 	c := startShop(t, &stores{})
 	must(t, c.put(t, ".", user{}, treeOf(map[string]string{"shop.db": "plain", "shop.db-wal": walMagic})))
-	c.want(t, c.put(t, ".", creator{}, treeOf(map[string]string{"shop.db": SQLiteMagic})), "<nil>", "database /data/shop.db")
+	c.want(t, c.put(t, ".", creator{}, treeOf(map[string]string{"shop.db": sqltext.FileMagic})), "<nil>", "database /data/shop.db")
 }
 
 func TestFileOfAWASIServerReplacesNoReplicatedDatabase(t *testing.T) {
 	t.Parallel()
 	c, dir := startShop(t, &stores{}), t.TempDir()
-	tree := treeOf(map[string]string{"shop.db": SQLiteMagic})
+	tree := treeOf(map[string]string{"shop.db": sqltext.FileMagic})
 	must(t, c.put(t, ".", creator{}, tree))
 	must(t, os.CopyFS(dir, tree))
 	d, err := findDisk(t.Context(), c, "shop")

@@ -17,6 +17,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -99,8 +100,8 @@ func looksAt(name string, test func(io.Reader) (bool, error)) (bool, error) {
 }
 
 func beginsLikeSQLite(file io.Reader) (bool, error) {
-	magic, err := io.ReadAll(io.LimitReader(file, int64(len(SQLiteMagic))))
-	return string(magic) == SQLiteMagic, err
+	magic, err := io.ReadAll(io.LimitReader(file, int64(len(sqltext.FileMagic))))
+	return string(magic) == sqltext.FileMagic, err
 }
 
 // withDatabases chooses the files to load, moves them to the end, and drops their journals. The

@@ -18,6 +18,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -186,9 +187,9 @@ func TestUnfinishedStepAcceptsADirectoryThatWasPut(t *testing.T) {
 func TestDatabaseIsReplacedOnlyWithConsentAndRemovedOnlyOnceDeleted(t *testing.T) {
 	t.Parallel()
 	s := &stores{}
-	c, files := startShop(t, s), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	c, files := startShop(t, s), fstest.MapFS{"db": {Data: []byte(sqltext.FileMagic)}}
 	one := filepath.Join(t.TempDir(), "db")
-	must(t, os.WriteFile(one, []byte(SQLiteMagic), 0o600))
+	must(t, os.WriteFile(one, []byte(sqltext.FileMagic), 0o600))
 	_, err := Put(t.Context(), c, "shop", one, "/tmp/db", user{})
 	c.want(t, err, "would be gone")
 	c.want(t, c.put(t, ".", user{errors.New("keep it")}, files), "keep it")
@@ -219,7 +220,7 @@ func TestOnlyTheAppsLikelyFilesBecomeDatabases(t *testing.T) {
 	} {
 		cluster, files, got := startShop(t, &stores{}), fstest.MapFS{}, []string{}
 		for name := range strings.FieldsSeq(c.names) {
-			files[name], files[name+"-wal"] = &fstest.MapFile{Data: []byte(SQLiteMagic)}, &fstest.MapFile{}
+			files[name], files[name+"-wal"] = &fstest.MapFile{Data: []byte(sqltext.FileMagic)}, &fstest.MapFile{}
 		}
 		must(t, cluster.put(t, c.to, creator{}, files))
 		for name := range strings.FieldsSeq(c.names) {
@@ -240,7 +241,7 @@ func TestOnlyTheAppsLikelyFilesBecomeDatabases(t *testing.T) {
 
 func TestPlainSQLiteFileIsCopiedWholeAndMeetsNoOtherLog(t *testing.T) {
 	t.Parallel()
-	c, magic := startShop(t, &stores{}), &fstest.MapFile{Data: []byte(SQLiteMagic)}
+	c, magic := startShop(t, &stores{}), &fstest.MapFile{Data: []byte(sqltext.FileMagic)}
 	must(t, c.put(t, ".", user{}, fstest.MapFS{"old.db": magic, "old.db-wal": magic}))
 	c.want(t, c.put(t, ".", user{}, fstest.MapFS{"old.db": magic}), "<nil>", "file /data/old.db")
 
@@ -278,7 +279,7 @@ func TestLargeDatabaseAndHiddenFilesAreNamedBeforeTheAppStops(t *testing.T) {
 	s.release.ship(t, map[string]string{"static/logo.png": ""})
 	c, said := startShop(t, s), ""
 	c.Remark = func(format string, args ...any) { said += fmt.Sprintf(format+"\n", args...) }
-	files := fstest.MapFS{"a.db": {Data: []byte(SQLiteMagic + strings.Repeat(" ", 1000))}, "static/logo.png": {}}
+	files := fstest.MapFS{"a.db": {Data: []byte(sqltext.FileMagic + strings.Repeat(" ", 1000))}, "static/logo.png": {}}
 	c.want(t, c.put(t, ".", user{}, files), "exceeds the quota of 1000 B for a database")
 	if !strings.Contains(said, "won't see the copy at /data/static/logo.png") || strings.Contains(said, "stops") {
 		t.Errorf("it has said:\n%s", said)
@@ -329,7 +330,7 @@ func TestDirectoryIsRemovedWithItsFilesButNotWithThoseOfItsLinks(t *testing.T) {
 	c := startShop(t, &stores{})
 	must(t, c.put(t, ".", user{}, fstest.MapFS{
 		"a/b/c": {}, "a/link": {Mode: os.ModeSymlink, Data: []byte("../ab")}, "ab/kept": {},
-		"a/deleted.db": {Data: []byte(SQLiteMagic)},
+		"a/deleted.db": {Data: []byte(sqltext.FileMagic)},
 	}))
 	c.want(t, RemoveAll(t.Context(), c, "shop", "a"), "<nil>", "directory /data/ab")
 	c.want(t, Remove(t.Context(), c, "shop", "ab"), "not empty", "directory /data/ab")
@@ -354,7 +355,7 @@ func (r rival) Load(
 // The rows of a database may name the files.
 func TestDatabaseIsLoadedAfterTheFilesAndMayBeRefused(t *testing.T) {
 	t.Parallel()
-	c, files := startShop(t, &stores{}), fstest.MapFS{"db": {Data: []byte(SQLiteMagic)}}
+	c, files := startShop(t, &stores{}), fstest.MapFS{"db": {Data: []byte(sqltext.FileMagic)}}
 	must(t, c.put(t, ".", user{}, files))
 	files["note"] = &fstest.MapFile{}
 	both := []string{"database /data/db", "file /data/note"}
@@ -401,7 +402,7 @@ func TestRemoveDeletesAContentAtOnceOnlyIfRoomIsShort(t *testing.T) {
 func TestRemovalKeepsWhatHasAppearedSinceItsCheck(t *testing.T) {
 	t.Parallel()
 	c := startShop(t, &stores{})
-	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/upload": {}, "db": {Data: []byte(SQLiteMagic)}}))
+	must(t, c.put(t, ".", user{}, fstest.MapFS{"dir/upload": {}, "db": {Data: []byte(sqltext.FileMagic)}}))
 	for file, want := range map[string]string{"data/dir": "not empty", "data/db": "has just become a database"} {
 		d, err := findDisk(t.Context(), c, "shop")
 		must(t, err)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 const mib = 1 << 20
@@ -163,7 +165,7 @@ func TestOnlyCommitsOutsideOfTmpAreRefused(t *testing.T) {
 	g := guest{fs.Root(), t, fs}
 	for dir, want := range map[string]error{"": ErrReadOnly, "tmp/": nil} {
 		for _, name := range []string{"a.db", "a.db-wal", "a.db-journal", "a.db"} {
-			g.write(dir+name, sqliteMagic)
+			g.write(dir+name, sqltext.FileMagic)
 			g.read(dir + name)
 		}
 		g.write(dir+"my-journal", "text")

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // The parts of SQLite's file format that an import reads.
 const (
-	sqliteMagic, sqliteHeader         = "SQLite format 3\x00", 100
+	sqliteHeader                      = 100
 	pageSizeAt, walModeAt, pagesAt    = 16, 18, 28
 	changesAt, writerAt               = 24, 92 // the counter of commits; its copy, and SQLite's version
 	journalMagic                      = "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
@@ -38,7 +40,7 @@ func (f *FS) readAt(n *node, b []byte, at int64) error {
 // isSQLite reports whether a plain file begins like a database.
 func (f *FS) isSQLite(n *node) bool {
 	head, err := f.head(n)
-	return err == nil && bytes.HasPrefix(head, []byte(sqliteMagic))
+	return err == nil && bytes.HasPrefix(head, []byte(sqltext.FileMagic))
 }
 
 // isComplete reports whether a plain file has all pages of a database. One in WAL mode counts only
@@ -88,7 +90,7 @@ func (f *FS) readSQLite(at location) (*pageReader, error) {
 	case len(at.node.packed) > 0:
 		return nil, fmt.Errorf("%w: it comes from --files or the project; in a volume, set `writable-files: true`; "+
 			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
-	case !bytes.HasPrefix(head, []byte(sqliteMagic)), r.pageSize < smallestPage, r.pageSize > largestPage:
+	case !bytes.HasPrefix(head, []byte(sqltext.FileMagic)), r.pageSize < smallestPage, r.pageSize > largestPage:
 		return nil, ErrNotDatabase
 	case at.node.links > 1:
 		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // A guest's own SQLite keeps its databases as plain files. A commit must be stored before any later
@@ -30,7 +32,9 @@ func (h *File) noteHeader(b []byte, at int64) {
 	}
 }
 
-func isHeader(b []byte, at int64) bool { return at == 0 && bytes.HasPrefix(b, []byte(sqliteMagic)) }
+func isHeader(b []byte, at int64) bool {
+	return at == 0 && bytes.HasPrefix(b, []byte(sqltext.FileMagic))
+}
 
 // noteProbe is called before each read. Only the descriptors of the guest count.
 func (h *File) noteProbe(at int64) {
@@ -76,10 +80,10 @@ func (f *FS) isLock(at location) (bool, error) {
 		return false, nil
 	}
 	database := &File{fs: f, node: at.dir.child(name)}
-	header := make([]byte, len(sqliteMagic))
+	header := make([]byte, len(sqltext.FileMagic))
 	n, err := database.Read(header, 0)
 	// A new database is empty, and only its name shows an encrypted one.
-	isDatabase := n == 0 || string(header) == sqliteMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
+	isDatabase := n == 0 || string(header) == sqltext.FileMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if at.node == nil {
 		return isDatabase, err
 	}

@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // A guest copies a shipped file into its volume when it saves the same content again, and when it
@@ -160,7 +162,7 @@ func (f *FS) IsUnchanged(name string) bool {
 // If a failed read counted as "no", the commits in the file's log would not count as a change.
 func (f *FS) isDatabaseFile(n *node) (bool, error) {
 	head, err := f.head(n)
-	return n != nil && n.database != nil || bytes.HasPrefix(head, []byte(sqliteMagic)), err
+	return n != nil && n.database != nil || bytes.HasPrefix(head, []byte(sqltext.FileMagic)), err
 }
 
 func (f *FS) isUnchanged(at location, r record) (bool, error) {

@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 const (
@@ -23,12 +25,12 @@ const (
 
 // otherFormats has advice for files that begin like something else than CSV.
 var otherFormats = map[string]string{
-	"PK\x03\x04":          "this is a workbook or a ZIP archive; save the sheet as CSV",
-	"\xd0\xcf\x11\xe0":    "this is a workbook; save the sheet as CSV",
-	"\x1f\x8b":            "the file is compressed; pipe it through gunzip",
-	"SQLite format 3\x00": "this is an SQLite file; use --load",
-	"\xff\xfe\x00\x00":    "the file is UTF-32; save it as UTF-8",
-	"\x00\x00\xfe\xff":    "the file is UTF-32; save it as UTF-8",
+	"PK\x03\x04":       "this is a workbook or a ZIP archive; save the sheet as CSV",
+	"\xd0\xcf\x11\xe0": "this is a workbook; save the sheet as CSV",
+	"\x1f\x8b":         "the file is compressed; pipe it through gunzip",
+	sqltext.FileMagic:  "this is an SQLite file; use --load",
+	"\xff\xfe\x00\x00": "the file is UTF-32; save it as UTF-8",
+	"\x00\x00\xfe\xff": "the file is UTF-32; save it as UTF-8",
 }
 
 // encodingOf returns the encoding that a file's first bytes show, or else the named one. nil stands

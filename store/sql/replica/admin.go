@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/store/sql/pages"
 	"github.com/wasmatrix/wasmatrix/store/sql/sqlite"
 )
@@ -156,7 +157,6 @@ func (g *Group) LoadPart(
 
 // The parts of an SQLite file's header that Load reads.
 const (
-	fileMagic    = "SQLite format 3\x00"
 	fileVersions = 18 // two bytes: 1 for a rollback journal, 2 for a write-ahead log
 )
 
@@ -178,7 +178,7 @@ func (d *database) readInto(ctx context.Context, content *pages.Changes, from io
 			return err
 		}
 		if content.Size() == 0 {
-			if n < fileVersions+2 || string(buffer[:len(fileMagic)]) != fileMagic {
+			if n < fileVersions+2 || string(buffer[:len(sqltext.FileMagic)]) != sqltext.FileMagic {
 				return capability.Errorf(capability.InvalidRequest,
 					"the file is not an SQLite database; if it has SQL statements, pass it to wasmatrix sql on standard input")
 			}

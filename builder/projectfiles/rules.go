@@ -1,4 +1,4 @@
-package upload
+package projectfiles
 
 import (
 	"errors"
@@ -15,10 +15,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
-// projectRules are the lines of a file in the format of .dockerignore.
-type projectRules []projectRule
+// Rules are the lines of a file in the format of .dockerignore.
+type Rules []rule
 
-type projectRule struct {
+type rule struct {
 	pattern string
 	keeps   bool
 	matcher *patternmatcher.PatternMatcher
@@ -36,18 +36,18 @@ const anyName = "/\x00"
 
 // DockerEmpties reports whether a project's .dockerignore leaves out the content of a directory.
 func DockerEmpties(project, dir string) bool {
-	rules, _ := readRules(filepath.Join(project, ".dockerignore"), "") // the deploy reports the error
+	rules, _ := ReadRules(filepath.Join(project, ".dockerignore"), "") // the deploy reports the error
 	return rules.empty(dir)
 }
 
-// readRules returns no rules if the file doesn't exist. Its patterns are relative to a directory of
+// ReadRules returns no rules if the file doesn't exist. Its patterns are relative to a directory of
 // the project.
-func readRules(file, dir string) (all projectRules, _ error) {
+func ReadRules(file, dir string) (all Rules, _ error) {
 	text, err := textfile.Read(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	for n, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for n, line := range strings.Split(string(text), "\n") {
 		pattern, keeps := strings.CutPrefix(strings.TrimSpace(line), "!")
 		if pattern == "" || line[0] == '#' {
 			continue
@@ -62,25 +62,33 @@ func readRules(file, dir string) (all projectRules, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: the pattern is invalid; [ and ] enclose characters, such as [a-z]", file, n+1)
 		}
-		all = append(all, projectRule{pattern, keeps, matcher, firstLiteral.FindStringSubmatch(pattern)[1]})
+		all = append(all, rule{pattern, keeps, matcher, firstLiteral.FindStringSubmatch(pattern)[1]})
 	}
 	return all, nil
 }
 
-// keep reports whether the last rule that matches a path keeps it.
-func (all projectRules) keep(name string, byDefault bool) bool {
-	for _, rule := range slices.Backward(all) {
-		if rule.matches(name) {
-			return rule.keeps
+// Keep reports whether the last rule that matches a path keeps it.
+func (all Rules) Keep(name string, byDefault bool) bool {
+	for _, r := range slices.Backward(all) {
+		if r.matches(name) {
+			return r.keeps
 		}
 	}
 	return byDefault
 }
 
-// forBuild returns the directory that a Dockerfile would create with a module, or "", and the rules
+// KeepContent reports whether the rules keep the files of a directory that no rule names.
+func (all Rules) KeepContent(dir string) bool { return all.Keep(dir+anyName, true) }
+
+// HaveExceptions reports whether a rule may keep a file in a directory that is left out.
+func (all Rules) HaveExceptions() bool {
+	return slices.ContainsFunc(all, func(r rule) bool { return r.keeps })
+}
+
+// ForBuild returns the directory that a Dockerfile would create with a module, or "", and the rules
 // that still apply there. It is the highest one of which Docker gets no sources.
-func (all projectRules) forBuild(module string) (dir string, rest projectRules) {
-	if all.keep(module, true) {
+func (all Rules) ForBuild(module string) (dir string, rest Rules) {
+	if all.Keep(module, true) {
 		return "", nil
 	}
 	names := strings.Split(module, "/")
@@ -88,34 +96,31 @@ func (all projectRules) forBuild(module string) (dir string, rest projectRules) 
 		dir = path.Join(dir, name)
 		anyFile := dir + anyName
 		if all.empty(dir) {
-			return dir, slices.DeleteFunc(slices.Clone(all), func(r projectRule) bool { return r.matches(anyFile) })
+			return dir, slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.matches(anyFile) })
 		}
 	}
 	return "", nil
 }
 
 // empty reports whether the rules keep no sources in a directory.
-func (all projectRules) empty(dir string) bool {
-	return !all.keep(dir+anyName, true) && !slices.ContainsFunc(all, func(r projectRule) bool { return r.keepsSourcesIn(dir) })
+func (all Rules) empty(dir string) bool {
+	return !all.KeepContent(dir) && !slices.ContainsFunc(all, func(r rule) bool { return r.keepsSourcesIn(dir) })
 }
 
-func (r projectRule) matches(name string) bool {
+func (r rule) matches(name string) bool {
 	if !strings.Contains(name, r.literal) {
 		return false
 	}
-	matches, _ := r.matcher.MatchesOrParentMatches(name) // readRules has checked the pattern
+	matches, _ := r.matcher.MatchesOrParentMatches(name) // ReadRules has checked the pattern
 	return matches
 }
 
 // keepsSourcesIn reports whether a rule picks files of a directory, other than such as .gitkeep.
-func (r projectRule) keepsSourcesIn(dir string) bool {
+func (r rule) keepsSourcesIn(dir string) bool {
 	names, depth := strings.Split(r.pattern, "/"), strings.Count(dir, "/")+1
 	if !r.keeps || len(names) <= depth || names[depth-1] == "**" || strings.HasPrefix(names[depth], ".") {
 		return false
 	}
-	matches, _ := path.Match(path.Join(names[:depth]...), dir) // readRules has checked the pattern
+	matches, _ := path.Match(path.Join(names[:depth]...), dir) // ReadRules has checked the pattern
 	return matches
 }
-
-// isWithin reports whether a path is another one, or below it.
-func isWithin(name, top string) bool { return strings.HasPrefix(name+"/", top+"/") }

@@ -1,4 +1,0 @@
-// Package volumes keeps a released import path working.
-//
-// Deprecated: Use [github.com/wasmatrix/wasmatrix/operator/volumes].
-package volumes
