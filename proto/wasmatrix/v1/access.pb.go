@@ -492,7 +492,7 @@ type GetTrustResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	GossipKeys     [][]byte               `protobuf:"bytes,1,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
 	RevokedNodeIds []string               `protobuf:"bytes,2,rep,name=revoked_node_ids,json=revokedNodeIds,proto3" json:"revoked_node_ids,omitempty"`
-	// The version of the voter's security settings; 0 if the voter runs 0.4 or earlier.
+	// The version of the voter's security settings.
 	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -825,7 +825,7 @@ type CreateTokenRequest struct {
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// When the token expires; never if it is missing.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// As in User. A leader of version 0.3 or before ignores them, so check the response.
+	// As in User.
 	Apps          []string `protobuf:"bytes,4,rep,name=apps,proto3" json:"apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

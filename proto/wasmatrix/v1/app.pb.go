@@ -146,8 +146,7 @@ type Component struct {
 	Running uint32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
 	// Set if the instances that don't run are commands that have done their work.
 	Completed bool `protobuf:"varint,5,opt,name=completed,proto3" json:"completed,omitempty"`
-	// Whether the user has chosen the memory limit. Only requests have this field, and those of versions
-	// up to 0.4 lack it. It isn't part of the spec, because their leaders would see a change there.
+	// Whether the user has chosen the memory limit. Only requests have this field.
 	MemoryStated  *bool `protobuf:"varint,6,opt,name=memory_stated,json=memoryStated,proto3,oneof" json:"memory_stated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -274,7 +273,7 @@ type Release struct {
 	RetriedAt *timestamppb.Timestamp `protobuf:"bytes,43,opt,name=retried_at,json=retriedAt,proto3" json:"retried_at,omitempty"`
 	// It is a copy of the release before it, rollback_to, with another count for this component.
 	Scaled string `protobuf:"bytes,44,opt,name=scaled,proto3" json:"scaled,omitempty"`
-	// Not set by the command lines of version 0.3 and before. Only brief lists have it.
+	// Releases of data format 3 and before have none. Only brief lists have it.
 	Provenance *Provenance  `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	Cause      ReleaseCause `protobuf:"varint,24,opt,name=cause,proto3,enum=wasmatrix.v1.ReleaseCause" json:"cause,omitempty"`
 	// For a pause: when the app had stopped, by the clock of the history.
@@ -283,8 +282,8 @@ type Release struct {
 	// ids, and the permissions that they have taken, as in revoked. A repair respects both.
 	Stopped map[string]string `protobuf:"bytes,26,rep,name=stopped,proto3" json:"stopped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Taken   []string          `protobuf:"bytes,27,rep,name=taken,proto3" json:"taken,omitempty"`
-	// For a pause or a resume: the moment that the restore was to return to. The command line of version
-	// 0.4 doesn't set it.
+	// For a pause or a resume: the moment that the restore was to return to. Releases of data format 4
+	// lack it.
 	RestoredTo *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=restored_to,json=restoredTo,proto3" json:"restored_to,omitempty"`
 	// For a resume: it starts the components of the release rollback_to, instead of those that ran.
 	WithRelease bool `protobuf:"varint,41,opt,name=with_release,json=withRelease,proto3" json:"with_release,omitempty"`
@@ -969,7 +968,7 @@ type App struct {
 	Preview *Preview `protobuf:"bytes,20,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Its routes answer with status 503.
 	Maintenance bool `protobuf:"varint,5,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
-	// Only if it was requested. Versions up to 0.5 never set it.
+	// Only if it was requested.
 	Safety        *AppSafety `protobuf:"bytes,6,opt,name=safety,proto3" json:"safety,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

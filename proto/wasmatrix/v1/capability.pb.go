@@ -122,7 +122,7 @@ func (x *CapabilityCaller) GetWriter() uint32 {
 
 type InvokeCapabilityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Jobs that follow send_job in its queue, as in capability.Job. Nodes up to 0.4 ignore them.
+	// Jobs that follow send_job in its queue, as in capability.Job.
 	NextJobs []*SendJobRequest `protobuf:"bytes,40,rep,name=next_jobs,json=nextJobs,proto3" json:"next_jobs,omitempty"`
 	Caller   *CapabilityCaller `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	// An id that the caller chooses, and uses again if it repeats the call. Empty if the call is

@@ -1959,8 +1959,7 @@ type WatchEventsRequest struct {
 	Follow bool                   `protobuf:"varint,1,opt,name=follow,proto3" json:"follow,omitempty"`
 	// Only events after this time, if set.
 	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
-	// Only events of this instance or node, given by id; empty for all. Older leaders ignore these
-	// fields.
+	// Only events of this instance or node, given by id; empty for all.
 	InstanceId    string `protobuf:"bytes,3,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	NodeId        string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2151,7 +2150,7 @@ type GetClusterStatusResponse struct {
 	Backup *BackupStatus `protobuf:"bytes,15,opt,name=backup,proto3" json:"backup,omitempty"`
 	// Of the voters, by name.
 	Disks map[string]*DiskBudget `protobuf:"bytes,16,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// They include the warnings. An earlier version doesn't set this.
+	// They include the warnings.
 	Problems *Problems `protobuf:"bytes,17,opt,name=problems,proto3" json:"problems,omitempty"`
 	// Of the live nodes that report one, by name.
 	MemoryBudgets map[string]*MemoryBudget `protobuf:"bytes,18,rep,name=memory_budgets,json=memoryBudgets,proto3" json:"memory_budgets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -2445,7 +2444,7 @@ type Member struct {
 	CommittedCpuMillicores uint32 `protobuf:"varint,14,opt,name=committed_cpu_millicores,json=committedCpuMillicores,proto3" json:"committed_cpu_millicores,omitempty"`
 	// Where the node receives HTTP requests for guests, such as "http://10.0.0.5:8080".
 	IngressUrl string `protobuf:"bytes,15,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
-	// What its version supports, as in Node. Earlier leaders don't set it.
+	// What its version supports, as in Node.
 	Capabilities []string `protobuf:"bytes,16,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
 	// As in Node.
 	PlainUrl      string `protobuf:"bytes,17,opt,name=plain_url,json=plainUrl,proto3" json:"plain_url,omitempty"`
@@ -3104,7 +3103,7 @@ type CheckTermResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node has not voted in a later term.
 	Term uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	// For at least so long, the node has not answered with an earlier term. Missing before version 0.6.
+	// For at least so long, the node has not answered with an earlier term.
 	SinceEarlierTerm *durationpb.Duration `protobuf:"bytes,2,opt,name=since_earlier_term,json=sinceEarlierTerm,proto3" json:"since_earlier_term,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

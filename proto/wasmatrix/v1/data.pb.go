@@ -38,8 +38,7 @@ type Database struct {
 	// The app, or the instance outside of an app, against whose quota of databases it counts; empty
 	// for none.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
-	// The earliest time to which it can be restored. Only ListDatabases sets it, and an earlier version
-	// doesn't.
+	// The earliest time to which it can be restored. Only ListDatabases sets it.
 	HistorySince *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=history_since,json=historySince,proto3" json:"history_since,omitempty"`
 	// Only for a deleted database, whose size is then the last one that it had.
 	DeletedAt *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
@@ -304,10 +303,9 @@ type ListDatabasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by provider and name.
 	Databases []*Database `protobuf:"bytes,1,rep,name=databases,proto3" json:"databases,omitempty"`
-	// How many were chosen, before skip and limit. An earlier version returns 0 and all databases.
+	// How many were chosen, before skip and limit.
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
-	// The time by the clock of the history. An earlier version doesn't set it, nor does a cluster that
-	// has never had a database.
+	// The time by the clock of the history. Not set if the cluster has never had a database.
 	Now           *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -376,7 +374,7 @@ type UseDatabaseRequest struct {
 	Interrupt bool `protobuf:"varint,4,opt,name=interrupt,proto3" json:"interrupt,omitempty"`
 	// The values for the parameters of each statement, encoded like rows.
 	Arguments []byte `protobuf:"bytes,5,opt,name=arguments,proto3" json:"arguments,omitempty"`
-	// Refuse statements that would change anything. An earlier version ignores it.
+	// Refuse statements that would change anything.
 	ReadOnly      bool `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1111,7 +1109,7 @@ type DumpDatabaseRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	Database   string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
-	// Return it as it was at this time, when it had so many transactions. An earlier version ignores it.
+	// Return it as it was at this time, when it had so many transactions.
 	At            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	Transactions  uint64                 `protobuf:"varint,4,opt,name=transactions,proto3" json:"transactions,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1530,7 +1528,7 @@ func (x *RestoreDatabaseRequest) GetRunJobs() bool {
 }
 
 // RestoreFence names the restore or clone for which a call changes data. The call changes nothing
-// once that has ended, or has passed to another leader. An earlier version ignores it.
+// once that has ended, or has passed to another leader.
 type RestoreFence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The app whose data changes.
@@ -2087,7 +2085,7 @@ type CompareDatabasesRequest struct {
 	// Not set for the present.
 	At *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
 	// Also look into the first databases that have changed, or without a time into the first of all.
-	// That may take some seconds. An earlier version ignores it.
+	// That may take some seconds.
 	Details       bool `protobuf:"varint,5,opt,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3349,7 +3347,7 @@ func (x *StoredKey) GetExpiresAt() *timestamppb.Timestamp {
 
 type ExportKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Return the keys of this recent time, and also the names of blobs. An earlier version ignores it.
+	// Return the keys of this recent time, and also the names of blobs.
 	At            *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

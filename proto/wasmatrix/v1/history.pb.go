@@ -302,12 +302,12 @@ type HistorySegment struct {
 	Notable []*DatabaseChange `protobuf:"bytes,5,rep,name=notable,proto3" json:"notable,omitempty"`
 	// The CRC-32C of the compressed records.
 	Checksum uint32 `protobuf:"fixed32,6,opt,name=checksum,proto3" json:"checksum,omitempty"`
-	// The apps with much of the records, and their shares in thousandths. Versions up to 0.5 have
-	// not measured that.
+	// The apps with much of the records, and their shares in thousandths. Segments of data format 5 and
+	// before have none.
 	Shares   map[string]uint32 `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Measured bool              `protobuf:"varint,9,opt,name=measured,proto3" json:"measured,omitempty"`
 	// By app, the records that were removed to make room. They count for newest. The file of such a
-	// segment has a magic of its own, so that versions up to 0.5 take it for a hole.
+	// segment has a magic of its own.
 	Cutoffs       map[string]*HistoryCutoff `protobuf:"bytes,10,rep,name=cutoffs,proto3" json:"cutoffs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -201,7 +201,7 @@ type RaftState struct {
 	AppliedIndex uint64 `protobuf:"varint,10,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// The voters in the newest configuration that the node knows.
 	VoterIds []string `protobuf:"bytes,11,rep,name=voter_ids,json=voterIds,proto3" json:"voter_ids,omitempty"`
-	// The node's copies of all groups. Older versions report none.
+	// The node's copies of all groups.
 	Copies []*DataCopy `protobuf:"bytes,12,rep,name=copies,proto3" json:"copies,omitempty"`
 	// A hash of the metadata, and the last command that it includes; 0 if that isn't known.
 	Digest      []byte `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -830,7 +830,7 @@ type TransferLeadershipRequest struct {
 	To string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
 	// Set by nodes: transfer the leadership or fail, but neither forward the call nor wait.
 	Direct bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
-	// Also move the leaders of the keys and the databases. Versions up to 0.4 never do.
+	// Also move the leaders of the keys and the databases.
 	AllGroups     bool `protobuf:"varint,3,opt,name=all_groups,json=allGroups,proto3" json:"all_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -892,7 +892,7 @@ type TransferLeadershipResponse struct {
 	LeaderId   string                 `protobuf:"bytes,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	LeaderName string                 `protobuf:"bytes,2,opt,name=leader_name,json=leaderName,proto3" json:"leader_name,omitempty"`
 	Term       uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	// The groups that the node leads now, as in DataCopy. Versions up to 0.4 name none.
+	// The groups that the node leads now, as in DataCopy.
 	Groups []string `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Why other groups have kept their leader, as text.
 	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`

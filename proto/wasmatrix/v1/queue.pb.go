@@ -635,7 +635,7 @@ type ListJobsRequest struct {
 	State JobState `protobuf:"varint,2,opt,name=state,proto3,enum=wasmatrix.v1.JobState" json:"state,omitempty"`
 	// For each state; at most 1,000. 0 for 100.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Only the job with this id, with all its data. An earlier version ignores it.
+	// Only the job with this id, with all its data.
 	Id            string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -908,8 +908,10 @@ type GossipMeta struct {
 	Stopping bool `protobuf:"varint,20,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	// Some live nodes to which this voter can't connect, as UUIDs of 16 bytes.
 	BrokenLinks [][]byte `protobuf:"bytes,21,rep,name=broken_links,json=brokenLinks,proto3" json:"broken_links,omitempty"`
-	// Nodes up to version 0.6 send none.
-	Health        *NodeHealth `protobuf:"bytes,22,opt,name=health,proto3" json:"health,omitempty"`
+	// Not set until the node has judged itself for the first time.
+	Health *NodeHealth `protobuf:"bytes,22,opt,name=health,proto3" json:"health,omitempty"`
+	// The data format that the node's version writes. Versions up to 0.7 send none.
+	DataFormat    uint32 `protobuf:"varint,23,opt,name=data_format,json=dataFormat,proto3" json:"data_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1096,6 +1098,13 @@ func (x *GossipMeta) GetHealth() *NodeHealth {
 		return x.Health
 	}
 	return nil
+}
+
+func (x *GossipMeta) GetDataFormat() uint32 {
+	if x != nil {
+		return x.DataFormat
+	}
+	return 0
 }
 
 // What a node has measured of itself and of other nodes.
@@ -1318,7 +1327,7 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\bsecurity\x18\x05 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x05\n" +
 	"\n" +
 	"GossipMeta\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
@@ -1348,7 +1357,9 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"disk_fails\x18\x13 \x01(\bR\tdiskFails\x12\x1a\n" +
 	"\bstopping\x18\x14 \x01(\bR\bstopping\x12!\n" +
 	"\fbroken_links\x18\x15 \x03(\fR\vbrokenLinks\x120\n" +
-	"\x06health\x18\x16 \x01(\v2\x18.wasmatrix.v1.NodeHealthR\x06health\"\xbc\x01\n" +
+	"\x06health\x18\x16 \x01(\v2\x18.wasmatrix.v1.NodeHealthR\x06health\x12\x1f\n" +
+	"\vdata_format\x18\x17 \x01(\rR\n" +
+	"dataFormat\"\xbc\x01\n" +
 	"\n" +
 	"NodeHealth\x127\n" +
 	"\bfindings\x18\x01 \x03(\v2\x1b.wasmatrix.v1.HealthFindingR\bfindings\x12\x19\n" +

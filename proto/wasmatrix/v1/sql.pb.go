@@ -22,6 +22,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// SQLOperation is as capability.Operation.
+type SQLOperation int32
+
+const (
+	// The call has SQL.
+	SQLOperation_SQL_OPERATION_UNSPECIFIED     SQLOperation = 0
+	SQLOperation_SQL_OPERATION_LOAD_FILE       SQLOperation = 1
+	SQLOperation_SQL_OPERATION_REDO_COMMITS    SQLOperation = 2
+	SQLOperation_SQL_OPERATION_ASK_VOLUME_ROOM SQLOperation = 3
+)
+
+// Enum value maps for SQLOperation.
+var (
+	SQLOperation_name = map[int32]string{
+		0: "SQL_OPERATION_UNSPECIFIED",
+		1: "SQL_OPERATION_LOAD_FILE",
+		2: "SQL_OPERATION_REDO_COMMITS",
+		3: "SQL_OPERATION_ASK_VOLUME_ROOM",
+	}
+	SQLOperation_value = map[string]int32{
+		"SQL_OPERATION_UNSPECIFIED":     0,
+		"SQL_OPERATION_LOAD_FILE":       1,
+		"SQL_OPERATION_REDO_COMMITS":    2,
+		"SQL_OPERATION_ASK_VOLUME_ROOM": 3,
+	}
+)
+
+func (x SQLOperation) Enum() *SQLOperation {
+	p := new(SQLOperation)
+	*p = x
+	return p
+}
+
+func (x SQLOperation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SQLOperation) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_sql_proto_enumTypes[0].Descriptor()
+}
+
+func (SQLOperation) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_sql_proto_enumTypes[0]
+}
+
+func (x SQLOperation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SQLOperation.Descriptor instead.
+func (SQLOperation) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{0}
+}
+
 // What is asked for.
 type CopyRequest_Kind int32
 
@@ -42,7 +96,7 @@ const (
 	// Nothing. The leader answers when the holders of loans show the entries up to index.
 	CopyRequest_KIND_SHOWN CopyRequest_Kind = 7
 	// Nothing. The replica holds back new transactions of the term in after, and answers when the
-	// open ones have ended. Not known to versions up to 0.5.
+	// open ones have ended.
 	CopyRequest_KIND_FINISH CopyRequest_Kind = 8
 )
 
@@ -83,11 +137,11 @@ func (x CopyRequest_Kind) String() string {
 }
 
 func (CopyRequest_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wasmatrix_v1_sql_proto_enumTypes[0].Descriptor()
+	return file_wasmatrix_v1_sql_proto_enumTypes[1].Descriptor()
 }
 
 func (CopyRequest_Kind) Type() protoreflect.EnumType {
-	return &file_wasmatrix_v1_sql_proto_enumTypes[0]
+	return &file_wasmatrix_v1_sql_proto_enumTypes[1]
 }
 
 func (x CopyRequest_Kind) Number() protoreflect.EnumNumber {
@@ -148,11 +202,11 @@ func (x LeaseMessage_Kind) String() string {
 }
 
 func (LeaseMessage_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wasmatrix_v1_sql_proto_enumTypes[1].Descriptor()
+	return file_wasmatrix_v1_sql_proto_enumTypes[2].Descriptor()
 }
 
 func (LeaseMessage_Kind) Type() protoreflect.EnumType {
-	return &file_wasmatrix_v1_sql_proto_enumTypes[1]
+	return &file_wasmatrix_v1_sql_proto_enumTypes[2]
 }
 
 func (x LeaseMessage_Kind) Number() protoreflect.EnumNumber {
@@ -230,11 +284,11 @@ func (x LoanMessage_Kind) String() string {
 }
 
 func (LoanMessage_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wasmatrix_v1_sql_proto_enumTypes[2].Descriptor()
+	return file_wasmatrix_v1_sql_proto_enumTypes[3].Descriptor()
 }
 
 func (LoanMessage_Kind) Type() protoreflect.EnumType {
-	return &file_wasmatrix_v1_sql_proto_enumTypes[2]
+	return &file_wasmatrix_v1_sql_proto_enumTypes[3]
 }
 
 func (x LoanMessage_Kind) Number() protoreflect.EnumNumber {
@@ -322,15 +376,16 @@ type SQLCall struct {
 	OnlyAsk bool `protobuf:"varint,10,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
 	// The caller understands RunSQLResponse.rows_part.
 	TakesParts bool `protobuf:"varint,15,opt,name=takes_parts,json=takesParts,proto3" json:"takes_parts,omitempty"`
-	// As in capability.Statement. Nodes up to 0.4 ignore both.
-	InParts bool `protobuf:"varint,30,opt,name=in_parts,json=inParts,proto3" json:"in_parts,omitempty"`
-	Urgent  bool `protobuf:"varint,31,opt,name=urgent,proto3" json:"urgent,omitempty"`
-	// Not set by nodes of data format 2. The stream then keeps it.
-	State *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
+	// As in capability.Statement.
+	InParts bool      `protobuf:"varint,30,opt,name=in_parts,json=inParts,proto3" json:"in_parts,omitempty"`
+	Urgent  bool      `protobuf:"varint,31,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	State   *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
 	// The functions of the guest, as in capability.Functions.
 	Functions string `protobuf:"bytes,12,opt,name=functions,proto3" json:"functions,omitempty"`
-	// The next statements of the transaction, as in capability.Statement. Nodes up to 0.4 ignore them.
-	Then          []*NextStatement `protobuf:"bytes,16,rep,name=then,proto3" json:"then,omitempty"`
+	// The next statements of the transaction, as in capability.Statement.
+	Then []*NextStatement `protobuf:"bytes,16,rep,name=then,proto3" json:"then,omitempty"`
+	// What a node does to the database in place of SQL.
+	Operation     SQLOperation `protobuf:"varint,17,opt,name=operation,proto3,enum=wasmatrix.v1.SQLOperation" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -477,6 +532,13 @@ func (x *SQLCall) GetThen() []*NextStatement {
 	return nil
 }
 
+func (x *SQLCall) GetOperation() SQLOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return SQLOperation_SQL_OPERATION_UNSPECIFIED
+}
+
 // NextStatement follows another statement in the same call.
 type NextStatement struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -617,15 +679,15 @@ type SQLState struct {
 	Changes      int64                  `protobuf:"varint,2,opt,name=changes,proto3" json:"changes,omitempty"`
 	TotalChanges int64                  `protobuf:"varint,3,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
 	Commits      uint32                 `protobuf:"varint,4,opt,name=commits,proto3" json:"commits,omitempty"`
-	// The time zone of 'localtime'; empty for that of the node. Nodes up to version 0.4 drop it.
+	// The time zone of 'localtime'; empty for that of the node.
 	Zone string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
-	// $2 is a mere name, as in SQLite, and not the second argument. Nodes up to version 0.4 drop it.
+	// $2 is a mere name, as in SQLite, and not the second argument.
 	ByPosition bool `protobuf:"varint,11,opt,name=by_position,json=byPosition,proto3" json:"by_position,omitempty"`
 	// Statements that set the pragmas which differ from their defaults.
 	Settings string `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The guest has asked for this journal mode.
 	Wal bool `protobuf:"varint,6,opt,name=wal,proto3" json:"wal,omitempty"`
-	// As in capability.SQLState. Nodes up to 0.4 drop both.
+	// As in capability.SQLState.
 	Patient                bool   `protobuf:"varint,14,opt,name=patient,proto3" json:"patient,omitempty"`
 	BusyTimeoutNanoseconds *int64 `protobuf:"varint,15,opt,name=busy_timeout_nanoseconds,json=busyTimeoutNanoseconds,proto3,oneof" json:"busy_timeout_nanoseconds,omitempty"`
 	unknownFields          protoimpl.UnknownFields
@@ -744,7 +806,7 @@ type RunSQLResponse struct {
 	HasState bool `protobuf:"varint,3,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"`
 	// Set if the statement has failed.
 	Failure *SQLFailure `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`
-	// After the statement; set if the call had one, except by nodes of data format 2.
+	// After the statement; set if the call had one.
 	State *SQLState `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// The CPU time of the statement.
 	Computed *durationpb.Duration `protobuf:"bytes,6,opt,name=computed,proto3" json:"computed,omitempty"`
@@ -1265,7 +1327,9 @@ type CommittedCall struct {
 	// An encoded SQLOutcome.
 	Outcome []byte `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The outcome is missing: it was too large, or the call had more to do.
-	Incomplete    bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The statements of the call before the one that has the outcome.
+	Earlier       []*EarlierStatement `protobuf:"bytes,4,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1319,6 +1383,13 @@ func (x *CommittedCall) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *CommittedCall) GetEarlier() []*EarlierStatement {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
 }
 
 // DatabaseManifest is a Raft snapshot of the replicated databases. The data is in the files that it
@@ -1945,8 +2016,7 @@ type LeaseMessage struct {
 	Sum        uint64               `protobuf:"fixed64,6,opt,name=sum,proto3" json:"sum,omitempty"`
 	Duration   *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
 	Text       string               `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
-	// Set if the message is about a loan. Its kind is then KIND_ASK, so that a leader of version 0.4
-	// answers, without this field.
+	// Set if the message is about a loan. Its kind is then KIND_ASK.
 	Loan          *LoanMessage `protobuf:"bytes,9,opt,name=loan,proto3" json:"loan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2244,7 +2314,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x16wasmatrix/v1/sql.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a\x1awasmatrix/v1/history.proto\"7\n" +
 	"\rRunSQLRequest\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\fR\x04call\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x8e\x04\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xc8\x04\n" +
 	"\aSQLCall\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12\x12\n" +
@@ -2263,7 +2333,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x06urgent\x18\x1f \x01(\bR\x06urgent\x12,\n" +
 	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x12\x1c\n" +
 	"\tfunctions\x18\f \x01(\tR\tfunctions\x12/\n" +
-	"\x04then\x18\x10 \x03(\v2\x1b.wasmatrix.v1.NextStatementR\x04then\"X\n" +
+	"\x04then\x18\x10 \x03(\v2\x1b.wasmatrix.v1.NextStatementR\x04then\x128\n" +
+	"\toperation\x18\x11 \x01(\x0e2\x1a.wasmatrix.v1.SQLOperationR\toperation\"X\n" +
 	"\rNextStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\fR\targuments\x12\x15\n" +
@@ -2330,13 +2401,14 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05burst\x18\x06 \x01(\v2\x17.wasmatrix.v1.BurstMarkR\x05burst\"5\n" +
 	"\tBurstMark\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\fR\x02id\"b\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\"\x9c\x01\n" +
 	"\rCommittedCall\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\fR\x06callId\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\fR\aoutcome\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\x8d\x03\n" +
+	"incomplete\x128\n" +
+	"\aearlier\x18\x04 \x03(\v2\x1e.wasmatrix.v1.EarlierStatementR\aearlier\"\x8d\x03\n" +
 	"\x10DatabaseManifest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12$\n" +
@@ -2469,7 +2541,12 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\vKIND_RETURN\x10\b\x12\x0e\n" +
 	"\n" +
 	"KIND_ENDED\x10\tB\x1b\n" +
-	"\x19_busy_timeout_nanosecondsB\xac\x01\n" +
+	"\x19_busy_timeout_nanoseconds*\x8d\x01\n" +
+	"\fSQLOperation\x12\x1d\n" +
+	"\x19SQL_OPERATION_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17SQL_OPERATION_LOAD_FILE\x10\x01\x12\x1e\n" +
+	"\x1aSQL_OPERATION_REDO_COMMITS\x10\x02\x12!\n" +
+	"\x1dSQL_OPERATION_ASK_VOLUME_ROOM\x10\x03B\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bSqlProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -2484,73 +2561,76 @@ func file_wasmatrix_v1_sql_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_sql_proto_rawDescData
 }
 
-var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wasmatrix_v1_sql_proto_goTypes = []any{
-	(CopyRequest_Kind)(0),       // 0: wasmatrix.v1.CopyRequest.Kind
-	(LeaseMessage_Kind)(0),      // 1: wasmatrix.v1.LeaseMessage.Kind
-	(LoanMessage_Kind)(0),       // 2: wasmatrix.v1.LoanMessage.Kind
-	(*RunSQLRequest)(nil),       // 3: wasmatrix.v1.RunSQLRequest
-	(*SQLCall)(nil),             // 4: wasmatrix.v1.SQLCall
-	(*NextStatement)(nil),       // 5: wasmatrix.v1.NextStatement
-	(*EarlierStatement)(nil),    // 6: wasmatrix.v1.EarlierStatement
-	(*SQLState)(nil),            // 7: wasmatrix.v1.SQLState
-	(*RunSQLResponse)(nil),      // 8: wasmatrix.v1.RunSQLResponse
-	(*SQLOutcome)(nil),          // 9: wasmatrix.v1.SQLOutcome
-	(*SQLFailure)(nil),          // 10: wasmatrix.v1.SQLFailure
-	(*DatabaseEntry)(nil),       // 11: wasmatrix.v1.DatabaseEntry
-	(*DatabaseCommit)(nil),      // 12: wasmatrix.v1.DatabaseCommit
-	(*BurstMark)(nil),           // 13: wasmatrix.v1.BurstMark
-	(*CommittedCall)(nil),       // 14: wasmatrix.v1.CommittedCall
-	(*DatabaseManifest)(nil),    // 15: wasmatrix.v1.DatabaseManifest
-	(*StoredDatabase)(nil),      // 16: wasmatrix.v1.StoredDatabase
-	(*StoredFile)(nil),          // 17: wasmatrix.v1.StoredFile
-	(*CopyRequest)(nil),         // 18: wasmatrix.v1.CopyRequest
-	(*CopyResponse)(nil),        // 19: wasmatrix.v1.CopyResponse
-	(*DatabaseSum)(nil),         // 20: wasmatrix.v1.DatabaseSum
-	(*LeaseMessage)(nil),        // 21: wasmatrix.v1.LeaseMessage
-	(*LoanMessage)(nil),         // 22: wasmatrix.v1.LoanMessage
-	nil,                         // 23: wasmatrix.v1.CopyRequest.BlocksEntry
-	nil,                         // 24: wasmatrix.v1.CopyResponse.BlocksEntry
-	(*CapabilityCaller)(nil),    // 25: wasmatrix.v1.CapabilityCaller
-	(*durationpb.Duration)(nil), // 26: google.protobuf.Duration
-	(*EntryHistory)(nil),        // 27: wasmatrix.v1.EntryHistory
+	(SQLOperation)(0),           // 0: wasmatrix.v1.SQLOperation
+	(CopyRequest_Kind)(0),       // 1: wasmatrix.v1.CopyRequest.Kind
+	(LeaseMessage_Kind)(0),      // 2: wasmatrix.v1.LeaseMessage.Kind
+	(LoanMessage_Kind)(0),       // 3: wasmatrix.v1.LoanMessage.Kind
+	(*RunSQLRequest)(nil),       // 4: wasmatrix.v1.RunSQLRequest
+	(*SQLCall)(nil),             // 5: wasmatrix.v1.SQLCall
+	(*NextStatement)(nil),       // 6: wasmatrix.v1.NextStatement
+	(*EarlierStatement)(nil),    // 7: wasmatrix.v1.EarlierStatement
+	(*SQLState)(nil),            // 8: wasmatrix.v1.SQLState
+	(*RunSQLResponse)(nil),      // 9: wasmatrix.v1.RunSQLResponse
+	(*SQLOutcome)(nil),          // 10: wasmatrix.v1.SQLOutcome
+	(*SQLFailure)(nil),          // 11: wasmatrix.v1.SQLFailure
+	(*DatabaseEntry)(nil),       // 12: wasmatrix.v1.DatabaseEntry
+	(*DatabaseCommit)(nil),      // 13: wasmatrix.v1.DatabaseCommit
+	(*BurstMark)(nil),           // 14: wasmatrix.v1.BurstMark
+	(*CommittedCall)(nil),       // 15: wasmatrix.v1.CommittedCall
+	(*DatabaseManifest)(nil),    // 16: wasmatrix.v1.DatabaseManifest
+	(*StoredDatabase)(nil),      // 17: wasmatrix.v1.StoredDatabase
+	(*StoredFile)(nil),          // 18: wasmatrix.v1.StoredFile
+	(*CopyRequest)(nil),         // 19: wasmatrix.v1.CopyRequest
+	(*CopyResponse)(nil),        // 20: wasmatrix.v1.CopyResponse
+	(*DatabaseSum)(nil),         // 21: wasmatrix.v1.DatabaseSum
+	(*LeaseMessage)(nil),        // 22: wasmatrix.v1.LeaseMessage
+	(*LoanMessage)(nil),         // 23: wasmatrix.v1.LoanMessage
+	nil,                         // 24: wasmatrix.v1.CopyRequest.BlocksEntry
+	nil,                         // 25: wasmatrix.v1.CopyResponse.BlocksEntry
+	(*CapabilityCaller)(nil),    // 26: wasmatrix.v1.CapabilityCaller
+	(*durationpb.Duration)(nil), // 27: google.protobuf.Duration
+	(*EntryHistory)(nil),        // 28: wasmatrix.v1.EntryHistory
 }
 var file_wasmatrix_v1_sql_proto_depIdxs = []int32{
-	25, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	26, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
-	7,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
-	5,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
-	9,  // 4: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	9,  // 5: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	10, // 6: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
-	7,  // 7: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
-	26, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
-	6,  // 9: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
-	12, // 10: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
-	27, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
-	14, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
-	13, // 13: wasmatrix.v1.DatabaseCommit.burst:type_name -> wasmatrix.v1.BurstMark
-	16, // 14: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
-	14, // 15: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
-	17, // 16: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
-	17, // 17: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
-	0,  // 18: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
-	23, // 19: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
-	20, // 20: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
-	24, // 21: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
-	1,  // 22: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
-	26, // 23: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
-	22, // 24: wasmatrix.v1.LeaseMessage.loan:type_name -> wasmatrix.v1.LoanMessage
-	2,  // 25: wasmatrix.v1.LoanMessage.kind:type_name -> wasmatrix.v1.LoanMessage.Kind
-	26, // 26: wasmatrix.v1.LoanMessage.lease:type_name -> google.protobuf.Duration
-	26, // 27: wasmatrix.v1.LoanMessage.patience:type_name -> google.protobuf.Duration
-	10, // 28: wasmatrix.v1.LoanMessage.failure:type_name -> wasmatrix.v1.SQLFailure
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	26, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	27, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
+	8,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
+	6,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
+	0,  // 4: wasmatrix.v1.SQLCall.operation:type_name -> wasmatrix.v1.SQLOperation
+	10, // 5: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	10, // 6: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	11, // 7: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
+	8,  // 8: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
+	27, // 9: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
+	7,  // 10: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
+	13, // 11: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
+	28, // 12: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
+	15, // 13: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
+	14, // 14: wasmatrix.v1.DatabaseCommit.burst:type_name -> wasmatrix.v1.BurstMark
+	7,  // 15: wasmatrix.v1.CommittedCall.earlier:type_name -> wasmatrix.v1.EarlierStatement
+	17, // 16: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
+	15, // 17: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
+	18, // 18: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
+	18, // 19: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
+	1,  // 20: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
+	24, // 21: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
+	21, // 22: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
+	25, // 23: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
+	2,  // 24: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
+	27, // 25: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
+	23, // 26: wasmatrix.v1.LeaseMessage.loan:type_name -> wasmatrix.v1.LoanMessage
+	3,  // 27: wasmatrix.v1.LoanMessage.kind:type_name -> wasmatrix.v1.LoanMessage.Kind
+	27, // 28: wasmatrix.v1.LoanMessage.lease:type_name -> google.protobuf.Duration
+	27, // 29: wasmatrix.v1.LoanMessage.patience:type_name -> google.protobuf.Duration
+	11, // 30: wasmatrix.v1.LoanMessage.failure:type_name -> wasmatrix.v1.SQLFailure
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_sql_proto_init() }
@@ -2568,7 +2648,7 @@ func file_wasmatrix_v1_sql_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_sql_proto_rawDesc), len(file_wasmatrix_v1_sql_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,

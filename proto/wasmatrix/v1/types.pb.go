@@ -1155,8 +1155,7 @@ type Origin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// REGISTRY/REPOSITORY:TAG@DIGEST, or REGISTRY/REPOSITORY@DIGEST.
 	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
-	// The module. If the spec has another one, the origin doesn't apply: a leader of an earlier version
-	// keeps the origin when it updates the module.
+	// The module. If the spec has another one, the origin doesn't apply.
 	ModuleHash    string `protobuf:"bytes,2,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2286,7 +2285,7 @@ type Node struct {
 	// Where the node receives HTTP requests for guests, such as "http://10.0.0.5:8080". Empty if it
 	// doesn't.
 	IngressUrl string `protobuf:"bytes,17,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
-	// When it was last declared lost. Older versions don't record that.
+	// When it was last declared lost. Records of older data formats lack it.
 	LostAt *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
 	// With ACME, where it serves the hosts that get no certificate, such as "http://10.0.0.5:80".
 	PlainUrl      string `protobuf:"bytes,19,opt,name=plain_url,json=plainUrl,proto3" json:"plain_url,omitempty"`
@@ -2611,12 +2610,11 @@ type NodeLoad struct {
 	// In the last minute, HTTP requests have failed or waited long because their guests lacked memory.
 	ShortOfMemory bool `protobuf:"varint,17,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
 	// Not set by data formats up to 3.
-	Disk *DiskBudget `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
-	// Not set by versions up to 0.4.
+	Disk         *DiskBudget   `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
 	MemoryBudget *MemoryBudget `protobuf:"bytes,25,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
-	// What counts against the quotas of volumes, by instance id. Not set by versions up to 0.4.
+	// What counts against the quotas of volumes, by instance id.
 	VolumeBytes map[string]uint64 `protobuf:"bytes,26,rep,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// The processes whose requests wait while none is answered. Not set by versions up to 0.5.
+	// The processes whose requests wait while none is answered.
 	StuckInstanceIds []string `protobuf:"bytes,35,rep,name=stuck_instance_ids,json=stuckInstanceIds,proto3" json:"stuck_instance_ids,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2808,7 +2806,7 @@ type RouteRequests struct {
 	// As in ProviderCalls.
 	Latency []uint64 `protobuf:"varint,3,rep,packed,name=latency,proto3" json:"latency,omitempty"`
 	// The number of responses by the first digit of their status, from 1xx to 5xx. Incomplete responses
-	// count as 5xx. Earlier versions don't set it.
+	// count as 5xx.
 	Responses []uint64 `protobuf:"varint,4,rep,packed,name=responses,proto3" json:"responses,omitempty"`
 	// The latest failed requests, newest first.
 	Failures []*FailedRequest `protobuf:"bytes,5,rep,name=failures,proto3" json:"failures,omitempty"`
@@ -3503,10 +3501,9 @@ type DiskBudget struct {
 	Warning string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
 	// How far back the histories reach that have filled their room, by "databases", "keys" or "blobs".
 	FullHistories map[string]*durationpb.Duration `protobuf:"bytes,8,rep,name=full_histories,json=fullHistories,proto3" json:"full_histories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The part of data that is outside of the node's data directory. Not set until it is measured, and
-	// by versions up to 0.5.
+	// The part of data that is outside of the node's data directory. Not set until it is measured.
 	Other *int64 `protobuf:"varint,9,opt,name=other,proto3,oneof" json:"other,omitempty"`
-	// Not set until it is measured, and by versions up to 0.4.
+	// Not set until it is measured.
 	Copy          *CopySize `protobuf:"bytes,20,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
