@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -227,7 +228,7 @@ func (s *swarm) simulate(n int, hash string) *simulated {
 		ip: ip, bootID: uuid.NewString(),
 		node: &pb.Node{
 			NodeId: fmt.Sprintf("ffffffff-ffff-4fff-bfff-%012x", n), Name: fmt.Sprintf("simulated-%05d", n),
-			Protocol: cluster.Protocol, Version: "simulated",
+			Protocol: cluster.Protocol, Version: "simulated", Capabilities: feature.Names(),
 			RpcAddr:    fmt.Sprintf("%s:%d", ip, swarmRPCPort),
 			GossipAddr: fmt.Sprintf("%s:%d", ip, swarmGossipPort),
 			HttpAddr:   fmt.Sprintf("%s:%d", ip, swarmRPCPort),

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -89,7 +90,7 @@ func (g *gossip) meta() *pb.GossipMeta {
 	return &pb.GossipMeta{
 		HostAddrs:        addrs,
 		QuorumGeneration: quorum.Generation, QuorumFounder: quorum.Founder,
-		Name: g.cfg.NodeName, ClusterId: id, Protocol: Protocol, Version: g.cfg.Version,
+		Name: g.cfg.NodeName, ClusterId: id, Protocol: Protocol, Version: g.cfg.Version, DataFormat: feature.DataFormat,
 		RpcPort: uint32(g.cfg.RPCPort), HttpPort: uint32(g.cfg.HTTPPort),
 		NatsPort: uint32(g.cfg.NATSPort), NatsRoutePort: uint32(g.cfg.NATSRoutePort),
 		Voter: voter, LeaderId: leader.NodeID, LeaderTerm: leader.Term,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/cluster/health"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -105,13 +106,23 @@ func (r *roster) setAside(verdicts map[string]health.Verdict) (news []Member) {
 func (c *Cluster) IsAside() bool { return c.scores.aside.Load() }
 
 // Barred reports whether a node must not lead: it is set aside, and not on the word of gossip
-// alone.
-func (c *Cluster) Barred(nodeID string) bool { return c.roster.barred(nodeID) }
+// alone, or its version is too old.
+func (c *Cluster) Barred(nodeID string) bool { return c.seats.barred(nodeID) }
 
 // barred implements [Cluster.Barred].
-func (r *roster) barred(nodeID string) bool {
-	m := r.get(nodeID)
-	return m != nil && m.Witnessed
+func (k *seatKeeper) barred(nodeID string) bool {
+	m := k.roster.get(nodeID)
+	if m == nil {
+		return false
+	}
+	if m.Witnessed || m.DataFormat != 0 {
+		return m.Witnessed
+	}
+	// A host that an upgrade has missed may return. Until the metadata has this node's own
+	// registration, it may be from a snapshot that is older than the other node's upgrade.
+	own, _ := k.fsm.Node(k.cfg.NodeID)
+	other, known := k.fsm.Node(nodeID)
+	return known && feature.TooOld(other.GetCapabilities()) && feature.Current(own.GetCapabilities())
 }
 
 // SlowLinks returns the nodes that each live voter finds slow, by node id. It leaves out the links

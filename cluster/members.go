@@ -40,7 +40,9 @@ type Member struct {
 	Aside     *health.Finding
 	Witnessed bool
 	Version   string
-	Self      bool
+	// DataFormat is the one that its version writes, or 0 up to version 0.7.
+	DataFormat uint32
+	Self       bool
 }
 
 // Sick reports whether other nodes should do the work of the node. A node doesn't take the word of

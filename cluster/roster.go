@@ -87,6 +87,7 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 			NodeID: n.Name, Name: meta.GetName(), State: state, Voter: meta.GetVoter(), Version: meta.GetVersion(),
 			GossipAddr: n.Address(), RPCAddr: at(meta.GetRpcPort()), HTTPAddr: at(meta.GetHttpPort()),
 			AgentOnly: meta.GetAgentOnly(), BadDisk: meta.GetDiskFails(), Self: n.Name == r.cfg.NodeID,
+			DataFormat: meta.GetDataFormat(),
 		},
 		meta:  meta,
 		since: time.Now(), diskSince: time.Now(),

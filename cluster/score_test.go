@@ -11,12 +11,16 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // Only the probes are slow, so the leader would keep its office if the others didn't refuse it.
@@ -81,8 +85,9 @@ func TestVerdictOutlastsNewsOfItsNode(t *testing.T) {
 	r, id := silentRoster(), idOf("a")
 	hear(t, r, stateAlive, &pb.GossipMeta{Name: "a"})
 	verdicts := map[string]health.Verdict{id: {Witnesses: []string{"others"}}}
-	if news := r.setAside(verdicts); len(news) != 1 || r.barred(id) {
-		t.Errorf("the news are %v, and gossip alone bars the node: %t", news, r.barred(id))
+	k := &seatKeeper{roster: r, fsm: raftfsm.New()}
+	if news := r.setAside(verdicts); len(news) != 1 || k.barred(id) {
+		t.Errorf("the news are %v, and gossip alone bars the node: %t", news, k.barred(id))
 	}
 	hear(t, r, stateDead, &pb.GossipMeta{Name: "a"})
 	if r.get(id).Aside == nil || len(r.setAside(verdicts)) > 0 {
@@ -90,6 +95,37 @@ func TestVerdictOutlastsNewsOfItsNode(t *testing.T) {
 	}
 	if news := r.setAside(nil); len(news) != 1 || news[0].Sick() {
 		t.Errorf("the news are %v", news)
+	}
+}
+
+func TestOnlyANodeThatIsSurelyTooOldIsBarredForItsVersion(t *testing.T) {
+	old, released := []string{"proofs"}, []string{"proofs", "scale"}
+	for name, c := range map[string]struct {
+		own, other []string // as registered; nil for not at all
+		format     uint32   // in the other node's gossip
+		barred     bool
+	}{
+		"an upgrade has missed it":         {feature.Names(), old, 0, true},
+		"it is upgraded, and not yet back": {feature.Names(), old, feature.DataFormat, false},
+		"it runs the previous release":     {feature.Names(), released, 0, false},
+		"it is new":                        {feature.Names(), nil, 0, false},
+		"the metadata is outdated":         {released, old, 0, false},
+	} {
+		k := &seatKeeper{cfg: Config{NodeID: idOf("self")}, roster: silentRoster(), fsm: raftfsm.New()}
+		hear(t, k.roster, stateAlive, &pb.GossipMeta{Name: "a", DataFormat: c.format})
+		for node, names := range map[string][]string{"self": c.own, "a": c.other} {
+			put := &pb.PutNode{Node: &pb.Node{NodeId: idOf(node), Name: node, Capabilities: names}}
+			raw, err := proto.Marshal(&pb.Command{Op: &pb.Command_PutNode{PutNode: put}})
+			if err == nil && names != nil {
+				err, _ = k.fsm.Apply(&raft.Log{Data: raw}).(error)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := k.barred(idOf("a")); got != c.barred {
+			t.Errorf("%s: barred is %t", name, got)
+		}
 	}
 }
 

@@ -126,7 +126,7 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 	s.copy, err = k.guard.Start(raftcopy.Parts{
 		Founding: founding, Dir: dir, Timing: k.cfg.timing().Timing, Config: k.raftConfig(), Log: k.cfg.Log.With("component", "raft"),
 		Store: s.bolt, Snapshots: snapshots, State: k.fsm, Read: s.read,
-		Stream: stream, Gate: raftlink.NewGate(stream, founding, k.cfg.Log), Addr: k.roster.addrOf, Barred: k.roster.barred,
+		Stream: stream, Gate: raftlink.NewGate(stream, founding, k.cfg.Log), Addr: k.roster.addrOf, Barred: k.barred,
 		Wrote: func(took time.Duration) { k.metrics.wrote(filepath.Join(dir, logFile), took) }, Cut: k.cut,
 		Probed: k.disk.Probed,
 	})

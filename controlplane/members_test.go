@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -60,7 +61,7 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	}
 	id := uuid.NewString()
 	register := func(addr string) error {
-		node := &pb.Node{NodeId: id, Name: "b3", RpcAddr: addr}
+		node := &pb.Node{NodeId: id, Name: "b3", RpcAddr: addr, Capabilities: feature.Names()}
 		_, err := s.RegisterNode(t.Context(), &pb.RegisterNodeRequest{Node: node})
 		return err
 	}

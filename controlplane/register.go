@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -41,6 +42,9 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 	if size := proto.Size(node); size > maxNode { // every voter keeps it
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the labels and settings of node %q take %d bytes, more than %d",
 			node.GetName(), size, maxNode)
+	}
+	if feature.TooOld(node.GetCapabilities()) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &feature.TooOldError{Names: []string{node.GetName()}})
 	}
 	ours := s.cluster.ClusterID()
 	if theirs := req.GetClusterId(); theirs != "" && theirs != ours {

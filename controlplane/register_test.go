@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -69,7 +70,7 @@ func TestLeaderAdmitsRegistrationsAtItsOwnRate(t *testing.T) {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				node := &pb.Node{NodeId: uuid.NewString(), Name: fmt.Sprint("node-", n)}
+				node := &pb.Node{NodeId: uuid.NewString(), Name: fmt.Sprint("node-", n), Capabilities: feature.Names()}
 				err := rpc.Retry(ctx, func(ctx context.Context) error {
 					mu.Lock()
 					calls++
@@ -102,7 +103,7 @@ func TestLeaderAdmitsRegistrationsAtItsOwnRate(t *testing.T) {
 func TestNodeCannotFillTheMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := leads(t)
-		node := &pb.Node{NodeId: uuid.NewString(), Name: "greedy", KeyHash: make([]byte, 1<<20)}
+		node := &pb.Node{NodeId: uuid.NewString(), Name: "greedy", KeyHash: make([]byte, 1<<20), Capabilities: feature.Names()}
 		if _, err := s.RegisterNode(t.Context(), &pb.RegisterNodeRequest{Node: node}); rpc.CodeOf(err) != rpc.InvalidRequest {
 			t.Errorf("a registration of 1 MiB: %v", err)
 		}
@@ -146,20 +147,27 @@ func TestNameIsTakenOnlyWhileItsNodeAnswersWithIt(t *testing.T) {
 }
 
 func TestForeignCopiedAndRemovedNodesCannotRegister(t *testing.T) {
-	r, node := servesShop(t), &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "here"}
+	r, node := servesShop(t), &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "here", Capabilities: feature.Names()}
 	r.raft.members = append(r.raft.members, cluster.Member{NodeID: onceID, Name: "n4", GossipAddr: "here", State: "alive"})
 	r.refuses("belongs to cluster other", &pb.RegisterNodeRequest{Node: node, ClusterId: "other"})
 	r.accepts(&pb.RegisterNodeRequest{Node: node})
-	r.refuses("here", &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "copy"}})
+	r.refuses("here", &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "copy", Capabilities: feature.Names()}})
 	write(t, r.fsm, raftfsm.PutSetting(raftfsm.SettingRemoved(onceID), raftfsm.Removed))
 	r.refuses("was removed", &pb.RegisterNodeRequest{Node: node})
+}
+
+func TestNodeThatAnUpgradeHasMissedCannotRegister(t *testing.T) {
+	r, node := servesShop(t), &pb.Node{NodeId: onceID, Name: "n4", Capabilities: []string{"proofs", "one-sync"}}
+	r.refuses("node n4 runs a version before 0.7", &pb.RegisterNodeRequest{Node: node})
+	node.Capabilities = append(node.Capabilities, "scale")
+	r.accepts(&pb.RegisterNodeRequest{Node: node})
 }
 
 // The metadata may be from a snapshot. The node would refuse orders with its earlier epoch.
 func TestLeaderAdoptsTheLaterEpochOfANode(t *testing.T) {
 	r := servesShop(t)
-	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4"}})
-	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", Epoch: 3}})
+	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", Capabilities: feature.Names()}})
+	r.accepts(&pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", Epoch: 3, Capabilities: feature.Names()}})
 	if fence := r.fenceFor(onceID); fence.GetNodeEpoch() != 3 {
 		t.Errorf("orders have the fence %v", fence)
 	}

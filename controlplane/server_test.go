@@ -310,7 +310,7 @@ func TestAgentActsOnlyForItself(t *testing.T) {
 		{"n1", &pb.ReportStatusRequest{NodeId: "n1", BootId: "boot"}},
 		{"n2", &pb.DrainNodeRequest{Node: "n2"}},
 		{"me", &pb.ReadLogbookRequest{}},
-		{onceID, &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4"}}},
+		{onceID, &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", Capabilities: feature.Names()}}},
 	} {
 		r.asAgent("n3").refuses("with role agent", c.req)
 		r.asAgent(c.nodeID).accepts(c.req)

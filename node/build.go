@@ -106,6 +106,9 @@ func (n *node) openDataDir(context.Context) (err error) {
 	if n.reserved, err = reserve(n.cfg.DataDir); err != nil {
 		return err
 	}
+	if err := claimFormat(n.cfg.DataDir); err != nil {
+		return err
+	}
 	n.id, err = nodeID(n.cfg.DataDir)
 	return err
 }

@@ -67,6 +67,9 @@ func checkDataDir(dir string) error {
 	if _, err := openToOthers(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if _, err := readFormat(dir); err != nil {
+		return err
+	}
 	path := filepath.Join(dir, "node-id")
 	switch raw, err := os.ReadFile(path); {
 	case errors.Is(err, fs.ErrNotExist):

@@ -26,7 +26,7 @@ func reserve(dataDir string) (_ *os.File, err error) {
 	switch {
 	case err != nil:
 		err = fmt.Errorf("lock %s: %w", f.Name(), err)
-	case !free || rpc.Listens(rpc.SocketPath(dataDir)): // older versions have a socket, but don't lock the directory
+	case !free:
 		err = rpc.Errorf(rpc.InvalidRequest,
 			"%s is in use: is another agent running on this data dir? Stop it, or choose another --data-dir", dataDir)
 	default:

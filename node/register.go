@@ -39,7 +39,7 @@ func (n *node) register(ctx context.Context) error {
 		plan.follow(n.cluster.Quorum(), n.cluster.Leadership().NodeID)
 		if plan.leader != "" && !time.Now().Before(plan.due) {
 			began := time.Now()
-			clusterID, err := n.registerOnce(ctx)
+			clusterID, err := n.registerOnce(ctx, !registered)
 			switch warn := plan.tried(began, err); {
 			case rpc.CodeOf(err) == rpc.InvalidRequest:
 				return err
@@ -128,7 +128,7 @@ func (r *registrations) tried(began time.Time, err error) (warn bool) {
 	return warn
 }
 
-func (n *node) registerOnce(ctx context.Context) (clusterID string, _ error) {
+func (n *node) registerOnce(ctx context.Context, first bool) (clusterID string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	node, tuned := proto.CloneOf(n.registration), n.tuned.Load()
@@ -146,6 +146,11 @@ func (n *node) registerOnce(ctx context.Context) (clusterID string, _ error) {
 	})
 	if err != nil {
 		return "", rpc.FromError(err)
+	}
+	if first { // later, it is the leader that refuses an old node
+		if err := n.checkPeers(ctx); err != nil {
+			return "", err
+		}
 	}
 	n.agent.Resume(resp)
 	return resp.GetClusterId(), nil

@@ -256,12 +256,9 @@ func (l *life) registerOnce(ctx context.Context) error {
 	defer cancel()
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
-		Limits: &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
-		Capabilities: []string{
-			feature.Schedules.Name, feature.Secrets.Name, feature.ReleaseSteps.Name, feature.Proofs.Name, feature.GrantProofs.Name,
-			feature.Previews.Name, feature.PrivateSubjects.Name,
-		},
-		Labels: map[string]string{"on": l.node.name},
+		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
+		Capabilities: feature.Names(),
+		Labels:       map[string]string{"on": l.node.name},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {
 		self := proto.CloneOf(self)
