@@ -150,11 +150,7 @@ func (s *schedule) run() {
 		s.skip(earlier.GetClaimedAt().AsTime(), reason)
 		return
 	}
-	err := s.start(at)
-	if err == nil && decision.GetUnsupported() {
-		err = s.witness()
-	}
-	if err != nil {
+	if err := s.start(at); err != nil {
 		s.finish(end{err: err, why: clip(err.Error())})
 		return
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -439,22 +438,6 @@ func TestLinesKnowTheirRunAfterItsBeginningWasDropped(t *testing.T) {
 			t.Fatalf("a line of run %d belongs to run %d", l.line[0], l.run)
 		}
 	}
-}
-
-// If this node is lost, the next one must know about the run.
-func TestRunsNeedMostVotersAlsoIfTheLeaderKnowsNoClaims(t *testing.T) {
-	withAgent(t, func(h *timeTraveler) {
-		t := h.t
-		h.boss.queue(status.Error(codes.Unimplemented, "unknown service"))
-		h.voters.(*electorate).set(Voter{NodeID: "n1"}, Voter{NodeID: "n2"}, Voter{NodeID: "n3"})
-		id := h.once("60000")
-		h.clear(id)
-		time.Sleep(witnessPatience + time.Second)
-		wantRuns(t, h.runs(id), runFailed, "02:00:00", 0, 1, 0)
-		if why := h.runs(id).GetLastError(); !strings.Contains(why, "only 1 of 3 voters know about the run") {
-			t.Errorf("it failed with %q", why)
-		}
-	})
 }
 
 func TestStoppedInstanceEndsItsRun(t *testing.T) {

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -11,12 +10,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
-	// witnessPatience limits one attempt to tell most voters that a run is about to start.
-	witnessPatience = 5 * time.Second
+	// claimPatience limits one attempt to tell most voters that a run is about to start.
+	claimPatience = 5 * time.Second
 	// claimAgain is the pause before the next attempt.
 	claimAgain = 500 * time.Millisecond
 	// nextRunMargin is how long before the next run a run without contact ends, since the clock of
@@ -54,35 +52,16 @@ func (s *schedule) claim() (at time.Time, decision *pb.ClaimRunResponse, ok bool
 func (s *schedule) claimOnce(at time.Time) (*pb.ClaimRunResponse, error) {
 	ctx, over := s.agent.contact.during(s.instance)
 	defer over()
-	ctx, cancel := context.WithTimeout(ctx, witnessPatience)
+	ctx, cancel := context.WithTimeout(ctx, claimPatience)
 	defer cancel()
 	s.agent.mu.Lock()
 	leader := s.agent.leader
 	s.agent.mu.Unlock()
 	conn := s.agent.peers.Conn(leader.NodeID, leader.Addr)
 	rec := s.rec.Load()
-	decision, err := pb.NewScheduleServiceClient(conn).ClaimRun(ctx, &pb.ClaimRunRequest{InstanceId: s.id, Claim: &pb.Claim{
+	return pb.NewScheduleServiceClient(conn).ClaimRun(ctx, &pb.ClaimRunRequest{InstanceId: s.id, Claim: &pb.Claim{
 		ScheduleId: fact.ScheduleID(rec), Holder: s.holder, DueAt: rec.GetScheduledRuns().GetNextAt(), ClaimedAt: timestamppb.New(at),
 	}})
-	if rpc.UnknownMethod(err) {
-		return &pb.ClaimRunResponse{Unsupported: true}, nil
-	}
-	return decision, err
-}
-
-// witness waits until most voters have the record of a run. It replaces the claim during an
-// upgrade from a version without claims.
-func (s *schedule) witness() error {
-	order := &pb.Fence{}
-	for _, v := range s.agent.voters.Voters() {
-		order.VoterIds = append(order.VoterIds, v.NodeID)
-	}
-	ctx, cancel := context.WithTimeout(s.ctx, witnessPatience)
-	defer cancel()
-	if know, err := s.agent.reports.awaitWitnesses(ctx, order); err != nil {
-		return fmt.Errorf("only %d of %d voters know about the run, which must not happen twice: %w", know, len(order.VoterIds), err)
-	}
-	return nil
 }
 
 // outlastLapses lets the current run continue through a slow election, or a restart of the only

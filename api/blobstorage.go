@@ -37,7 +37,7 @@ type BlobStorage struct {
 	Error           string `json:"error"`
 	// Directories that this cluster has used, and will not delete.
 	FormerDirectories []string `json:"former_directories"`
-	// Missing without a bucket, and while an earlier version leads.
+	// Missing without a bucket.
 	Use *BlobBucketUse `json:"use,omitempty"`
 }
 

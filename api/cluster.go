@@ -94,7 +94,7 @@ type Status struct {
 	BlobStorage *BlobStorage `json:"blob_storage"`
 	// Those of the live voters, the fullest first.
 	Disks []Disk `json:"disks"`
-	// That of the live nodes, the fullest first. Nodes of versions up to 0.4 are missing.
+	// That of the live nodes, the fullest first.
 	Memory []NodeMemory `json:"memory"`
 	// The open problems, the worst first. They include the warnings.
 	Problems []Problem `json:"problems"`
@@ -147,7 +147,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		BlobStorage: FromBlobStorage(s.GetBlobStorage()),
 		Disks:       fromDisks(s.GetDisks()),
 		Memory:      fromMemories(s.GetMemoryBudgets()),
-		Problems:    problemsOf(s),
+		Problems:    FromProblems(s.GetProblems().GetAll()),
 	}
 }
 

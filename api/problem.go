@@ -55,17 +55,6 @@ func FromProblems(problems []*pb.Problem) []Problem {
 	return all
 }
 
-// problemsOf returns the problems in a status. A leader of an earlier version has only warnings.
-func problemsOf(s *pb.GetClusterStatusResponse) []Problem {
-	all := FromProblems(s.GetProblems().GetAll())
-	if s.GetProblems() == nil {
-		for _, text := range s.GetWarnings() {
-			all = append(all, Problem{Kind: "cluster", Subject: text, Level: "warning", Text: text})
-		}
-	}
-	return all
-}
-
 // Alert is a receiver of messages about problems.
 type Alert struct {
 	Name   string `json:"name"`

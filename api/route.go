@@ -23,8 +23,7 @@ type Route struct {
 	// Requests on all nodes in the last minute. Errors are responses with a status of 5xx and
 	// incomplete ones.
 	Requests CallRates `json:"requests"`
-	// Responses per second in the last minute by class of status, from 2xx to 5xx. Null if the leader
-	// has an earlier version.
+	// Responses per second in the last minute by class of status, from 2xx to 5xx.
 	ResponsesPerSecond map[string]float64 `json:"responses_per_second"`
 	// Open WebSockets on all nodes.
 	WebSockets uint32 `json:"websockets"`

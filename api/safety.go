@@ -45,7 +45,7 @@ type Answer struct {
 func fromSafety(s *pb.AppSafety) Safety {
 	convert := func(a *pb.SafetyAnswer) Answer {
 		if a == nil {
-			return Answer{State: Unknown, Reason: "the leader's version doesn't check that; upgrade all nodes"}
+			return Answer{State: Unknown, Reason: "the leader hasn't checked that"}
 		}
 		return Answer{a.GetState(), a.GetPending(), a.GetReason(), timeOf(a.GetTime()), a.GetAgeSeconds()}
 	}

@@ -26,7 +26,7 @@ type Vitals struct {
 	DiskProblem string `json:"disk_problem"`
 	// In the last minute, work has failed or waited long for lack of memory.
 	ShortOfMemory bool `json:"short_of_memory"`
-	// Null for nodes of versions up to 0.4.
+	// Null until the node has reported it.
 	Memory *Memory `json:"memory"`
 }
 

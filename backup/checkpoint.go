@@ -59,7 +59,7 @@ func (w *writer) checkpointDue(changed bool) bool {
 // data leave the backup.
 func (w *writer) baseDue() bool {
 	return 2*w.logBytes > w.baseBytes || w.age(w.base) >= keepDaily || w.hasErased(w.base) ||
-		w.patched || w.mixed || w.last.lacks > 0 || w.last.untimed
+		w.patched || w.last.lacks > 0 || w.last.untimed
 }
 
 func (w *writer) age(e *entry) time.Duration { return w.now().Sub(time.Unix(0, e.ended)) }

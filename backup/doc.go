@@ -7,8 +7,7 @@
 //
 // A day has up to 21,600 increments. So once a day, the writer adds a checkpoint beside an
 // increment: a base if that is worthwhile, and otherwise a rollup with the changes since the last
-// checkpoint. Readers take the checkpoints, and the increments where one is damaged. Versions up to
-// 0.4 don't know rollups, and read the increments.
+// checkpoint. Readers take the checkpoints, and the increments where one is damaged.
 //
 // Entries are encrypted for a key that the cluster doesn't have. So all that a writer must know is
 // in the names of objects. Each backup has a directory of its own. claim.go explains how it stays

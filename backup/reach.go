@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -173,9 +172,6 @@ func (s *Service) recordReach(ctx context.Context, j job, r reach) (next *pb.Bac
 	err := s.amend(ctx, j, func(b *pb.BackupSettings) {
 		next, found = r.record(b.GetReach(), s.cfg.Now())
 		b.Reach = next
-		if feature.BackupReach.Require(s.cfg.Metadata.Nodes()...) != nil { // its leader would prune without a word
-			next.PromisedSince = nil
-		}
 	})
 	if err != nil {
 		return nil, err

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/backup/store"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -229,9 +228,6 @@ func TestLossIsAnEventAndAWarningForADay(t *testing.T) {
 			t.Errorf("got %d events, the warnings %q and the status %v, %v", events, s.Warnings(), s.Status(), err)
 		}
 	}
-	c.register(s) // an older leader may prune
-	check(1, 0, 0)
-	c.register(s, feature.Names()...)
 	check(2, 0, 0)
 	check(3, 1, 1)
 	*c.clock = c.now().Add(lossIsNew)

@@ -30,7 +30,7 @@ func thin(all []*entry, now time.Time) (old []*entry, keepFrom uint64) {
 		good = good[1:]
 	}
 	n := len(good) - keepBases
-	// The increments since a base make up for damaged rollups, and version 0.4 needs them.
+	// The increments since a base make up for damaged rollups.
 	for n >= 0 && (now.Sub(time.Unix(0, good[n].ended)) < keepAll || !isBase(good[n])) {
 		n--
 	}

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/backup/store"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -113,7 +112,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 	defer w.blobs.work.Wait()
 	defer cancel()
 	for pause, spare := interval, idOf(uuid.NewString()); ; {
-		p.tried, w.mixed = time.Now(), feature.BackupRollups.Require(s.cfg.Metadata.Nodes()...) != nil
+		p.tried = time.Now()
 		previous, next := p.failure, w.next
 		if p.failure = w.catchUp(ctx); errors.Is(p.failure, errTaken) {
 			if p.failure = s.move(ctx, j, spare); p.failure == nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -18,7 +17,6 @@ func TestNodeUnderSystemdWritesNoBackupIntoMemory(t *testing.T) {
 	c := newWorld(t)
 	s := c.service()
 	s.cfg.UnderSystemd = true
-	c.register(s, feature.Names()...)
 	dir := "/dev/shm/" + uuid.NewString()
 	t.Cleanup(func() { c.must(os.RemoveAll(dir)) })
 	at := &pb.BackupStorage{Url: "file://" + dir}

@@ -68,14 +68,11 @@ func TestDamagedRollupCausesABase(t *testing.T) {
 	}
 }
 
-func TestBaseFollowsMissingChecksumsAndOlderNodes(t *testing.T) {
+func TestBaseFollowsMissingChecksums(t *testing.T) {
 	c := newArchive(t)
 	c.replace(sumsName(baseDir, c.streams(baseDir)[0].id), nil)
 	c.days(2)
 	c.hasCheckpoints(2, 1)
-	c.w.mixed = true
-	c.days(1)
-	c.hasCheckpoints(3, 1)
 }
 
 func TestIndexUsesMemoryAfterTheDiskHasFailed(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/backup/store"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -169,10 +168,6 @@ func (s *Service) checkStart(req *pb.StartBackupRequest) (store.Store, error) {
 		if _, err := ParseRecipient(req.GetRecipient()); err != nil {
 			return nil, err
 		}
-	}
-	// An older leader would write nothing, and say nothing.
-	if err := feature.Backups.Require(s.cfg.Metadata.Nodes()...); err != nil {
-		return nil, errors.New(rpc.FromError(err).Message)
 	}
 	top, err := store.Open(req.GetStorage())
 	if err != nil {

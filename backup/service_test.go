@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
-	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -49,11 +46,6 @@ func (c *world) service() *Service {
 	fsm, sources := raftfsm.New(), c.w.cfg
 	sources.Now, sources.DataDir = c.now, c.TempDir()
 	return New(Config{Sources: sources, Cluster: fakeLeader{term: 2, fsm: fsm}, Metadata: fsm, Event: func(*pb.Event) {}})
-}
-
-func (c *world) register(s *Service, features ...string) {
-	put := &pb.PutNode{Node: &pb.Node{NodeId: "n", Name: "n", Capabilities: features}}
-	c.must(s.cfg.Cluster.Apply(c.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: put}}))
 }
 
 func TestWriterGetsTheClaimsOnlyWhileItsTermLasts(t *testing.T) {
@@ -94,9 +86,6 @@ func TestBackupStartsOnlyWhereItWillLast(t *testing.T) {
 			t.Fatalf("got %v and a backup to %q, want %q and %q", err, got, want, running)
 		}
 	}
-	c.register(s)
-	starts(top, "upgrade all nodes", "")
-	c.register(s, feature.Names()...)
 	starts("file://"+s.cfg.DataDir+"/backup", "would be lost with it", "")
 	starts(c.w.to.URL(), "directory of another backup", "")
 	c.server.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
@@ -110,25 +99,4 @@ func TestBackupStartsOnlyWhereItWillLast(t *testing.T) {
 	c.server.Mend()
 	starts(top, "<nil>", top)
 	starts(top+"-other", "backup stop", top)
-}
-
-func TestNoRollupIsWrittenWhileANodeCannotSeeIt(t *testing.T) {
-	for rollups, features := range [][]string{nil, feature.Names()} {
-		t.Run(fmt.Sprint(rollups), func(t *testing.T) {
-			c := newArchive(t)
-			s := c.service()
-			c.register(s, features...)
-			c.must(s.change(t.Context(), func(*pb.BackupSettings) (*pb.BackupSettings, error) { return c.settings, nil }))
-			c.commits, *c.clock = c.commits+1, c.now().Add(day)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			defer s.begin(ctx, s.job())()
-			for len(c.streams(baseDir))+len(c.streams(rollupDir)) < 2 {
-				if !retry.Pause(ctx, 10*time.Millisecond) {
-					t.Fatal("no checkpoint was written")
-				}
-			}
-			c.hasCheckpoints(2-rollups, rollups)
-		})
-	}
 }

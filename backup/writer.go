@@ -28,8 +28,6 @@ type writer struct {
 	now    func() time.Time
 	// recordReach stores the result of a check in the cluster's metadata, and returns the record.
 	recordReach func(context.Context, reach) (*pb.BackupReach, error)
-	// mixed is set while a node runs version 0.4, which sees no rollups.
-	mixed bool
 
 	// What the storage has. shelf is nil when it must be surveyed again.
 	shelf *shelf

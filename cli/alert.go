@@ -73,7 +73,7 @@ func addAlert(ctx context.Context, c *client.Client) error {
 		Url: address, Name: c.String("name"), Format: c.String("format"), Page: c.String("page"),
 	})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	a := api.FromAlerts(resp.GetAlert())[0]
 	if a.Page == "" && c.String("page") != "" {
@@ -85,7 +85,7 @@ func addAlert(ctx context.Context, c *client.Client) error {
 func listAlerts(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Alerts.ListAlerts, &pb.ListAlertsRequest{})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return printAlerts(c, resp.GetAlerts())
 }
@@ -108,7 +108,7 @@ func removeAlert(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if _, err := client.Ask(ctx, c, c.Alerts.RemoveAlert, &pb.RemoveAlertRequest{Name: args[0]}); err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return c.IO.Result(map[string]string{"name": args[0]}, "removed %s", args[0])
 }
@@ -122,7 +122,7 @@ func testAlerts(ctx context.Context, c *client.Client) error {
 	}
 	resp, err := client.Ask(ctx, c, c.Alerts.TestAlerts, &pb.TestAlertsRequest{Name: c.Args().First()})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	err = printAlerts(c, resp.GetAlerts())
 	for _, a := range resp.GetAlerts() {

@@ -20,7 +20,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -296,9 +295,6 @@ func restartApp(ctx context.Context, c *client.Client) error {
 	if app == "" || dotted && component == "" {
 		return usage.Errorf(c.Context, "%q: must be APP or APP.COMPONENT", args[0])
 	}
-	if err := c.Require(ctx, feature.Exec); err != nil {
-		return err
-	}
 	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app, Restart: &component})
 }
 
@@ -313,9 +309,6 @@ func scaleApp(ctx context.Context, c *client.Client) error {
 	}
 	name, err := componentName(ctx, c, args[0])
 	if err != nil {
-		return err
-	}
-	if err := c.Require(ctx, feature.Scale); err != nil {
 		return err
 	}
 	app, component, _ := strings.Cut(name, ".")
@@ -382,7 +375,7 @@ func setMaintenance(ctx context.Context, c *client.Client) error {
 	req := &pb.SetMaintenanceRequest{App: args[0], On: word == "true"}
 	switch _, err := client.Ask(ctx, c, c.Apps.SetMaintenance, req); {
 	case err != nil:
-		return client.ExplainOldLeader(err)
+		return err
 	case c.IO.JSON:
 		return output.JSON(c.IO.Out, maintenance{req.GetApp(), req.GetOn()})
 	case req.GetOn():

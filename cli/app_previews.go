@@ -18,7 +18,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -75,7 +74,7 @@ func showPreviewPassword(ctx context.Context, c *client.Client) error {
 	app := resp.GetPreview().GetApp()
 	switch {
 	case err != nil:
-		return client.ExplainOldLeader(err)
+		return err
 	case resp.GetPreview().GetState() != pb.Preview_STATE_READY:
 		return rpc.Errorf(rpc.AppNotFound, "there is no preview %s; list them with `wasmatrix app previews %s`", app, args[0])
 	case resp.GetRules().GetBasicAuth() != "" || resp.GetPassword() == "":
@@ -108,7 +107,7 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 	}
 	resp, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: args[0]})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	before := cmp.Or(resp.GetRules(), &pb.PreviewRules{})
 	rules := proto.CloneOf(before)
@@ -118,11 +117,6 @@ func showPreviews(ctx context.Context, c *client.Client) error {
 	if !proto.Equal(rules, before) {
 		if domain := preview.Domain(rules); domain != before.GetDomain() && domain != preview.DefaultDomain {
 			if err := confirmTakenHosts(ctx, c, preview.Hosts(args[0], rules)); err != nil {
-				return err
-			}
-		}
-		if c.IsSet("plain") && len(rules.GetPlain()) > 0 {
-			if err := c.Require(ctx, feature.PlainVariables); err != nil {
 				return err
 			}
 		}
@@ -260,7 +254,7 @@ func removePreview(ctx context.Context, c *client.Client) (meant bool, _ error) 
 	}
 	all, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: of})
 	if err != nil {
-		return c.IsSet("preview") || !rpc.UnknownMethod(err), client.ExplainOldLeader(err)
+		return true, err
 	}
 	n := slices.IndexFunc(all.GetPreviews(), func(p *pb.Preview) bool { return p.GetApp() == app })
 	result := "There is no preview %s.\n"

@@ -17,7 +17,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/blobstorage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -61,7 +60,7 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 			return usage.Errorf(c.Context, "%s; want s3://BUCKET/PREFIX with the server in --s3-endpoint, or the word disks", err)
 		}
 	}
-	if err := readHistorySize(ctx, c, req); err != nil {
+	if err := readHistorySize(c, req); err != nil {
 		return err
 	}
 	if req.GetToDisks() {
@@ -73,7 +72,7 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if _, err := client.Ask(ctx, c, c.BlobStorage.MoveBlobs, req); err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	if !req.GetToDisks() {
 		noteBackup(ctx, c, req.GetTo())
@@ -95,7 +94,7 @@ func moveBlobs(ctx context.Context, c *client.Client) error {
 func confirmShorterHistory(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	members, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
@@ -119,7 +118,7 @@ func beyondDisks(deleted int64, members []api.Member) (lost int64) {
 	return lost
 }
 
-func readHistorySize(ctx context.Context, c *client.Client, req *pb.MoveBlobsRequest) error {
+func readHistorySize(c *client.Client, req *pb.MoveBlobsRequest) error {
 	switch given := strings.TrimSpace(c.String("history-size")); {
 	case given == "":
 		return nil
@@ -134,7 +133,7 @@ func readHistorySize(ctx context.Context, c *client.Client, req *pb.MoveBlobsReq
 		}
 		req.HistoryLimitBytes = new(int64(min(size, math.MaxInt64)))
 	}
-	return c.Require(ctx, feature.S3HistoryLimit)
+	return nil
 }
 
 // noteBackup says so if losing a bucket would lose its contents for good.
@@ -188,7 +187,7 @@ func followMove(ctx context.Context, c *client.Client, req *pb.MoveBlobsRequest)
 func blobStatus(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return printBlobStorage(c, api.FromBlobStorage(resp.GetStorage()))
 }

@@ -67,7 +67,7 @@ func setDNS(ctx context.Context, c *client.Client) (err error) {
 	}
 	resp, err := client.Ask(ctx, c, c.DNS.SetDNS, req)
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return printDNS(c, api.FromDNS(resp.GetStatus()))
 }
@@ -75,7 +75,7 @@ func setDNS(ctx context.Context, c *client.Client) (err error) {
 func showDNS(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.DNS.GetDNSStatus, &pb.GetDNSStatusRequest{})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return printDNS(c, api.FromDNS(resp.GetStatus()))
 }
@@ -117,7 +117,7 @@ func removeDNS(ctx context.Context, c *client.Client) error {
 		c.Timeout = dnsTimeout
 	}
 	if _, err := client.Ask(ctx, c, c.DNS.RemoveDNS, &pb.RemoveDNSRequest{Name: name}); err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	if name != "" {
 		return c.IO.Result(map[string]string{"name": name}, "the cluster has no records for %s", name)

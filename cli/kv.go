@@ -99,7 +99,7 @@ func listKeys(ctx context.Context, c *client.Client) error {
 	for more := true; more; {
 		resp, err := client.Ask(ctx, c, c.Keys.ListKeys, req)
 		if err != nil {
-			return client.ExplainOldLeader(err)
+			return err
 		}
 		for _, key := range resp.GetKeys() {
 			all, rows, req.After = append(all, storedKey{Bucket: args[0], Key: key}), append(rows, []string{key}), key
@@ -115,7 +115,7 @@ func listKeys(ctx context.Context, c *client.Client) error {
 func listKeyBuckets(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Data.ListKeyBuckets, &pb.ListKeyBucketsRequest{})
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	all, rows := []keyBucket{}, [][]string{}
 	for _, b := range resp.GetBuckets() {
@@ -155,7 +155,7 @@ func putKey(ctx context.Context, c *client.Client) error {
 	}
 	resp, err := client.Ask(ctx, c, c.Keys.PutKey, req)
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return c.IO.Result(storedKey{at.GetBucket(), at.GetKey(), resp.GetRevision(), nil}, "stored %s", at.GetKey())
 }
@@ -168,7 +168,7 @@ func getKey(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Keys.GetKey, &pb.GetKeyRequest{Target: at})
 	switch value := resp.GetValue(); {
 	case err != nil:
-		return client.ExplainOldLeader(err)
+		return err
 	case resp.GetRevision() == 0:
 		return noKey(at)
 	case c.NArg() == 2 && (c.IO.JSON || output.ScreenOf(c.IO.Out).Terminal):
@@ -188,7 +188,7 @@ func removeKey(ctx context.Context, c *client.Client) error {
 	}
 	switch resp, err := client.Ask(ctx, c, c.Keys.DeleteKey, &pb.DeleteKeyRequest{Target: at}); {
 	case err != nil:
-		return client.ExplainOldLeader(err)
+		return err
 	case !resp.GetExisted():
 		return noKey(at)
 	}

@@ -59,10 +59,6 @@ func transferLeadership(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	groups := resp.GetGroups()
-	if len(groups) == 0 {
-		groups = []string{"metadata"}
-		c.IO.Note("the node that was asked has an older version, which transfers only the metadata")
-	}
 	for _, note := range resp.GetNotes() {
 		c.IO.Note("%s", output.Clean(note))
 	}

@@ -141,7 +141,7 @@ func storeSecret(ctx context.Context, c *client.Client, name, value string) erro
 	if err == nil && !resp.GetChanged() {
 		c.IO.Note("secret %s has this value already", name)
 	}
-	return client.ExplainNoSecrets(err)
+	return err
 }
 
 // awaitSecrets is [awaitSecret] for each name. It outlasts the loss of a host.

@@ -28,8 +28,7 @@ func listDatabases(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	all := api.FromDatabases(slices.DeleteFunc(resp.GetDatabases(), func(d *pb.Database) bool {
-		other := c.IsSet("provider") && d.GetProviderId() != c.String("provider")
-		return other || deleted && d.GetDeletedAt() == nil // an earlier version lists those that exist
+		return c.IsSet("provider") && d.GetProviderId() != c.String("provider")
 	}))
 	switch {
 	case c.IO.JSON:

@@ -138,7 +138,7 @@ func (r *restoration) noteEffects(ctx context.Context, c *client.Client, then *p
 	if then == nil {
 		req.At = timestamppb.New(r.at)
 	}
-	resp, _ := database.Compare(ctx, c, req) // earlier versions can't tell, and the restore reports other errors
+	resp, _ := database.Compare(ctx, c, req) // the restore reports the errors
 	for _, d := range resp.GetDatabases() {
 		if then == nil && (!d.GetChanged() || d.GetThen().GetSizeBytes() == 0) {
 			continue
@@ -160,7 +160,7 @@ func (r *restoration) noteBuckets(ctx context.Context, c *client.Client) {
 	resp, err := client.Ask(ctx, c, c.Data.RestoreBuckets, req)
 	if err != nil || c.IsSet("from") { // the history can't tell, so the present buckets count
 		req.At, req.Clear = nil, true
-		resp, _ = client.Ask(ctx, c, c.Data.RestoreBuckets, req) // earlier versions can't restore an app
+		resp, _ = client.Ask(ctx, c, c.Data.RestoreBuckets, req) // it serves only for the remark
 	}
 	if slices.ContainsFunc(resp.GetBuckets(), func(b *pb.BucketChange) bool { return b.GetWritten()+b.GetDeleted() > 0 }) {
 		c.IO.Remark("the blobs and keys of %s stay as they are, and may not match the restored rows; "+

@@ -5,21 +5,17 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -82,11 +78,6 @@ func createToken(ctx context.Context, c *client.Client) error {
 		}
 		req.Apps = append(req.Apps, app+scope.OnlyPreviews)
 	}
-	if c.IsSet("previews") {
-		if err := c.Require(ctx, feature.Previews); err != nil {
-			return err
-		}
-	}
 	if ttl := c.Duration("ttl"); ttl != 0 {
 		req.ExpiresAt = timestamppb.New(time.Now().Add(ttl))
 	}
@@ -96,11 +87,6 @@ func createToken(ctx context.Context, c *client.Client) error {
 	resp, err := c.Access.CreateToken(ctx, req)
 	if err != nil {
 		return explainInsecure(err)
-	}
-	if len(resp.GetUser().GetApps()) < len(req.GetApps()) {
-		_, err := c.Access.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: req.GetName()})
-		return errors.Join(
-			rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support --app: upgrade all nodes first"), err)
 	}
 	if c.IO.JSON {
 		shown := userOf(resp.GetUser())
@@ -196,19 +182,9 @@ func quietFlag() cli.Flag {
 
 // explainInsecure replaces the error of a cluster that has no AccessService.
 func explainInsecure(err error) error {
-	if isUnimplemented(err) {
+	if rpc.UnknownMethod(err) {
 		return rpc.Errorf(rpc.InvalidRequest, "this cluster has no authentication, so neither nodes nor users need a token; "+
 			"to change that, create a new one with `wasmatrix agent --join-token`")
 	}
 	return err
-}
-
-// isUnimplemented reports whether a node doesn't serve the called method.
-func isUnimplemented(err error) bool {
-	for ; err != nil; err = errors.Unwrap(err) {
-		if s, ok := err.(interface{ GRPCStatus() *status.Status }); ok && s.GRPCStatus().Code() == codes.Unimplemented {
-			return true
-		}
-	}
-	return false
 }

@@ -31,7 +31,7 @@ func triggerCommand() *cli.Command {
 			}
 			resp, err := client.Ask(ctx, c, c.Schedules.TriggerRun, &pb.TriggerRunRequest{Ref: args[0], TriggerId: uuid.NewString()})
 			if err != nil {
-				return client.ExplainOldLeader(err)
+				return err
 			}
 			i := api.FromInstance(resp.GetInstance())
 			if c.IO.JSON {

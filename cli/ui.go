@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/statuspage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func uiCommand() *cli.Command {
@@ -43,7 +44,7 @@ func ui(ctx context.Context, c *client.Client) error {
 	if token == nil { // through the node's socket
 		name := "ui-" + rand.Text()[:8]
 		token, err = statuspage.CreateToken(ctx, c, name)
-		if isUnimplemented(err) { // the page needs no token
+		if rpc.UnknownMethod(err) { // the page needs no token
 			return statuspage.Open(c, "http://"+addr)
 		}
 		if err != nil {

@@ -14,13 +14,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const (
-	// mostFindings limits the findings that a node announces.
-	mostFindings = 4
-	// oldDiskPatience is how long the disk of a node without a score must be bad. It covers hosts that
-	// share their storage, and recover one after the other.
-	oldDiskPatience = 2 * time.Second
-)
+// mostFindings limits the findings that a node announces.
+const mostFindings = 4
 
 func encodeFindings(findings []health.Finding) (all []*pb.HealthFinding) {
 	ms := func(d time.Duration) uint32 { return uint32(min(d.Milliseconds(), math.MaxUint32)) }
@@ -34,11 +29,7 @@ func encodeFindings(findings []health.Finding) (all []*pb.HealthFinding) {
 	return all
 }
 
-// decodeFindings returns what a node has told. A node up to 0.6 only tells that its disk is bad.
-func decodeFindings(m *member, told *pb.NodeHealth) (all []health.Finding) {
-	if told == nil && m.BadDisk && time.Since(m.diskSince) >= oldDiskPatience {
-		return []health.Finding{{NodeID: m.NodeID, Symptom: health.FailingDisk, Acute: true}}
-	}
+func decodeFindings(told *pb.NodeHealth) (all []health.Finding) {
 	for _, f := range told.GetFindings() {
 		if id := decodeID(f.GetNodeId()); id != "" {
 			all = append(all, health.Finding{
@@ -73,7 +64,7 @@ func findingsOf(m *member) []health.Finding {
 	if m == nil || m.State != stateAlive {
 		return nil
 	}
-	return decodeFindings(m, m.meta.GetHealth())
+	return decodeFindings(m.meta.GetHealth())
 }
 
 // setAside records the verdicts. It returns the nodes that are newly set aside, or have returned.

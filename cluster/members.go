@@ -65,10 +65,9 @@ func MostVotersWork(members []Member, voters []string) bool {
 // never changed in place, so it may be read without the roster's lock.
 type member struct {
 	Member
-	meta      *pb.GossipMeta
-	addrs     []netip.Addr // all of its host
-	since     time.Time    // when State last changed
-	diskSince time.Time    // when BadDisk did
+	meta  *pb.GossipMeta
+	addrs []netip.Addr // all of its host
+	since time.Time    // when State last changed
 }
 
 // metaOf returns what a node says about itself. It returns an error unless all ids are valid.

@@ -90,7 +90,7 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 			DataFormat: meta.GetDataFormat(),
 		},
 		meta:  meta,
-		since: time.Now(), diskSince: time.Now(),
+		since: time.Now(),
 	}
 	if port := meta.GetNatsRoutePort(); port != 0 {
 		now.NATSRouteAddr = at(port)
@@ -107,9 +107,6 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 	}
 	if old != nil {
 		now.Aside, now.Witnessed = old.Aside, old.Witnessed
-	}
-	if old != nil && old.BadDisk == now.BadDisk {
-		now.diskSince = old.diskSince
 	}
 	r.members[n.Name] = now
 	// There are only a few voters, and losing one is urgent.

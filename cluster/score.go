@@ -108,7 +108,7 @@ func (k *scoreKeeper) scoreLinks(members map[string]*member, voters []string) {
 		}
 		p.Voter, p.Dead = contains(voters, id), m.State == stateDead
 		p.Answered = p.Answered || wasDead[id] && !p.Dead
-		told := m.meta.GetHealth() // nodes up to 0.6 don't say whether they are busy
+		told := m.meta.GetHealth() // a node that hasn't told yet is starting, and so busy
 		p.BusyCPU, p.BusyNetwork = told == nil || told.GetBusyCpu(), told == nil || told.GetBusyNetwork()
 		p.Suspects = decodeID(told.GetSuspect()) == k.cfg.NodeID
 		peers[id], k.dead[id] = p, p.Dead
@@ -181,7 +181,7 @@ func (k *scoreKeeper) decide(members map[string]*member, voters []string) []Memb
 		if m.State != stateLeft || contains(voters, id) {
 			nodes = append(nodes, health.Node{
 				ID: id, Voter: contains(voters, id), Alive: m.State == stateAlive && !m.meta.GetLeaving(),
-				LacksCopy: told.GetLacksCopy(), Stuck: m.BadDisk, Findings: decodeFindings(m, told),
+				LacksCopy: told.GetLacksCopy(), Stuck: m.BadDisk, Findings: decodeFindings(told),
 			})
 		}
 	}

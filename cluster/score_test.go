@@ -129,17 +129,6 @@ func TestOnlyANodeThatIsSurelyTooOldIsBarredForItsVersion(t *testing.T) {
 	}
 }
 
-func TestBadDiskIsAFindingOnlyOfEarlierVersions(t *testing.T) {
-	m := &member{Member: Member{NodeID: "a", BadDisk: true}}
-	if old, now := decodeFindings(m, nil), decodeFindings(m, &pb.NodeHealth{}); len(old) != 1 || !old[0].Acute || len(now) > 0 {
-		t.Errorf("the findings are %v and %v", old, now)
-	}
-	m.diskSince = time.Now().Add(time.Hour)
-	if early := decodeFindings(m, nil); len(early) > 0 {
-		t.Errorf("a disk that has just become bad has the findings %v", early)
-	}
-}
-
 func TestNodeIsBusyOnlyIfItsOwnWorkDelaysIt(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {

@@ -20,8 +20,7 @@ const (
 	forgiveFactor = 4
 	// crampedFor is the shortest time that a voter lacks room before it is exchanged.
 	crampedFor = 30 * time.Second
-	// reportWithin is how long a node that appears may take to report its room. Versions up to 0.4
-	// never do.
+	// reportWithin is how long a node that appears may take to report its room.
 	reportWithin = 15 * time.Second
 )
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -43,7 +42,6 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		app, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
 		return app == next.GetApp() && slices.Contains(own, component)
 	})
-	upgraded := a.server.Supports(feature.MeasuredMemory) == nil
 	var all []*pb.Component
 	var specs []*pb.InstanceSpec
 	for _, c := range next.GetComponents() {
@@ -58,18 +56,13 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		}
 		spec.Grants = grants
 		if next.GetRollbackTo() == 0 || spec.GetMemoryUnreserved() { // a rollback brings its reservations back
-			spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records, upgraded)
+			spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records)
 		}
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}
 	if err := checkSecrets(a.server.apps.secretsWith(given), specs...); err != nil {
 		return err
-	}
-	if slices.ContainsFunc(specs, fact.PausesProcess) {
-		if err := a.server.Supports(feature.Exec); err != nil {
-			return err
-		}
 	}
 	next.Steps = release.Steps(next)
 	slices.SortFunc(all, func(a, b *pb.Component) int { return cmp.Compare(a.GetName(), b.GetName()) })

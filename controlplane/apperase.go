@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -24,7 +23,7 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(fact.ValidateAppName(req.GetApp()), a.server.Supports(feature.AppData)); err != nil {
+	if err := fact.ValidateAppName(req.GetApp()); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	slices.Sort(req.GetDatabases())
@@ -35,9 +34,7 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 		}
 		now := a.server.cfg.HistoryTime()
 		erasure := &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now), Previews: previewsUntil(a.server.fsm, req.GetApp(), now)}
-		if a.server.Supports(feature.PreviewErasure) == nil { // an older voter erases them after its upgrade
-			resp.Previews = slices.Sorted(maps.Keys(erasure.GetPreviews()))
-		}
+		resp.Previews = slices.Sorted(maps.Keys(erasure.GetPreviews()))
 		apps := []string{req.GetApp()}
 		for _, p := range (&previewService{server: a.server}).previewsOf(req.GetApp()) {
 			apps = append(apps, p.GetApp())

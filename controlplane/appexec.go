@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -77,7 +76,7 @@ func (a *appService) StartExec(ctx context.Context, req *pb.StartExecRequest) (*
 // planExec returns the spec of a run, or what the run must wait for.
 func (a *appService) planExec(l *lead, req *pb.StartExecRequest) (_ *pb.InstanceSpec, busy string, _ error) {
 	s, h := a.server, a.server.apps.history(req.GetApp())
-	switch err := cmp.Or(s.Supports(feature.Exec), s.apps.checkNotRestoring(req.GetApp())); {
+	switch err := s.apps.checkNotRestoring(req.GetApp()); {
 	case err != nil:
 		return nil, "", err
 	case len(h) == 0:

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
@@ -76,10 +75,9 @@ func (x *appIndex) owner(name string) string {
 	return ""
 }
 
-// releaseOf returns the number of the release to which a new instance belongs. It returns 0 during
-// an upgrade, because an earlier leader would take the number for a changed setting.
+// releaseOf returns the number of the release to which a new instance belongs.
 func (x *appIndex) releaseOf(spec *pb.InstanceSpec) uint32 {
-	if spec.GetApp() == "" || feature.Logbook.Require(x.fsm.Nodes()...) != nil {
+	if spec.GetApp() == "" {
 		return 0
 	}
 	all := x.history(spec.GetApp())

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -134,9 +133,6 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 
 // restart stores the next release as a restart of a component, or of all for "".
 func (a *appService) restart(l *lead, h release.History, next *pb.Release, component string) (*pb.StartReleaseResponse, error) {
-	if err := a.server.Supports(feature.Exec); err != nil {
-		return nil, err
-	}
 	if err := h.PlanRestart(next, component, a.server.apps.records, l.notary.proven); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}

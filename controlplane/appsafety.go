@@ -7,13 +7,11 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/safety"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // reachWithin is how long a list of apps waits for the leaders of the keys and the databases.
@@ -46,9 +44,6 @@ func (a *appService) assess(ctx context.Context, l *lead, apps []*pb.App) {
 }
 
 func (s *Server) reachOf(ctx context.Context, group string) safety.Reach {
-	if err := s.Supports(feature.Reach); err != nil { // earlier nodes take the call for an attack
-		return safety.Reach{Unknown: rpc.FromError(err).Message}
-	}
 	resp, err := s.dataClient().GetReach(ctx, &pb.GetReachRequest{Keys: group == raftcopy.Keys})
 	if err != nil {
 		s.cfg.Log.DebugContext(ctx, "can't tell how far back apps can be restored", "err", err)

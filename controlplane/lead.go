@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // Run leads the cluster whenever this node is elected, until ctx ends.
@@ -74,11 +72,6 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now())
 	l := s.newLead(ctx, term, began)
 	defer l.plans.End()
-	for l.notary.admitVoters(ctx) != nil { // before they register their new versions
-		if !retry.Pause(ctx, adoptLook) {
-			return
-		}
-	}
 	s.setLead(l)
 	defer s.setLead(nil)
 	clusterEvent(l.ctx, s.local, "leader.elected", s.cfg.NodeID, s.cfg.NodeName, nil)

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -64,13 +63,11 @@ func (l *logService) SearchLogs(ctx context.Context, req *pb.SearchLogsRequest) 
 
 func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLogsRequest) (*pb.SearchLogsResponse, error) {
 	s := l.server
-	switch n, registered := s.fsm.Node(m.NodeID); {
+	switch {
 	case !reachable(m) && s.isPast(m):
 		return &pb.SearchLogsResponse{}, nil
 	case !reachable(m):
 		return nil, errors.New("it is down")
-	case registered && !feature.Logbook.In(n.GetCapabilities()):
-		return nil, errors.New("its version keeps no logs")
 	}
 	if err := checkLogReader(ctx, m.NodeID); err != nil {
 		return nil, err

@@ -1,13 +1,10 @@
 package controlplane
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,9 +22,9 @@ import (
 // A node can report any record. So the leader signs what it orders, and only a record with that
 // proof gets secrets, data and requests. What follows from a record without a proof has none.
 //
-// Older versions neither make nor keep proofs, so all records count as proven while one is in the
-// cluster. Then the leader adopts the instances that lack a proof, and asks for proofs from then
-// on. See docs/internals/decisions/021-proofs-for-secrets.md.
+// Instances of data format 2 and before have no proofs, and those of format 4 none for their grants.
+// So a cluster begins with an adoption: the leader lists the instances that lack a proof, and asks
+// for proofs from then on. See docs/internals/decisions/021-proofs-for-secrets.md.
 
 // adoptLook is how often the leader checks whether it can ask for proofs.
 const adoptLook = time.Second
@@ -41,24 +38,20 @@ type notary struct {
 	log      *slog.Logger
 	recovery *recovery
 
-	rules   atomic.Pointer[proofRules]
-	storing sync.Mutex // held from deciding about the setting until the rules follow it
+	rules atomic.Pointer[proofRules]
 }
 
-// proofKind is a part of a proof. Each came with another version, so each has its own adoption.
+// proofKind is a part of a proof. Each came with another data format, so each has its own adoption.
 type proofKind struct {
-	feature feature.Feature // of the nodes that make and keep it
-	setting string          // exists while the leader asks for it
+	setting string // exists while the leader asks for it
 	adopt   func(*fact.Signer, []*pb.Instance) []byte
 }
 
 var (
-	instanceProofs = proofKind{feature.Proofs, raftfsm.SettingAdopted, (*fact.Signer).Adopt}
-	grantProofs    = proofKind{feature.GrantProofs, raftfsm.SettingAdoptedGrants, (*fact.Signer).AdoptGrants}
+	instanceProofs = proofKind{raftfsm.SettingAdopted, (*fact.Signer).Adopt}
+	grantProofs    = proofKind{raftfsm.SettingAdoptedGrants, (*fact.Signer).AdoptGrants}
 	proofKinds     = []proofKind{instanceProofs, grantProofs}
 )
-
-func (k proofKind) keptBy(n *pb.Node) bool { return k.feature.In(n.GetCapabilities()) }
 
 // proofRules is what follows from the settings of all kinds.
 type proofRules struct {
@@ -169,12 +162,12 @@ func (n *notary) run() {
 	if n.recovery.waitRecovered(n.term.ctx) != nil {
 		return
 	}
-	present := map[string]time.Time{} // by id, when an older node was last in the cluster
+	began := time.Now()
 	for n.term.ctx.Err() == nil {
 		changed := n.fsm.Changed()
 		var again <-chan time.Time
 		for _, k := range proofKinds {
-			if err := n.adopt(k, present); err != nil && n.term.ctx.Err() == nil {
+			if err := n.adopt(k, began); err != nil && n.term.ctx.Err() == nil {
 				n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
 			}
 			if !n.asks(k) {
@@ -189,98 +182,28 @@ func (n *notary) run() {
 	}
 }
 
-// adopt stores the list of the instances without a proof, if all of them are known, and no node can
-// add more. An older node that is gone may only be restarting, so it counts for some time.
-func (n *notary) adopt(k proofKind, present map[string]time.Time) error {
-	n.storing.Lock()
-	defer n.storing.Unlock()
-	if n.follow(); n.asks(k) {
+// adopt stores the list of the instances without a proof, if all of them are known. began is when
+// this leader has first tried that.
+func (n *notary) adopt(k proofKind, began time.Time) error {
+	n.follow()
+	if n.asks(k) || !n.recovery.hasMostCopies() {
 		return nil
 	}
-	waits := false
-	for _, node := range n.olderNodes(k) {
-		id := node.GetNodeId()
-		if !gone(node) || present[id].IsZero() {
-			present[id] = time.Now()
+	for _, node := range n.fsm.Nodes() {
+		silent := !gone(node) && !node.GetGivenUp() && !n.recovery.hasAnswered(node.GetNodeId())
+		if silent || n.awaitsUpgrade(node) && time.Since(began) < ledger.KeepLost {
+			return nil
 		}
-		waits = waits || time.Since(present[id]) < ledger.KeepLost || slices.Contains(n.cluster.Voters(), id)
-	}
-	if waits || len(n.silentNodes()) > 0 || !n.recovery.hasMostCopies() {
-		return nil
 	}
 	defer n.follow()
 	return n.cluster.Apply(n.term.ctx, raftfsm.PutAdopted(k.setting, k.adopt(n.rules.Load().Signer, n.ledger.Copies())))
 }
 
-// olderNodes returns the nodes whose version lacks proofs, and that may run instances again.
-func (n *notary) olderNodes(k proofKind) []*pb.Node {
-	revoked := n.fsm.Security().GetRevokedNodeIds()
-	return slices.DeleteFunc(n.fsm.Nodes(), func(node *pb.Node) bool {
-		return k.keptBy(node) || slices.Contains(revoked, node.GetNodeId()) ||
-			n.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed
-	})
-}
-
-// silentNodes returns the nodes that may run instances of which this leader doesn't know.
-func (n *notary) silentNodes() []*pb.Node {
-	return slices.DeleteFunc(n.fsm.Nodes(), func(node *pb.Node) bool {
-		return gone(node) || node.GetGivenUp() || n.recovery.hasAnswered(node.GetNodeId())
-	})
-}
-
-// admitVoter stops asking for proofs if a node that may lead has an older version. The caller must
-// be sure of its role: any node can claim to be old.
-func (n *notary) admitVoter(ctx context.Context, nodeID string) error {
-	n.storing.Lock()
-	defer n.storing.Unlock()
-	defer n.follow()
-	node, known := n.fsm.Node(nodeID)
-	for _, k := range proofKinds {
-		if !known || k.keptBy(node) || n.fsm.Setting(k.setting) == "" {
-			continue
-		}
-		if err := putSetting(ctx, n.cluster, k.setting, ""); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// admitVoters does that for this node and all voters, when a leadership begins. After a downgrade,
-// an older leader may have registered them.
-func (n *notary) admitVoters(ctx context.Context) error {
-	for _, id := range append([]string{n.term.fence.GetLeaderId()}, n.cluster.Voters()...) {
-		if err := n.admitVoter(ctx, id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// isVoterItself reports whether a call comes directly from a node that may vote.
-func isVoterItself(ctx context.Context, nodeID string) bool {
-	caller, authenticated := rpc.CallerOf(ctx)
-	return !authenticated || caller.IsVoter() && caller.Node.ID == nodeID
-}
-
-// warnings names the nodes because of which secrets need no proof.
-func (n *notary) warnings() []string {
-	if n.asks(instanceProofs) || len(n.fsm.Secrets()) == 0 {
-		return nil
-	}
-	var names []string
-	for _, node := range slices.Concat(n.olderNodes(instanceProofs), n.silentNodes()) {
-		names = append(names, node.GetName())
-	}
-	slices.Sort(names)
-	if names = slices.Compact(names); len(names) == 0 {
-		return nil
-	}
-	if len(names) > mostNamed {
-		names = append(names[:mostNamed], "others")
-	}
-	return []string{"any node can get any secret until all nodes run this version: upgrade, start or remove " +
-		strings.Join(names, ", ")}
+// awaitsUpgrade reports whether a node hasn't returned since all were stopped for an upgrade. Only
+// its journal may know its instances.
+func (n *notary) awaitsUpgrade(node *pb.Node) bool {
+	return feature.TooOld(node.GetCapabilities()) && !slices.Contains(n.fsm.Security().GetRevokedNodeIds(), node.GetNodeId()) &&
+		n.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) != raftfsm.Removed
 }
 
 // ownRecords drops the records that a node reports in the name of another node, or of none. With

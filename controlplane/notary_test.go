@@ -41,7 +41,8 @@ type notarized struct {
 	s *Server
 }
 
-// leadsWithOlder returns a leader of me, n1, n2 and n3, of which some have an older version.
+// leadsWithOlder returns a leader of me, n1, n2 and n3, of which some haven't returned from an
+// upgrade.
 func leadsWithOlder(t *testing.T, older ...string) notarized {
 	t.Helper()
 	s, l, c := leads(t)
@@ -55,22 +56,23 @@ func leadsWithOlder(t *testing.T, older ...string) notarized {
 	for _, m := range c.members {
 		n.install(m.NodeID, !slices.Contains(older, m.NodeID))
 	}
-	n.look(map[string]time.Time{})
+	n.look(time.Now())
 	return n
 }
 
 func (n notarized) install(nodeID string, current bool) {
 	node, _ := n.fsm.Node(nodeID)
 	node = proto.CloneOf(node)
-	if node.Capabilities = []string{feature.Secrets.Name}; current {
-		node.Capabilities = append(node.Capabilities, feature.Proofs.Name, feature.GrantProofs.Name)
+	node.Capabilities = []string{"secrets"}
+	if current {
+		node.Capabilities = feature.Names()
 	}
 	write(n.t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}})
 }
 
-func (n notarized) look(present map[string]time.Time) (asks bool) {
+func (n notarized) look(began time.Time) (asks bool) {
 	for _, k := range proofKinds {
-		if err := n.notary.adopt(k, present); err != nil {
+		if err := n.notary.adopt(k, began); err != nil {
 			n.t.Fatal(err)
 		}
 	}
@@ -193,36 +195,36 @@ func TestNodeGetsNoSecretsForAnInstanceThatHasMovedOrStopped(t *testing.T) {
 	}
 }
 
-func TestProofsAreNeededOnceOlderNodesAreGoneForAnHour(t *testing.T) {
+func TestAdoptionWaitsAnHourForANodeThatHasNotReturnedFromAnUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, present := leadsWithOlder(t, "n1"), map[string]time.Time{}
+		n, began := leadsWithOlder(t, "n1"), time.Now()
 		n.reports("n1", false)
-		time.Sleep(2 * ledger.KeepLost)
-		if warned := n.notary.warnings(); n.look(present) || len(warned) != 1 || !strings.HasSuffix(warned[0], "remove n1") {
-			t.Fatalf("with an older node, asks is %t, and the warnings are %q", n.notary.asks(instanceProofs), warned)
-		}
 		lose(t, n.s, "n1")
-		if time.Sleep(ledger.KeepLost - time.Second); n.look(present) {
-			t.Fatal("the older node may only be restarting")
+		time.Sleep(ledger.KeepLost - time.Second)
+		if n.look(began) {
+			t.Fatal("the node may still return with instances")
 		}
-		if time.Sleep(time.Second); !n.look(present) || len(n.notary.warnings()) > 0 || !n.notary.proven(n.s.ledger.Get(onceID)) {
+		time.Sleep(time.Second)
+		if !n.look(began) || !n.notary.proven(n.s.ledger.Get(onceID)) {
 			t.Fatal("the leader doesn't ask for proofs, or hasn't adopted the instance")
 		}
-		n.install("n1", false)
-		if _, err := n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable,
-			n.placer.choose(n.s.ledger.Get(onceID), "me", "n2", "n3")); err == nil || !n.look(present) {
-			t.Errorf("after its return, asks is %t, and a start there returns %v", n.notary.asks(instanceProofs), err)
-		}
 	})
+}
+
+func TestAdoptionDoesNotWaitForARemovedNode(t *testing.T) {
+	n := leadsWithOlder(t, "n1")
+	write(t, n.fsm, raftfsm.PutSetting(raftfsm.SettingRemoved("n1"), raftfsm.Removed))
+	if !n.look(time.Now()) {
+		t.Error("the leader doesn't ask for proofs")
+	}
 }
 
 func TestAdoptionWaitsForSilentNodes(t *testing.T) {
 	n := leadsWithOlder(t, "n1")
 	n.install("n1", true)
 	delete(n.recovery.answered, "n2")
-	if n.look(map[string]time.Time{}) || len(n.notary.warnings()) != 1 {
-		t.Errorf("n2 may run instances without a proof, but asks is %t, and the warnings are %q",
-			n.notary.asks(instanceProofs), n.notary.warnings())
+	if n.look(time.Time{}) {
+		t.Error("n2 may run instances without a proof, but the leader asks for proofs")
 	}
 }
 
@@ -270,39 +272,18 @@ func TestOnlyGrantsFromALeaderCountAndMove(t *testing.T) {
 // Versions 0.3 and 0.4 sign instances, but no changes of their grants.
 func TestGrantsFromOlderLeadersAreAdoptedWhileSecretsStillNeedProofs(t *testing.T) {
 	n := leadsWithOlder(t)
-	older, _ := n.fsm.Node("n2")
-	older = proto.CloneOf(older)
-	older.Capabilities = []string{feature.Proofs.Name}
-	write(t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: older}}})
-	if err := n.notary.admitVoter(t.Context(), "n2"); err != nil {
-		t.Fatal(err)
-	}
+	n.install("n2", false)
+	write(t, n.fsm, raftfsm.PutSetting(raftfsm.SettingAdoptedGrants, ""))
+	n.notary.follow()
 	i := n.reportsGrants(nil, keyGrant("kv:read"))
-	if !n.look(map[string]time.Time{}) || n.notary.asks(grantProofs) || !n.notary.proven(i) {
+	if !n.look(time.Now()) || n.notary.asks(grantProofs) || !n.notary.proven(i) {
 		t.Fatalf("during the upgrade, the settings are %q", n.notary.rules.Load().settings)
 	}
 	n.install("n2", true)
-	n.look(map[string]time.Time{})
+	n.look(time.Now())
 	wider := proto.CloneOf(i)
 	if wider.Grants = keyGrant("kv:write"); !n.notary.proven(i) || n.notary.proven(wider) {
 		t.Errorf("afterwards, proven is %t for its grants, and %t for others", n.notary.proven(i), n.notary.proven(wider))
-	}
-}
-
-// fixedVoters has the voters me, n1 and n2.
-type fixedVoters struct{ Cluster }
-
-func (fixedVoters) Voters() []string { return []string{"me", "n1", "n2"} }
-
-// A leader that was downgraded and elected again starts instances without proofs.
-func TestNewLeaderAsksForNoProofsAfterAnOlderOne(t *testing.T) {
-	n := leadsWithOlder(t)
-	n.notary.cluster = fixedVoters{n.notary.cluster}
-	for _, older := range []string{"n3", "n1"} {
-		n.install(older, false)
-		if err := n.notary.admitVoters(t.Context()); err != nil || n.notary.asks(instanceProofs) != (older == "n3") {
-			t.Errorf("with an older %s, asks is %t: %v", older, n.notary.asks(instanceProofs), err)
-		}
 	}
 }
 
@@ -313,36 +294,4 @@ func TestMadeUpInstanceWithSecretsIsNotUpdated(t *testing.T) {
 	if call, err := r.reserve(rollout.Next(u, r.s.ledger.All()).Starts[0]); err == nil {
 		t.Errorf("the leader starts %v", call.Reserved())
 	}
-}
-
-// An older leader starts instances without proofs. Later leaders would deny them their secrets.
-func TestOlderVoterIsAdmittedOnlyOnceProofsAreOptional(t *testing.T) {
-	r, req := servesShop(t), &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4"}}
-	r.asAgent(onceID).accepts(req)
-	r.node.ID = onceID
-	r.raft.full.Store(true)
-	r.refuses("the disk is full", req)
-	r.raft.full.Store(false)
-	r.accepts(req)
-	if r.notary.asks(instanceProofs) {
-		t.Error("the leader still asks for proofs")
-	}
-}
-
-func TestLeaderOfAnOlderVoterTakesOverOnlyOnceProofsAreOptional(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := servesShop(t)
-		r.install("me", false)
-		r.s.setLead(nil)
-		r.raft.full.Store(true)
-		stop := r.s.startLeading(t.Context(), 1)
-		defer stop()
-		for _, full := range []bool{true, false} {
-			r.raft.full.Store(full)
-			time.Sleep(2 * adoptLook)
-			if _, err := r.s.leading(); (err != nil) != full {
-				t.Errorf("the disk is full: %t, and calls get %v", full, err)
-			}
-		}
-	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -108,6 +107,6 @@ func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 // them. It should not lead the databases then.
 func (s *Server) RefusesObjects(nodeID string) bool {
 	n, known := s.fsm.Node(nodeID)
-	refuses := known && (s.isDraining(n) || gone(n) || !feature.Objects.In(n.GetCapabilities()))
+	refuses := known && (s.isDraining(n) || gone(n))
 	return refuses && slices.ContainsFunc(s.ledger.Routed(), func(i *pb.Instance) bool { return fact.RunsObjects(i.GetSpec()) })
 }

@@ -112,8 +112,6 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 			c.Refusal = "the leader can't reach it"
 		case !p.recovery.hasAnswered(n.GetNodeId()): // its load is unknown, so it may have no capacity left
 			c.Refusal = "it has not reported its instances to the new leader yet"
-		case !instanceProofs.keptBy(n) && p.notary.asks(instanceProofs) && needsProof(spec):
-			c.Refusal = "its version can't prove which instances it was sent: upgrade it"
 		}
 		all = append(all, c)
 	}

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -33,10 +32,10 @@ func (u *usages) gauge(get func(id string) *pb.Instance) fact.Gauge {
 	}}
 }
 
-// planned returns the memory of a node's instances, as the node's version counts it.
+// planned returns the memory of a node's instances.
 func (u *usages) planned(now ledger.Now, n *pb.Node) uint64 {
 	of := now.Memory(n.GetNodeId())
-	if of == nil || !feature.MeasuredMemory.In(n.GetCapabilities()) {
+	if of == nil {
 		return now.Usage(n.GetNodeId()).Memory
 	}
 	cache := &u.sums

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -56,7 +55,7 @@ func (x *appIndex) checkPreviewRelease(next *pb.Release) error {
 			return rpc.Errorf(rpc.PermissionDenied, "component %s: %w", c.GetName(), err)
 		}
 	}
-	return cmp.Or(feature.Previews.Require(x.fsm.Nodes()...), x.checkPreviewHosts(limits))
+	return x.checkPreviewHosts(limits)
 }
 
 // checkPreviewHosts returns an error if a preview would get the requests of another app.

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -75,7 +74,7 @@ func (v *previewService) lead(ctx context.Context, of string) (*lead, error) {
 	if p := v.server.fsm.Preview(of); p != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a preview itself; name the app %s", of, p.GetOf())
 	}
-	return l, v.server.Supports(feature.Previews)
+	return l, nil
 }
 
 // orDeposed makes the caller try the next leader if this leadership has ended.

@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -44,17 +43,6 @@ func TestExpiryRemovesOnlyPreviews(t *testing.T) {
 		if r, p := n.fsm.Releases("shop-1")[0], n.fsm.Preview("shop-1"); r.GetRemoval() != c.removes || (p != nil) != c.kept {
 			t.Errorf("%s has the release %v and the record %v", c.what, r, p)
 		}
-	}
-}
-
-func TestPreviewsWaitForTheUpgradeOfAllNodes(t *testing.T) {
-	n := leadsWithOlder(t)
-	if err := n.apply(raftfsm.PutRelease(&pb.Release{App: "shop", Number: 1})); err != nil {
-		t.Fatal(err)
-	}
-	_, err := (&previewService{server: n.s}).OpenPreview(t.Context(), &pb.OpenPreviewRequest{App: "shop", Name: "1"})
-	if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
-		t.Errorf("got %v", err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -69,9 +68,6 @@ func (s *Server) Speaks() bool {
 	}
 	return slices.Contains(s.cfg.Standbys(), s.cfg.NodeID)
 }
-
-// Supports returns an error unless all nodes have a feature.
-func (s *Server) Supports(f feature.Feature) error { return f.Require(s.fsm.Nodes()...) }
 
 func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetClusterStatusResponse, members []*pb.Member) error {
 	status := api.FromStatus(resp)
@@ -141,7 +137,7 @@ func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier,
 // makes the next one fast.
 func (s *Server) problemsOfData(ctx context.Context, records []*pb.Instance, apps []api.App) (all problem.List) {
 	l, err := s.leading()
-	if err != nil || s.cfg.Data == nil || s.Supports(feature.Alerts) != nil { // earlier nodes take some calls for attacks
+	if err != nil || s.cfg.Data == nil {
 		return nil
 	}
 	select {

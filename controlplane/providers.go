@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -307,14 +306,11 @@ func (k *providerKeeper) keepProviders() {
 	}
 }
 
-// seedProviders creates the default providers. It reports whether that is done. An older cluster
-// gets one of a new type once all its nodes support that: an older leader would report it as
-// failing.
+// seedProviders creates the default providers that the cluster lacks, such as those of new types.
+// It reports whether that is done.
 func (k *providerKeeper) seedProviders() bool {
-	older := k.fsm.Setting(settingSeeded) != ""
 	for _, kind := range capability.Types() {
-		mixed := feature.Feature{Name: kind}.Require(k.fsm.Nodes()...) != nil
-		if _, ok := k.fsm.Provider(kind); ok || older && mixed {
+		if _, ok := k.fsm.Provider(kind); ok {
 			continue
 		}
 		p := &pb.Provider{
@@ -328,5 +324,5 @@ func (k *providerKeeper) seedProviders() bool {
 			return false
 		}
 	}
-	return older || putSetting(k.term.ctx, k.cluster, settingSeeded, "1") == nil
+	return k.fsm.Setting(settingSeeded) != "" || putSetting(k.term.ctx, k.cluster, settingSeeded, "1") == nil
 }

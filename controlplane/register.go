@@ -80,15 +80,10 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 			return nil, rpc.Errorf(rpc.Internal, "node %q was registered, but is missing from the metadata", node.GetName())
 		}
 	}
-	if known.GetState() == pb.NodeState_NODE_STATE_ACTIVE && s.isDraining(known) { // an older leader reads only the state
+	if known.GetState() == pb.NodeState_NODE_STATE_ACTIVE && s.isDraining(known) { // the mirror in etcd shows only the state
 		if err := s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{
 			NodeId: node.GetNodeId(), State: pb.NodeState_NODE_STATE_DRAINING}}}); err != nil {
 			return nil, fmt.Errorf("drain node %q again: %w", node.GetName(), err)
-		}
-	}
-	if isVoterItself(ctx, node.GetNodeId()) {
-		if err := l.notary.admitVoter(ctx, node.GetNodeId()); err != nil {
-			return nil, fmt.Errorf("admit the older version of node %q: %w", node.GetName(), err)
 		}
 	}
 	l.router.forget(node.GetNodeId()) // it may have restarted

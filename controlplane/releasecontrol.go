@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -120,13 +119,10 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 	value, event := "", "app.maintenance_ended"
 	if req.GetOn() {
 		value, event = "on", "app.maintenance_began"
-		err = s.Supports(feature.Maintenance)
 	}
 	switch {
 	case len(s.apps.history(app)) == 0:
 		return nil, rpc.Errorf(rpc.AppNotFound, "no app has the name %q; list apps with `wasmatrix app ls`", app)
-	case err != nil:
-		return nil, err
 	case inMaintenance(s.fsm, app) != req.GetOn():
 		if err := s.cluster.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingMaintenance(app), value)); err != nil {
 			return nil, err

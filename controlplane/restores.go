@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/restorer"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
@@ -40,9 +39,6 @@ func (rs *restoreService) StartRestore(ctx context.Context, req *pb.StartRestore
 	}
 	if resp, err := rs.knownOrBusy(req); !req.GetDryRun() && (resp != nil || err != nil) {
 		return resp, err
-	}
-	if err := s.Supports(feature.Restores); err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%w, or use the command line of version 0.4", err)
 	}
 	h, previous := s.apps.history(req.GetApp()), s.findRestore(req.GetApp(), "").GetRestoreId()
 	plan, err := rs.plan(ctx, l, h, req)

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
@@ -226,7 +224,7 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 	})
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
+	if err != nil {
 		delete(rt.sent, m.NodeID) // it may have either table
 		return err
 	}

@@ -80,19 +80,17 @@ func (c *scheduleService) askOthers(ctx context.Context, claim *pb.Claim) (*pb.C
 	if first := cmp.Or(earlier...); first != nil {
 		return &pb.ClaimRunResponse{Earlier: first}, nil
 	}
-	kept, older := 0, 0
+	kept := 0
 	for _, err := range errs {
 		if err == nil {
 			kept++
-		} else if rpc.UnknownMethod(err) {
-			older++
 		}
 	}
-	if 2*(kept+older) <= len(voters) {
+	if 2*kept <= len(voters) {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "only %d of %d voters know about the run; try again: %w",
 			kept, len(voters), errors.Join(errs...))
 	}
-	return &pb.ClaimRunResponse{Unsupported: 2*kept <= len(voters)}, nil
+	return &pb.ClaimRunResponse{}, nil
 }
 
 func (c *scheduleService) ask(ctx context.Context, voterID string, claim *pb.Claim) (earlier *pb.Claim, err error) {

@@ -77,10 +77,6 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 		return &pb.SetSecretResponse{}, nil
 	case old.GetValue() == req.GetValue() && statuses[name].GetError() == "": // a new version clears the failure, or tries again
 		return &pb.SetSecretResponse{}, c.guard(ctx, old)
-	case len(all) == 0:
-		if err := s.Supports(feature.Secrets); err != nil { // an older leader would start guests without them
-			return nil, err
-		}
 	}
 	all[name] = c.replaced(all, &pb.Secret{
 		Name: name, Value: req.GetValue(), Version: req.GetVersion(), Deployed: req.GetDeployed(),
@@ -109,7 +105,7 @@ func (c *secretService) guard(ctx context.Context, s *pb.Secret) error {
 func (c *secretService) replaced(all map[string]*pb.Secret, next *pb.Secret) *pb.Secret {
 	next = secrethistory.Replace(all, next)
 	next.ChangedAt = timestamppb.Now()
-	if c.server.Supports(feature.EarlierSecrets) != nil { // an older leader would send them to the nodes
+	if feature.EarlierSecrets.Require(c.server.fsm.Nodes()...) != nil { // an older leader would send them to the nodes
 		next.Earlier = nil
 	}
 	return next

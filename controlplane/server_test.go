@@ -23,7 +23,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
-	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -377,26 +376,6 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	})
 }
 
-// An older node may become the leader, and would ignore or undo these changes.
-func TestNothingIsStoredThatAnOlderNodeWouldMisread(t *testing.T) {
-	migration := deployOf(specOf("blog", withVolume, servingHost("blog.test")))
-	step := specOf("blog", withVolume, runOnce, &pb.InstanceSpec{Name: "blog.migrate", ReleaseStep: true})
-	migration.Components = append(migration.Components, &pb.Component{Name: "migrate", Count: 1, Spec: step})
-	for _, req := range []proto.Message{
-		migration, deployOf(specOf("shop-1", previewOfShop)), &pb.EraseHistoryRequest{App: "shop"},
-		&pb.StartReleaseRequest{App: "shop", ReleaseId: onceID, Restart: new(string)},
-		&pb.StartRestoreRequest{App: "shop", RestoreId: onceID, To: "5m", AllowEmpty: true},
-		&pb.SetMaintenanceRequest{App: "shop", On: true}, &pb.SetSecretRequest{Name: "first", Value: "value", Version: onceID},
-	} {
-		servesShop(t).accepts(req)
-		r := servesShop(t)
-		write(t, r.fsm, raftfsm.DropSecret("key"))
-		write(t, r.fsm, raftfsm.DropSecret("shop.KEY"))
-		withProviders(t, r.s, []string{"n3"}) // it has none of the features
-		r.refuses("node n3 does not support", req)
-	}
-}
-
 // An empty id equals that of a record that doesn't exist, or stands for the newest one.
 func TestRequestWithoutAnIDIsNotAcknowledgedAsARetry(t *testing.T) {
 	r := servesShop(t)
@@ -419,58 +398,13 @@ func TestVotersLearnAtOnceThatALiveNodeIsLost(t *testing.T) {
 	}
 }
 
-func TestLeaderPromisesNothingThatAnOlderNodeCannotKeep(t *testing.T) {
-	for _, upgraded := range []bool{true, false} {
-		r := servesShop(t)
-		if !upgraded {
-			n, _ := r.fsm.Node("n1")
-			n = proto.CloneOf(n)
-			n.Capabilities = []string{feature.AppData.Name}
-			write(t, r.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: n}}})
-		}
-		erased, err := (&appService{server: r.s}).EraseHistory(t.Context(), &pb.EraseHistoryRequest{App: "shop"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		deploy, listed := deployOf(specOf("blog", &pb.InstanceSpec{MemoryUnreserved: true})), false
-		r.accepts(deploy)
-		r.s.cfg.Data = func(context.Context) (problem.Data, error) { listed = true; return problem.Data{}, nil }
-		r.s.problemsOfData(t.Context(), nil, nil)
-		for what, got := range map[string]bool{
-			"memory is unreserved":         r.fsm.Releases("blog")[0].GetComponents()[0].GetSpec().GetMemoryUnreserved(),
-			"the data is listed":           listed,
-			"previews count as erased":     len(erased.GetPreviews()) > 0,
-			"instances name their release": r.s.apps.releaseOf(&pb.InstanceSpec{App: "shop"}) != 0,
-			"the reach is asked for":       !strings.Contains(r.s.reachOf(t.Context(), "keys").Unknown, "upgrade"),
-		} {
-			if got != upgraded {
-				t.Errorf("all nodes are upgraded: %t; %s: %t", upgraded, what, got)
-			}
-		}
-	}
-}
-
-func TestSearchNamesANodeThatKeepsNoLogs(t *testing.T) {
-	r := servesShop(t)
-	withProviders(t, r.s, []string{"n1"}) // it has none of the features
-	m, _ := r.s.cluster.Member("n1")
-	_, err := (&logService{server: r.s}).ask(t.Context(), m, &pb.SearchLogsRequest{})
-	if err == nil || !strings.Contains(err.Error(), "keeps no logs") {
-		t.Errorf("got %v", err)
-	}
-}
-
-func TestOlderClusterGetsANewDefaultProviderOnceAllNodesHaveItsType(t *testing.T) {
+func TestOlderClusterGetsTheDefaultProvidersOfNewTypes(t *testing.T) {
 	r := servesShop(t)
 	if err := putSetting(t.Context(), r.s.cluster, settingSeeded, "1"); err != nil {
 		t.Fatal(err)
 	}
-	r.install("n1", false) // it has none of the types
-	for _, upgraded := range []bool{false, true} {
-		done := r.providers.seedProviders()
-		if _, seeded := r.fsm.Provider(capability.TypeSQL); !done || seeded != upgraded {
-			t.Errorf("upgraded: %t, done: %t, seeded: %t", upgraded, done, seeded)
-		}
-		withProviders(t, r.s, []string{"n1"})
+	done := r.providers.seedProviders()
+	if _, seeded := r.fsm.Provider(capability.TypeSQL); !done || !seeded {
+		t.Errorf("done: %t, seeded: %t", done, seeded)
 	}
 }

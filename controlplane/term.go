@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
@@ -68,17 +66,16 @@ func (t *term) waitStarted(ctx context.Context, id string) error {
 // the call. Any later leader is then elected after the call began.
 //
 // Raft's own check (VerifyLeader) does not prove that. It also counts a heartbeat that was answered
-// before the call and read only now, which may be long ago if the process was frozen. It is the
-// fallback during an upgrade, when too few voters support CheckTerm.
+// before the call and read only now, which may be long ago if the process was frozen.
 func (t *term) inItsTerm(ctx context.Context) bool {
-	confirmed, older, majority := t.askVoters(ctx)
-	return len(confirmed) >= majority || len(confirmed)+older >= majority && t.cluster.VerifyLeader(ctx) == nil
+	confirmed, majority := t.askVoters(ctx)
+	return len(confirmed) >= majority
 }
 
 // earlierConfirmedAt returns a time after which a majority of the voters has confirmed no earlier
 // term. It reports false if too few voters can tell.
 func (t *term) earlierConfirmedAt(ctx context.Context) (last time.Time, ok bool) {
-	confirmed, _, majority := t.askVoters(ctx)
+	confirmed, majority := t.askVoters(ctx)
 	for _, resp := range confirmed {
 		if at := time.Now().Add(-resp.GetSinceEarlierTerm().AsDuration()); at.After(last) {
 			last = at
@@ -88,15 +85,15 @@ func (t *term) earlierConfirmedAt(ctx context.Context) (last time.Time, ok bool)
 }
 
 // askVoters returns the answers of the voters that are in this term, as soon as they are a
-// majority. older counts the voters whose version lacks the call.
-func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse, older, majority int) {
+// majority.
+func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse, majority int) {
 	asking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	voters := t.cluster.Voters()
 	majority = len(voters)/2 + 1
 	var (
 		g  errgroup.Group
-		mu sync.Mutex // guards confirmed and older
+		mu sync.Mutex // guards confirmed
 	)
 	for _, id := range voters {
 		g.Go(func() error {
@@ -106,10 +103,7 @@ func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			switch {
-			case status.Code(err) == codes.Unimplemented: // its version does not have this call
-				older++
-			case err == nil && resp.GetTerm() == t.fence.GetTerm():
+			if err == nil && resp.GetTerm() == t.fence.GetTerm() {
 				confirmed = append(confirmed, resp)
 			}
 			if len(confirmed) >= majority {
@@ -119,7 +113,7 @@ func (t *term) askVoters(ctx context.Context) (confirmed []*pb.CheckTermResponse
 		})
 	}
 	_ = g.Wait() // they return no errors
-	return confirmed, older, majority
+	return confirmed, majority
 }
 
 // termOf asks a voter for its term.

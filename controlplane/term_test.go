@@ -31,9 +31,6 @@ func (c votingCluster) VerifyLeader(context.Context) error {
 	return nil
 }
 
-// older stands for a voter of an older version, which can't be asked for its term.
-const older = 0
-
 func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 	for _, test := range []struct {
 		terms   [3]uint64 // of me, n1 and n2
@@ -49,10 +46,6 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 		{terms: [3]uint64{2, 1, 2}},
 		// n1 and n2 have not voted in that term
 		{terms: [3]uint64{2, 1, 1}, granted: true},
-		{terms: [3]uint64{1, older, older}, granted: true},
-		{terms: [3]uint64{1, older, older}, deposed: true},
-		{terms: [3]uint64{1, older, 2}, granted: true},
-		{terms: [3]uint64{2, older, 2}}, // Raft's own check can't tell
 	} {
 		s, _, c := leads(t)
 		t.Cleanup(func() { _ = s.peers.Close() })
@@ -65,11 +58,9 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 				continue
 			}
 			g := rpc.NewServer(rpc.ServerConfig{})
-			if in != older {
-				pb.RegisterControlPlaneServiceServer(g,
-					New(Config{NodeID: voters[n], Log: slog.New(slog.DiscardHandler)},
-						votingCluster{c, nil, term, false}, s.fsm, s.peers, discardEvents{}))
-			}
+			pb.RegisterControlPlaneServiceServer(g,
+				New(Config{NodeID: voters[n], Log: slog.New(slog.DiscardHandler)},
+					votingCluster{c, nil, term, false}, s.fsm, s.peers, discardEvents{}))
 			c.members[n].RPCAddr = dialServed(t, g).Target()[len("passthrough:///"):]
 		}
 		resp, err := s.RenewContact(t.Context(), &pb.RenewContactRequest{NodeId: "n3"})

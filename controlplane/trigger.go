@@ -46,5 +46,5 @@ func (c *scheduleService) TriggerRun(ctx context.Context, req *pb.TriggerRunRequ
 	agent := s.agent(m)
 	resp, err := agent.StartRun(ctx,
 		&pb.StartRunRequest{Fence: l.fenceFor(m.NodeID), InstanceId: i.GetInstanceId(), TriggerId: req.GetTriggerId()})
-	return &pb.TriggerRunResponse{Instance: resp.GetInstance()}, rpc.UpgradeFirst(m.Name, err)
+	return &pb.TriggerRunResponse{Instance: resp.GetInstance()}, err
 }

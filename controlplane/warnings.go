@@ -50,10 +50,8 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 		all.Add(problem.Critical, problem.Instance, "stuck", "/events",
 			"%s can't be reached, but the instances there have not moved: `wasmatrix events` says why", strings.Join(stuck, ", "))
 	}
-	var proofs []string
 	if l, err := s.leading(); err == nil {
 		all.AddTexts(problem.Warning, problem.Instance, l.mover.warnings()...)
-		proofs = l.notary.warnings()
 	}
 	_, copies := s.cfg.DataCopies()
 	all = append(all, s.pausedApps()...)
@@ -63,7 +61,6 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	all = append(all, warnings(members, func(a, b string) bool {
 		return slices.Contains(found.Broken[a], b) || slices.Contains(found.Slow[a], b) || s.isSlowHost(a)
 	})...)
-	all.AddTexts(problem.Warning, problem.Version, proofs...)
 	all.AddTexts(problem.Warning, problem.Certificate, s.autoTLSWarnings()...)
 	return all
 }

@@ -336,7 +336,7 @@ func TestHandshakesThatCannotWorkGetTheReason(t *testing.T) {
 	for _, n := range []*rig.Node{host, other} {
 		socketTo(t, n, "/coder").echoes("hello")
 		resp, body := exchange(t, n, handshake(t, "/gorilla", false))
-		if resp.StatusCode != http.StatusUpgradeRequired || !strings.Contains(body, "a proxy or a node with an older version") {
+		if resp.StatusCode != http.StatusUpgradeRequired || !strings.Contains(body, "a proxy has removed") {
 			t.Errorf("a handshake without Upgrade gets %s: %s", resp.Status, body)
 		}
 		if resp, body := exchange(t, n, handshake(t, "/", true)); resp.StatusCode != http.StatusOK || body != "version " {

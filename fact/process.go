@@ -154,3 +154,8 @@ func validMount(where string) bool {
 	return len(where) <= MaxPath && path.IsAbs(where) && path.Clean(where) == where && !strings.ContainsRune(where, 0) &&
 		utf8.ValidString(where)
 }
+
+// HasProject reports whether a spec mounts the translated modules that each project has.
+func HasProject(spec *pb.InstanceSpec) bool {
+	return slices.ContainsFunc(spec.GetFiles(), func(m *pb.FileMount) bool { return m.GetPath() == "/.translations" })
+}

@@ -113,7 +113,7 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 		delete(out.Header, name)
 	}
 	out.Header[aboutRequest] = []string{to.instanceID, prefix, cmp.Or(r.RemoteAddr, "0.0.0.0:0"), "HTTP/1.1", r.URL.Host}
-	// Version 0.3 takes only the other calls.
+	// The other node checks a call within an app by its routes alone: see [Server.checkNode].
 	if c.Envelope != "" || c.Component == "" || c.App != fact.AppOf(c.Caller) || to.preview {
 		out.Header[aboutRequest] = append(out.Header[aboutRequest], c.CallerID, c.Caller, c.Envelope)
 	}

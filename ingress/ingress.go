@@ -63,8 +63,6 @@ type Config struct {
 	SlowLink func(a, b string) bool
 	// Nodes returns the nodes that are alive. Without it, requests take only direct links.
 	Nodes func() []Node
-	// OtherVersion reports whether a node may run another version than this one; nil for never.
-	OtherVersion func(nodeID string) bool
 	// IsNode reports whether an address belongs to a node of the cluster.
 	IsNode func(netip.Addr) bool
 	// AllowCall returns an error unless a node that can't vote may make a call of an instance here.
@@ -131,7 +129,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, shares: newShares(), known: make(chan struct{})}
 	s.open, s.close = context.WithCancel(context.Background())
 	s.peers = peers{
-		requests: newNodeLimit(nodeConns, cfg.OtherVersion), calls: newNodeLimit(callConns, cfg.OtherVersion), all: map[Node]*peer{},
+		requests: newNodeLimit(nodeConns), calls: newNodeLimit(callConns), all: map[Node]*peer{},
 	}
 	s.webSockets = webSockets{
 		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]string{},

@@ -31,7 +31,7 @@ type Node struct{ ID, Addr string }
 
 // peers holds the nodes to which this node has passed requests.
 type peers struct {
-	requests, calls nodeLimit
+	requests, calls *rpc.Limit
 
 	mu  sync.Mutex
 	all map[Node]*peer
@@ -82,10 +82,9 @@ func (p *peer) isForgotten() bool {
 
 // newTransport returns a transport whose connections count in a limit. makeRoom closes the idle
 // connections of other transports with the same limit.
-func (p *peer) newTransport(limit nodeLimit, silence time.Duration, makeRoom func()) *http.Transport {
+func (p *peer) newTransport(open *rpc.Limit, silence time.Duration, makeRoom func()) *http.Transport {
 	return &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			open := limit(p.ID)
 			for range 2 {
 				via := p.way()
 				conn, err := p.dial(via, silence)

@@ -130,7 +130,7 @@ func TestRequestsGoThroughAThirdNodeWhileALinkIsBroken(t *testing.T) {
 		limit.Take(nodes()[1].Addr)
 	}
 	usual := second.ingress().peers.requests
-	second.ingress().peers.requests = func(string) *rpc.Limit { return limit }
+	second.ingress().peers.requests = limit
 	place(t, second.ingress(), Node{"first", "127.0.0.2:0"}, false) // nothing can listen there
 	for _, request := range []string{"GET / HTTP/1.1\r\nHost: a\r\n\r\n", post} {
 		if resp, body := second.send(t, request); resp.StatusCode != http.StatusOK || !strings.HasSuffix(request, "\n"+body) {

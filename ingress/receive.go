@@ -31,8 +31,7 @@ func (s *Server) RunForNodes(ctx context.Context, ln net.Listener) error {
 // The number of values of [aboutRequest].
 const aboutClient, aboutCall = 5, 8
 
-// identifyCaller sets the headers that say which guest calls. Older nodes would pass on those of
-// clients.
+// identifyCaller sets the headers that say which guest calls. It drops those that the request has.
 func identifyCaller(r *http.Request, about []string) fact.Call {
 	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return isOfNodes(name) })
 	if len(about) < aboutCall {

@@ -38,20 +38,10 @@ func newShares() *shares {
 	}
 }
 
-// nodeLimit returns the limit for the open connections to a node, including idle ones.
-type nodeLimit func(nodeID string) *rpc.Limit
-
-// newNodeLimit returns a limit with room for the spare places, but only on nodes of this version.
-// Up to 0.4, a node accepts 2,048 connections from a host, and Raft and gRPC need some of them.
-func newNodeLimit(size int, otherVersion func(nodeID string) bool) nodeLimit {
-	withSpare := &rpc.Limit{PerAddr: share.WithSpare(size).Total(), Total: math.MaxInt}
-	without := &rpc.Limit{PerAddr: size, Total: math.MaxInt}
-	return func(nodeID string) *rpc.Limit {
-		if otherVersion != nil && otherVersion(nodeID) {
-			return without
-		}
-		return withSpare
-	}
+// newNodeLimit returns a limit for the open connections to each node, including idle ones. It has
+// room for the spare places.
+func newNodeLimit(size int) *rpc.Limit {
+	return &rpc.Limit{PerAddr: share.WithSpare(size).Total(), Total: math.MaxInt}
 }
 
 var errManyClients = &statusError{http.StatusServiceUnavailable, "the service has too many open requests; try again"}

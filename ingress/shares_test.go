@@ -130,17 +130,3 @@ func TestStreamsOfOneAppLeaveConnectionsToAnother(t *testing.T) {
 		})
 	}
 }
-
-// With its spare places, a node could take all connections that version 0.4 accepts from its host.
-func TestNodeOfAnotherVersionGetsNoSpareConnections(t *testing.T) {
-	for other, want := range map[bool]int{false: 6, true: 4} {
-		n, got := newTwoApps(t), 0
-		n.peers.calls = newNodeLimit(4, func(string) bool { return other })
-		for got <= want && n.open(t, "calls", "feed") != nil {
-			got++
-		}
-		if got != want {
-			t.Errorf("another version is %t: %d connections, want %d", other, got, want)
-		}
-	}
-}

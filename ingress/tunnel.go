@@ -17,7 +17,7 @@ import (
 
 // If the link between two nodes is broken or slow, a third node carries their connections: it
 // answers "CONNECT NODE-ID" like a proxy. The two ends use TLS inside of that tunnel, so the third
-// node can neither read requests nor lend them its own rights. Nodes up to version 0.5 refuse.
+// node can neither read requests nor lend them its own rights.
 
 // tunnelApp stands for all tunnels when connections are divided among apps. It is no valid name.
 const tunnelApp = "other nodes"
@@ -87,7 +87,7 @@ func (s *Server) tunnel(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if far = s.peers.requests(to.nodeID).Hold(far); far == nil {
+	if far = s.peers.requests.Hold(far); far == nil {
 		return errManyClients
 	}
 	defer func() { _ = far.Close() }() // here and below, the two ends notice all errors

@@ -24,8 +24,7 @@ const (
 	maxWebSockets, maxClientWebSockets = 10_000, 2048
 	// lastWebSockets is the time over which a node that stops closes its WebSockets.
 	lastWebSockets = 2 * time.Second
-	// upgradeHeader tells another node that the client has asked for a WebSocket. Older nodes would
-	// show the real headers to guests that don't expect them.
+	// upgradeHeader tells another node that the client has asked for a WebSocket.
 	upgradeHeader = "Wasmatrix-Upgrade"
 	// relayed is how many bytes of a WebSocket are read at once, for another node or from it.
 	relayed = 16 << 10
@@ -34,7 +33,7 @@ const (
 var (
 	errNoUpgrade = &statusError{
 		http.StatusUpgradeRequired, "a WebSocket needs a GET request of HTTP/1.1 with the headers Upgrade and Connection; " +
-			"if the client has sent them, a proxy or a node with an older version of wasmatrix has removed them",
+			"if the client has sent them, a proxy has removed them",
 	}
 	errBadHandshake = &statusError{
 		http.StatusBadRequest, "a WebSocket needs a valid Sec-WebSocket-Key, and Sec-WebSocket-Version: " + websocket.Version,

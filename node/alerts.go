@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/alert"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -22,8 +21,7 @@ func (n *node) openAlerts(context.Context) error {
 		Metadata: n.fsm, Apply: n.cluster.Apply, Event: n.agent.RecordEvent, Log: n.cfg.Log, Page: scheme + n.addr(n.cfg.HTTPPort),
 		Voters: func() (others []pb.AlertServiceClient) {
 			for _, id := range slices.Concat(n.cluster.Voters(), n.cluster.Standbys()) {
-				known, _ := n.fsm.Node(id)
-				if m, _ := n.cluster.Member(id); id != n.id && m.State == "alive" && feature.Alerts.In(known.GetCapabilities()) {
+				if m, _ := n.cluster.Member(id); id != n.id && m.State == "alive" {
 					others = append(others, pb.NewAlertServiceClient(n.peers.Conn(id, m.RPCAddr)))
 				}
 			}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -100,8 +99,7 @@ type blobHolders struct {
 func (b blobHolders) describe(id string) blobreplica.Node {
 	n := blobreplica.Node{ID: id, Name: id}
 	if registered, ok := b.fsm.Node(id); ok {
-		n.Name, n.Features = registered.GetName(), registered.GetCapabilities()
-		n.Outdated = !slices.Contains(n.Features, capability.TypeBlob)
+		n.Name = registered.GetName()
 	}
 	if m, ok := b.cluster.Member(id); ok {
 		n.Name, n.Addr, n.Alive, n.BadDisk, n.Aside = m.Name, m.RPCAddr, m.State == "alive", m.BadDisk, m.Aside != nil

@@ -247,7 +247,6 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.databases.Memory = n.memory
 	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
-	n.databases.MayCommitEarly = n.mayCommitEarly
 	if err := n.openBlobs(); err != nil {
 		return err
 	}
@@ -276,8 +275,8 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
 		Stuck: n.cluster.Disk().Report, Probed: n.cluster.Disk().Probed,
-		Unfit: n.unfit, Previews: n.previewsForThinning, Log: n.cfg.Log, Registerer: n.metrics,
-		Barred: n.cluster.Barred, Aside: n.cluster.IsAside, MayOverlap: n.mayOverlap, Clock: n.clock,
+		Unfit: n.unfit, Previews: n.previews, Log: n.cfg.Log, Registerer: n.metrics,
+		Barred: n.cluster.Barred, Aside: n.cluster.IsAside, Clock: n.clock,
 	}
 }
 
@@ -292,12 +291,6 @@ func (n *node) sick(nodeID string) bool {
 	m, _ := n.cluster.Member(nodeID)
 	return m.Sick()
 }
-
-// mayOverlap reports whether all nodes can follow a leader that syncs its log while they do.
-func (n *node) mayOverlap() bool { return feature.OneSync.Require(n.fsm.Nodes()...) == nil }
-
-// mayCommitEarly reports whether all nodes, as leaders, take early commits that are sent again.
-func (n *node) mayCommitEarly() bool { return feature.EarlyCommits.Require(n.fsm.Nodes()...) == nil }
 
 func (n *node) openAgent(ctx context.Context) (err error) {
 	limits := n.limits(&n.cfg.Tunable)

@@ -41,7 +41,7 @@ func (d disks) lend(here, elsewhere int64) error {
 		if id == d.nodeID {
 			return !disk.Lends(d.own.Report(), here)
 		}
-		report := d.vitals(id).GetDisk() // nodes before version 0.4 send none
+		report := d.vitals(id).GetDisk() // nil until the node has reported
 		return report == nil && cramped || !disk.Lends(report, elsewhere)
 	}
 	full := d.lacking(lacks)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -97,12 +96,4 @@ func (n *node) previews() func(app string, at time.Time) bool {
 			return p.GetRemovedAt() == nil || !at.After(p.GetRemovedAt().AsTime())
 		})
 	}
-}
-
-// previewsForThinning is like previews, but returns nil while a node can't read a thinned history.
-func (n *node) previewsForThinning() func(app string, at time.Time) bool {
-	if feature.ThinHistory.Require(n.fsm.Nodes()...) != nil {
-		return nil
-	}
-	return n.previews()
 }

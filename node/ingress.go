@@ -23,10 +23,6 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	n.ingress, err = ingress.New(ingress.Config{
 		NodeID: n.registration.GetNodeId(), Guests: n.agent, Links: n.passed, Obey: n.agent.Obey, Log: n.cfg.Log,
 		Alive: objectCluster{node: n}.Alive, AllowCall: n.allowCall, IsPublic: n.agent.IsPublic, HideSecrets: n.agent.HideSecrets,
-		OtherVersion: func(nodeID string) bool {
-			m, _ := n.cluster.Member(nodeID)
-			return m.Version != n.cfg.Version
-		},
 		Sick: n.sick, SlowLink: n.cluster.SlowLink,
 		Nodes: func() (alive []ingress.Node) {
 			for _, m := range n.cluster.Members() {

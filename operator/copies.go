@@ -156,8 +156,6 @@ func (t tally) lack(m cluster.Member, g group) string {
 		return isDead
 	case asked && state == nil:
 		return isSilent
-	case asked && len(state.GetCopies()) == 0: // older versions don't say
-		return ""
 	case len(c.GetDamage()) > 0:
 		return "has damage in " + c.GetDamage()[0].GetPart()
 	case c.GetLastIndex() == 0, c.GetAbstains(),

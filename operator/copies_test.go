@@ -34,7 +34,6 @@ func TestOnlyGoodCurrentCopiesCount(t *testing.T) {
 	}{
 		{"all is well", func(*tally) {}, "", ""},
 		{"entries are on their way", func(t *tally) { of(t, "a").LastIndex = 120 }, "", ""},
-		{"an older version", func(t *tally) { t.Now["c"].Copies = nil }, "", ""},
 		{"dead", func(t *tally) { t.Holders[2].State = "dead" }, "c: it can't be reached", "node remove c"},
 		{"frozen", func(t *tally) { t.Now["c"] = nil }, "c: it doesn't answer", "c doesn't answer"},
 		{"behind", func(t *tally) { of(t, "c").LastIndex = 99 }, "c: it is catching up", ""},
@@ -88,7 +87,6 @@ func TestSpareNodesAreThoseThatNoQuorumNeeds(t *testing.T) {
 		want   string
 	}{
 		{"all is well", func(*tally) {}, "a b c agent"},
-		{"an older version", func(t *tally) { t.Now["c"].Copies = nil }, "a b c agent"},
 		{"a voter is dead", func(t *tally) { t.Holders[2].State = "dead" }, "agent"},
 		{"a voter is behind", func(t *tally) { t.Now.copyOf("c", keys).LastIndex = 99 }, "c agent"},
 		{"a former voter still counts", func(t *tally) { vote(t, "a", "b", "c", "former") }, "agent"},
@@ -116,7 +114,6 @@ func TestGroupWithoutQuorumContinuesWithItsNewestCopy(t *testing.T) {
 	}{
 		{"one is dead", func(s *survey) { die(s, "a") }, ""},
 		{"one is wiped", func(s *survey) { wipe(s, "a") }, ""},
-		{"the others are older versions", func(s *survey) { s.States["a"].Copies, s.States["c"].Copies = nil, nil }, ""},
 		{"two are dead", func(s *survey) { die(s, "a"); die(s, "c") }, "b: what a and c acknowledged and b didn't get"},
 		{"one is dead, one wiped", func(s *survey) { die(s, "a"); wipe(s, "b") }, "c: what a and b acknowledged"},
 		{

@@ -83,7 +83,7 @@ func (s *Service) RecoverQuorum(ctx context.Context, req *pb.RecoverQuorumReques
 // their quorum, and returns these.
 func (s *Service) foundGroups(ctx context.Context, surveyed survey, req *pb.RecoverQuorumRequest) ([]*pb.RecoveredGroup, error) {
 	for _, m := range surveyed.Members {
-		if st := surveyed.States[m.NodeID]; !st.GetLeads() || len(st.GetCopies()) == 0 { // older versions can't
+		if !surveyed.States[m.NodeID].GetLeads() {
 			continue
 		}
 		c := s.client(m.NodeID, m.RPCAddr)

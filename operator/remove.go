@@ -167,7 +167,7 @@ func (s *Service) shutOut(ctx context.Context, m cluster.Member) error {
 const closeIngressWithin = 10 * time.Second
 
 // closeIngress ends the requests that a node passes on. It needs some seconds to notice that it is
-// revoked, and would fail them meanwhile. Earlier versions don't know the call.
+// revoked, and would fail them meanwhile.
 func (s *Service) closeIngress(ctx context.Context, m cluster.Member) {
 	ctx, cancel := context.WithTimeout(ctx, closeIngressWithin)
 	defer cancel()

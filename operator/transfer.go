@@ -97,10 +97,10 @@ func (s *Service) leaderKnownTo(ctx context.Context, nodeID, group string) (stri
 func (s *Service) askHandOver(ctx context.Context, leader string, req *pb.HandOverGroupRequest) error {
 	m := s.byID()[leader]
 	_, err := s.client(leader, m.RPCAddr).HandOverGroup(ctx, req)
-	if err == nil || rpc.UnknownMethod(err) && leader == req.GetToId() { // an earlier version can lead, but not confirm it
+	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("ask their leader %s: %w", m.Name, rpc.FromError(rpc.UpgradeFirst(m.Name, err)))
+	return fmt.Errorf("ask their leader %s: %w", m.Name, rpc.FromError(err))
 }
 
 // HandOverGroup implements the RPC.

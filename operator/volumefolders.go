@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -21,9 +20,6 @@ func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
 	earlier := slices.Concat(next.VolumeFolders, current.VolumeFolders)
 	if len(earlier) == 0 && !foreign {
 		return nil
-	}
-	if err := feature.VolumeFolders.Require(now.GetNodes()...); err != nil && foreign {
-		return err
 	}
 	folders := []string{now.GetClusterId()}
 	for _, folder := range earlier {

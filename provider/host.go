@@ -10,7 +10,6 @@ import (
 	"maps"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -101,8 +100,6 @@ type Host struct {
 	queues  *queue.Queues
 
 	keysLeader, databasesLeader raftgroup.Locator
-	// takesState is the last node that has answered a statement with the state of its connection.
-	takesState atomic.Pointer[string]
 
 	setting sync.Mutex // guards table and stored; held while a table is applied
 	table   *pb.SetProvidersRequest

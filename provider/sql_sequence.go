@@ -18,8 +18,8 @@ func sequenceMayCommit(s capability.Statement, inTransaction bool) bool {
 }
 
 // nextCall returns the call for a statement. If a repeated call has left its COMMIT to a later one,
-// as with a leader of version 0.4, that keeps the id. The first attempt may still be on its way to
-// a future leader, which must find it committed.
+// that keeps the id. The first attempt may still be on its way to a future leader, which must find
+// it committed.
 func (c *sqlConn) nextCall(s capability.Statement) replica.Call {
 	if !c.inTransaction {
 		c.repeated = replica.Call{}

@@ -1,11 +1,9 @@
 package provider
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
-	"regexp"
 	"time"
 
 	"google.golang.org/grpc"
@@ -54,11 +52,7 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	})()
 	l.stopPinging()
 	l.spool = s.Spool
-	resp, err := l.repeatSettings(s)
-	sent := false
-	if err == nil && resp.GetFailure() == nil {
-		resp, sent, err = l.exchange(l.encode(call, s))
-	}
+	resp, sent, err := l.exchange(l.encode(call, s))
 	for err == nil && resp.GetQuestion() != nil && s.Functions.Call != nil {
 		var result capability.Values
 		if result, err = s.Functions.Call(l.life, resp.GetQuestion()); err == nil {
@@ -78,13 +72,7 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		return answer{err: capability.Errorf(capability.Unavailable, "%w", failure), again: true}
 	}
 	if state := capability.SQLStateOf(resp.GetState()); state != nil {
-		state.BusyTimeout = cmp.Or(state.BusyTimeout, s.State.BusyTimeout) // a node of version 0.4 drops it
 		*s.State = *state
-		if known := h.takesState.Load(); known == nil || *known != l.to.id {
-			h.takesState.Store(&l.to.id)
-		}
-	} else { // a node of data format 2 returns no state, and D1 takes meta.changes from the state
-		s.State.TotalChanges += resp.GetOutcome().GetChanges()
 	}
 	a := answerOf(resp)
 	if a.Rest = s.Spool; a.InTransaction && e.databases && resp.GetState().GetPatient() {
@@ -98,25 +86,6 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		h.databasesLeader.Remember(l.to.id)
 	}
 	return a
-}
-
-// ourPragmas matches the settings that older nodes refuse as statements.
-var ourPragmas = regexp.MustCompile(`PRAGMA (lenient_syntax|wasmatrix_\w+)=\w+;`)
-
-// repeatSettings begins a stream with the connection's settings as statements, if its node may be
-// of data format 2. Such a node ignores the state of a call. It returns nil if there is nothing to
-// do.
-func (l *streamLink) repeatSettings(s capability.Statement) (*pb.RunSQLResponse, error) {
-	known := l.conn.host.takesState.Load()
-	if l.stream != nil || known != nil && *known == l.to.id {
-		return nil, nil
-	}
-	settings := ourPragmas.ReplaceAllString(s.State.Settings, "")
-	if settings == "" {
-		return nil, nil
-	}
-	resp, _, err := l.exchange(l.encode(newCall(), capability.Statement{Text: settings, State: s.State}))
-	return resp, err
 }
 
 func (l *streamLink) replaced() bool {

@@ -56,7 +56,6 @@ var table = []struct {
 	grpc codes.Code
 }{
 	{InvalidRequest, codes.InvalidArgument},
-	{InvalidRequest, codes.Unimplemented}, // the server has another version, see plainMessage
 	{InvalidRequest, codes.FailedPrecondition},
 	{InvalidRequest, codes.OutOfRange},
 	{InvalidRequest, codes.AlreadyExists},
@@ -293,6 +292,9 @@ func errorInfo(s *status.Status) *errdetails.ErrorInfo {
 }
 
 func fromStatus(s *status.Status) *Error {
+	if e := unknownMethod(s); e != nil {
+		return e
+	}
 	e := &Error{Code: plainCode(s.Code()), Message: s.Message(), Time: time.Now()}
 	info := errorInfo(s)
 	if info == nil {
@@ -323,9 +325,6 @@ func fromStatus(s *status.Status) *Error {
 func plainMessage(s *status.Status) string {
 	msg := s.Message()
 	switch s.Code() {
-	case codes.Unimplemented:
-		return fmt.Sprintf("the node does not support this request (%s), probably because it runs another "+
-			"version; compare `wasmatrix version` with `wasmatrix members`", msg)
 	case codes.Unavailable:
 		// connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:7401:
 		// connect: connection refused"

@@ -134,10 +134,23 @@ func TestPlainStatusGetsTheClosestCode(t *testing.T) {
 	}
 }
 
-func TestUnknownMethodSuggestsComparingVersions(t *testing.T) {
-	got := FromError(status.Error(codes.Unimplemented, "unknown method Fly"))
-	if got.Code != InvalidRequest || !strings.Contains(got.Message, "another version") || !strings.Contains(got.Message, "Fly") {
-		t.Errorf("got %s %q", got.Code, got.Message)
+func TestUnknownMethodSuggestsAnUpgradeAlsoThroughAnotherNode(t *testing.T) {
+	for _, c := range []struct {
+		err     error
+		unknown bool
+	}{
+		{status.Error(codes.Unimplemented, "unknown method Fly"), true},
+		{Errorf(PermissionDenied, "mia may not call Fly; allowed: ").GRPCStatus().Err(), true},
+		{Errorf(PermissionDenied, "mia may not call Fly; allowed: admin").GRPCStatus().Err(), false},
+		{status.Error(codes.InvalidArgument, "Fly; allowed:"), false},
+	} {
+		for _, err := range []error{c.err, FromError(fmt.Errorf("ask n2: %w", c.err)).GRPCStatus().Err()} {
+			got := FromError(err)
+			explained := got.Code == InvalidRequest && strings.Count(got.Message, "upgrade all nodes first") == 1
+			if UnknownMethod(err) != c.unknown || explained != c.unknown || !strings.Contains(got.Message, "Fly") {
+				t.Errorf("%v became %s %q", c.err, got.Code, got.Message)
+			}
+		}
 	}
 }
 

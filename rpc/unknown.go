@@ -1,39 +1,26 @@
 package rpc
 
 import (
-	"errors"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
-// earlierVersion is the detail of an error that names a node which lacks a method.
+// earlierVersion is the key of a detail. It marks the error of a node that lacks a method.
 const earlierVersion = "earlier_version"
 
-// UpgradeFirst explains the error of a call that was passed on to a node which lacks the method.
-// [UnknownMethod] recognizes the result. Other errors stay as they are.
-func UpgradeFirst(nodeName string, err error) error {
-	if !UnknownMethod(err) || FromError(err).Details[earlierVersion] != "" {
-		return err
-	}
-	return Errorf(InvalidRequest, "node %s runs an earlier version, which can't do this; upgrade all nodes first", nodeName).
-		With(earlierVersion, nodeName)
-}
+// UnknownMethod reports whether a call failed because a node lacks the method.
+func UnknownMethod(err error) bool { return err != nil && FromError(err).Details[earlierVersion] != "" }
 
-// UnknownMethod reports whether a call failed because a node's version lacks the method. With
-// authentication, such a node refuses the call, and lists nobody who may make it.
-func UnknownMethod(err error) bool {
-	if err != nil && FromError(err).Details[earlierVersion] != "" {
-		return true
+// unknownMethod returns the error for the status of a node that lacks a method, and otherwise nil.
+// With authentication, such a node refuses the call, and lists nobody who may make it.
+func unknownMethod(s *status.Status) *Error {
+	unlisted := s.Code() == codes.PermissionDenied && strings.HasSuffix(strings.TrimSpace(s.Message()), "; allowed:")
+	if s.Code() != codes.Unimplemented && !unlisted {
+		return nil
 	}
-	if err != nil && CodeOf(err) == PermissionDenied {
-		return strings.HasSuffix(strings.TrimSpace(FromError(err).Message), "; allowed:")
-	}
-	for ; err != nil; err = errors.Unwrap(err) {
-		if status.Code(err) == codes.Unimplemented {
-			return true
-		}
-	}
-	return false
+	return Errorf(InvalidRequest, "a node does not support this request (%s), probably because it runs an earlier version; "+
+		"compare `wasmatrix version` with `wasmatrix members`, and upgrade all nodes first", strings.TrimSpace(s.Message())).
+		With(earlierVersion, "true")
 }

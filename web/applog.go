@@ -131,7 +131,7 @@ func (s *Server) lastLines(ctx context.Context, i api.Instance, search string) (
 	req := &pb.FollowLogsRequest{Ref: i.InstanceID, Tail: shownLines, Search: search}
 	err = s.readLog(ctx, req, func(some []*pb.LogEntry) error {
 		for _, e := range some {
-			// Remarks have the time of the call, and nodes of earlier versions don't search.
+			// Remarks have the time of the call.
 			found := bytes.Contains(bytes.ToLower(e.GetLine()), part) || e.GetRequestId() == search
 			if e.GetSeq() == 0 || !e.GetTime().IsValid() || !found {
 				continue

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -14,10 +13,6 @@ import (
 
 // fewApps is the number of apps on the overview.
 const fewApps = 12
-
-// askOldLeader is how often a leader whose version has no apps is asked for them. It records each
-// call as an attempt without permission.
-const askOldLeader = time.Minute
 
 // app is an app with the requests for its routes.
 type app struct {
@@ -80,14 +75,7 @@ func (m *moment) Apps(name string) ([]api.App, error) {
 }
 
 func (s *Server) listApps(ctx context.Context, req *pb.ListAppsRequest) ([]api.App, *pb.Copy, error) {
-	if at := s.withoutApps.Load(); at != nil && time.Since(*at) < askOldLeader {
-		return []api.App{}, nil, nil
-	}
 	resp, err := s.cfg.Apps.ListApps(ctx, req)
-	if rpc.UnknownMethod(err) {
-		s.withoutApps.Store(new(time.Now()))
-		err = nil
-	}
 	all := make([]api.App, 0, len(resp.GetApps()))
 	for _, one := range resp.GetApps() {
 		all = append(all, api.FromApp(one))

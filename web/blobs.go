@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	g "maragu.dev/gomponents"
@@ -33,11 +32,6 @@ func (s *Server) blobBuckets(w http.ResponseWriter, r *http.Request) {
 // BlobBuckets returns the buckets of blobs that the voters store.
 func (m *moment) BlobBuckets() ([]api.BlobBucket, error) {
 	return m.blobBuckets.get(func() ([]api.BlobBucket, error) {
-		providers, err := m.Providers()
-		// Earlier leaders would record the question as an attempt without permission.
-		if !slices.ContainsFunc(providers, func(p api.Provider) bool { return p.ProviderType == "blob" }) {
-			return nil, err
-		}
 		all, err := m.s.listBuckets(m.ctx, probeTimeout)
 		return all, m.s.explain(err)
 	})

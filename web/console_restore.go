@@ -32,7 +32,7 @@ func restoreCard(v *visit) g.Node {
 	var latest g.Node
 	found, err := ask(v, v.restores().WaitRestore, &pb.WaitRestoreRequest{App: v.app.GetName(), AtOnce: true})
 	if r := found.GetRestore(); err != nil {
-		latest = showProblem(explainOldLeader(err))
+		latest = showProblem(err)
 	} else if r != nil && r.GetSource() == "" {
 		latest = h.P(link(v.at("restore", "id", r.GetRestoreId()),
 			either(r.GetPhase() == pb.Restore_PHASE_ENDED, "The result of the latest restore", "A restore is in progress")))
@@ -40,13 +40,6 @@ func restoreCard(v *visit) g.Node {
 	return card("restore", "Restore", empty("Returns its databases, keys, blobs and volumes to one moment. That can be undone."),
 		form("./restore", textField("to", "Time", "", h.Required(), h.Placeholder("5m or 14:05")), zoneField(""),
 			button("restore", "Preview")), latest)
-}
-
-func explainOldLeader(err error) error {
-	if rpc.UnknownMethod(err) {
-		return rpc.Errorf(rpc.InvalidRequest, "the leader runs an earlier version; upgrade all nodes to restore in the console")
-	}
-	return err
 }
 
 // changeRestore shows what a restore would change, and then starts it. It also cancels one.
@@ -70,7 +63,7 @@ func changeRestore(v *visit) (g.Node, error) {
 	started, err := v.startRestore(req)
 	switch {
 	case err != nil:
-		return restoreCard(v), explainOldLeader(err)
+		return restoreCard(v), err
 	case started.GetBusy() != "":
 		return restoreCard(v), errBusy(started.GetBusy())
 	case req.GetDryRun():
@@ -118,7 +111,7 @@ func askToRestore(v *visit, plan *pb.RestorePlan) g.Node {
 func showRestore(v *visit) (g.Node, error) {
 	found, err := ask(v, v.restores().WaitRestore, &pb.WaitRestoreRequest{App: v.app.GetName(), RestoreId: v.query.Get("id")})
 	if err != nil {
-		return nil, explainOldLeader(err)
+		return nil, err
 	}
 	r := found.GetRestore()
 	if r == nil {

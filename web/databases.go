@@ -11,7 +11,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // shownSlow limits the slow statements on a page.
@@ -43,9 +42,6 @@ func (s *Server) listDatabases(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	resp, err := s.cfg.Data.ListDatabases(ctx, req)
-	if rpc.UnknownMethod(err) { // a cluster gets databases after all its nodes were upgraded
-		err = nil
-	}
 	return chosenDatabases{api.FromDatabases(resp.GetDatabases()), int(resp.GetTotal())}, err
 }
 

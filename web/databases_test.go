@@ -2,18 +2,14 @@ package web
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func someDatabases() []*pb.Database {
@@ -39,14 +35,6 @@ func TestDatabasesPageShowsSlowStatementsAsText(t *testing.T) {
 	}
 	if _, body := get(t, base+"/databases?name=blog"); strings.Contains(body, "shop") || !strings.Contains(body, ">blog<") {
 		t.Errorf("the page of one database is %s", body)
-	}
-}
-
-func TestLeaderOfAnEarlierVersionHasNoDatabases(t *testing.T) {
-	old := rpc.UpgradeFirst("a", status.Error(codes.Unimplemented, "unknown service"))
-	resp, body := get(t, serve(t, &plainCluster{down: old})+"/v1/databases")
-	if resp.StatusCode != http.StatusOK || strings.TrimSpace(body) != "[]" {
-		t.Errorf("%d %s", resp.StatusCode, body)
 	}
 }
 

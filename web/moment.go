@@ -38,7 +38,6 @@ type moment struct {
 	drawn     onces[[]piece]
 
 	searches    onces[*pb.SearchLogsResponse]
-	oldLeader   bool // set with the status
 	blobBuckets once[[]api.BlobBucket]
 }
 
@@ -91,7 +90,6 @@ func (m *moment) Status() (*api.Status, error) {
 			return nil, m.s.explain(err)
 		}
 		status := api.FromStatus(resp)
-		m.oldLeader = resp.GetProblems() == nil
 		return &status, nil
 	})
 }

@@ -42,7 +42,7 @@ func nodeLoad(n api.Member) g.Node {
 }
 
 // usedMemory shows the size of the process. The budget also counts room that the node only holds
-// back. Nodes up to version 0.4 report no limit.
+// back.
 func usedMemory(v *api.Vitals) g.Node {
 	var limit uint64
 	if v.Memory != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // shownJobs limits the jobs of each state on a page.
@@ -32,9 +31,6 @@ func (s *Server) listQueues(ctx context.Context, timeout time.Duration) ([]api.Q
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	resp, err := s.cfg.Data.ListQueues(ctx, &pb.ListQueuesRequest{})
-	if rpc.UnknownMethod(err) { // a cluster gets queues after all its nodes were upgraded
-		err = nil
-	}
 	return api.FromQueues(resp.GetQueues()), err
 }
 

@@ -29,12 +29,6 @@ type failedRequest struct {
 // Key identifies the request on a page.
 func (f failedRequest) Key() string { return f.Time.Format(time.RFC3339Nano) + f.NodeID }
 
-// failures are the latest failed requests, newest first.
-type failures struct {
-	All     []failedRequest
-	Unknown bool // the leader has an earlier version
-}
-
 // linkToRoute returns the URL of the page about a route.
 func linkToRoute(text string) string { return "/routes?route=" + url.QueryEscape(text) }
 
@@ -71,10 +65,10 @@ func loadCertificates(m *moment, q question) (certificates, error) {
 	return certificates{all[:min(len(all), perPage)], len(all)}, err
 }
 
-func loadFailures(m *moment, q question) (failures, error) {
+// loadFailures returns the latest failed requests, newest first.
+func loadFailures(m *moment, q question) ([]failedRequest, error) {
 	routes, err := chosenRoutes(m, q)
-	unknown := slices.ContainsFunc(routes, func(r api.Route) bool { return r.ResponsesPerSecond == nil })
-	return failures{failuresOf(routes, ""), unknown}, err
+	return failuresOf(routes, ""), err
 }
 
 // failuresOf returns the latest failed requests of some routes, or only those of one instance.

@@ -65,10 +65,8 @@ func showCertificates(all certificates) g.Node {
 		g.If(all.Total > len(all.First), empty(count(all.Total), " in all. ", code("wasmatrix routes"), " lists them."))))
 }
 
-func showFailures(f failures) g.Node {
-	none := either(f.Unknown,
-		"The leader has an earlier version, which doesn’t list failed requests.", "No requests have failed lately.")
-	return card("failures", "Failed requests", either(len(f.All) > 0, failedTable(f.All), empty(none)))
+func showFailures(all []failedRequest) g.Node {
+	return card("failures", "Failed requests", either(len(all) > 0, failedTable(all), empty("No requests have failed lately.")))
 }
 
 func failedTable(all []failedRequest) g.Node {

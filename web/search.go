@@ -46,11 +46,10 @@ var shownKinds = map[string][]pb.LogKind{
 	"requests": {logbook.Request}, "runs": {logbook.Run}, "statements": {logbook.Statement},
 }
 
-// Search asks the logbooks of all nodes. It finds nothing under a leader of an earlier version,
-// which would record the call as an attempt without permission.
+// Search asks the logbooks of all nodes.
 func (m *moment) Search(req *pb.SearchLogsRequest) (*pb.SearchLogsResponse, error) {
 	return m.searches.get(req.String(), func() (*pb.SearchLogsResponse, error) {
-		if _, err := m.Status(); err != nil || m.oldLeader {
+		if _, err := m.Status(); err != nil {
 			return &pb.SearchLogsResponse{}, err
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, searchTimeout)

@@ -117,8 +117,6 @@ type Server struct {
 	// met is set once the node has known a leader. Until then, errors say that the node is
 	// starting.
 	met atomic.Bool
-	// withoutApps is when the leader last turned out to be too old for apps, or nil.
-	withoutApps atomic.Pointer[time.Time]
 }
 
 // New returns a server. Call Listen, then Run.

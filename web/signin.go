@@ -133,13 +133,13 @@ func (s *Server) cookieCipher() cipher.AEAD {
 	return sealer
 }
 
-// unseal returns the token in a cookie. Earlier versions have stored it as it is.
+// unseal returns the token in a cookie, or "" if the cookie was not sealed here.
 func (s *Server) unseal(cookie string) string {
 	sealed, _ := hex.DecodeString(cookie) // Open fails then
 	if token, err := s.cookieCipher().Open(nil, nil, sealed, nil); err == nil {
 		return string(token)
 	}
-	return cookie
+	return ""
 }
 
 // signIn stores the token from the form in a cookie, and passes the key of the console to the page.

@@ -117,7 +117,7 @@ func (r *restoration) excuse(what string, err error) error {
 	switch code := rpc.CodeOf(err); {
 	case err == nil:
 		return nil
-	case rpc.UnknownMethod(err), code != rpc.InvalidRequest && code != rpc.CapabilityNotFound:
+	case code != rpc.InvalidRequest && code != rpc.CapabilityNotFound:
 		return fmt.Errorf("restore %s: %w", what, err)
 	}
 	r.Problems = append(r.Problems, Problem{what, MessageOf(err)})

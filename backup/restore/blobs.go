@@ -142,8 +142,5 @@ func fingerprintBlobs(ctx context.Context, c *client, sumOf func(Dataset) io.Wri
 			fmt.Fprintf(sum, "%q %s %d\n", info.Key, info.ETag, info.Modified.UnixNano())
 		}
 	}
-	if rpc.UnknownMethod(err) {
-		return nil
-	}
 	return err
 }

@@ -177,9 +177,7 @@ func (r *restoration) repairBlobs(ctx context.Context) error {
 	looking, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	lost, err := FindLost(looking, r.client.Config)
-	if rpc.UnknownMethod(err) { // an earlier version can't repair
-		return nil
-	} else if err != nil { // an outage of S3 must not hold up the restore of rows and keys
+	if err != nil { // an outage of S3 must not hold up the restore of rows and keys
 		r.note("the blobs that the cluster already had were not checked, so run `wasmatrix operator repair` later: %s", MessageOf(err))
 		return ctx.Err()
 	}

@@ -89,13 +89,10 @@ func Run(ctx context.Context, cfg Config, f *snapshotfile.File) (*Result, error)
 
 func (r *restoration) run(ctx context.Context) error {
 	bootstrap, err := r.awaitBootstrap(ctx)
-	if err != nil && !rpc.UnknownMethod(err) {
+	if err != nil {
 		return err
 	}
-	if err := r.compare(ctx); rpc.UnknownMethod(err) {
-		return rpc.Errorf(rpc.InvalidRequest, "keys and databases can't be restored while nodes run an earlier version; "+
-			"upgrade all nodes first, or add --metadata-only")
-	} else if err != nil {
+	if err := r.compare(ctx); err != nil {
 		return err
 	}
 	if !r.overwrite {

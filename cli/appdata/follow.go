@@ -35,8 +35,6 @@ func (p *plan) start(ctx context.Context, req *pb.StartRestoreRequest) (resp *pb
 			return err
 		})
 		switch busy := resp.GetBusy(); {
-		case rpc.UnknownMethod(err):
-			return nil, fmt.Errorf("%w, or use the command line of version 0.4", client.ExplainOldLeader(err))
 		case busy == "":
 			return resp, err
 		case busy != told:
@@ -112,7 +110,7 @@ func (p *plan) await(ctx context.Context, r *pb.Restore, phase pb.Restore_Phase)
 		resp, err := client.Ask(ctx, p.c, p.c.Restores.WaitRestore, &pb.WaitRestoreRequest{App: p.App, RestoreId: r.GetRestoreId()})
 		switch r = resp.GetRestore(); {
 		case err != nil:
-			return nil, client.ExplainOldLeader(err)
+			return nil, err
 		case r == nil:
 			return nil, rpc.Errorf(rpc.InvalidRequest, "the restore ended more than an hour ago")
 		case r.GetPhase() >= phase, r.GetStuck() != "":
@@ -175,7 +173,7 @@ func Cancel(ctx context.Context, c *client.Client, app string) (found bool, _ er
 	resp, err := client.Ask(ctx, c, c.Restores.WaitRestore, &pb.WaitRestoreRequest{App: app, AtOnce: true})
 	r := resp.GetRestore()
 	switch {
-	case rpc.UnknownMethod(err), rpc.CodeOf(err) == rpc.PermissionDenied: // as if the app had none
+	case rpc.CodeOf(err) == rpc.PermissionDenied: // as if the app had none
 		return false, nil
 	case r == nil, r.GetPhase() >= pb.Restore_PHASE_STARTING:
 		return false, err

@@ -39,7 +39,7 @@ func present(ctx context.Context, c *client.Client, app string) (*plan, error) {
 		return nil, err
 	}
 	p.Apps = all.GetApps()
-	return p, client.ExplainOldLeader(c.Persist(ctx, p.Survey))
+	return p, c.Persist(ctx, p.Survey)
 }
 
 // addDetails looks into the databases of a plan from [present].

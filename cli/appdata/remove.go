@@ -44,7 +44,7 @@ func noteSecrets(ctx context.Context, c *client.Client, app string) {
 // checkPreviews returns an error that names the previews which have a copy of an app's data.
 func checkPreviews(ctx context.Context, c *client.Client, app string) error {
 	all, err := client.Ask(ctx, c, c.Previews.ListPreviews, &pb.ListPreviewsRequest{App: app})
-	if err != nil && !rpc.UnknownMethod(err) {
+	if err != nil {
 		return fmt.Errorf("previews of %s may keep their copies of the data: %w", app, err)
 	}
 	var names []string
@@ -147,7 +147,7 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	}
 	if !p.deployed() && p.Empty() {
 		_, err := client.Ask(ctx, c, c.Data.SetStoreNames, &pb.SetStoreNamesRequest{App: p.App})
-		if err != nil && !rpc.UnknownMethod(err) {
+		if err != nil {
 			return fmt.Errorf("delete the names of its stores: %w", err)
 		}
 	}
@@ -168,7 +168,7 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 func (p *plan) erasure(ctx context.Context) (req *pb.EraseHistoryRequest, known bool, _ error) {
 	c := p.c
 	kept, err := client.Ask(ctx, c, c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: p.App})
-	if err != nil && !rpc.UnknownMethod(err) {
+	if err != nil {
 		return nil, false, err
 	}
 	req, known = &pb.EraseHistoryRequest{App: p.App}, p.deployed() || !p.Empty() || len(kept.GetStores()) > 0
@@ -191,7 +191,7 @@ func (p *plan) erasure(ctx context.Context) (req *pb.EraseHistoryRequest, known 
 // noteVersions says so if erased contents stay in S3.
 func noteVersions(ctx context.Context, c *client.Client) {
 	switch resp, err := client.Ask(ctx, c, c.BlobStorage.GetBlobStorage, &pb.GetBlobStorageRequest{}); {
-	case err != nil && !rpc.UnknownMethod(err):
+	case err != nil:
 		c.IO.Remark("if the contents of blobs are in S3, `wasmatrix blob status` shows whether their bucket keeps versions of them")
 	case resp.GetStorage().GetUse().GetKeepsVersions():
 		c.IO.Remark("%s keeps the erased contents as versions that the cluster can't delete; expire them with a lifecycle rule",

@@ -5,7 +5,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/store/blob"
 )
 
@@ -23,5 +22,5 @@ func Replicated(c *client.Client, providerID, name string) blob.Bucket {
 // All returns the buckets that the voters store.
 func All(ctx context.Context, c *client.Client) ([]*pb.BlobBucket, error) {
 	resp, err := client.Ask(ctx, c, c.Blobs.ListBlobBuckets, &pb.ListBlobBucketsRequest{})
-	return resp.GetBuckets(), rpc.UpgradeFirst("that was asked", err)
+	return resp.GetBuckets(), err
 }

@@ -65,13 +65,5 @@ func (c *Client) fetchApps(ctx context.Context, req *pb.ListAppsRequest) ([]api.
 // FetchSecrets returns the secret with a name, or all.
 func (c *Client) FetchSecrets(ctx context.Context, name string) ([]*pb.SecretStatus, error) {
 	resp, err := Ask(ctx, c, c.Secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
-	return resp.GetSecrets(), ExplainNoSecrets(err)
-}
-
-// ExplainNoSecrets replaces the error of a node that has no SecretService.
-func ExplainNoSecrets(err error) error {
-	if rpc.UnknownMethod(err) {
-		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for secrets: upgrade all nodes first")
-	}
-	return err
+	return resp.GetSecrets(), err
 }

@@ -37,9 +37,6 @@ func (c *Client) Require(ctx context.Context, features ...feature.Feature) error
 		}
 	}
 	for _, f := range features {
-		if len(nodes) == 0 { // the first versions don't list features
-			return rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support %s: upgrade all nodes first", f.Text)
-		}
 		if err := f.Require(nodes...); err != nil {
 			return err
 		}
@@ -57,13 +54,4 @@ func (c *Client) registeredMembers(
 		return nil, rpc.Errorf(rpc.NoLeader, "no node has registered with a leader yet; try again, or see wasmatrix status")
 	}
 	return resp, err
-}
-
-// ExplainOldLeader replaces the error of a node that doesn't know a call.
-func ExplainOldLeader(err error) error {
-	if rpc.UnknownMethod(err) {
-		return rpc.Errorf(rpc.InvalidRequest,
-			"this node or the leader runs an earlier version, which can't do this; upgrade all nodes first")
-	}
-	return err
 }

@@ -30,15 +30,12 @@ func TestNodeThatHasNotRegisteredIsNotTakenForAnOldOne(t *testing.T) {
 	require := func(capabilities ...string) error {
 		states := []*pb.Member{{Name: "n1"}, {Name: "n1", Limits: &pb.NodeLimits{}, Capabilities: capabilities}}
 		c := &Client{Timeout: time.Minute, Control: &nodeStates{states: states}, chosen: func() error { return nil }}
-		return c.RequireFor(t.Context(), &pb.InstanceSpec{ReleaseStep: true})
+		return c.Require(t.Context(), feature.Trials)
 	}
-	if err := require(feature.ReleaseSteps.Name); err != nil {
+	if err := require(feature.Trials.Name); err != nil {
 		t.Errorf("a new node: %v", err)
 	}
-	if err := require(); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
-		t.Errorf("an old node: %v", err)
-	}
-	if err := require(feature.Secrets.Name); err == nil || !strings.Contains(err.Error(), "n1") {
+	if err := require("scale"); err == nil || !strings.Contains(err.Error(), "n1") {
 		t.Errorf("a node with other features: %v", err)
 	}
 }

@@ -92,7 +92,7 @@ func (a *Source) compareSecrets(ctx context.Context, c *client.Client) error {
 		switch {
 		case err == nil:
 			s.same, s.guarded, s.unknown = !resp.GetDiffers(), resp.GetGuarded(), false
-		case rpc.UnknownMethod(err): // an older leader records no origins
+		case rpc.UnknownMethod(err): // a leader of 0.7 records no origins
 			s.guarded, s.unknown = true, true
 		case rpc.CodeOf(err) == rpc.PermissionDenied:
 			s.unknown, refused = true, true

@@ -21,7 +21,7 @@ type canceledTrials struct {
 func CancelTrials(ctx context.Context, c *client.Client, app string) (found bool, _ error) {
 	resp, err := client.Ask(ctx, c, c.Trials.CancelTrials, &pb.CancelTrialsRequest{App: app, CanceledBy: LocalUser()})
 	switch {
-	case rpc.UnknownMethod(err): // an older leader runs none
+	case rpc.UnknownMethod(err): // a leader of 0.7 runs none
 		return false, nil
 	case resp.GetCanceled() == 0:
 		return false, err
@@ -63,7 +63,7 @@ func awaitCanceled(ctx context.Context, c *client.Client, req *pb.CancelReleaseR
 	for {
 		resp, err := client.Ask(ctx, c, c.Apps.CancelRelease, req)
 		if r := resp.GetRelease(); r == nil || r.GetEndedAt() != nil {
-			return r, client.ExplainOldLeader(err)
+			return r, err
 		}
 		progress.Show("undoing the release")
 	}

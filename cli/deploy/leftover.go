@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/storenames"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // databaseKind precedes the name of a database in a list of data.
@@ -85,7 +84,7 @@ func (r *Resolved) withoutImports(ctx context.Context, c *client.Client, names [
 // keptRecord returns what the cluster keeps with the data of an app that has no release.
 func (r *Resolved) keptRecord(ctx context.Context, c *client.Client) (map[string]string, error) {
 	kept, err := client.Ask(ctx, c, c.Data.GetStoreNames, &pb.GetStoreNamesRequest{App: r.source.App})
-	if err != nil && !rpc.UnknownMethod(err) { // earlier versions keep none
+	if err != nil {
 		return nil, fmt.Errorf("ask for the names of the data that %s has already: %w", r.source.App, err)
 	}
 	return kept.GetStores(), nil

@@ -63,10 +63,10 @@ func (p *asPreview) rename(app, name string) string {
 }
 
 func (p *asPreview) ask(ctx context.Context, c *client.Client, dryRun bool) error {
-	return client.ExplainOldLeader(c.Persist(ctx, func(ctx context.Context) (err error) {
+	return c.Persist(ctx, func(ctx context.Context) (err error) {
 		p.known, err = c.Previews.OpenPreview(ctx, &pb.OpenPreviewRequest{App: p.of, Name: p.name, DryRun: dryRun})
 		return err
-	}))
+	})
 }
 
 func (p *asPreview) isReady() bool { return p.known.GetPreview().GetState() == pb.Preview_STATE_READY }

@@ -167,7 +167,7 @@ func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 		resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
 		return resp.GetDatabases(), err
 	})
-	return client.ExplainOldLeader(err)
+	return err
 }
 
 // formerPools names the Go servers that would become processes although the app file doesn't say

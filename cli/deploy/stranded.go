@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -150,9 +149,9 @@ func (r *Resolved) changedProjects() (all []caution) {
 			change = "a path such as ./db.sqlite follows PWD, and now means " + path.Join(after, "db.sqlite")
 		case before != after && before != path.Clean(next.GetEnv()["PWD"]):
 			change = "PWD has changed, so a path such as ./db.sqlite no longer means " + path.Join(before, "db.sqlite")
-		case after != "", placement.HasProject(was) == placement.HasProject(next):
+		case after != "", fact.HasProject(was) == fact.HasProject(next):
 			continue
-		case placement.HasProject(was):
+		case fact.HasProject(was):
 			change = "without `project`, a path such as ./db.sqlite means /db.sqlite instead of /app/db.sqlite"
 		default:
 			change = "with `project`, a path such as ./db.sqlite means /app/db.sqlite instead of /db.sqlite"

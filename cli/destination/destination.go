@@ -178,8 +178,6 @@ func (to Destination) Advise(err error) error {
 			"RPC port, %s by default", to.Addr, defaultPort)
 	case said(identity.ErrOtherCluster.Error()):
 		return rpc.Errorf(rpc.CommunicationFailure, "%s: %w", to.Addr, identity.ErrOtherCluster)
-	case code == rpc.PermissionDenied && rpc.UnknownMethod(err):
-		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for this command: upgrade all nodes first")
 	case code == rpc.Unauthenticated && to.signedIn:
 		return fmt.Errorf("%w; then sign in again with `wasmatrix login %s --token TOKEN`", err, to.Addr)
 	case code != rpc.CommunicationFailure:

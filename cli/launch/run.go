@@ -88,11 +88,6 @@ func noteAsked(c *client.Client, req *spec.Request) {
 func uploadAndStart(
 	ctx context.Context, c *client.Client, req *spec.Request,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
-	if len(req.Spec.GetSecrets()) > 0 { // an old leader would start the guests without them
-		if _, err := c.FetchSecrets(ctx, ""); err != nil {
-			return nil, nil, err
-		}
-	}
 	if err := c.RequireFor(ctx, req.Spec); err != nil {
 		return nil, nil, err
 	}

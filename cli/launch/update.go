@@ -18,7 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
-	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -84,7 +84,7 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 func kindAfter(instances []*pb.Instance, change *pb.InstanceSpec) (*pb.InstanceSpec, error) {
 	kind := &pb.InstanceSpec{Http: slices.Clone(change.GetHttp())}
 	for _, i := range instances {
-		if placement.HasProject(i.GetSpec()) {
+		if fact.HasProject(i.GetSpec()) {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "%s runs a Node.js project, so update can't change its module or --files: "+
 				"use `wasmatrix deploy`, or, without an app file, stop it and repeat `wasmatrix run --project`", i.GetSpec().GetName())
 		}

@@ -8,12 +8,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// ofApp returns the instances of the app with a name, or nil if there is no such app. It looks for
-// instances first, because a node of an earlier version records a question about apps as an attempt
-// without permission.
+// ofApp returns the instances of the app with a name, or nil if there is no such app.
 func ofApp(ctx context.Context, c *client.Client, name string) ([]*pb.Instance, error) {
 	prefix := fact.ComponentName(name, "")
 	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{App: name, Filter: prefix, All: true})
@@ -26,10 +23,7 @@ func ofApp(ctx context.Context, c *client.Client, name string) ([]*pb.Instance, 
 	if len(found) == 0 {
 		return nil, nil
 	}
-	switch apps, err := c.FetchApps(ctx, name); {
-	case rpc.UnknownMethod(err):
-		return nil, nil
-	case len(apps) == 0:
+	if apps, err := c.FetchApps(ctx, name); len(apps) == 0 {
 		return nil, err
 	}
 	return found, nil

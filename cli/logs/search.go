@@ -80,7 +80,7 @@ func printSearch(ctx context.Context, c *client.Client, ref string, want excerpt
 	}
 	found, err := search(ctx, c, req)
 	if err != nil {
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	return printFound(c, req, found)
 }
@@ -173,7 +173,7 @@ func storedFor(ctx context.Context, c *client.Client, instances []*pb.Instance, 
 		narrow(req, instances)
 	}
 	found, err := search(ctx, c, req)
-	if err != nil && !rpc.UnknownMethod(err) {
+	if err != nil {
 		c.IO.Note("earlier output may be missing: %s", rpc.FromError(err).Message)
 	}
 	return found

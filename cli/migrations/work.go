@@ -44,7 +44,7 @@ func Plan(ctx context.Context, c *client.Client, provider, database string, set 
 	})
 	resp, err := client.Ask(ctx, c, c.Data.PlanMigrations, req)
 	if err != nil {
-		return nil, client.ExplainOldLeader(err)
+		return nil, err
 	}
 	w := &Work{Provider: provider, Database: database, Began: resp.GetDeployBegan(), unrecorded: resp.GetUnrecordedTables()}
 	for _, f := range set.Files {
@@ -53,12 +53,6 @@ func Plan(ctx context.Context, c *client.Client, provider, database string, set 
 		} else if slices.Contains(resp.GetPending(), f.GetName()) && len(f.Statements) > 0 {
 			w.Pending = append(w.Pending, f)
 		}
-	}
-	if !resp.GetChecked() && len(w.Pending) > 0 && len(resp.GetPending()) == len(set.Files) {
-		if w.Pending[0].GetD1Table() != "" {
-			return nil, rpc.Errorf(rpc.InvalidRequest, "the version of a node does not support migrations_table: upgrade all nodes first")
-		}
-		w.unrecorded = req.GetChangedTables() // an earlier version can't tell which have rows
 	}
 	if ran := resp.GetSkippedButRecorded(); len(ran) > 0 {
 		c.IO.Remark("these files are skipped, but an earlier deploy has recorded them as migrations of %s; check that they "+
@@ -108,14 +102,10 @@ func (w *Work) IsEmpty() bool { return len(w.Pending)+len(w.adopted) == 0 }
 // Settle records that no deploy of the database is unfinished. It creates a missing database, so
 // that its history reaches back before the first migration.
 func (w *Work) Settle(ctx context.Context, c *client.Client) error {
-	err := c.Persist(ctx, func(ctx context.Context) error {
+	return c.Persist(ctx, func(ctx context.Context) error {
 		_, err := c.Data.SettleMigrations(ctx, &pb.SettleMigrationsRequest{ProviderId: w.Provider, Database: w.Database})
 		return err
 	})
-	if rpc.UnknownMethod(err) { // an earlier version records no unfinished deploys
-		return nil
-	}
-	return err
 }
 
 // Now returns the time by the clock of the database's history, or nil if there is no history.

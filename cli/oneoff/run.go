@@ -55,7 +55,7 @@ func Run(ctx context.Context, c *client.Client) error {
 		req := &pb.StartExecRequest{App: app, Component: component, RunTimeout: durationpb.New(timeout)}
 		started, err := start(ctx, c, req)
 		if err != nil {
-			return client.ExplainOldLeader(err)
+			return err
 		}
 		if started.GetPauses() != "" && c.IO.Interactive() {
 			c.IO.Remark("%s pauses until the command has ended", started.GetPauses())
@@ -109,7 +109,7 @@ func checkUnreadInput(c *client.Client) error {
 func confirmDataPaths(ctx context.Context, c *client.Client, app, component string) error {
 	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: app, Brief: true})
 	if len(resp.GetApps()) == 0 { // StartExec explains an unknown app
-		return client.ExplainOldLeader(err)
+		return err
 	}
 	given := strings.Join(c.Args().Tail(), " ")
 	for _, one := range resp.GetApps()[0].GetComponents() {

@@ -122,7 +122,7 @@ func Release(ctx context.Context, c *client.Client) error {
 	for _, a := range apps {
 		resp, err := client.Ask(ctx, c, c.Schedules.ReleaseSchedules, &pb.ReleaseSchedulesRequest{App: a.GetName()})
 		if err != nil {
-			return fmt.Errorf("release the cron jobs of %s: %w", a.GetName(), client.ExplainOldLeader(err))
+			return fmt.Errorf("release the cron jobs of %s: %w", a.GetName(), err)
 		}
 		if resp.GetReleased() {
 			scheduled = append(scheduled, a.GetName())

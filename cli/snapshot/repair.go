@@ -27,7 +27,7 @@ func Repair(ctx context.Context, c *client.Client) error {
 	cfg := restore.Config{Conn: conn, Timeout: c.Timeout, Progress: func() restore.Progress { return c.IO.Progress() }}
 	lost, err := restore.FindLost(ctx, cfg)
 	if err != nil {
-		return rpc.UpgradeFirst("that was asked", err)
+		return err
 	}
 	contents, file, err := SourceOf(c.Context, c.String("from")).find(ctx, lost)
 	if err != nil {

@@ -98,12 +98,7 @@ func (s *saving) write(ctx context.Context, name string, to io.Writer) error {
 	}
 	s.info = describeSnapshot(name, resp.GetSnapshot())
 	if !c.Bool("metadata-only") {
-		err := s.saveData(ctx, to, resp.GetSnapshot())
-		if rpc.UnknownMethod(err) {
-			return rpc.Errorf(rpc.InvalidRequest, "a node runs an earlier version, whose apps and data this one can't save; "+
-				"use that version's command line, or add --metadata-only")
-		}
-		return err
+		return s.saveData(ctx, to, resp.GetSnapshot())
 	}
 	s.info.MetadataOnly = true
 	return snapshotfile.WriteMetadata(to, resp.GetSnapshot())

@@ -35,7 +35,7 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	}
 	s.at = cmp.Or(databases.GetNow(), saved.GetTakenAt())
 	keys, first, err := s.exportKeys(ctx, s.at)
-	if rpc.CodeOf(err) == rpc.InvalidRequest && !rpc.UnknownMethod(err) {
+	if rpc.CodeOf(err) == rpc.InvalidRequest {
 		s.mixed = true
 		keys, first, err = s.exportKeys(ctx, nil)
 	}

@@ -105,7 +105,7 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	return nil
 }
 
-// readMaxBody leaves the default unset, so that older nodes can run the spec.
+// readMaxBody leaves the default unset, so that the spec of an unchanged app stays the same.
 func readMaxBody(c *cli.Context, spec *pb.InstanceSpec) error {
 	size, err := flags.Size(c, "http-max-body")
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime"
 )
 
-// Inspect describes the module of a spec, and sets the fields that keep it from older nodes. kind
+// Inspect describes the module of a spec, and records in the spec what kind it is. kind
 // says how the module will run. It asks the cluster only about a process that is not in the files.
 func Inspect(ctx context.Context, c *client.Client, spec, kind *pb.InstanceSpec, files []*File) (runtime.Description, error) {
 	var what runtime.Description
@@ -43,8 +43,5 @@ func InspectRequest(ctx context.Context, c *client.Client, spec, kind *pb.Instan
 	if WantsProcess(kind, what) {
 		c.IO.Note("the module can listen on a port, but runs once for each request, as a CGI program; if it is a server, add --process")
 	}
-	if err != nil || !spec.GetWasiProcess() && !spec.GetHasDependencies() {
-		return err
-	}
-	return c.RequireFor(ctx, spec)
+	return err
 }

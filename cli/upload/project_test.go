@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
-	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
@@ -197,14 +196,6 @@ func TestUnchangedPackagesAreOnlyPackedForANodeThatLacksThem(t *testing.T) {
 	writeTo(t, req, "node_modules/p/a.mjs", "export default 22")
 	if last := mustPack(t, req); last[2].Hash == first[2].Hash || last[3].Hash == first[3].Hash {
 		t.Error("a changed package has its old hash")
-	}
-}
-
-func TestOlderNodeRefusesAProject(t *testing.T) {
-	req := newProject(t)
-	mustPack(t, req)
-	if reason, _ := placement.Refuses(placement.Candidate{}, req.Spec); !strings.Contains(reason, "project") {
-		t.Errorf("the reason is %q", reason)
 	}
 }
 

@@ -84,11 +84,7 @@ func FailureTable(w io.Writer, routes []api.Route) error {
 		all = append(all, r.Failures...)
 	}
 	if len(all) == 0 {
-		words := "No failed requests."
-		if slices.ContainsFunc(routes, func(r api.Route) bool { return r.ResponsesPerSecond == nil }) {
-			words = "The leader has an earlier version, which doesn't list failed requests."
-		}
-		_, err := fmt.Fprintf(w, "\n%s\n", words)
+		_, err := fmt.Fprint(w, "\nNo failed requests.\n")
 		return err
 	}
 	slices.SortStableFunc(all, func(a, b api.FailedRequest) int { return b.Time.Compare(*a.Time) })

@@ -30,12 +30,8 @@ func TestFailedRequestsCannotControlTheTerminal(t *testing.T) {
 }
 
 func TestMissingFailuresAreExplained(t *testing.T) {
-	for want, route := range map[string]api.Route{
-		"No failed requests.": {ResponsesPerSecond: map[string]float64{"2xx": 1}}, "an earlier version": {},
-	} {
-		var out bytes.Buffer
-		if err := FailureTable(&out, []api.Route{route}); err != nil || !strings.Contains(out.String(), want) {
-			t.Errorf("%q, %v; want %q", &out, err, want)
-		}
+	var out bytes.Buffer
+	if err := FailureTable(&out, []api.Route{{}}); err != nil || !strings.Contains(out.String(), "No failed requests.") {
+		t.Errorf("%q, %v", &out, err)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-func TestAppsOfAnEarlierLeaderAreUnknownAndShareOneNote(t *testing.T) {
+func TestUncheckedAppsAreUnknownAndShareOneNote(t *testing.T) {
 	apps, rows := []api.App{api.FromApp(&pb.App{Name: "a"}), api.FromApp(&pb.App{Name: "b"})}, make([][]string, 2)
 	WithSafetyColumns(apps, nil, rows)
-	want := []string{"SURVIVES, HISTORY, BACKUP of a, b: the leader's version doesn't check that; upgrade all nodes"}
+	want := []string{"SURVIVES, HISTORY, BACKUP of a, b: the leader hasn't checked that"}
 	if notes := SafetyNotes(apps); !slices.Equal(notes, want) || !slices.Equal(rows[1], []string{"unknown", "unknown", "unknown"}) {
 		t.Errorf("got %q and %q", rows, notes)
 	}

@@ -2,6 +2,8 @@ package feature
 
 import (
 	"fmt"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +24,7 @@ func TestWhichOldNodesHoldUpAFeature(t *testing.T) {
 		{&pb.Node{State: pb.NodeState_NODE_STATE_ACTIVE, GivenUp: true}, allowed, remove},
 		{&pb.Node{State: pb.NodeState_NODE_STATE_LEFT}, allowed, allowed},
 	} {
-		for f, want := range map[Feature]string{Secrets: c.usually, VolumeFolders: c.withData} {
+		for f, want := range map[Feature]string{Trials: c.usually, EarlierResults: c.withData} {
 			if got := fmt.Sprint(f.Require(current, c.old)); !strings.Contains(got, want) {
 				t.Errorf("%s beside the old node {%v}: %s, want %s", f.Text, c.old, got, want)
 			}
@@ -30,13 +32,19 @@ func TestWhichOldNodesHoldUpAFeature(t *testing.T) {
 	}
 }
 
-// A released leader or command line takes a node without one of these names for an old one.
-func TestNodesRegisterTheReleasedNames(t *testing.T) {
-	for name := range strings.FieldsSeq(`schedule static secrets route-rules release-steps exact-routes proofs spin workers
-		private-subjects processes logbook alerts objects grant-proofs measured-memory exec previews projects backups app-data
-		restores small-blobs blob-contents-in-s3 dns-records`) {
-		if !slices.Contains(Names(), name) {
-			t.Errorf("nodes don't register %s", name)
+// The previous release takes a node without one of its names for an old one.
+func TestNodesRegisterTheNamesOfThePreviousRelease(t *testing.T) {
+	table, err := exec.Command("git", "show", "08e7be56:cluster/feature/table.go").Output()
+	if err != nil {
+		t.Skipf("this copy of the source has no history, so it lacks commit 08e7be56: %v", err)
+	}
+	var names []string
+	for _, m := range regexp.MustCompile(`declare\("([^"]+)"`).FindAllSubmatch(table, -1) {
+		if names = append(names, string(m[1])); !slices.Contains(Names(), string(m[1])) {
+			t.Errorf("nodes don't register %s", m[1])
 		}
+	}
+	if TooOld(names) || Current(names) || !Current(Names()) {
+		t.Errorf("the release is too old: %t, and current: %t", TooOld(names), Current(names))
 	}
 }

@@ -29,7 +29,6 @@ type hosts struct {
 	ports   sync.Map // *bufconn.Listener by node id
 	applied sync.Map // the term by index
 
-	outdated atomic.Bool // a host has an earlier version
 }
 
 // host is one member, from a start until its power fails.
@@ -134,7 +133,7 @@ func (h *host) start(dir string) {
 	h.of.ports.Store(h.id, stream.Listener)
 	h.seat, err = guard.Start(Parts{
 		Timing: timing, Config: timing.RaftConfig(h.id, raftlink.LineLog{Log: log}), Log: log,
-		Store: h, MayOverlap: func() bool { return !h.of.outdated.Load() }, Snapshots: h.snapshots, State: h,
+		Store: h, Overlap: true, Snapshots: h.snapshots, State: h,
 		Stream: stream, Gate: raftlink.NewGate(stream, raftlink.Founding{}, log), Addr: func(id string) string { return id },
 		Barred: func(id string) bool { return h.bars.Load() != nil && *h.bars.Load() == id },
 	})

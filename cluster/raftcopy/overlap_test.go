@@ -51,22 +51,6 @@ func TestCommitTakesOneSync(t *testing.T) {
 	}
 }
 
-// A voter of 0.5 that has lost its log asks the leader only once how much it must regain.
-func TestLeaderSyncsFirstWhileAHostIsOutdated(t *testing.T) {
-	withHosts(t, 3, func(g *hosts, leader *host) {
-		t := g.t
-		g.outdated.Store(true)
-		leader.syncTime.Store(int64(slowSync))
-		index := leader.seat.Raft.LastIndex() + 1
-		written := leader.seat.Raft.Apply(nil, 0)
-		synctest.Wait()
-		if slices.ContainsFunc(g.all, func(h *host) bool { return h.has(index) }) {
-			t.Error("a follower has an entry that the leader is still syncing")
-		}
-		must(t, written.Error())
-	})
-}
-
 func TestLeaderThatBecomesTheOnlyVoterCommitsOnlyWhatItHasSynced(t *testing.T) {
 	withHosts(t, 2, func(g *hosts, leader *host) {
 		t := g.t

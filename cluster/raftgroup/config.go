@@ -31,14 +31,11 @@ type Config struct {
 	// Unsaved returns the time from which a backup may still need such data, and how many bytes that
 	// part may take even if none are spare. nil for no backup.
 	Unsaved func(used int64) (since time.Time, room int64)
-	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
-	// while such data must not be dropped app by app. nil for always.
+	// Previews returns a function that reports whether an app was a preview at a time. Without it,
+	// such data isn't dropped app by app.
 	Previews func() func(app string, at time.Time) bool
 	// Clock tells when such data, and keys, expire. nil for this host's clock.
 	Clock *clock.Clock
-	// MayOverlap reports whether a leader may sync its log while its followers do. It is called
-	// before each write. nil for always.
-	MayOverlap func() bool
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
 	// TooSmall reports whether a node's disk can't hold the data. nil for never.
@@ -76,9 +73,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Spare == nil {
 		c.Spare = func(int64) int64 { return 1 << 30 }
-	}
-	if c.MayOverlap == nil {
-		c.MayOverlap = func() bool { return true }
 	}
 	if c.Unfit == nil {
 		c.Unfit = func(string) bool { return false }

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -48,7 +47,7 @@ func (s *Service) AddAlert(ctx context.Context, req *pb.AddAlertRequest) (*pb.Ad
 		if all = append(slices.DeleteFunc(all, named(a.GetName())), a); len(all) > mostReceivers {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "a cluster has at most %d receivers; remove one first", mostReceivers)
 		}
-		return all, s.cfg.Control.Supports(feature.Alerts)
+		return all, nil
 	})
 	return &pb.AddAlertResponse{Alert: describe(a, nil)}, err
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -28,7 +27,6 @@ const (
 type Control interface {
 	Speaks() bool
 	Problems(context.Context) (problem.List, error)
-	Supports(f feature.Feature) error
 }
 
 // Config configures a [Service]. All fields are required.

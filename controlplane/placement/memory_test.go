@@ -47,18 +47,13 @@ func (h smallHosts) nodes(names ...string) (all []Candidate) {
 func TestOnlyStatedMemoryIsReserved(t *testing.T) {
 	for name, c := range map[string]struct {
 		stated, peak uint64
-		oldNode      bool
 		fit          int
 	}{
 		"stated": {stated: 512, peak: 8, fit: 1}, "unmeasured": {fit: 12}, "small": {peak: 8, fit: 27}, "large": {peak: 200, fit: 2},
-		"on version 0.4": {peak: 8, oldNode: true, fit: 1},
 	} {
 		h := smallHosts{fact.NewIndex()}
 		i := h.run("lost", process("web", c.stated), c.peak)
 		nodes := Weigh(h.nodes("a"), i, h.gauge())
-		if c.oldNode {
-			nodes[0].Capabilities = []string{feature.Processes.Name}
-		}
 		_, err := Place(nodes, i.GetSpec(), c.fit)
 		if _, more := Place(nodes, i.GetSpec(), c.fit+1); err != nil || more == nil {
 			t.Errorf("%s: %d instances got %v, and one more %v", name, c.fit, err, more)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -34,8 +33,7 @@ type Candidate struct {
 	// The node's limits; zero means no limit.
 	MaxInstances int
 	MaxMemory    uint64
-	// Zero means that the node runs an old version without CPU limits.
-	MaxCPU uint64
+	MaxCPU       uint64
 	// How many live instances it has of the name that is being placed.
 	SameName int
 	// It is set aside, or its disk is nearly full or fails. So starts may fail.
@@ -71,32 +69,21 @@ func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
 
 // needed returns how much memory the node must have free for an instance.
 func (c *Candidate) needed(spec *pb.InstanceSpec) uint64 {
-	if !feature.MeasuredMemory.In(c.Capabilities) {
-		return spec.GetMemoryLimitBytes()
-	}
 	need := fact.NeededMemory(spec, c.peak)
 	return need - min(need, c.inherited)
-}
-
-// planned returns with how much memory an instance counts on the node.
-func (c *Candidate) planned(spec *pb.InstanceSpec, peak uint64) uint64 {
-	if !feature.MeasuredMemory.In(c.Capabilities) {
-		return fact.HeldMemory(spec)
-	}
-	return fact.PlannedMemory(spec, peak)
 }
 
 // add counts the instance that is being placed.
 func (c *Candidate) add(spec *pb.InstanceSpec) {
 	c.Instances++
-	c.Memory += c.planned(spec, c.peak)
+	c.Memory += fact.PlannedMemory(spec, c.peak)
 	c.CPU += uint64(spec.GetCpuMillicores())
 }
 
 // remove frees what an instance takes on the node.
 func (c *Candidate) remove(spec *pb.InstanceSpec, peak uint64) {
 	c.Instances--
-	c.Memory -= min(c.Memory, c.planned(spec, peak))
+	c.Memory -= min(c.Memory, fact.PlannedMemory(spec, peak))
 	c.CPU -= min(c.CPU, uint64(spec.GetCpuMillicores()))
 }
 
@@ -210,7 +197,7 @@ func trueFirst(a, b bool) int {
 }
 
 // compareCPU compares the shares of CPU that are reserved, since nodes have different numbers of
-// cores. A node of an old version has no CPU limit, and nothing reserved.
+// cores.
 func compareCPU(a, b Candidate) int {
 	share := func(c Candidate) float64 { return float64(c.CPU) / float64(max(c.MaxCPU, 1)) }
 	return cmp.Compare(share(a), share(b))

@@ -9,12 +9,11 @@ import (
 )
 
 // Unreserved reports whether the memory of a requested component is only a limit. spec has its
-// defaults, and upgraded says that all nodes have [feature.MeasuredMemory].
+// defaults.
 //
-// Deploying the same files must not restart an app or repeat its tasks, whatever the versions of
-// the command line and the leader. Those up to 0.4 reserve the default, too. Their command lines
-// send it like a stated limit, and their leaders take the mark in a stored spec for a change.
-func (h History) Unreserved(c *pb.Component, spec *pb.InstanceSpec, records Records, upgraded bool) bool {
+// Deploying the same files must not restart an app or repeat its tasks. So a component keeps what
+// its stored spec says, and releases of data format 4 and before reserve the default, too.
+func (h History) Unreserved(c *pb.Component, spec *pb.InstanceSpec, records Records) bool {
 	if c.GetMemoryStated() {
 		return false
 	}
@@ -29,6 +28,6 @@ func (h History) Unreserved(c *pb.Component, spec *pb.InstanceSpec, records Reco
 			return fact.IsMeasured(old)
 		}
 	}
-	next.MemoryUnreserved = upgraded && (spec.GetMemoryUnreserved() || c.MemoryStated != nil)
+	next.MemoryUnreserved = spec.GetMemoryUnreserved() || c.MemoryStated != nil
 	return fact.IsMeasured(next)
 }

@@ -17,18 +17,16 @@ func TestOnlyTheUserChangesAReservation(t *testing.T) {
 	for name, tc := range map[string]struct {
 		stored, runs, sent *pb.InstanceSpec
 		stated             *bool
-		mixed, unreserved  bool
+		unreserved         bool
 	}{
-		"the same files after an upgrade": {stored: reserved, sent: measured, stated: new(false)},
-		"a change after an upgrade":       {stored: reserved, sent: spec("b", 0), stated: new(false), unreserved: true},
-		"a change that already runs":      {stored: spec("b", 0), runs: reserved, sent: measured, stated: new(false)},
-		"the same files from 0.4":         {stored: measured, sent: reserved, unreserved: true},
-		"a new command from 0.4":          {sent: reserved},
-		"a request without a limit":       {sent: measured, unreserved: true},
-		"the default's size is stated":    {stored: measured, sent: reserved, stated: new(true)},
-		"0.4 may lead next":               {sent: measured, stated: new(false), mixed: true},
-		"a node of 0.4 has returned":      {stored: measured, sent: measured, stated: new(false), mixed: true, unreserved: true},
-		"a cron trigger":                  {sent: cron, stated: new(false), unreserved: true},
+		"the same files after an upgrade":   {stored: reserved, sent: measured, stated: new(false)},
+		"a change after an upgrade":         {stored: reserved, sent: spec("b", 0), stated: new(false), unreserved: true},
+		"a change that already runs":        {stored: spec("b", 0), runs: reserved, sent: measured, stated: new(false)},
+		"the same files, sent with a limit": {stored: measured, sent: reserved, unreserved: true},
+		"a new command, sent with a limit":  {sent: reserved},
+		"a request without a limit":         {sent: measured, unreserved: true},
+		"the default's size is stated":      {stored: measured, sent: reserved, stated: new(true)},
+		"a cron trigger":                    {sent: cron, stated: new(false), unreserved: true},
 	} {
 		h := History{{State: pb.UpdateState_UPDATE_STATE_SUCCEEDED, Components: []*pb.Component{{Name: "task", Spec: tc.stored}}}}
 		records := func(string) []*pb.Instance {
@@ -37,7 +35,7 @@ func TestOnlyTheUserChangesAReservation(t *testing.T) {
 			}
 			return []*pb.Instance{{InstanceId: "i", Spec: tc.runs, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING}}
 		}
-		got := h.Unreserved(&pb.Component{Name: "task", MemoryStated: tc.stated}, tc.sent, records, !tc.mixed)
+		got := h.Unreserved(&pb.Component{Name: "task", MemoryStated: tc.stated}, tc.sent, records)
 		if got != tc.unreserved {
 			t.Errorf("%s: unreserved is %t", name, got)
 		}

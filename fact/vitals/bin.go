@@ -72,7 +72,7 @@ func grown(from, to *pb.NodeLoad) growth {
 
 func requestsBetween(old, now *pb.RouteRequests) *calling {
 	some := callsBetween(old, now)
-	if len(now.GetResponses()) != len(some.responses) { // the node has an earlier version
+	if len(now.GetResponses()) != len(some.responses) { // any node can report anything
 		return some
 	}
 	for class, n := range now.GetResponses() {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -20,8 +19,7 @@ const awaitWithin = 70 * time.Second
 // Wildcards returns the wildcards for which [Keeper.Prove] works.
 func (k *Keeper) Wildcards() []string {
 	zones := k.cfg.Metadata.DNS().GetZones()
-	// An older node would reject the certificates.
-	if len(zones) == 0 || feature.DNSRecords.Require(k.cfg.Metadata.Nodes()...) != nil {
+	if len(zones) == 0 {
 		return nil
 	}
 	names, _ := k.cfg.Names()

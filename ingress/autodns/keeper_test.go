@@ -576,18 +576,6 @@ func TestSettingsStayUnlessTheNewOnesCanWork(t *testing.T) {
 	})
 }
 
-func TestOlderNodeAllowsNeitherSettingsNorWildcards(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.locked(func() { w.names = []string{"*.example.test"} })
-		older := &pb.Node{NodeId: "4", Name: "4", State: pb.NodeState_NODE_STATE_ACTIVE}
-		w.must(w.Apply(w.t.Context(), &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: older}}}))
-		w.refuses(w.trySet(testURL), "does not support")
-		if all := w.keeper.Wildcards(); all != nil {
-			w.t.Errorf("it offers certificates for %v", all)
-		}
-	})
-}
-
 func TestNameIsRemovedOnlyIfItIsKnownToBeUnneeded(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.locked(func() { w.names = nil })

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autodns/zone"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -25,7 +24,7 @@ var (
 
 // SetDNS implements the RPC of that name.
 func (k *Keeper) SetDNS(ctx context.Context, req *pb.SetDNSRequest) (*pb.SetDNSResponse, error) {
-	if err := cmp.Or(k.cfg.Cluster.Barrier(ctx), feature.DNSRecords.Require(k.cfg.Metadata.Nodes()...)); err != nil {
+	if err := k.cfg.Cluster.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	url, secret := req.GetUrl(), strings.TrimSpace(req.GetSecret())

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -27,7 +26,7 @@ type node struct {
 	*Service
 	fakeLeader
 
-	outdated, full atomic.Bool
+	full atomic.Bool
 }
 
 func (n *node) Apply(_ context.Context, cmd *pb.Command) error {
@@ -63,11 +62,7 @@ func startNode(t *testing.T) *node {
 		Candidates: func() []string { return nil },
 		Event:      func(string, map[string]string) {},
 		Node: func(id string) replica.Node {
-			described := replica.Node{ID: id, Addr: addr, Alive: true}
-			if !n.outdated.Load() {
-				described.Features = feature.Names()
-			}
-			return described
+			return replica.Node{ID: id, Addr: addr, Alive: true}
 		},
 	})
 	must(t, err)

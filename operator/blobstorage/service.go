@@ -16,7 +16,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -84,16 +83,13 @@ func (s *Service) MoveBlobs(ctx context.Context, req *pb.MoveBlobsRequest) (*pb.
 	}
 	return &pb.MoveBlobsResponse{}, s.change(ctx, func(setting *pb.BlobStorageSettings) (err error) {
 		if req.HistoryLimitBytes != nil {
-			if err := feature.S3HistoryLimit.Require(s.cfg.Metadata.Nodes()...); err != nil {
-				return err
-			}
 			setting.HistoryLimitBytes = req.GetHistoryLimitBytes()
 		}
 		if !req.GetToDisks() {
 			return s.chooseBucket(ctx, setting, req.GetTo())
 		}
 		if setting.GetWanted() != "" && s.founded() {
-			err = blob.ToWire(s.cfg.Engine.CheckMove(ctx, ""))
+			err = blob.ToWire(s.cfg.Engine.CheckReturn(ctx))
 		}
 		setting.Wanted = ""
 		return err
@@ -157,9 +153,6 @@ func (s *Service) chooseBucket(ctx context.Context, setting *pb.BlobStorageSetti
 	if location != setting.GetWanted() {
 		if err := s.cfg.Found(ctx, capability.TypeBlob); err != nil {
 			return err
-		}
-		if err := s.cfg.Engine.CheckMove(ctx, location); err != nil {
-			return blob.ToWire(err)
 		}
 	}
 	if keeps, err := keepsVersions(ctx, at); err == nil {

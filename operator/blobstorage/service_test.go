@@ -13,11 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/wasmatrix/wasmatrix/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/store/blob/blobtest"
@@ -156,22 +153,14 @@ func TestCredentialsAreNotDeletedRightAfterAChange(t *testing.T) {
 	}
 }
 
-// A limit without its unit would delete the history, and an older leader would ignore any limit.
-func TestHistoryGetsOnlyALimitThatCanBeMeantAndKept(t *testing.T) {
+// A limit without its unit would delete the history.
+func TestHistoryGetsOnlyALimitThatCanBeMeant(t *testing.T) {
 	for _, c := range []struct {
-		limit    int64
-		features []string
-		want     string
-	}{{leastHistory, feature.Names(), "<nil>"}, {500, feature.Names(), "with its unit"}, {leastHistory, nil, "upgrade all nodes"}} {
-		l, metadata := &fakeLeader{}, raftfsm.New()
-		n := &pb.Node{NodeId: "n1", Name: "n1", State: pb.NodeState_NODE_STATE_ACTIVE, Capabilities: c.features}
-		raw, err := proto.Marshal(&pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: n}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		metadata.Apply(&raft.Log{Data: raw})
-		req := &pb.MoveBlobsRequest{ToDisks: true, HistoryLimitBytes: &c.limit}
-		_, err = New(Config{Cluster: l, Metadata: metadata}).MoveBlobs(t.Context(), req)
+		limit int64
+		want  string
+	}{{leastHistory, "<nil>"}, {500, "with its unit"}} {
+		l, req := &fakeLeader{}, &pb.MoveBlobsRequest{ToDisks: true, HistoryLimitBytes: &c.limit}
+		_, err := New(Config{Cluster: l, Metadata: raftfsm.New()}).MoveBlobs(t.Context(), req)
 		if !strings.Contains(fmt.Sprint(err), c.want) || (l.commands > 0) != (err == nil) {
 			t.Errorf("got %v and %d commands, want %s", err, l.commands, c.want)
 		}
@@ -190,9 +179,6 @@ func TestContentsMoveOnlyWhereNoneIsLost(t *testing.T) {
 			t.Fatalf("got %v, want %q; the setting is kept: %t", err, want, kept)
 		}
 	}
-	n.outdated.Store(true)
-	move(ours.Storage, "upgrade all nodes")
-	n.outdated.Store(false)
 	content := blobtest.Content(1, 100<<10)
 	blobtest.Put(t, n.cfg.Engine.Store("blob", capability.DefaultBlobQuota, time.Minute), "b", "k", content)
 	move(ours.Storage, "<nil>")

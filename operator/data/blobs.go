@@ -55,8 +55,7 @@ func (s blobService) prepare(ctx context.Context, req *pb.PrepareBlobsRequest) (
 	}
 	conn := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
 	resp, err := pb.NewBlobServiceClient(conn).PrepareBlobs(ctx, req)
-	m, _ := s.cfg.Cluster.Member(leader.NodeID)
-	return resp.GetEmpty(), rpc.UpgradeFirst(m.Name, err)
+	return resp.GetEmpty(), err
 }
 
 // open returns the blobs that a call names, or nil if there are none and it doesn't write. The

@@ -40,9 +40,7 @@ func (s *Service) provider(ctx context.Context, id string) (*pb.OpenDatabasesRes
 		return s.OpenDatabases(ctx, req) // which says that there is no leader
 	}
 	conn := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
-	resp, err := pb.NewDataServiceClient(conn).OpenDatabases(ctx, req)
-	m, _ := s.cfg.Cluster.Member(leader.NodeID)
-	return resp, rpc.UpgradeFirst(m.Name, err)
+	return pb.NewDataServiceClient(conn).OpenDatabases(ctx, req)
 }
 
 // named is a request that names a database.

@@ -181,9 +181,6 @@ func (s *Service) RestoreKeys(ctx context.Context, req *pb.RestoreKeysRequest) (
 		return nil, rpc.Errorf(rpc.InvalidRequest, "restore the keys of %q: %w", markOf(req.GetRange().GetBucket()), err)
 	}
 	resp = &pb.RestoreKeysResponse{}
-	if req.GetRange().GetBucket().GetProviderId() == capability.BlobCatalog { // version 0.4 reads it from a backup
-		return resp, nil
-	}
 	err := s.serve(ctx, s.keys, work{
 		here: func() (err error) {
 			resp.Expired, err = s.restoreKeys(ctx, req)

@@ -32,9 +32,6 @@ func (s *Service) ListDatabases(ctx context.Context, req *pb.ListDatabasesReques
 		unfounded: nothing,
 		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
 			resp, err = next.ListDatabases(ctx, req)
-			if err == nil && resp.GetTotal() == 0 && resp.GetNow() == nil { // an earlier version chooses nothing
-				resp = Choose(resp.GetDatabases(), req)
-			}
 			return err
 		},
 	})

@@ -188,7 +188,7 @@ func (s *Service) serve(ctx context.Context, g group, w work) error {
 	for range hops + 1 {
 		ctx = metadata.AppendToOutgoingContext(ctx, hopHeader, "1")
 	}
-	return rpc.UpgradeFirst(to.Name, w.there(ctx, pb.NewDataServiceClient(conn)))
+	return w.there(ctx, pb.NewDataServiceClient(conn))
 }
 
 // fromGroup converts the error of a group. Clients repeat a call that found no leader.

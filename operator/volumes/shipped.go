@@ -73,8 +73,6 @@ func (d *disk) meetShipped(ctx context.Context, items []item) error {
 	case err == nil:
 	case d.spec.GetWritableFiles():
 		return err
-	case rpc.UnknownMethod(err):
-		d.cluster.Remark("the node runs an earlier version, so only the app's log names the copies that shipped files hide")
 	default:
 		d.cluster.Remark("can't tell whether shipped files hide some of the copies from the app: %s", err)
 	}

@@ -38,7 +38,7 @@ type program struct {
 	// survives, nothing that follows arrives.
 	commits, faultAt atomic.Int64
 	survives         bool
-	oldLeader        bool
+	failsLoads       bool
 }
 
 func (r *rig) Find(capability.Call) (any, error)                                              { return r.sql, nil }
@@ -65,8 +65,8 @@ func (r *rig) runUntil(app string, faultAt int64) *program {
 				return capability.Result{}, ctx.Err()
 			}
 			loads := st.Text == capability.LoadFile
-			if loads && p.oldLeader {
-				st.Text += " " // SQLite gets it
+			if loads && p.failsLoads {
+				return capability.Result{}, errNoLoads
 			}
 			result, err := run(r.Context(), st)
 			word, _ := capability.Keyword(st.Text)
@@ -379,7 +379,7 @@ func TestFileThatCannotBeLoadedStaysAsItIs(t *testing.T) {
 		write(p.File, "data/good", 0, content))
 	before := fmt.Sprint(r.tree(p.File, "data"))
 	for name, want := range map[string]string{"cut": "damaged", "text": "not a database", "hot": "unfinished", "good": "upgrade"} {
-		p.oldLeader = name == "good"
+		p.failsLoads = name == "good"
 		if _, err := p.fs.OpenDatabase("data/"+name, true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
 		}
@@ -522,3 +522,5 @@ func TestCommandForgetsNoDatabaseThatIsInUse(t *testing.T) {
 		t.Errorf("during a rename: %v", err)
 	}
 }
+
+var errNoLoads = capability.Errorf(capability.Unavailable, "the databases take no file")

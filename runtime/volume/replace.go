@@ -70,14 +70,8 @@ func (l *loader) send(part any) error {
 	st := capability.Statement{Text: capability.LoadFile, OfNode: true}
 	st.Args = st.Args.Append(valueOf(l.at)).Append(valueOf(part))
 	_, err := l.run(l.catalog.life, st)
-	if err != nil && strings.Contains(err.Error(), `"WASMATRIX": syntax error`) {
-		return errOldLeader
-	}
 	return err
 }
-
-var errOldLeader = capability.Errorf(capability.Unavailable,
-	"the leader of the databases has version 0.4, which can't load or delete one for a process; upgrade all voters")
 
 // load replaces a database by what a function writes. If that is nothing, it deletes the database.
 // It fails if the database has changed since it was spent, or changes during the call.

@@ -82,7 +82,7 @@ func TestFailedRestoreOutsideOfTheVolumeKeepsTheOldRows(t *testing.T) {
 		p.create("var/"+name+".db", "old")
 	}
 	r.must(p.overwrite("var/b.db", file[:5000]), p.Remove("var/c.db"), write(p.File, "var/x", 0, file))
-	p.oldLeader = true
+	p.failsLoads = true
 	r.must(p.overwrite("var/a.db", file))
 	if p.Rename("var/x", p.File, "var/c.db") == nil {
 		t.Error("a rename that doesn't last has succeeded")
@@ -283,9 +283,9 @@ func TestFailedDeletionIsReportedAndRepeated(t *testing.T) {
 	p.create("data/c.db", "removed")
 	name := p.catalog.Name("/data/c.db")
 	p.guest.Close()
-	p.oldLeader = true
+	p.failsLoads = true
 	p.must(p.Remove("data/c.db"))
-	p.refuses(p.catalog.sweep(), errOldLeader)
+	p.refuses(p.catalog.sweep(), errNoLoads)
 	p.equal(p.restart().command(name, "SELECT name FROM sqlite_schema"), "")
 }
 

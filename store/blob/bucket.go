@@ -23,7 +23,7 @@ func OpenBucket(node pb.BlobServiceClient, c Client, name string) Bucket {
 }
 
 func (b Bucket) persist(ctx context.Context, attempt func(context.Context) error) error {
-	return rpc.UpgradeFirst("that was asked", rpc.Persist(ctx, b.blobs.Timeout, attempt))
+	return rpc.Persist(ctx, b.blobs.Timeout, attempt)
 }
 
 // List returns the blobs with a prefix, in byte order. An error is the last element.

@@ -34,7 +34,6 @@ func TestRulesOfEarlyCommits(t *testing.T) {
 		"a commit after another writer's waits":         (*burstScript).afterRival,
 		"a commit after an unstored one waits":          (*burstScript).afterUnstored,
 		"a call that may be repeated waits":             (*burstScript).repeatable,
-		"commits wait while a node is too old":          (*burstScript).oldNode,
 		"commits wait after a stream has waited":        (*burstScript).stream,
 		"commits wait when the queue is long":           (*burstScript).longQueue,
 		"commits wait when they would exceed one entry": (*burstScript).wideQueue,
@@ -228,15 +227,6 @@ func (s *burstScript) repeatable() {
 		s.t.Errorf("a second attempt is early, or fails: %v", err)
 	}
 	s.commits(true)
-}
-
-// A burst that never paused once stayed early after a node was downgraded.
-func (s *burstScript) oldNode() {
-	s.commits(true, true)
-	s.holder.node.databases.MayCommitEarly = func() bool { return false }
-	s.commits(false, false, false)
-	s.holder.node.databases.MayCommitEarly = func() bool { return true }
-	s.commits(false, true)
 }
 
 func (s *burstScript) stream() {

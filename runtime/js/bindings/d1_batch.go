@@ -45,7 +45,7 @@ func (d *d1Connection) runSteps(ctx context.Context, steps []step, room int) (fa
 			then = d.sequenceOf(steps[1:])
 		}
 		done, err := d.runFirst(ctx, steps, then)
-		if !d.begun && done > 0 { // a leader of version 0.4 runs only BEGIN
+		if !d.begun && done > 0 { // a database that takes no sequences runs only BEGIN
 			d.begun, together = true, done > 1 || len(then) == 0
 		}
 		switch {

@@ -81,10 +81,6 @@ func (e *Engine) askNode(
 	if err == nil {
 		return resp, nil, true
 	}
-	if rpc.UnknownMethod(err) {
-		leader, _ := e.cfg.Keys.Leader()
-		return nil, upgradeFirst(n), leader == n.ID
-	}
 	failed, answered := blob.FromWire(err)
 	return nil, failed, answered && failed.Status != capability.Unavailable && attempt.Err() == nil
 }

@@ -112,7 +112,7 @@ func (c *cache) makeRoom(ctx context.Context, bytes int64) {
 			return
 		}
 		resp, err := c.ask(ctx, capability.DefaultTimeout, &request{Operation: opHurry})
-		worthwhile = resp.GetWaiting() || err != nil && c.checkVersions() == nil || c.mayAnswerSoon()
+		worthwhile = resp.GetWaiting() || err != nil || c.mayAnswerSoon()
 		if worthwhile && !retry.Pause(ctx, roomLook) {
 			return
 		}

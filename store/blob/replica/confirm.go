@@ -15,7 +15,6 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/store/blob"
@@ -115,7 +114,7 @@ func (c *cache) keptElsewhere(ctx context.Context, files []cached) map[content.H
 	}
 	kept := map[content.Hash]bool{}
 	for _, h := range c.holders() {
-		if !h.votes || h.BadDisk || !feature.KeepsLastCopy.In(h.Features) {
+		if !h.votes || h.BadDisk {
 			continue
 		}
 		req := &pb.KeepBlobContentsRequest{OnlyAsk: true}

@@ -51,13 +51,8 @@ func TestVotersKeepOneCopyWhileS3IsSilent(t *testing.T) {
 		}
 		return copies
 	}
-	for _, old := range []bool{true, false} { // which would evict their copies all the same
-		for _, n := range nodes {
-			n.outdated.Store(old)
-		}
-		if got, want := left(), map[bool]int{true: 3, false: 1}[old]; got != want {
-			t.Fatalf("%d copies are left, want %d", got, want)
-		}
+	if got := left(); got != 1 {
+		t.Fatalf("%d copies are left, want 1", got)
 	}
 	for _, n := range nodes {
 		blobtest.Want(t, n.blobs(), "b", "a", photo)

@@ -181,7 +181,7 @@ func (d *download) connect(w way) (err error) {
 	ctx, watch := stall.NewWatch(d.ctx, d.timeout)
 	inTime := func(wait func() error) error {
 		if err := watch.Wait(wait); !errors.Is(err, stall.Error{Patience: d.timeout}) {
-			return fromNode(n, err)
+			return fromNode(err)
 		}
 		return capability.Errorf(capability.Timeout, "it has not answered within %s", d.timeout)
 	}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -63,10 +62,8 @@ type Config struct {
 type Node struct {
 	ID, Name, Addr string
 	Alive          bool
-	BadDisk        bool     // its writes hang or fail
-	Aside          bool     // it is set aside, so uploads that can do without it hardly wait for it
-	Outdated       bool     // its version has no blobs
-	Features       []string // the names that it has registered
+	BadDisk        bool // its writes hang or fail
+	Aside          bool // it is set aside, so uploads that can do without it hardly wait for it
 }
 
 // Engine is one node's part in the replicated blobs.
@@ -199,9 +196,4 @@ func (e *Engine) client(n Node) (pb.BlobReplicaServiceClient, error) {
 	}
 	conn := e.cfg.Peers.Conn(n.ID, n.Addr)
 	return pb.NewBlobReplicaServiceClient(conn), nil
-}
-
-func upgradeFirst(n Node) *capability.Error {
-	return capability.Errorf(capability.Unavailable,
-		"node %s runs an earlier version, which can't store blobs; upgrade all nodes first", n.Name)
 }

@@ -82,9 +82,6 @@ type leg struct {
 func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
 	holders, voters, working := e.holders(), 0, 0
 	for _, h := range holders {
-		if h.votes && h.Outdated { // its snapshots would lack the blobs
-			return nil, upgradeFirst(h.Node)
-		}
 		if h.votes {
 			voters++
 		}

@@ -62,7 +62,7 @@ func (e *Engine) Gather(ctx context.Context) error {
 	}
 	var asked errgroup.Group
 	for _, h := range e.holders() {
-		if !h.Alive || h.Outdated {
+		if !h.Alive {
 			continue
 		}
 		asked.Go(func() error {

@@ -182,7 +182,7 @@ func (e *Engine) whileAlive(ctx context.Context, n Node, call func(context.Conte
 			cancel()
 		}
 	})()
-	return fromNode(n, call(ctx, client))
+	return fromNode(call(ctx, client))
 }
 
 // KeepBlobContents implements the RPC.

@@ -137,7 +137,7 @@ func (m *mover) follow(ctx context.Context, wish string) error {
 	before := proto.CloneOf(c.BlobCatalog)
 	switch {
 	case wish != "" && c.GetState() != stateS3:
-		c.State, err = stateS3, m.checkVersions()
+		c.State = stateS3
 	case wish == "" && c.GetState() == stateS3:
 		c.State = stateReturning
 	}
@@ -147,8 +147,8 @@ func (m *mover) follow(ctx context.Context, wish string) error {
 		}
 		c.Location, c.Folder, c.Founding = location, nonce(), m.founding()
 	}
-	if err != nil || proto.Equal(before, c.BlobCatalog) {
-		return err
+	if proto.Equal(before, c.BlobCatalog) {
+		return nil
 	}
 	return m.writeCatalog(ctx, c)
 }

@@ -98,13 +98,6 @@ func TestUploadsSkipABadDiskUnlessTheyNeedIt(t *testing.T) {
 	}
 }
 
-func TestOutdatedVoterRefusesUploads(t *testing.T) {
-	t.Parallel()
-	_, nodes := newCluster(t, still, 3, 0)
-	nodes[2].outdated.Store(true)
-	wantError(t, tryPut(t, nodes[0].blobs(), "a", strings.NewReader("a")), capability.Unavailable, "node n2 runs an earlier version")
-}
-
 func TestUploadFailsIfItsOnlyVoterHasGotOthersMeanwhile(t *testing.T) {
 	t.Parallel()
 	c, nodes := newCluster(t, still, 1, 2)

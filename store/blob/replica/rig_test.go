@@ -16,7 +16,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -43,10 +42,10 @@ type cluster struct {
 type node struct {
 	*Engine
 
-	id, dir, addr                 string
-	dead, full, outdated, badDisk atomic.Bool
-	disk, spare                   atomic.Int64 // bytes for all contents, and for those of the history
-	historyLimit                  atomic.Int64
+	id, dir, addr       string
+	dead, full, badDisk atomic.Bool
+	disk, spare         atomic.Int64 // bytes for all contents, and for those of the history
+	historyLimit        atomic.Int64
 	// hold has a channel on which uploads wait at their beginning, or nil.
 	hold   atomic.Pointer[chan struct{}]
 	events sync.Map // by type
@@ -82,11 +81,7 @@ func (c *cluster) describe(id string) Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[id]
-	described := Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), BadDisk: n.badDisk.Load()}
-	if !described.Outdated {
-		described.Features = feature.Names()
-	}
-	return described
+	return Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), BadDisk: n.badDisk.Load()}
 }
 
 func (c *cluster) alive() (ids []string) {

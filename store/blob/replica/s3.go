@@ -16,10 +16,8 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/store/blob"
 	"github.com/wasmatrix/wasmatrix/store/blob/s3"
 )
@@ -90,18 +88,13 @@ func (e *Engine) InS3() bool {
 func (e *Engine) Status(ctx context.Context) (*pb.BlobContentsStatus, error) {
 	if len(e.holders()) > 0 {
 		resp, err := e.ask(ctx, capability.DefaultTimeout, &request{Operation: opStatus})
-		if !blob.Is(err, capability.InvalidRequest) { // the answer of an earlier version
-			return resp.GetStatus(), err
-		}
+		return resp.GetStatus(), err
 	}
 	return &pb.BlobContentsStatus{State: stateDisks}, nil
 }
 
-// CheckMove returns an error if the contents can't move to a location, or to the disks for "".
-func (e *Engine) CheckMove(ctx context.Context, location string) error {
-	if location != "" {
-		return e.checkVersions(e.cfg.Candidates()...) // each may get a vote
-	}
+// CheckReturn returns an error if the contents can't return to the disks.
+func (e *Engine) CheckReturn(ctx context.Context) error {
 	if status, err := e.Status(ctx); err != nil || status.GetState() != stateS3 {
 		return err
 	}
@@ -111,26 +104,8 @@ func (e *Engine) CheckMove(ctx context.Context, location string) error {
 	return nil
 }
 
-// checkVersions returns an error unless the holders and some other nodes can keep contents in S3.
-// A holder counts in any state, because it has contents.
-func (e *Engine) checkVersions(ids ...string) error {
-	for _, h := range e.holders() {
-		ids = append(ids, h.ID)
-	}
-	for _, id := range ids {
-		n := e.cfg.Node(id)
-		if err := feature.ContentsInS3.Require(&pb.Node{Name: n.Name, Capabilities: n.Features}); err != nil {
-			return capability.Errorf(capability.InvalidRequest, "%s", rpc.FromError(err).Message)
-		}
-	}
-	return nil
-}
-
 // fetchOnVoters returns an error unless the request succeeds on each voter.
 func (e *Engine) fetchOnVoters(ctx context.Context, req *pb.FetchBlobContentsRequest) error {
-	if err := e.checkVersions(); err != nil {
-		return err
-	}
 	var asked errgroup.Group
 	for _, h := range e.holders() {
 		if !h.votes {

@@ -62,7 +62,7 @@ func TestContentsMoveToS3AndBackWithTheirHistory(t *testing.T) {
 
 	c.evict(n)
 	n.disk.Store(1 << 20)
-	wantError(t, n.CheckMove(t.Context(), ""), capability.Exhausted, "too small")
+	wantError(t, n.CheckReturn(t.Context()), capability.Exhausted, "too small")
 	if c.wish.Store(""); c.round(n) == nil || c.status(n).GetState() != stateReturning {
 		t.Fatalf("without room, the status is %v", c.status(n))
 	}
@@ -318,18 +318,6 @@ func TestNewHolderFetchesOnlyWhatS3Lacks(t *testing.T) {
 	}
 }
 
-func TestEarlierVersionsKeepTheContentsOnTheDisks(t *testing.T) {
-	t.Parallel()
-	c, n := alone(t)
-	n.outdated.Store(true)
-	c.moveTo(newBucket(t))
-	wantError(t, n.CheckMove(t.Context(), c.wished()), capability.InvalidRequest, "upgrade all nodes")
-	wantError(t, c.round(n), capability.InvalidRequest, "upgrade all nodes")
-	if n.InS3() {
-		t.Error("the contents move")
-	}
-}
-
 func TestLeastRecentlyUsedContentGivesWayToOtherData(t *testing.T) {
 	t.Parallel()
 	c, nodes := evictedIn(t, newBucket(t), 1, 0, photo)
@@ -429,10 +417,6 @@ func TestObjectsStayWhileTheReturnToTheDisksIsInDoubt(t *testing.T) {
 	setState(99)
 	refused("needs a later version")
 	setState(stateS3)
-
-	n.outdated.Store(true)
-	refused("upgrade all nodes")
-	n.outdated.Store(false)
 
 	blobtest.Put(t, n.blobs(), "b", "lost", lost)
 	c.spoil(n, lost, 0)

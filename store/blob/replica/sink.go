@@ -128,7 +128,7 @@ func (s *remoteSink) write(data []byte) error {
 			err = io.EOF
 		}
 	}
-	return fromNode(s.node, err)
+	return fromNode(err)
 }
 
 func (s *remoteSink) place(last *pb.WriteBlobContentRequest) error {
@@ -136,18 +136,15 @@ func (s *remoteSink) place(last *pb.WriteBlobContentRequest) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		_, err = s.stream.CloseAndRecv()
 	}
-	return fromNode(s.node, err)
+	return fromNode(err)
 }
 
 func (*remoteSink) close() {}
 
 // fromNode converts the error of a call to another node. nil stays nil.
-func fromNode(n Node, err error) error {
-	switch {
-	case err == nil:
+func fromNode(err error) error {
+	if err == nil {
 		return nil
-	case rpc.UnknownMethod(err):
-		return upgradeFirst(n)
 	}
 	e, _ := blob.FromWire(err)
 	return e

@@ -6,14 +6,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/store/blob"
@@ -28,15 +26,14 @@ const maxSmall = 128 << 10
 // that they don't know may have been stored and replaced.
 const settledWithin = 20 * time.Second
 
-// smallLeader returns the node that takes small blobs. Each voter must know them, because each may
-// have to settle one.
+// smallLeader returns the node that takes small blobs.
 func (e *Engine) smallLeader() (_ Node, ok bool) {
 	id := e.leader.Likely()
-	if id == "" || slices.ContainsFunc(e.holders(), func(h holder) bool { return !feature.SmallBlobs.In(h.Features) }) {
+	if id == "" {
 		return Node{}, false
 	}
 	leader := e.voter(id)
-	return leader, feature.SmallBlobs.In(leader.Features) && leader.Alive
+	return leader, leader.Alive
 }
 
 // seemsAllowed reports whether this node's own copy gives no reason to ask the leader in advance.

@@ -34,8 +34,8 @@ type Config struct {
 	// Unsaved returns the time from which a backup may still need the changes, and how many bytes
 	// those may have even if Room allows less. nil for no backup.
 	Unsaved func(used int64) (since time.Time, room int64)
-	// Previews returns a function that reports whether an app was a preview at a time. It returns nil
-	// while the log must not be thinned. nil for always.
+	// Previews returns a function that reports whether an app was a preview at a time. Without it,
+	// the log isn't thinned.
 	Previews func() func(app string, at time.Time) bool
 	// Clock limits the time by which changes expire. nil for no limit.
 	Clock *clock.Clock

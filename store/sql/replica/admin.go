@@ -144,7 +144,7 @@ func (g *Group) LoadPart(
 	if at == 0 && len(part) > fileVersions {
 		copy(part[fileVersions:], "\x01\x01")
 	}
-	r.Keep, r.HoldJobs, r.recordUntil = first[0] != 0, r.HoldJobs && at == 0, time.Now()
+	r.Keep, r.HoldJobs, r.unrecorded = first[0] != 0, r.HoldJobs && at == 0, true
 	return d.replace(ctx, &r, func() (*pages.Changes, error) {
 		content := pages.NewChanges(nil, d.seat.State.dir)
 		content.Truncate(size)
@@ -217,8 +217,7 @@ func fill(buffer []byte, from io.Reader) (n int, err error) {
 // Delete deletes a database. It returns the time that undoes this, as in [Replaced]. check is as
 // in [Replacement].
 //
-// The content moves to the history, which takes long for a large database. Clients of data format 2
-// expect a quick answer. So if ctx has a deadline, the history gets three quarters of the time.
+// The content moves to the history, which takes long for a large database.
 func (g *Group) Delete(ctx context.Context, provider, name string, check func() error) (undo time.Time, _ error) {
 	d, err := g.use(ctx, key{provider, name})
 	if err != nil {
@@ -235,10 +234,6 @@ func (g *Group) Delete(ctx context.Context, provider, name string, check func() 
 		defer g.largeChanges.Give(app, 1)
 	}
 	r := Replacement{Check: check}
-	if deadline, ok := ctx.Deadline(); ok {
-		const forCommit = 4
-		r.recordUntil = deadline.Add(-time.Until(deadline) / forCommit)
-	}
 	done, err := d.replace(ctx, &r, func() (*pages.Changes, error) { return pages.NewChanges(nil, ""), nil })
 	return done.Undo, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -36,8 +35,8 @@ type batch struct {
 	alone    bool
 	passTurn func()
 	grows    bool
-	// recordUntil is that of its [Replacement].
-	recordUntil time.Time
+	// unrecorded is that of its [Replacement].
+	unrecorded bool
 
 	done chan struct{}
 	err  error // set before done is closed
@@ -77,7 +76,7 @@ func (d *database) enqueue(
 	} else {
 		b = &batch{changes: changes, commit: &pb.DatabaseCommit{}, alone: alone, passTurn: passTurn, done: make(chan struct{})}
 		if r != nil {
-			b.commit.Replaces, b.recordUntil = true, r.recordUntil
+			b.commit.Replaces, b.unrecorded = true, r.unrecorded
 		}
 		d.batches = append(slices.Clip(d.batches), b)
 	}

@@ -19,10 +19,8 @@ const (
 	mostHeld = 64
 	// pingEvery keeps the lines of the loans open. See [lineIdle].
 	pingEvery = 2 * time.Second
-	// borrowRest is how long statements go to the leader after borrowing has failed, and
-	// oldLeaderRest how long if the leader has an earlier version.
-	borrowRest    = time.Second
-	oldLeaderRest = time.Minute
+	// borrowRest is how long statements go to the leader after borrowing has failed.
+	borrowRest = time.Second
 	// entriesQueued is how many entries may wait for their line.
 	entriesQueued = 16
 )
@@ -163,10 +161,7 @@ type loanSession struct {
 	restUntil time.Time // zero while it takes new holders
 }
 
-var (
-	errOldLeader = errors.New("the leader has an earlier version")
-	errLineLost  = errors.New("the connection to the leader was lost")
-)
+var errLineLost = errors.New("the connection to the leader was lost")
 
 func newLoanSession(ctx context.Context, g *Group, in *seat, leader string, term uint64) *loanSession {
 	s := &loanSession{
@@ -185,10 +180,7 @@ func (s *loanSession) run() {
 	s.end(errLineLost)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case errors.Is(context.Cause(s.life), errOldLeader):
-		s.restUntil = time.Now().Add(oldLeaderRest)
-	case s.restUntil.IsZero():
+	if s.restUntil.IsZero() {
 		s.restUntil = time.Now().Add(borrowRest)
 	}
 }
@@ -276,8 +268,6 @@ func (s *loanSession) take(outer *pb.LeaseMessage) {
 	delete(s.requests, m.GetNumber())
 	b.mu.Unlock()
 	switch {
-	case m == nil:
-		s.end(errOldLeader)
 	case answered != nil:
 		answered(m)
 	case h != nil:

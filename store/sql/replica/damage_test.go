@@ -372,23 +372,6 @@ func TestRestartsDuringWritesAreNoDamage(t *testing.T) {
 	}
 }
 
-func TestDamagedLeaderHandsOverToAVoterOfAnEarlierVersion(t *testing.T) {
-	t.Parallel()
-	c, _ := bank(t, 3)
-	old := c.followers()[0]
-	c.old = old.id
-	old = c.restart(old, func() {})
-	c.converged("bank")
-	for _, n := range c.all() {
-		if n.forgetCaches(); n != old {
-			forge(t, n.path("bank"), "250")
-		}
-	}
-	if got := c.do("bank", countGood); got != accounts || c.leader() != old {
-		t.Errorf("%s accounts are right, and %s leads", got, c.leader().id)
-	}
-}
-
 func TestHealedFileSurvivesAPowerFailure(t *testing.T) {
 	t.Parallel()
 	c, _ := bank(t, 2)

@@ -23,7 +23,7 @@ const hashesPerCall = 1 << 14
 func (r *sender) Tailor(ctx context.Context, nodeID string, size *int64) error {
 	has, err := r.store.ask(ctx, nodeID, &pb.CopyRequest{Kind: pb.CopyRequest_KIND_FILES, Index: r.manifest.GetIndex()})
 	if errors.Is(err, errRefused) || errors.Is(err, raftgroup.ErrNoCalls) || err == nil && len(has.GetSums()) == 0 {
-		return nil // it is new, or has an earlier version
+		return nil // it is new, or still starts
 	}
 	if err == nil {
 		err = r.begin()

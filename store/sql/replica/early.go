@@ -140,12 +140,12 @@ func (c *Conn) commitInBurst(ctx context.Context, changes *pages.Changes, call *
 	rand.Read(next.id[:])
 	mark := &pb.BurstMark{Process: c.txn.limits.Fence.process(), Id: next.id[:]}
 	// The queue comes first, because the next writer sees the transaction as soon as it has the turn.
-	if endsCall && d.valid() && e.enqueue(next, changes, c.txn.limits.Redo, c.group.MayCommitEarly) {
+	if endsCall && d.valid() && e.enqueue(next, changes, c.txn.limits.Redo) {
 		c.group.earlyCommits.Add(1)
 		next.passed <- c.commit(changes, &pb.CommittedCall{CallId: next.id[:], Incomplete: true}, mark)
 		return nil
 	}
-	if !e.note(next, c.group.MayCommitEarly) {
+	if !e.note(next) {
 		mark = nil
 	}
 	if err := c.commit(changes, call, mark).wait(ctx); err != nil {
@@ -163,21 +163,21 @@ func (e *EarlyCommits) inBurstLocked() bool {
 }
 
 // note records a commit that waits, and reports whether it is part of a burst.
-func (e *EarlyCommits) note(next *burstCommit, allowed func() bool) bool {
+func (e *EarlyCommits) note(next *burstCommit) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.last = nil; e.inBurstLocked() && allowed() {
+	if e.last = nil; e.inBurstLocked() {
 		e.last = next
 	}
 	return e.last != nil
 }
 
 // enqueue adds a commit to the queue, and reports false if it must not be early.
-func (e *EarlyCommits) enqueue(next *burstCommit, changes *pages.Changes, redo Redo, allowed func() bool) bool {
+func (e *EarlyCommits) enqueue(next *burstCommit, changes *pages.Changes, redo Redo) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	wanted := !e.closed && e.inBurstLocked() && !time.Now().Before(e.pausedUntil)
-	if !wanted || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) || !allowed() {
+	if !wanted || !e.last.precedes(next) || !e.hasRoomLocked(next, changes) {
 		return false
 	}
 	next.own = batch{changes: pages.NewChanges(nil, ""), done: make(chan struct{})}

@@ -40,19 +40,6 @@ func inBurst(t *testing.T, n *node) (g *guest, commit func() bool) {
 	return g, commit
 }
 
-// A burst that never paused stayed early, and the process was killed when the older node led.
-func TestBurstEndsWhenANodeIsDowngraded(t *testing.T) {
-	t.Parallel()
-	n := founded(t, 1).leader()
-	_, commit := inBurst(t, n)
-	n.MayCommitEarly = func() bool { return false }
-	for range 3 {
-		if commit() {
-			t.Fatal("a commit is early")
-		}
-	}
-}
-
 func TestCommitsThatAreSentAgainOverwriteNoOtherWriter(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1).leader()

@@ -8,10 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
-	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -24,16 +21,13 @@ const (
 	longestPause = 10 * time.Second
 	// stuckAfter is the number of attempts after which nobody waits for the next one.
 	stuckAfter = 6
-	// handOverEvery limits how often a leader tries to hand over, since writes wait meanwhile.
-	handOverEvery = time.Minute
 )
 
 // healer gets good blocks for the damaged databases of one seat.
 type healer struct {
 	*Group
 
-	seat       *seat
-	handedOver time.Time
+	seat *seat
 }
 
 // keepHealing heals databases whenever they are damaged, until ctx ends.
@@ -119,9 +113,6 @@ func (h *healer) heal(ctx context.Context, k key, s *stored, why *pages.DamageEr
 	if slices.ContainsFunc(lost, func(n uint32) bool { return still[n] == bad[n] }) {
 		f.lose(k, s, why)
 	}
-	if s.health.failures >= stuckAfter-1 {
-		return false, h.handOver(ctx)
-	}
 	return false, nil
 }
 
@@ -159,21 +150,4 @@ func (h *healer) fetch(ctx context.Context, k key, s *stored, wanted map[uint32]
 		}
 	}
 	return lost, nil
-}
-
-// handOver makes a voter of an earlier version the leader, if this node leads. Such a voter sends
-// no blocks, but can serve its own copy. It never hands the leadership back.
-func (h *healer) handOver(ctx context.Context) error {
-	if !h.seat.Leads() || time.Since(h.handedOver) < handOverEvery {
-		return nil
-	}
-	for r := range h.askAll(ctx, h.seat, h.peers(h.seat), &pb.CopyRequest{Kind: pb.CopyRequest_KIND_BLOCKS}) {
-		if errors.Is(r.err, raftgroup.ErrNoCalls) && r.from.Suffrage == raft.Voter {
-			h.handedOver = time.Now()
-			h.seat.State.log.WarnContext(ctx, "a database is damaged here; transferring leadership to a voter of an earlier version",
-				"peer_id", r.from.ID)
-			return h.seat.TransferTo(ctx, r.from.ID, r.from.Address)
-		}
-	}
-	return nil
 }

@@ -85,7 +85,7 @@ func (g *Group) awaitHolders(ctx context.Context, s *seat) error {
 		return g.lender.awaitAllShown(ctx)
 	}
 	request := &pb.CopyRequest{Kind: pb.CopyRequest_KIND_SHOWN, Index: s.State.applied.Load()}
-	if _, err := g.askNode(ctx, leader, request); err != nil { // as with a leader of version 0.4
+	if _, err := g.askNode(ctx, leader, request); err != nil {
 		retry.Pause(ctx, 2*lease) // the present leases end meanwhile
 	}
 	return ctx.Err()

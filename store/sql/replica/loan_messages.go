@@ -15,7 +15,7 @@ func answerTo(ask *pb.LoanMessage) *pb.LoanMessage {
 	return &pb.LoanMessage{Kind: ask.GetKind(), Number: ask.GetNumber()}
 }
 
-// aboutLoan wraps a message for a line. A leader of version 0.4 refuses it like a lease.
+// aboutLoan wraps a message for a line.
 func aboutLoan(m *pb.LoanMessage) *pb.LeaseMessage {
 	return &pb.LeaseMessage{Kind: pb.LeaseMessage_KIND_ASK, Loan: m}
 }

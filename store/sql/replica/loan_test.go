@@ -317,15 +317,6 @@ func leavingHolderReturns(t *testing.T, s loanScene) {
 	}
 }
 
-func TestAnswerOfAnEarlierVersionEndsTheSession(t *testing.T) {
-	t.Parallel()
-	s := newLoanSession(t.Context(), &Group{}, nil, "leader", 1)
-	s.take(&pb.LeaseMessage{Kind: pb.LeaseMessage_KIND_GRANT})
-	if why := context.Cause(s.life); !errors.Is(why, errOldLeader) {
-		t.Errorf("got %v", why)
-	}
-}
-
 // The call's id is how a holder learns later whether its commit has happened.
 func TestLentCommitNamesExactlyOneCall(t *testing.T) {
 	good := remember(newCall(), nil)

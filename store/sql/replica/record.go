@@ -27,9 +27,8 @@ const (
 type recording struct {
 	before, after pages.Reader
 	written       []uint32
-	cut           uint32    // the next block that ends or is shortened with the batch
-	began         uint64    // the index of the first of several entries, once it is applied
-	until         time.Time // when it is lost, unless that is zero or one entry is enough
+	cut           uint32 // the next block that ends or is shortened with the batch
+	began         uint64 // the index of the first of several entries, once it is applied
 	now           func() time.Time
 	lost          bool
 	failure       error // of a read, if that is why it is lost
@@ -52,8 +51,7 @@ func (d *database) recordOf(b *batch, written []uint32) *recording {
 		r.cut = uint32(changes.Size() / pages.BlockSize)
 	}
 	if blocks := len(written) + int(pages.Blocks(before.Size())-r.cut); blocks > entryBlocks {
-		r.lost = int64(blocks)*pages.BlockSize > d.recordable(b.commit.GetReplaces(), before.Size() == 0)
-		r.until = b.recordUntil
+		r.lost = b.unrecorded || int64(blocks)*pages.BlockSize > d.recordable(b.commit.GetReplaces(), before.Size() == 0)
 	}
 	return r
 }
@@ -85,7 +83,7 @@ func (f *fsm) undoable() int64 {
 // next returns the history for an entry with some written blocks, or nil if it is lost. Blocks that
 // are cut off take the rest of the entry.
 func (r *recording) next(written []uint32) *pb.EntryHistory {
-	if r.lost = r.lost || !r.until.IsZero() && time.Now().After(r.until); r.lost {
+	if r.lost {
 		return nil
 	}
 	buffer := spareRecords.Get().(*records) //nolint:forcetypeassert // the pool has nothing else

@@ -23,8 +23,8 @@ type Replacement struct {
 	// Check is called with the turn, before the commit. Its error ends the replacement. It may be nil.
 	Check func() error
 
-	// recordUntil is when the history gives up on a large old content. Zero means never.
-	recordUntil time.Time
+	// unrecorded keeps the change out of the history, unless it fits into one entry.
+	unrecorded bool
 }
 
 // Replaced is the result of a replacement.

@@ -2,12 +2,9 @@ package replica
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"math"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -183,38 +180,6 @@ func TestCopiesDoNotDisplaceTheHistory(t *testing.T) {
 	must(t, second(n.Delete(t.Context(), "sql", "db", nil)))
 	restore("db")
 	c.wantVersions([]version{empty, full})
-}
-
-// hurried is a context whose time is over, but which has not ended yet.
-type hurried struct{ context.Context } //nolint:containedctx // it is one
-
-func (hurried) Deadline() (time.Time, bool) { return time.Now(), true }
-
-// The command line of data format 2 gives up after ten seconds, and failed for large databases.
-func TestDeletionKeepsItsDeadlineAtTheCostOfALargeHistory(t *testing.T) {
-	t.Parallel()
-	c := founded(t, 3)
-	patient, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
-	for _, one := range []struct {
-		name     string
-		size     int
-		ctx      context.Context //nolint:containedctx // it is what the cases differ in
-		undoable bool
-	}{
-		{"patient", 2 << 20, patient, true},
-		{"small", 100, hurried{t.Context()}, true},
-		{"large", 2 << 20, hurried{t.Context()}, false},
-	} {
-		c.do(one.name, fmt.Sprintf("CREATE TABLE t(v); INSERT INTO t VALUES (randomblob(%d))", one.size))
-		undo, err := c.leader().Delete(one.ctx, "sql", one.name, nil)
-		if err != nil || undo.IsZero() == one.undoable {
-			t.Errorf("the deletion of %s returned %v, %v", one.name, undo, err)
-		}
-	}
-	if left, err := c.leader().List(t.Context()); err != nil || len(left) > 0 {
-		t.Errorf("the list is %v, %v", left, err)
-	}
 }
 
 func TestRestoreWaitsForAnOpenTransactionAndReplacesIt(t *testing.T) {
