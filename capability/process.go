@@ -33,16 +33,6 @@ func (c Call) KeepsVolume(name string) bool {
 		})
 }
 
-// AskVolumeRoom is a statement for the database of a volume. The leader answers how many bytes the
-// disks have for small files and for large ones. Version 0.4 runs it as it is, and returns no row.
-const AskVolumeRoom = "SELECT 0 AS room_for_rows, 0 AS room_for_blobs WHERE 0"
-
-// AnswerVolumeRoom turns [AskVolumeRoom] into a statement that returns the answer.
-func (s *Statement) AnswerVolumeRoom(forRows, forBlobs int64) {
-	s.Text = "SELECT ?, ?"
-	s.Args = Values(nil).Append(Value{Kind: Integer, Int: forRows}).Append(Value{Kind: Integer, Int: forBlobs})
-}
-
 // CatalogOf returns the name of the database that lists the SQLite files of an app's processes.
 func CatalogOf(app string) string { return app + ".catalog" }
 

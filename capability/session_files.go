@@ -5,15 +5,6 @@ import (
 	"context"
 )
 
-// LoadFile is the statement with which the node of a process replaces a replicated database by an
-// SQLite file. Its arguments are an offset and the next part of the file. NULL in place of a part
-// ends the file, and an empty file deletes the database. Version 0.4 reports a syntax error.
-const LoadFile = "WASMATRIX LOAD ?, ?"
-
-// RedoCommits is the statement with which the node of a process sends early commits to the leader
-// again. Its arguments are their ids and their blocks. No session runs it.
-const RedoCommits = "WASMATRIX REDO ?, ?"
-
 var errDetached = Errorf(Conflict, "the file of the database is being replaced; try again, or open the file again")
 
 // detached replaces a connection while its file has no database.

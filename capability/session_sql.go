@@ -155,10 +155,8 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 		most = MaxProcessConnections
 	}
 	switch {
-	case st.Text == LoadFile && !st.OfNode:
+	case st.Operation != OperationOf(st.Text): // a leader would take the text for the operation
 		return nil, Errorf(InvalidRequest, "only nodes use this statement; load a file with wasmatrix sql --load")
-	case st.Text == RedoCommits:
-		return nil, Errorf(InvalidRequest, "only nodes use this statement")
 	case c == nil && len(s.connections) >= most:
 		return nil, Errorf(Exhausted, "the guest has %d open connections to databases, which is the limit; close some", most)
 	case c != nil && c.Connection != id:

@@ -92,7 +92,9 @@ type Statement struct {
 	// Urgent lets the statement roll back even the idle transaction of a process, which would
 	// otherwise hold up a deploy. The session sets it.
 	Urgent bool
-	// OfNode allows [LoadFile]. Guests can't set it.
+	// Operation takes the place of the text. Guests can't set it.
+	Operation Operation
+	// OfNode lets the node write to the catalog of a process that only reads. Guests can't set it.
 	OfNode bool
 	// Gate is nil unless the process commits early. The session sets it, and then leaves the wait for
 	// these commits to the provider. A statement needn't wait on the copy that has them.
@@ -193,7 +195,6 @@ func ResultOf(o *pb.SQLOutcome) Result {
 	for n := range min(len(o.GetColumnNames()), len(o.GetColumnTypes())) {
 		r.Columns = append(r.Columns, Column{Name: string(o.GetColumnNames()[n]), Type: string(o.GetColumnTypes()[n])})
 	}
-	r.unpack()
 	return r
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -28,26 +26,6 @@ func (s *Statement) Next(n int) Statement {
 // ThenCommits reports whether the last statement of Then ends the transaction.
 func (s *Statement) ThenCommits() bool {
 	return len(s.Then) > 0 && string(s.Then[len(s.Then)-1].GetText()) == Commit
-}
-
-// packedColumn marks a result of [PackEarlier]. No column of SQL has a zero byte in its name.
-const packedColumn = "\x00earlier"
-
-// PackEarlier returns the result of a COMMIT with the earlier statements in place of its rows, for
-// [ResultOf] to unpack. So a leader of version 0.4 can answer a repeated call, too.
-func PackEarlier(r Result, earlier []*pb.EarlierStatement) (_ Result, err error) {
-	r.Columns = []Column{{Name: packedColumn}}
-	r.Rows, err = proto.Marshal(&pb.RunSQLResponse{Earlier: earlier})
-	return r, err
-}
-
-func (r *Result) unpack() {
-	if len(r.Columns) != 1 || r.Columns[0].Name != packedColumn {
-		return
-	}
-	if packed := new(pb.RunSQLResponse); proto.Unmarshal(r.Rows, packed) == nil {
-		r.Columns, r.Rows, r.Earlier = nil, nil, packed.GetEarlier()
-	}
 }
 
 // observeEarlier reports each earlier statement of a result as a call of its own. It returns the

@@ -247,6 +247,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	}
 	n.databases.Memory = n.memory
 	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
+	n.databases.KeepEarlierResults = func() bool { return feature.EarlierResults.Require(n.fsm.Nodes()...) == nil }
 	if err := n.openBlobs(); err != nil {
 		return err
 	}

@@ -199,7 +199,7 @@ func trialRunsAllStatements(t *testing.T, _, follower *site) {
 	defer keeper.Close()
 	volume := capability.Connection{CapabilityID: "sql", Database: capability.VolumeOf("all")}
 	wantStatus(t, errorOf(keeper.Run(g.ctx, volume, capability.Statement{Text: tooLarge})), capability.OK)
-	r, err := keeper.Run(g.ctx, volume, capability.Statement{Text: capability.AskVolumeRoom})
+	r, err := keeper.Run(g.ctx, volume, capability.AskVolumeRoom.With())
 	if room := slices.Collect(r.Rows.All()); len(room) != 2 || room[0].Int != 7 || room[1].Int != 8 {
 		t.Errorf("the volume has the room %v: %v", room, err)
 	}

@@ -133,7 +133,7 @@ func (g *appGuest) load(file []byte) string {
 		if part.Kind == capability.Null {
 			at.Int = int64(len(file))
 		}
-		s := capability.Statement{Text: capability.LoadFile, OfNode: true, Args: capability.Values{}.Append(at).Append(part)}
+		s := capability.LoadFile.With(at, part)
 		if _, err = g.Run(g.ctx, capability.Connection{Number: 9, CapabilityID: "sql"}, s); err != nil {
 			break
 		}

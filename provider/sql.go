@@ -133,7 +133,7 @@ func (c *sqlConn) run(ctx context.Context, e *entry, s capability.Statement) (ca
 // read runs a statement on this node's copy if it is a follower's, and needs nothing of the link.
 func (c *sqlConn) read(ctx context.Context, e *entry, s capability.Statement) (capability.Result, error) {
 	group := c.host.cfg.Databases
-	if !e.databases || group == nil || c.borrows || c.inTransaction || c.hasState || s.Text == capability.AskVolumeRoom {
+	if !e.databases || group == nil || c.borrows || c.inTransaction || c.hasState || s.Operation != capability.PlainSQL {
 		return capability.Result{}, replica.ErrElsewhere
 	}
 	if _, self := group.Leader(); self {
@@ -345,7 +345,7 @@ func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	limits.Fence, limits.Early, limits.Redo = l.fence, l.early, l.redo
 	if l.keepsVolume {
 		limits.Quota, limits.Volume = capability.VolumeQuota, true
-		if s.Text == capability.AskVolumeRoom && l.volumeRoom != nil {
+		if s.Operation == capability.AskVolumeRoom && l.volumeRoom != nil {
 			s.AnswerVolumeRoom(l.volumeRoom())
 		}
 	}

@@ -84,7 +84,7 @@ func TestEarlyCommitsOutlastTheirLeader(t *testing.T) {
 	t.Cleanup(func() { _ = commits.Close(t.Context()) }) // the test has checked that, unless it has failed
 	g, rows := follower.earlyGuest(commits), int64(0)
 	g.run("CREATE TABLE t(v)", capability.OK)
-	if _, why := g.run(capability.RedoCommits, capability.InvalidRequest); !strings.Contains(why, "only nodes") {
+	if _, why := g.run(capability.RedoCommits.Text(), capability.InvalidRequest); !strings.Contains(why, "only nodes") {
 		t.Errorf("a guest that sends commits again gets %s", why)
 	}
 	insert := func() {

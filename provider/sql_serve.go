@@ -89,6 +89,7 @@ func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 		Functions: capability.Functions{Declared: c.GetFunctions(), Call: s.ask}, Then: c.GetThen(),
 	}
 	st.InParts, st.Urgent = c.GetInParts(), c.GetUrgent()
+	st.Operation = cmp.Or(capability.Operation(c.GetOperation()), capability.OperationOf(st.Text))
 	for _, name := range c.GetNames() {
 		st.Names = append(st.Names, string(name))
 	}

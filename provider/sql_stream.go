@@ -99,7 +99,7 @@ func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCa
 	c := &pb.SQLCall{
 		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt,
 		OnlyAsk: call.OnlyAsk, Then: s.Then, InParts: s.InParts, Urgent: s.Urgent,
-		State: s.State.Message(), Functions: s.Functions.Declared,
+		State: s.State.Message(), Functions: s.Functions.Declared, Operation: pb.SQLOperation(s.Operation),
 	}
 	for _, name := range s.Names {
 		c.Names = append(c.Names, []byte(name))

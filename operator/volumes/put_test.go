@@ -63,7 +63,7 @@ func (s *stores) Connect(name string, readOnly bool) capability.SQLConn {
 type shortConn struct{ capability.SQLConn }
 
 func (c shortConn) Run(ctx context.Context, st capability.Statement) (capability.Result, error) {
-	if st.Text == capability.AskVolumeRoom {
+	if st.Operation == capability.AskVolumeRoom {
 		st.Text = "SELECT 2000000, 2000000"
 	}
 	return c.SQLConn.Run(ctx, st)

@@ -64,7 +64,7 @@ func (r *rig) runUntil(app string, faultAt int64) *program {
 			if ctx.Err() != nil {
 				return capability.Result{}, ctx.Err()
 			}
-			loads := st.Text == capability.LoadFile
+			loads := st.Operation == capability.LoadFile
 			if loads && p.failsLoads {
 				return capability.Result{}, errNoLoads
 			}
@@ -448,7 +448,7 @@ func TestVacuumedCopyHasNoDeletedText(t *testing.T) {
 	r.equal(fmt.Sprint(strings.Count(string(content), "deleted")), "0")
 	r.must(write(p.File, "data/copy.db", 0, content))
 	r.equal(p.describe("data"), "a.db=kept copy.db=kept")
-	if _, err := run.rows(p.ctx, capability.LoadFile, 0, []byte{}); err == nil {
+	if _, err := run.rowsOf(p.ctx, capability.LoadFile.With(valueOf(0), valueOf([]byte{}))); err == nil {
 		t.Error("a guest can load a file by itself")
 	}
 }
@@ -475,11 +475,11 @@ func TestDelayedLoadReplacesNothing(t *testing.T) {
 	p := r.run("shop")
 	delayed, done := r.connect("shop")
 	defer done()
-	_, err := delayed.rows(p.ctx, capability.LoadFile, 0, []byte{})
+	_, err := delayed.rowsOf(p.ctx, capability.LoadFile.With(valueOf(0), valueOf([]byte{})))
 	content, _ := r.sqliteFile(newRows)
 	r.must(err, write(p.File, "data/a.db", 0, content))
 	p.open("data/a.db")
-	if _, err := delayed.rows(p.ctx, capability.LoadFile, 0, nil); err == nil {
+	if _, err := delayed.rowsOf(p.ctx, capability.LoadFile.With(valueOf(0), valueOf(nil))); err == nil {
 		t.Error("the load has succeeded")
 	}
 	r.equal(r.command("shop", words), "new")

@@ -50,7 +50,7 @@ func TestProcessThatHasLostItsLeaseLoadsNothing(t *testing.T) {
 	p := newRig(t).renamed()
 	file, _ := p.sqliteFile(newRows)
 	intercept(p.catalog, func(_ string, st *capability.Statement) error {
-		if st.Text == capability.LoadFile { // as after a long pause
+		if st.Operation == capability.LoadFile { // as after a long pause
 			p.command("shop.catalog", foreignLease)
 			p.catalog.renewed = time.Time{}
 		}

@@ -67,9 +67,7 @@ func (l *loader) send(part any) error {
 	if err := l.catalog.keepLease(); err != nil {
 		return err
 	}
-	st := capability.Statement{Text: capability.LoadFile, OfNode: true}
-	st.Args = st.Args.Append(valueOf(l.at)).Append(valueOf(part))
-	_, err := l.run(l.catalog.life, st)
+	_, err := l.run(l.catalog.life, capability.LoadFile.With(valueOf(l.at), valueOf(part)))
 	return err
 }
 

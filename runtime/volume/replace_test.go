@@ -157,7 +157,7 @@ func TestTakeoverKeepsTheCommitsOfOthers(t *testing.T) {
 			r.must(p.move("a.db", "c.db"))
 			left := at
 			intercept(p.catalog, func(_ string, st *capability.Statement) error {
-				if st.Text == capability.LoadFile && len(slices.Collect(st.Args.All())[1].Bytes) == 0 {
+				if st.Operation == capability.LoadFile && len(slices.Collect(st.Args.All())[1].Bytes) == 0 {
 					if left--; left == 0 {
 						r.command(p.app+ending, "INSERT INTO t VALUES ('other')")
 					}
@@ -244,9 +244,9 @@ func TestEndlessCheckOfAFileIsStopped(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, err := run.rows(ctx, capability.LoadFile, 0, file)
+	_, err := run.rowsOf(ctx, capability.LoadFile.With(valueOf(0), valueOf(file)))
 	r.must(err)
-	if _, err = run.rows(ctx, capability.LoadFile, len(file), nil); err == nil || !strings.Contains(err.Error(), "takes over") {
+	if _, err = run.rowsOf(ctx, capability.LoadFile.With(valueOf(len(file)), valueOf(nil))); err == nil || !strings.Contains(err.Error(), "takes over") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -294,7 +294,7 @@ func TestFileKeepsACommitThatItsCopyHasMissed(t *testing.T) {
 	p.create("data/a.db", "old")
 	p.create("data/b.db", "new")
 	intercept(p.catalog, func(database string, st *capability.Statement) error {
-		if database == "shop" && st.Text == capability.LoadFile && slices.Collect(st.Args.All())[1].Kind == capability.Null {
+		if database == "shop" && st.Operation == capability.LoadFile && slices.Collect(st.Args.All())[1].Kind == capability.Null {
 			p.command("shop.b.db", "INSERT INTO t VALUES ('late')")
 		}
 		return nil

@@ -102,7 +102,7 @@ func (v *Volume) Short() bool {
 
 // measure asks how much room the disks have. No batch may be in flight.
 func (v *Volume) measure(ctx context.Context) error {
-	rows, err := v.cfg.Write.rows(ctx, capability.AskVolumeRoom)
+	rows, err := v.cfg.Write.rowsOf(ctx, capability.AskVolumeRoom.With())
 	if err != nil {
 		return fmt.Errorf("ask how much room there is for %s: %w", v.cfg.Bucket, err)
 	}

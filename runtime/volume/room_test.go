@@ -54,7 +54,7 @@ func TestIdleWriterAsksForRoomOnlyBeforeItsNextWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked, free atomic.Int64
 		leader := func(_ context.Context, st capability.Statement) (r capability.Result, _ error) {
-			if st.Text == capability.AskVolumeRoom {
+			if st.Operation == capability.AskVolumeRoom {
 				asked.Add(1)
 				r.Columns = slices.Grow(r.Columns, 2)[:2]
 				r.Rows = r.Rows.Append(valueOf(free.Load())).Append(valueOf(free.Load()))

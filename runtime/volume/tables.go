@@ -60,6 +60,10 @@ func (run Run) rows(ctx context.Context, text string, args ...any) ([][]capabili
 	for _, arg := range args {
 		st.Args = st.Args.Append(valueOf(arg))
 	}
+	return run.rowsOf(ctx, st)
+}
+
+func (run Run) rowsOf(ctx context.Context, st capability.Statement) ([][]capability.Value, error) {
 	r, err := run(ctx, st)
 	if err != nil || len(r.Columns) == 0 {
 		return nil, err

@@ -53,7 +53,7 @@ func (c conn) Run(ctx context.Context, s capability.Statement) (capability.Resul
 	s.Spool = o.spools.For(&s, ram.TrialOf(o.cfg.App), limits.Quota)
 	if c.keepsVolume {
 		limits.Quota = capability.VolumeQuota
-		if s.Text == capability.AskVolumeRoom && o.cfg.VolumeRoom != nil {
+		if s.Operation == capability.AskVolumeRoom && o.cfg.VolumeRoom != nil {
 			s.AnswerVolumeRoom(o.cfg.VolumeRoom())
 		}
 	}

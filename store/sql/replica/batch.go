@@ -87,7 +87,7 @@ func (d *database) enqueue(
 	b.commit.Transactions++
 	if call != nil {
 		b.commit.Calls = append(b.commit.Calls, call)
-		b.outcomes += len(call.GetOutcome())
+		b.outcomes += resultBytes(call)
 	}
 	b.grows = b.grows || changes.Size() > d.size
 	d.size = changes.Size()
@@ -100,7 +100,7 @@ func (d *database) enqueue(
 
 // takes reports whether a transaction fits into the batch.
 func (b *batch) takes(changes *pages.Changes, call *pb.CommittedCall) bool {
-	return b.changes.Len()+changes.Len() <= entryBlocks && b.outcomes+len(call.GetOutcome()) <= entryOutcomes
+	return b.changes.Len()+changes.Len() <= entryBlocks && b.outcomes+resultBytes(call) <= entryOutcomes
 }
 
 // newest returns the last batch that isn't done, or nil.

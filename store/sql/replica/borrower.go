@@ -56,8 +56,8 @@ func (g *Group) ConnectHere(provider, name string, st capability.Statement, f Fe
 	k, s := key{provider, name}, g.Current()
 	word, _ := capability.Keyword(st.Text)
 	leader, self := g.Leader()
-	whole := word == "VACUUM" || st.Text == capability.LoadFile // it would send all blocks twice
-	if s == nil || leader == "" || self || whole || st.Text == capability.RedoCommits || !k.isLendable() {
+	whole := word == "VACUUM" || st.Operation == capability.LoadFile // it would send all blocks twice
+	if s == nil || leader == "" || self || whole || st.Operation == capability.RedoCommits || !k.isLendable() {
 		return nil
 	}
 	use := reading

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,11 +61,11 @@ func callsOf(m *pb.DatabaseManifest) *calls {
 func (c *calls) add(call *pb.CommittedCall) {
 	c.order = append(c.order, remembered{call, time.Now()})
 	c.byID[string(call.GetCallId())] = call
-	c.size += callOverhead + len(call.GetOutcome())
+	c.size += callOverhead + resultBytes(call)
 	for c.size > rememberedBytes {
 		old := c.order[0]
 		c.order[0], c.order = remembered{}, c.order[1:]
-		c.size -= callOverhead + len(old.GetOutcome())
+		c.size -= callOverhead + resultBytes(old.CommittedCall)
 		c.forgotten = old.applied
 		if id := string(old.GetCallId()); c.byID[id] == old.CommittedCall { // a call may commit several times
 			delete(c.byID, id)
@@ -89,22 +90,33 @@ func (c *calls) all() []*pb.CommittedCall {
 }
 
 // remember returns what the replicas remember of a call. r is nil if the call isn't complete.
-func remember(call Call, r *capability.Result) *pb.CommittedCall {
-	c := &pb.CommittedCall{CallId: call.ID[:], Incomplete: true}
+func (g *Group) remember(call Call, r *capability.Result) *pb.CommittedCall {
+	incomplete := &pb.CommittedCall{CallId: call.ID[:], Incomplete: true}
 	if r == nil || len(r.Rows) > maxOutcome {
-		return c
+		return incomplete
 	}
-	if call.earlier != nil {
-		packed, err := capability.PackEarlier(*r, call.earlier)
-		if err != nil {
-			return c
-		}
-		r = &packed
+	c, last := &pb.CommittedCall{CallId: call.ID[:], Earlier: call.earlier}, *r
+	var err error
+	if call.earlier != nil && !g.KeepEarlierResults() {
+		c.Earlier = nil
+		last, err = packEarlier(last, call.earlier)
 	}
-	if raw, err := proto.Marshal(r.Outcome()); err == nil && len(raw) <= maxOutcome {
-		c.Outcome, c.Incomplete = raw, false
+	if err == nil {
+		c.Outcome, err = proto.Marshal(last.Outcome())
+	}
+	if err != nil || resultBytes(c) > maxOutcome {
+		return incomplete
 	}
 	return c
+}
+
+// resultBytes returns how many bytes the results of a remembered call take.
+func resultBytes(c *pb.CommittedCall) int {
+	size := len(c.GetOutcome())
+	for _, earlier := range c.GetEarlier() {
+		size += proto.Size(earlier)
+	}
+	return size
 }
 
 // recall returns the result of a remembered call.
@@ -114,7 +126,9 @@ func recall(c *pb.CommittedCall) (capability.Result, error) {
 		return capability.Result{}, capability.Errorf(capability.Timeout,
 			"changes were committed, but the connection was lost; the result is unknown, and so is how many of several statements ran")
 	}
-	return capability.ResultOf(outcome), nil
+	r := capability.ResultOf(outcome)
+	r.Earlier = slices.Clone(c.GetEarlier())
+	return unpackEarlier(r), nil
 }
 
 // attempts makes sure that only the newest attempt of a call runs on this node.

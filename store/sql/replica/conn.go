@@ -181,14 +181,14 @@ func (c *Conn) run(ctx context.Context, call Call, s capability.Statement) (r ca
 	if r, done, err := c.repeat(ctx, call); done {
 		return r, err
 	}
-	if s.Text == capability.LoadFile {
+	if s.Operation == capability.LoadFile {
 		return r, c.load(ctx, s)
 	}
 	if err := c.db.awaitHealing(ctx, c.txn.limits.Patience); err != nil {
 		c.drop()
 		return r, err
 	}
-	if s.Text == capability.RedoCommits {
+	if s.Operation == capability.RedoCommits {
 		return r, c.redo(ctx, s)
 	}
 	if c.txn.hasTurn {
@@ -334,9 +334,9 @@ func (c *Conn) settle(ctx context.Context, call Call, changes *pages.Changes, r 
 	switch {
 	case changes != nil && c.txn.limits.Early != nil:
 		// The replicas don't remember the call of an early commit, so no other attempt may follow.
-		return cmp.Or(c.commitInBurst(ctx, changes, remember(call, r), r != nil && !c.repeated), failure)
+		return cmp.Or(c.commitInBurst(ctx, changes, c.group.remember(call, r), r != nil && !c.repeated), failure)
 	case changes != nil:
-		return cmp.Or(c.commit(changes, remember(call, r), nil).wait(ctx), failure)
+		return cmp.Or(c.commit(changes, c.group.remember(call, r), nil).wait(ctx), failure)
 	}
 	failure = cmp.Or(c.awaitShown(ctx), failure)
 	if c.txn.hasTurn && (c.sql.Conn == nil || !c.sql.Reading()) {

@@ -60,8 +60,8 @@ func TestCommitsThatAreSentAgainOverwriteNoOtherWriter(t *testing.T) {
 		t.Errorf("got %v, want %v", err, errOverwritten)
 	}
 	rival.want("SELECT DISTINCT v FROM t", "rival")
-	again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed")
-	again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed", []byte("ids"), []byte{})
+	again.fails(capability.RedoCommits.Text(), capability.InvalidRequest, "malformed")
+	again.fails(capability.RedoCommits.Text(), capability.InvalidRequest, "malformed", []byte("ids"), []byte{})
 }
 
 func TestIncompleteCommitsThatAreSentAgainAreRefused(t *testing.T) {
@@ -80,7 +80,7 @@ func TestIncompleteCommitsThatAreSentAgainAreRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again.fails(capability.RedoCommits, capability.InvalidRequest, "malformed", bad.ids, entry)
+		again.fails(capability.RedoCommits.Text(), capability.InvalidRequest, "malformed", bad.ids, entry)
 	}
 	again.want("SELECT count(*) FROM t", "2")
 }

@@ -57,6 +57,9 @@ type Group struct {
 	// Quota returns the greatest size of a provider's databases, for the commits of loans. It may be
 	// replaced before Run.
 	Quota func(provider string) int64
+	// KeepEarlierResults reports whether every possible leader knows the field earlier of a remembered
+	// call. It may be replaced before Run.
+	KeepEarlierResults func() bool
 	// Memory is charged with the connections of SQLite. It may be set before Run.
 	Memory *ram.Budget
 
@@ -94,6 +97,7 @@ func New(cfg Config) (g *Group, err error) {
 	g.largeChanges.Limits = share.Limits{Size: math.MaxInt, PerApp: largeAtOnce}
 	g.Short, g.Room = func() bool { return false }, func(int64, int64) error { return g.Full() }
 	g.Quota, g.cramped = func(string) int64 { return math.MaxInt64 }, func(string) bool { return false }
+	g.KeepEarlierResults = func() bool { return true }
 	if cramped := cfg.Cramped; cramped != nil { // another leader would begin the same transaction again
 		g.cramped = cramped
 		cfg.Cramped = func(id string) bool { return cramped(id) && (id != g.nodeID || g.borrowed.Load() == 0) }

@@ -16,7 +16,7 @@ func TestRefusedLoadLeavesTheDatabaseAsItIs(t *testing.T) {
 	sent := func(file []byte) *guest {
 		g := c.leader().connect(t, "db")
 		g.limits.Fence = Fence{"web.volume", 2}
-		g.do(capability.LoadFile, 0, file)
+		g.do(capability.LoadFile.Text(), 0, file)
 		return g
 	}
 	damaged := slices.Concat(file[:len(file)/2], bytes.Repeat([]byte{0xff}, len(file)/2))
@@ -35,10 +35,10 @@ func TestRefusedLoadLeavesTheDatabaseAsItIs(t *testing.T) {
 	} {
 		g := sent(test.file)
 		test.meanwhile(g)
-		g.fails(capability.LoadFile, test.status, test.why, len(file), nil)
+		g.fails(capability.LoadFile.Text(), test.status, test.why, len(file), nil)
 		g.want("SELECT v FROM t", "old")
 	}
 	g := sent(file)
-	g.do(capability.LoadFile, len(file), nil)
+	g.do(capability.LoadFile.Text(), len(file), nil)
 	g.want("SELECT v FROM t", "loaded")
 }

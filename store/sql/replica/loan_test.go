@@ -262,7 +262,7 @@ func badEntriesAreRefused(t *testing.T, s loanScene) {
 	}{{block: 2}, {block: 1, follows: 1}} {
 		h := s.follower.borrow(t, s.name).db.holder
 		m := s.loanMessage(pb.LoanMessage_KIND_ENTRY, s.leader.lender.find(s.key).id)
-		commit := &pb.DatabaseCommit{Size: 2 * pages.BlockSize, Calls: []*pb.CommittedCall{remember(newCall(), nil)}}
+		commit := &pb.DatabaseCommit{Size: 2 * pages.BlockSize, Calls: []*pb.CommittedCall{new(Group).remember(newCall(), nil)}}
 		e := &pb.DatabaseEntry{ProviderId: s.provider, Name: s.name, Commit: commit}
 		m.Entry, _ = encodeEntry(e, pages.NewChanges(nil, ""), []uint32{bad.block})
 		m.Commits = bad.follows
@@ -319,7 +319,7 @@ func leavingHolderReturns(t *testing.T, s loanScene) {
 
 // The call's id is how a holder learns later whether its commit has happened.
 func TestLentCommitNamesExactlyOneCall(t *testing.T) {
-	good := remember(newCall(), nil)
+	good := new(Group).remember(newCall(), nil)
 	for _, calls := range [][]*pb.CommittedCall{nil, {{CallId: []byte("short")}}, {good, good}} {
 		l := &lent{partial: pages.NewChanges(nil, "")}
 		e := &pb.DatabaseEntry{ProviderId: "sql", Name: "db", Commit: &pb.DatabaseCommit{Size: pages.BlockSize, Calls: calls}}

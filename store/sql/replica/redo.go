@@ -53,10 +53,9 @@ func (e *EarlyCommits) resend(commits []*burstCommit) error {
 	if err != nil {
 		return err
 	}
-	s := capability.Statement{Text: capability.RedoCommits, Urgent: true}
-	for _, arg := range [][]byte{ids, entry} {
-		s.Args = s.Args.Append(capability.Value{Kind: capability.Blob, Bytes: arg})
-	}
+	s := capability.RedoCommits.With(
+		capability.Value{Kind: capability.Blob, Bytes: ids}, capability.Value{Kind: capability.Blob, Bytes: entry})
+	s.Urgent = true
 	for {
 		err := capability.FromError(first.redo(e.life, s))
 		if err == nil {

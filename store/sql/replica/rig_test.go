@@ -262,7 +262,7 @@ func newCall() Call {
 }
 
 func statement(text string, args ...any) capability.Statement {
-	s := capability.Statement{Text: text}
+	s := capability.Statement{Text: text, Operation: capability.OperationOf(text)}
 	for _, arg := range args {
 		var v capability.Value
 		switch arg := arg.(type) {

@@ -99,7 +99,7 @@ func (c *SandboxConn) run(ctx context.Context, s capability.Statement, r *capabi
 		return afterEviction(s.Text, c.txn.limits.Patience)
 	case c.lost:
 		return errNoEffect
-	case s.Text == capability.LoadFile:
+	case s.Operation == capability.LoadFile:
 		if err = c.load(ctx, s); err != nil {
 			c.dropIncoming()
 		}

@@ -143,7 +143,8 @@ func TestSandboxRefusesWhatAConnectionRefuses(t *testing.T) {
 	}
 	on := func(conn int, text string, args ...any) step { return step{conn, statement(text, args...)} }
 	reading := func(s step) step { s.ReadOnly = true; return s }
-	const load, write, quota = capability.LoadFile, "INSERT INTO t VALUES ('new')", 1 << 20
+	load := capability.LoadFile.Text()
+	const write, quota = "INSERT INTO t VALUES ('new')", 1 << 20
 	file := sqliteFile(t, "CREATE TABLE t AS SELECT 'loaded' AS v")
 	send := func(conn int) step { return on(conn, load, 0, file) }
 	finish := func(conn int) step { return on(conn, load, len(file), nil) }
