@@ -99,7 +99,7 @@ func (h *host) isSkipped(ctx context.Context) (_ bool, err error) {
 // declaredAsWASI is the field wasi_process of its spec.
 func (m *Module) CheckProcess(declaredAsWASI bool) error {
 	switch {
-	case m.command != nil && !declaredAsWASI: // older nodes could get the instance
+	case m.command != nil && !declaredAsWASI:
 		return invalid("a component needs the field wasi_process to run as a process: upgrade the command line, which sets it")
 	case m.command != nil, m.isBuiltAsProcess():
 		return nil

@@ -55,9 +55,6 @@ func (e *Engine) registerMetrics(r prometheus.Registerer, dir string) error {
 			defer e.mu.Unlock()
 			return float64(len(e.modules))
 		}),
-		gauge("wasmatrix_compiled_modules_unmetered",
-			"Deprecated: always 0, because all modules are metered.",
-			func() float64 { return 0 }),
 		counter("wasmatrix_guest_cpu_seconds_total",
 			"CPU time used by guests on this node.",
 			func() float64 { return e.Totals().CPU.Seconds() }),

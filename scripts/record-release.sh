@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if [[ $# != 2 || ! $1 =~ ^[0-9]+(\.[0-9]+)+$ ]]; then
-	echo "usage: $0 VERSION COMMIT, such as 0.4 983dede2" >&2
+	echo "usage: $0 VERSION COMMIT, such as 0.7 08e7be56" >&2
 	exit 2
 fi
 names=internal/conventions/testdata/released/$1.txt
@@ -21,7 +21,6 @@ export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false ${
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 git archive "$2" | tar -x -C "$tree"
-[[ -d $tree/docs/reference ]] || ln -s . "$tree/docs/reference" # up to 0.6, all pages were in docs/
 go test -vet=off ./internal/conventions -run '^TestReleasedNamesStay$' -record.tree "$tree" -record.file "$tree/names"
 go tool -modfile=tools/go.mod buf build "$tree/proto" --exclude-source-info -o "$tree/api.binpb.gz"
 mv "$tree/names" "$names"

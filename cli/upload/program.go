@@ -58,7 +58,6 @@ func ProgramFor(req *spec.Request) Program {
 }
 
 // workdirOf returns the directory that PWD names, or "" if a Node.js process starts there anyway.
-// Such a process, as a member of a workspace, still runs on nodes of version 0.6.
 func workdirOf(req *spec.Request, pwd string) string {
 	usual := "/"
 	if req.Project != "" {

@@ -51,10 +51,9 @@ function adapt(markdown: MarkdownRenderer): void {
   });
 }
 
-// The search leaves out the pages for contributors, which would crowd out the answers for users, and docs/alerts.md,
-// which has only links.
+// The search leaves out the pages for contributors, which would crowd out the answers for users.
 function searchable(source: string, env: MarkdownEnv, markdown: Pick<MarkdownRenderer, 'render'>): string {
-  return /decisions\/|DESIGN|CHANGELOG|^docs\/alerts/.test(env.relativePath) ? '' : markdown.render(source, env);
+  return /decisions\/|DESIGN|CHANGELOG/.test(env.relativePath) ? '' : markdown.render(source, env);
 }
 
 // The beginning of a page about a subject ranks above the sections that mention it.

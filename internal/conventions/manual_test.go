@@ -52,21 +52,6 @@ func TestNamedPagesExist(t *testing.T) {
 	}
 }
 
-// The rules of versions 0.1 to 0.6 run in users' Prometheus, and link to docs/alerts.md.
-// TestLinksLeadToHeadings checks where these links lead.
-func TestReleasedAlertRulesStillFindTheirRunbook(t *testing.T) {
-	const released = 51
-	headings := matches(t, "docs/alerts.md", `(?m)^## \[(\w+)\]\(reference/prometheus-alerts\.md#(\w+)\)$`)
-	for _, m := range headings {
-		if strings.ToLower(m[1]) != m[2] {
-			t.Errorf("docs/alerts.md leads from %s to %s", m[1], m[2])
-		}
-	}
-	if len(headings) != released {
-		t.Errorf("docs/alerts.md has %d of the %d released alerts", len(headings), released)
-	}
-}
-
 // documents returns the files in Markdown whose links must work.
 func documents(t *testing.T) (files []string) {
 	t.Helper()

@@ -11,7 +11,7 @@ const (
 )
 
 // PragmaPrefix begins the pragmas that apply a preset, such as PRAGMA wasmatrix_as_mattn. They
-// have no value, because voters up to version 0.6 ignore an unknown pragma only without one.
+// have no value.
 const PragmaPrefix = "wasmatrix_as_"
 
 // presets has the settings in which each driver differs from our SQLite.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/go-sourcemap/sourcemap"
 
@@ -28,7 +27,6 @@ type App struct {
 	columns func() *columns
 
 	streaks native.Streaks
-	warned  atomic.Uint64
 }
 
 // Open returns the app in a module.

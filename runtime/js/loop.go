@@ -72,7 +72,7 @@ const (
 
 func newLoop(g *Guest, r *native.Run, s Scheduler) *loop {
 	l := &loop{Scheduler: s, progress: native.State[progress](r), engine: g.engine, run: r}
-	l.app, r.Library, r.Streaks, r.Warned = g.app, l, &g.app.streaks, &g.app.warned
+	l.app, r.Library, r.Streaks = g.app, l, &g.app.streaks
 	r.Ctx, l.cancel = context.WithCancel(r.Ctx)
 	return l
 }

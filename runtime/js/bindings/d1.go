@@ -10,7 +10,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
-	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 )
 
 // d1Attempts is how often a call is tried if its transaction is rolled back, as when the databases
@@ -104,7 +103,6 @@ func queriesOf(c *native.Call, list []any) (all []query, err error) {
 			}
 		}
 		if len(q.statements) > 0 {
-			sqlite.WarnIfRenumbered(c.Run, q.statements[len(q.statements)-1], len(values))
 			all = append(all, q)
 		}
 	}

@@ -62,8 +62,6 @@ type Run struct {
 
 	// Streaks belongs to the script, and outlasts the run.
 	Streaks *Streaks
-	// Warned has a bit for each warning that the script gives only once. It may be nil.
-	Warned *atomic.Uint64
 
 	tickets      tickets
 	held, inCall int // bytes

@@ -27,7 +27,6 @@ func run(c *native.Call, g *objects.Guest) (any, error) {
 	defer r.DropRows() // unless the run has taken them
 	began, err := time.Now(), s.Validate()
 	if err == nil {
-		sqlite.WarnIfRenumbered(c.Run, s.Text, len(c.List(1)))
 		c.RunSQL(func(ctx context.Context) {
 			r, err = g.Storage.Run(ctx, s, own)
 			_ = g.CheckStorage(g.Storage.Err()) // an error resets the object

@@ -162,7 +162,6 @@ export class Connection {
     const failure = (message: string) => this.flavor.failure(message, 1, 'SQLITE_ERROR');
     if (typeof file !== 'string') throw failure('non-text filename');
     const outcome = this.run('PRAGMA wasmatrix_vacuum');
-    if (outcome.cells.length === 0) throw failure('a voter has version 0.4, which lacks VACUUM INTO: upgrade all nodes');
     const why = host.sqliteVacuumInto(handle, pathOf(file), this.#declared);
     if (why === '') return { ...outcome, columns: [], cells: [] };
     this.run('SELECT wasmatrix_vacuumed(-1)');
@@ -254,7 +253,7 @@ export class Connection {
     try {
       return JSON.parse(this.run('SELECT wasmatrix_columns(?)', [query.text]).cells[0] as string);
     } catch {
-      return undefined; // voters up to version 0.6 lack that function, and the probe reports other errors
+      return undefined; // the probe reports the error
     }
   }
 

@@ -25,9 +25,6 @@ var (
 	errBadResponse = errors.New("wasmhttp: a hijacked connection must begin with an HTTP response")
 )
 
-// oldNode is the response of a guest whose node can't accept WebSockets.
-const oldNode = "the node of this service has a version of wasmatrix without WebSockets; upgrade it\n"
-
 // Hijack implements [http.Hijacker], for WebSockets. The handler sends status 101 with WriteHeader
 // before, or writes the whole response to the connection.
 func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
@@ -131,9 +128,6 @@ func (c *hijacked) respond(status int, fields []byte) error {
 		return err
 	}
 	if err != nil {
-		if strings.HasSuffix(err.Error(), "between 200 and 599") { // older nodes know no other status
-			err = errors.Join(errors.New("wasmhttp: "+strings.TrimSpace(oldNode)), refuseOnOldNode())
-		}
 		return err
 	}
 	bell, err := stream.Open(int32(abi.ResultNumber()), "messages")
@@ -146,15 +140,6 @@ func (c *hijacked) respond(status int, fields []byte) error {
 	}
 	c.conn.Local, c.conn.Remote = c.LocalAddr(), c.remote
 	return errors.Join(c.conn.SetReadDeadline(c.readBy), c.conn.SetWriteDeadline(c.writeBy))
-}
-
-func refuseOnOldNode() error {
-	at, size := abi.Data(abi.AppendItem(abi.AppendItem(nil, "Content-Type"), "text/plain; charset=utf-8"))
-	_, err := abi.Called(abi.ResponseBegin(http.StatusNotImplemented, at, size))
-	if err == nil {
-		_, err = abi.Called(abi.ResponseWrite(abi.Data([]byte(oldNode))))
-	}
-	return err
 }
 
 // Close implements [net.Conn].

@@ -8,8 +8,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 )
 
-// Explain runs an EXPLAIN for its error, without waiting for other writers. Voters up to version
-// 0.4 treat an explained write as a write, which they refuse only after they have prepared it.
+// Explain runs an EXPLAIN for its error, without waiting for other writers. The node may refuse an
+// explained write, but only after it has prepared it.
 func (c *conn) Explain(ctx context.Context, query string, args []driver.NamedValue) error {
 	before := c.flags
 	c.flags |= readOnly

@@ -3,7 +3,6 @@ package wasmsql
 import (
 	"encoding/binary"
 	"io"
-	"strings"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 )
@@ -11,22 +10,15 @@ import (
 // The flags of sql_run for the SQLite drivers of a process.
 const asDriver, nextPart, dropRows = 0x100, 0x200, 0x400
 
-// wholeResults is set once the node has refused these flags, as version 0.4 does. abi.Calling
-// guards it.
-var wholeResults bool
-
 // runAsDriver calls sql_run with the further flags that the connection needs, and notes whether the
 // result has more parts. The caller holds abi.Calling.
 func (c *conn) runAsDriver(run func(flags uint32) int32) int32 {
-	if !c.raw || abi.Await == nil || wholeResults {
+	if !c.raw || abi.Await == nil {
 		return run(0)
 	}
 	size := run(asDriver)
 	if size >= 0 {
 		c.rest = abi.ResultNumber()
-	} else if abi.Status(size) == abi.ErrInvalidRequest.Status && strings.HasPrefix(string(abi.Result()), "unknown flags 0x") {
-		wholeResults = true
-		return run(0)
 	}
 	return size
 }

@@ -66,7 +66,7 @@ func (d Driver) defaults() []string {
 	if d.Strict {
 		return []string{"busy_timeout = 60000", preset + d.Name}
 	}
-	return []string{"foreign_keys = 0", "lenient_syntax = 1", preset + d.Name} // voters up to version 0.6 ignore presets
+	return []string{preset + d.Name}
 }
 
 // read takes the options of a database, and removes the unsupported ones.

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/builder/gobuild/guest/network"
 	"github.com/wasmatrix/wasmatrix/builder/gobuild/guest/remark"
@@ -21,17 +20,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmhttp"
 )
 
-var (
-	provider = wasmhttp.Transport{Capability: "http"}
-	oldNode  atomic.Bool // it knows no steps
-)
+var provider = wasmhttp.Transport{Capability: "http"}
 
 // The fields of docs/reference/guest-abi.md that belong to no request or response.
 const connField, statusField = "(connection)", "(status)"
 
 // whyShared has the reasons for which a program gets no connection of its own.
 var whyShared = map[string]string{
-	"app": "the server is an app", "provider": "the provider http runs on another node", "version": "this node has version 0.4",
+	"app": "the server is an app", "provider": "the provider http runs on another node",
+	"unknown": "the node hasn't said how to reach the server",
 }
 
 // Dial opens one connection of a transport.
@@ -114,14 +111,11 @@ func onlyHTTP2(t *http.Transport) bool {
 // ways asks the node how the server can be reached. After a failure, the next step says what is
 // wrong.
 func (d *Dial) ways(ctx context.Context) http.Header {
-	if !oldNode.Load() {
-		ways, err := d.ask(ctx, "(plan)", nil)
-		if err == nil || ctx.Err() != nil || errors.Is(err, wasmatrix.ErrExhausted) {
-			return ways
-		}
-		oldNode.Store(strings.HasPrefix(err.Error(), "invalid method"))
+	ways, err := d.ask(ctx, "(plan)", nil)
+	if err == nil || ctx.Err() != nil || errors.Is(err, wasmatrix.ErrExhausted) {
+		return ways
 	}
-	return http.Header{"Shared": {"version"}}
+	return http.Header{"Shared": {"unknown"}}
 }
 
 // step lets the node take a step toward a connection.

@@ -22,8 +22,6 @@ func WasmatrixReady(fd int) {
 	})
 }
 
-// WasmatrixFirstLimit returns the value of GOMEMLIMIT.
-func WasmatrixFirstLimit() int64 { return readGOMEMLIMIT() }
 
 // The collector's limit as the program has set it, and with its mappings.
 var wasmatrixOwnLimit, wasmatrixRaisedLimit int64

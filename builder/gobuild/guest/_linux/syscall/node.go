@@ -21,26 +21,23 @@ const rootDescriptor = 3
 //go:wasmimport wasi_snapshot_preview1 fd_advise
 func sendRequest(fd int32, at, size int64, request int32) Errno
 
-// extended is false on a node of version 0.4.
-var extended = sendRequest(rootDescriptor, 0, 0, requestExtensions) == 0
+// The node then treats paths as Linux does. That must precede the init functions of this package.
+var _ = sendRequest(rootDescriptor, 0, 0, requestExtensions)
 
 // requestBuffer keeps a request on the heap, because a stack may move.
 var requestBuffer []byte
 
 func askNode(fd int, request int32, b []byte) error {
-	if !extended {
-		return &explained{ENOSYS, "this node is too old for the call; upgrade it"}
-	}
 	requestBuffer = b
 	defer runtime.KeepAlive(b)
 	return errnoErr(sendRequest(int32(fd), int64(uintptr(unsafe.Pointer(&b[0]))), int64(len(b)), request))
 }
 
-// memoryLimit returns --memory in bytes. A node of version 0.4 only sets GOMEMLIMIT to 3/4 of it.
+// memoryLimit returns --memory in bytes.
 var memoryLimit = sync.OnceValue(func() int64 {
 	b := make([]byte, 8)
-	if askNode(rootDescriptor, requestMemory, b) != nil {
-		return min(runtime.WasmatrixFirstLimit(), 3<<30) / 3 * 4
+	if err := askNode(rootDescriptor, requestMemory, b); err != nil {
+		panic("wasmatrix: ask the node for the memory limit: " + err.Error())
 	}
 	return int64(byteorder.LEUint64(b))
 })

@@ -59,18 +59,11 @@ func Mkdir(path string, perm uint32) error {
 
 // WasmatrixCreated sets the mode of a new file.
 func WasmatrixCreated(fd int, path string, perm uint32) error {
-	if !extended {
-		return nil
-	}
 	return WasmatrixChmod(fd, path, perm&^uint32(creationMask))
 }
 
 // WasmatrixChmod sets the mode of a path in a directory, or of the descriptor if the path is empty.
 func WasmatrixChmod(fd int, path string, mode uint32) error {
-	if !extended {
-		remark("Chmod has no effect, because this node is too old for modes; upgrade it")
-		return nil
-	}
 	return askNode(fd, requestMode, append(byteorder.LEAppendUint32(nil, mode), path...))
 }
 
