@@ -9,7 +9,7 @@ import (
 func overSSH(b *bench) {
 	found := b.goBench("e2e/sshhosts", ".", "1x")
 	report(b, "from three empty hosts to an app with HTTPS", int(b.metric(found, "Up commands")), 2, "commands")
-	report(b, "upgrade of three hosts from 0.4", int(b.metric(found, "Upgrade commands")), 1, "command")
+	report(b, "upgrade of three hosts from 0.7", int(b.metric(found, "Upgrade commands")), 1, "command")
 	sent := b.metric(found, "Upgrade sent")
 	b.reportNone(fmt.Sprintf("failed requests meanwhile, of %.0f", sent), b.metric(found, "Upgrade failed"))
 	gone := time.Duration(b.metric(found, "Up s/record") * float64(time.Second))

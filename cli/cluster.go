@@ -71,11 +71,12 @@ func clusterUpCommand() *cli.Command {
 func clusterUpgradeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "upgrade",
-		Usage:     "restart the nodes with this version, one at a time",
+		Usage:     "restart the nodes with this version",
 		ArgsUsage: "[HOST...]",
 		Description: "Checks each host's configuration and ports, and saves a snapshot on a host. Then each node is drained\n" +
 			"and restarted, the leader last. If a node doesn't start, it gets its old binary back, and the command stops.\n" +
 			"Run it again to continue.\n\n" +
+			"Nodes older than 0.7 are all stopped, and then all started. The command asks before that outage.\n\n" +
 			"By default, it upgrades the hosts that `cluster up` set up.\n" +
 			"For any other cluster that systemd runs, name all hosts.\n\n" +
 			"    wasmatrix cluster upgrade\n" +
@@ -85,7 +86,7 @@ func clusterUpgradeCommand() *cli.Command {
 				Name: "snapshot", DefaultText: "on a host", Usage: "save the snapshot in this new `FILE` on this machine, unencrypted",
 			},
 			&cli.BoolFlag{Name: "no-snapshot", Usage: "save no snapshot, for a cluster with much data and a backup"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "allow an older version, and stop instances that can't move"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "allow an outage or an older version, and stop instances that can't move"},
 		),
 		Action: func(c *cli.Context) error {
 			if c.IsSet("snapshot") && c.Bool("no-snapshot") {

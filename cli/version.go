@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
@@ -32,12 +33,13 @@ func versionCommand(build Build) *cli.Command {
 func printVersion(w io.Writer, build Build, json bool) error {
 	if json {
 		return output.JSON(w, struct {
-			Version   string `json:"version"`
-			Commit    string `json:"commit"`
-			GoVersion string `json:"go_version"`
-			Wazero    string `json:"wazero_version"`
-			QuickJS   string `json:"quickjs_version"`
-		}{build.Version, build.Commit, runtime.Version(), patch.Compiler(), quickjs.Used.Name})
+			Version    string `json:"version"`
+			Commit     string `json:"commit"`
+			GoVersion  string `json:"go_version"`
+			Wazero     string `json:"wazero_version"`
+			QuickJS    string `json:"quickjs_version"`
+			DataFormat int    `json:"data_format"`
+		}{build.Version, build.Commit, runtime.Version(), patch.Compiler(), quickjs.Used.Name, feature.DataFormat})
 	}
 	compiler := "patched"
 	if patch.Name() == "" {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -146,19 +147,26 @@ const install = `cd ` + stageDir + `
 type build struct {
 	version   string // a tag, or a commit
 	committed string // a time in UTC, if Go has recorded it
-	probes    bool   // it has `cluster probe`, so it is later than 0.4
+	format    int    // of its data; 0 for the versions before 0.7
 }
+
+// formatOfOldest is the data format of version [feature.Oldest]. That version doesn't print it, but
+// is the first with `app scale`.
+const formatOfOldest = 7
 
 func (h *host) buildOf(ctx context.Context, path string) (build, error) {
 	out, err := h.shell.Output(ctx, h.open(path)+`version=$("$1" version); echo "$version" | awk '{ printf "%s,", $2; exit }'
-		grep -a -m 1 '^build.vcs\.time=' "$1" | tr -cd 0-9
-		if "$1" cluster probe --help >/dev/null 2>&1; then echo ,probes; fi`, path)
+		grep -a -m 1 '^build.vcs\.time=' "$1" | tr -cd 0-9; printf ,
+		format=$("$1" version -o json | sed -n 's/.*"data_format": *\([0-9]*\).*/\1/p')
+		if [ -z "$format" ] && "$1" app --help 2>&1 | grep '^ *scale ' >/dev/null; then format=$2; fi
+		echo "$format"`, path, strconv.Itoa(formatOfOldest))
 	if err != nil {
 		return build{}, fmt.Errorf("the binary doesn't run: %w", err)
 	}
 	var b build
 	b.version, out, _ = strings.Cut(out, ",")
-	b.committed, _, b.probes = strings.Cut(out, ",")
+	b.committed, out, _ = strings.Cut(out, ",")
+	b.format, _ = strconv.Atoi(out) // it has only digits, or is empty
 	return b, nil
 }
 
@@ -171,10 +179,10 @@ func (b build) before(other build) bool {
 		return ""
 	}
 	switch {
+	case b.format != other.format:
+		return b.format < other.format
 	case tag(b) != "" && tag(other) != "":
 		return semver.Compare(tag(b), tag(other)) < 0
-	case b.committed != "" && other.committed != "":
-		return b.committed < other.committed
 	}
-	return other.probes && !b.probes
+	return b.committed != "" && b.committed < other.committed
 }

@@ -80,7 +80,7 @@ func twoNodes(t *testing.T, line string, changes answers) *Fleet {
 			"members": "[" + nodeA + "," + nodeB + "]", "readyz": "HTTP/1.0 200 OK", "pid": "7", "drain": "{}", "dns": "{}",
 			"authority": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("authority")})),
 			"routes":    "[]", "ps": "[]", "config": "valid", "help": "--ingress-port PORT",
-			"date": "1000", "installed": "1.1.0,,probes", "staged": "1.1.0,,probes",
+			"date": "1000", "installed": "1.1.0,,8", "staged": "1.1.0,,8",
 		}) {
 			if changed, ok := changes[name+"/"+file]; ok {
 				content = changed
@@ -188,13 +188,41 @@ func TestUpgradeAllowsOnlyOneStoppedNode(t *testing.T) {
 
 func TestUpgradeInstallsOneVersionAndAsksBeforeADowngrade(t *testing.T) {
 	for _, c := range []struct{ line, a, b, want string }{
-		{"", "1.2.0", "1.2.0", "<nil>"},
-		{"", "1.2.0", "1.3.0", "build them from the same commit"},
-		{"", "1.0.0", "1.0.0", "add --yes"},
-		{"--yes", "1.0.0", "1.0.0", "<nil>"},
+		{"", "1.2.0,,8", "1.2.0,,8", "<nil>"},
+		{"", "1.2.0,,8", "1.3.0,,8", "build them from the same commit"},
+		{"", "1.0.0,,8", "1.0.0,,8", "add --yes"},
+		{"--yes", "1.0.0,,8", "1.0.0,,8", "<nil>"},
+		{"--yes", "0.7.0,,7", "0.7.0,,7", "restore a snapshot"},
 	} {
 		u := &upgrade{Fleet: connected(t, c.line, answers{"a/staged": c.a, "b/staged": c.b})}
 		contains(t, u.checkVersions(t.Context(), u.hosts), c.want)
+	}
+}
+
+func TestOnlyNodesBeforeThePreviousReleaseAreStoppedTogether(t *testing.T) {
+	const old, previous, current = "0.6.0,,", "0.7.0,,7", "1.1.0,,8"
+	for name, c := range map[string]struct {
+		a, b, next          string
+		together, newFormat bool
+		broken, alone       bool
+	}{
+		"from 0.6":             {a: old, b: old, next: current, together: true, newFormat: true},
+		"from 0.6 and 0.7":     {a: old, b: previous, next: current, together: true, newFormat: true},
+		"from 0.7":             {a: previous, b: previous, next: current, newFormat: true},
+		"from 0.6 to 0.7":      {a: old, b: old, next: previous, newFormat: true},
+		"one host of 0.6":      {a: old, next: current, alone: true, newFormat: true},
+		"a host that was down": {a: old, b: current, next: current, broken: true},
+	} {
+		u := &upgrade{Fleet: connected(t, "", answers{"a/installed": c.a, "b/installed": c.b, "a/staged": c.next, "b/staged": c.next})}
+		if c.broken {
+			u.broken = u.hosts[0]
+		}
+		if c.alone {
+			u.drop(func(h *host) bool { return h.target == "b" })
+		}
+		if err := u.checkVersions(t.Context(), u.hosts); err != nil || u.together != c.together || u.newFormat != c.newFormat {
+			t.Errorf("%s: together is %t, and the format is new: %t (%v)", name, u.together, u.newFormat, err)
+		}
 	}
 }
 

@@ -134,7 +134,7 @@ func TestOlderBuildsAreRecognized(t *testing.T) {
 		{{version: "0.9.1", committed: "2028"}, {version: "v0.10.0", committed: "2027"}},
 		{{version: "98312345", committed: "2026"}, {version: "12345678", committed: "2027"}},
 		{{version: "v0.5.0", committed: "2026"}, {version: "v0.5.0-3-gabcdef", committed: "2027"}},
-		{{version: "dev"}, {version: "dev", probes: true}},
+		{{version: "dev", committed: "2028", format: 7}, {version: "dev", committed: "2027", format: 8}},
 	} {
 		if older, newer := pair[0], pair[1]; !older.before(newer) || newer.before(older) || newer.before(newer) {
 			t.Errorf("%v isn't before %v", older, newer)

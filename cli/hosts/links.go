@@ -28,7 +28,7 @@ func (f *Fleet) checkLinks(ctx context.Context, members []api.Member) error {
 		probes[h] = &prober{}
 	}
 	err := each(running, func(h *host) error {
-		if b, err := h.buildOf(ctx, h.prober()); err != nil || !b.probes {
+		if b, err := h.buildOf(ctx, h.prober()); err != nil || b.format < formatOfOldest {
 			f.say(h, "its links aren't checked, since its node is too old or has just ended")
 			return ctx.Err()
 		}

@@ -323,7 +323,7 @@ func (s *setup) checkEmpty(ctx context.Context, empty []*host) error {
 		if err != nil {
 			return err
 		}
-		if !b.probes {
+		if b.format < formatOfOldest {
 			return fmt.Errorf("version %s is older than this command; use a later --binary", b.version)
 		}
 		for _, m := range s.members {

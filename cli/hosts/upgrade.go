@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
@@ -24,9 +25,13 @@ type upgrade struct {
 	snapshot string // its path, once it is saved
 	// snapshotHost has that file; "" for this machine.
 	snapshotHost string
+	// newFormat is set if the new version has a higher data format, so that no host can go back.
+	newFormat bool
+	// together is set if the nodes are too old to work beside the new version.
+	together bool
 }
 
-// Upgrade restarts the nodes of a cluster with another binary, one at a time.
+// Upgrade restarts the nodes of a cluster with another binary: one at a time, or else together.
 func Upgrade(ctx context.Context, f *Fleet) error {
 	u := &upgrade{Fleet: f}
 	if err := u.plan(ctx); err != nil {
@@ -46,11 +51,12 @@ func Upgrade(ctx context.Context, f *Fleet) error {
 	if err := u.save(ctx); err != nil {
 		return unchanged(fmt.Errorf("save a snapshot: %w; --no-snapshot upgrades without one", err))
 	}
-	for ; len(left) > 0; left = left[1:] {
-		inOrder(left, u.broken, u.members) // the leader may have changed
-		if err := u.replace(ctx, left[0]); err != nil {
-			return u.stopped(left[0], err)
-		}
+	replace := u.replaceInTurn
+	if u.together {
+		replace = u.replaceTogether
+	}
+	if err := replace(ctx, left); err != nil {
+		return err
 	}
 	u.dropOldSnapshots(ctx)
 	if len(u.hosts) > 1 {
@@ -58,6 +64,16 @@ func Upgrade(ctx context.Context, f *Fleet) error {
 	}
 	result["version"], result["snapshot"], result["snapshot_host"] = u.version, u.snapshot, u.snapshotHost
 	return f.c.IO.Result(result, "all nodes run version %s", u.version)
+}
+
+func (u *upgrade) replaceInTurn(ctx context.Context, left []*host) error {
+	for ; len(left) > 0; left = left[1:] {
+		inOrder(left, u.broken, u.members) // the leader may have changed
+		if err := u.replace(ctx, left[0]); err != nil {
+			return u.stopped(left[0], err)
+		}
+	}
+	return nil
 }
 
 // pending reports whether a host needs a restart.
@@ -86,9 +102,6 @@ func (u *upgrade) plan(ctx context.Context) error {
 	}
 	inOrder(u.hosts, u.broken, u.members)
 	pending := filter(u.hosts, u.pending)
-	if len(pending) > 0 && len(u.hosts) < 3 {
-		u.c.IO.Remark("with fewer than three hosts, requests may fail while a node restarts")
-	}
 	if err := each(pending, func(h *host) error { return u.stage(ctx, h) }); err != nil {
 		return err
 	}
@@ -96,7 +109,17 @@ func (u *upgrade) plan(ctx context.Context) error {
 		return err
 	}
 	ready := filter(pending, func(h *host) bool { return h != u.broken })
-	return errors.Join(each(ready, func(h *host) error { return u.checkConfig(ctx, h, stagedBinary) }), u.checkLinks(ctx, u.members))
+	err := errors.Join(each(ready, func(h *host) error { return u.checkConfig(ctx, h, stagedBinary) }), u.checkLinks(ctx, u.members))
+	switch {
+	case err != nil:
+		return err
+	case u.together:
+		return u.allow(ctx, "stop all nodes and their apps at once, since versions before "+feature.Oldest+
+			" can't work beside the new one")
+	case len(u.hosts) < 3:
+		u.c.IO.Remark("with fewer than three hosts, requests may fail while a node restarts")
+	}
+	return nil
 }
 
 // gather connects to all hosts of one cluster.
@@ -168,7 +191,8 @@ func (u *upgrade) checkNodes(ctx context.Context) error {
 	return nil
 }
 
-// checkVersions runs the new binary on each host, and asks before a downgrade.
+// checkVersions runs the new binary on each host, and chooses the way of the upgrade. It asks before
+// a downgrade, and refuses one to a lower data format.
 func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 	downgrade := ""
 	for _, h := range pending {
@@ -183,6 +207,14 @@ func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 		if err != nil && h != u.broken {
 			return h.failed(err)
 		}
+		if h != u.broken { // its binary may be one that has never run
+			if next.format < now.format {
+				return fmt.Errorf("%s: version %s can't open the data of version %s; to go back, restore a snapshot from before "+
+					"the upgrade on empty hosts, as docs/reference/upgrading.md describes", h.target, next.version, now.version)
+			}
+			u.newFormat = u.newFormat || next.format > now.format
+			u.together = u.together || len(u.hosts) > 1 && now.format < formatOfOldest && next.format > formatOfOldest
+		}
 		if next.before(now) {
 			downgrade = fmt.Sprintf("go back from version %s to the older %s, which may not understand newer data", now.version, u.version)
 		}
@@ -193,8 +225,8 @@ func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 	return u.allow(ctx, downgrade)
 }
 
-// inOrder sorts hosts for their restarts. Voters precede agents, as a downgrade requires. With the
-// leader last, leadership changes only once.
+// inOrder sorts hosts for their restarts. Voters precede agents. With the leader last,
+// leadership changes only once.
 func inOrder(hosts []*host, broken *host, members []api.Member) {
 	rank := func(h *host) int {
 		if h == broken {
@@ -227,7 +259,7 @@ const replaceBinary = replacing + `if [ -n "$2" ]; then put "$2" "$1.previous"; 
 	else
 		put ` + stagedBinary + ` "$1"; echo kept
 	fi
-	` + restart
+	`
 
 // replace restarts a host with the new binary, while all other nodes are ready.
 func (u *upgrade) replace(ctx context.Context, h *host) error {
@@ -258,26 +290,44 @@ func (u *upgrade) replace(ctx context.Context, h *host) error {
 	if err != nil {
 		return h.failed(err)
 	}
-	kept, err := h.shell.Output(ctx, h.open(previous)+replaceBinary, path, previous)
-	if err != nil {
+	if err := u.install(ctx, h, previous, restart); err != nil {
 		return h.failed(err)
 	}
-	h.installed = h.source.sum
-	if kept != "" {
-		u.say(h, "replaced only %s, since its unit is from a package or your own; "+
-			"docs/reference/upgrading.md lists changes of the unit", path)
-	}
-	if err := h.await(ctx, u.c.Timeout, h.pid); err != nil {
+	if err := u.awaitUpgraded(ctx, h); err != nil {
 		if previous != "" && h != u.broken && errors.Is(err, errExits) { // a slow one may be converting data
 			err = errors.Join(err, u.putBack(ctx, h, path, before, wasReady))
 		}
 		return h.failed(err)
 	}
+	return h.failed(h.query(ctx, &u.members, "members"))
+}
+
+// install replaces the binary of a host, keeps the previous program if there is one, and then runs
+// a command.
+func (u *upgrade) install(ctx context.Context, h *host, previous, then string) error {
+	kept, err := h.shell.Output(ctx, h.open(previous)+replaceBinary+then, h.binary, previous)
+	if err != nil {
+		return err
+	}
+	h.installed = h.source.sum
+	if kept != "" {
+		u.say(h, "replaced only %s, since its unit is from a package or your own; "+
+			"docs/reference/upgrading.md lists changes of the unit", h.binary)
+	}
+	return nil
+}
+
+// awaitUpgraded waits until a restarted node is ready with the new binary.
+func (u *upgrade) awaitUpgraded(ctx context.Context, h *host) error {
+	path := h.binary
+	if err := h.await(ctx, u.c.Timeout, h.pid); err != nil {
+		return err
+	}
 	if h.running != h.source.sum {
-		return fmt.Errorf("%s: its unit starts %s, and not %s", h.target, h.binary, path)
+		return fmt.Errorf("its unit starts %s, and not %s", h.binary, path)
 	}
 	u.say(h, "ready")
-	return h.failed(h.query(ctx, &u.members, "members"))
+	return nil
 }
 
 // putBack restarts a node with the binary that it ran before, and returns an error unless that is
@@ -350,7 +400,11 @@ func (u *upgrade) stopped(at *host, err error) error {
 	lines := []string{"to go on, repair the cause and run the command again, also with another --binary"}
 	changed := filter(u.hosts, func(h *host) bool { return h.installed == h.source.sum })
 	inOrder(changed, at, u.members)
-	if len(changed) > 0 {
+	switch {
+	case len(changed) == 0:
+	case u.newFormat:
+		lines, changed = append(lines, wayBack), nil
+	default:
 		lines = append(lines, "to go back, run it with --binary and the old version; or run these commands, one host at a time:")
 	}
 	for _, h := range changed {
@@ -360,8 +414,15 @@ func (u *upgrade) stopped(at *host, err error) error {
 		}
 		lines = append(lines, fmt.Sprintf("  on %s: sudo mv %s.previous %[2]s && sudo systemctl restart wasmatrix", h.target, h.binary))
 	}
+	return fmt.Errorf("%w\n%s\nthe upgrade has stopped at %s", err, u.withSnapshot(lines...), at.target)
+}
+
+const wayBack = "the old version can't open what the new one has stored; to go back, restore a snapshot on empty hosts"
+
+// withSnapshot joins lines of advice, and adds where the snapshot is.
+func (u *upgrade) withSnapshot(lines ...string) string {
 	if u.snapshot != "" {
 		lines = append(lines, "the data from before this run is in "+u.snapshot+" on "+cmp.Or(u.snapshotHost, "this machine"))
 	}
-	return fmt.Errorf("%w\n%s\nthe upgrade has stopped at %s", err, strings.Join(lines, "\n"), at.target)
+	return strings.Join(lines, "\n")
 }

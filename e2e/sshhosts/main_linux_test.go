@@ -14,8 +14,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// released is the commit of version 0.4.
-const released = "983dede2"
+// releases has the commits of the previous release, and of one that is too old to work beside this
+// version.
+var releases = map[string]string{"0.7": "08e7be56", "0.6": "9a529c85"}
 
 var (
 	binary = flag.String("binary", "", "test this `file` instead of a new build")
@@ -71,13 +72,16 @@ func share(t rig.T) string {
 		must(t, err)
 		*binary = product.Client
 	}
-	old, err := rig.BuildRevision(released, t.TempDir())
-	must(t, err)
+	for version, commit := range releases {
+		old, err := rig.BuildRevision(commit, t.TempDir())
+		must(t, err)
+		shell(t, `cp "$2" "$1/wasmatrix-$3"
+			cp -r "${2%/*}/source/deploy" "$1/deploy-$3"; cp "${2%/*}/source/scripts/install.sh" "$1/deploy-$3"`, dir, old.Node, version)
+	}
 	shell(t, `CGO_ENABLED=0 go build -trimpath -o "$1" ./testdata/systemctl
-		cp "$2" "$1/wasmatrix"; cp "$3" "$1/wasmatrix-0.4"; cp -r testdata/{shop,site,notes,guide} "$1"; mkdir "$1/nfs"
-		cp -r "${3%/*}/source/deploy" "$1/deploy-0.4"; cp "${3%/*}/source/scripts/install.sh" "$1/deploy-0.4"
+		cp "$2" "$1/wasmatrix"; cp -r testdata/{shop,site,notes,guide} "$1"; mkdir "$1/nfs"
 		chmod -R a+rX "$1"
-		for key in user host; do ssh-keygen -q -t ed25519 -N '' -f "$1/$key"; done`, dir, *binary, old.Node)
+		for key in user host; do ssh-keygen -q -t ed25519 -N '' -f "$1/$key"; done`, dir, *binary)
 	return dir
 }
 

@@ -80,7 +80,7 @@ func TestUpContinuesAndGrowsButReplacesNothing(t *testing.T) {
 	w.changesNothing(func() { w.types(w.up(), "no change") })
 	must(t, rig.Want("the login", w.laptop.run("cat .config/wasmatrix/login.json"), login))
 
-	w.d.installReleased("bind: " + w.d.private)
+	w.d.installReleased("0.7", "bind: "+w.d.private)
 	w.changesNothing(func() { w.fails(w.up()+" deployer@d", "different clusters") })
 	w.d.run("systemctl stop wasmatrix")
 	w.changesNothing(func() { w.fails(w.up()+" deployer@d", "has data") })

@@ -10,20 +10,20 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// installReleased installs and starts version 0.4, with its own script and unit.
-func (m *machine) installReleased(config string) {
+// installReleased installs and starts a version, with its own script and unit.
+func (m *machine) installReleased(version, config string) {
 	m.t.Helper()
-	m.run(`mkdir release; cp -r /rig/deploy-0.4 release/deploy; ln -s /rig/wasmatrix-0.4 release/wasmatrix
+	m.run(`mkdir release; cp -r /rig/deploy-` + version + ` release/deploy; ln -s /rig/wasmatrix-` + version + ` release/wasmatrix
 		sh release/deploy/install.sh --systemd release
 		echo '` + config + `' >/etc/wasmatrix/wasmatrix.yaml
 		systemctl enable wasmatrix; systemctl start wasmatrix`)
 }
 
-// openReleasedShop sets up three hosts of version 0.4 by hand. The laptop isn't signed in.
-func (w *world) openReleasedShop() {
+// openReleasedShop sets up three hosts of a version by hand. The laptop isn't signed in.
+func (w *world) openReleasedShop(version string) {
 	w.t.Helper()
 	w.pointShopAt(w.a, w.b, w.c)
-	token := w.a.run("/rig/wasmatrix-0.4 join-token --generate")
+	token := w.a.run("/rig/wasmatrix-" + version + " join-token --generate")
 	for _, m := range w.servers[:3] {
 		config := fmt.Sprintf("bind: %s\ningress-bind: 0.0.0.0\ningress-acme: me@example.test\ningress-acme-ca: %s\n",
 			m.private, w.authority.URL)
@@ -31,7 +31,7 @@ func (w *world) openReleasedShop() {
 			config += "join: [" + w.a.private + "]"
 		}
 		m.run("install -D -m 600 /dev/stdin /etc/wasmatrix/join-token <<<" + token)
-		m.installReleased(config)
+		m.installReleased(version, config)
 	}
 	w.a.run("cp -r /rig/shop .; wasmatrix deploy shop")
 	w.waitShop(w.a, w.b, w.c)
@@ -47,22 +47,22 @@ func (m *machine) runs(name string) {
 //test:large
 func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	w := largeWorld(t)
-	w.openReleasedShop()
+	w.openReleasedShop("0.7")
 	w.watchSecrets()
 	leader := w.leader()
 	followers := slices.DeleteFunc(slices.Clone(w.servers[:3]), func(m *machine) bool { return m == leader })
 	const dropIn = "/etc/systemd/system/wasmatrix.service.d/broken.conf"
 	// The old version ignores this variable, and no check sees it until systemd reloads its units.
-	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_INGRESS_FORMER_PORT=loud\n' | install -D /dev/stdin ` + dropIn)
+	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_BOOTSTRAP_INCOMPLETE=loud\n' | install -D /dev/stdin ` + dropIn)
 
 	sent, failed := w.underLoad(func() {
 		before := leader.pid()
 		w.fails("cluster upgrade "+three+" --snapshot first.snapshot", "has stopped at root@"+followers[1].name, "loud",
 			"ready again with the old version")
 		followers[0].runs("wasmatrix")
-		followers[1].runs("wasmatrix-0.4")
+		followers[1].runs("wasmatrix-0.7")
 		followers[1].run("! grep RestartPrevent /etc/systemd/system/wasmatrix.service")
-		leader.runs("wasmatrix-0.4")
+		leader.runs("wasmatrix-0.7")
 		must(t, rig.Want("the leader's process", leader.pid(), before))
 
 		w.changesNothing(func() { w.fails("cluster upgrade "+three, "would not start again", "loud") })
@@ -76,7 +76,7 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	}
 	for _, m := range w.servers[:3] {
 		m.runs("wasmatrix")
-		m.run("cmp /usr/local/bin/wasmatrix.previous /rig/wasmatrix-0.4")
+		m.run("cmp /usr/local/bin/wasmatrix.previous /rig/wasmatrix-0.7")
 	}
 	w.types("operator snapshot inspect first.snapshot")
 	w.changesNothing(func() {
@@ -85,10 +85,27 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	})
 }
 
+//test:large
+func TestUpgradeFromAnOlderVersionAsksAndThenStopsAllNodes(t *testing.T) {
+	w := largeWorld(t)
+	w.openReleasedShop("0.6")
+	w.changesNothing(func() {
+		w.types("cluster upgrade --plan "+three, "this would stop all nodes")
+		w.fails("cluster upgrade "+three, "stop all nodes", "--yes")
+	})
+	w.types("cluster upgrade --yes " + three)
+	for _, m := range w.servers[:3] {
+		m.runs("wasmatrix")
+		m.run("cmp /usr/local/bin/wasmatrix.previous /rig/wasmatrix-0.6")
+	}
+	w.waitShop(w.a, w.b, w.c)
+	w.changesNothing(func() { w.fails("cluster upgrade --yes --binary /rig/wasmatrix-0.7 "+three, "restore a snapshot") })
+}
+
 // BenchmarkUpgrade is a part of `go run ./bench -only ssh`.
 func BenchmarkUpgrade(b *testing.B) {
 	w := newWorld(b)
-	w.openReleasedShop()
+	w.openReleasedShop("0.7")
 	sent, failed := w.underLoad(func() { w.types("cluster upgrade " + three) })
 	for _, m := range w.servers[:3] {
 		m.runs("wasmatrix")
