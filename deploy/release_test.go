@@ -198,25 +198,25 @@ func TestDebianPackageInstallsUpgradesAndKeepsDataUntilPurged(t *testing.T) {
 	}
 }
 
-func TestDebianPackageUpgradesVersion6AndRunsTheFirstApp(t *testing.T) {
+func TestDebianPackageUpgradesThePreviousReleaseAndRunsTheFirstApp(t *testing.T) {
 	root, deb := t.TempDir(), released(t, "wasmatrix_*_amd64.deb")
 	if said, err := exec.Command(program(t, "dpkg-deb"), "--extract", deb, root).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, said)
 	}
-	old, err := rig.BuildRevision("9a529c85", t.TempDir())
+	old, err := rig.BuildRevision("08e7be56", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir()) // the package must not need the source
 	n := old.Form(t, 1).Any()
-	n.JSON(new(any), "sql", "--timeout", "1m", "shop", "CREATE TABLE t AS SELECT 'stored by 0.6' AS text")
+	n.JSON(new(any), "sql", "--timeout", "1m", "shop", "CREATE TABLE t AS SELECT 'stored by 0.7' AS text")
 	if code := n.Leave(time.Minute); code != 0 {
-		t.Errorf("0.6 exited with code %d", code)
+		t.Errorf("0.7 exited with code %d", code)
 	}
 	binary := filepath.Join(root, "usr/bin/wasmatrix")
 	n.Install(rig.Product{Node: binary, Client: binary})
 	n.Restart()
-	if r := n.CLI("sql", "--timeout", "1m", "shop", "SELECT * FROM t"); !strings.Contains(r.Stdout, "stored by 0.6") {
+	if r := n.CLI("sql", "--timeout", "1m", "shop", "SELECT * FROM t"); !strings.Contains(r.Stdout, "stored by 0.7") {
 		t.Errorf("%+v", r)
 	}
 	if said, err := exec.Command(binary, "init", "notes").CombinedOutput(); err != nil {

@@ -164,21 +164,3 @@ func TestSnapshotThatIsNotFromOneMomentFails(t *testing.T) {
 	wantRows(t, n, "shop", "SELECT count(*) FROM t", "[[0]]")
 	tells(t, n, 0, "", "operator", "snapshot", "restore", "--overwrite", "--incomplete", file)
 }
-
-func TestBlobsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
-	t.Parallel()
-	released, _ := buildReleased(t, releasedWithData)
-	c := released.Form(t, 1)
-	old, upgraded := c.Any(), c.Node("upgraded")
-	upgraded.Install(product)
-	upgraded.Start("--join", old.IP)
-	c.WaitFormed(2)
-	refusesBlob(t, upgraded.CLI("blob", "put", "photos", "a", blobFile(t, nil)), "upgrade all nodes first")
-
-	old.Kill()
-	old.Install(product)
-	old.Restart()
-	waitProvider(t, upgraded, "blob", "running")
-	storeBlob(t, upgraded, "a", []byte("a"))
-	rig.Wait(t, "the standby's copy", time.Minute, func() error { return hasBlobCopy(upgraded, []byte("a")) })
-}

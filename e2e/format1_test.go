@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,108 +18,29 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
-// released is the commit whose programs and data keep working in all later ones. A test in
-// internal/conventions knows its commands, flags and other names.
+// released is version 0.1.
 const released = "64ca27c"
 
-// The cluster has data of every kind from the released version, and a guest built with its SDK.
-// A new node joins. Then the old nodes are upgraded one by one, keeping their data, and two are
-// downgraded again. All commands are those of the released version.
+// The cluster has data of every kind, and a guest built with the SDK of that version.
 //
 //test:long
-func TestRollingUpgradeAndDowngrade(t *testing.T) {
+func TestFormat1OpensWithInstancesKeysProvidersAndTokens(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, released)
-	upgraded := product
-	upgraded.Client = old.Client
 	c := old.Precompiled(t, "run", "--http", "/", notesOf(t, source)).Form(t, 3)
 	waitVoters(t, c, 3)
 	data := store(t, c, source)
 	data.check(t, c, "before the upgrade")
 
-	newcomer := c.Node("n4")
-	newcomer.Install(upgraded)
-	newcomer.Start("--join", c.Nodes()[0].IP)
-	c.WaitFormed(4)
-	data.check(t, c, "after a new node joined")
-	worksWithAnOldLeader(t, newcomer)
-	newcomer.Install(upgraded)
-
-	for at, n := range c.Nodes()[:3] {
-		n.Install(upgraded)
-		updated := make(chan error, 1)
-		go func() { // also while nodes are down
-			r := newcomer.CLI("update", "--timeout", "1m", "--env", fmt.Sprint("STEP=", at), "notes", data.notes)
-			updated <- r.Err()
-		}()
-		takeDown(t, n, at == 1)
-		n.Restart()
-		if err := <-updated; err != nil {
-			t.Errorf("update during the upgrade of %s: %v", n.Name, err)
-		}
-		c.WaitFormed(4)
-		data.check(t, c, "after the upgrade of "+n.Name)
-	}
-	waitProvider(t, newcomer, "tcp", "running") // the released version has no such types
-	waitProvider(t, newcomer, "sql", "running")
+	upgradeAll(t, c, product)
+	data.check(t, c, "after the upgrade")
+	n := c.Any()
+	n.JSON(new(any), "update", "--timeout", "2m", "--env", "STEP=1", "notes", data.notes)
+	data.check(t, c, "after an update")
+	waitProvider(t, n, "tcp", "running") // version 0.1 has no such types
+	waitProvider(t, n, "sql", "running")
 	restores(t, data)
-	backsUp(t, newcomer)
-	leader := c.Leader()
-	for at, n := range []*rig.Node{leader, c.Followers()[0]} {
-		n.Install(old)
-		takeDown(t, n, at == 1)
-		n.Restart()
-		c.WaitFormed(4)
-		data.check(t, c, "after the downgrade of "+n.Name)
-	}
-}
-
-// releases maps commits to functions that build them once.
-var releases sync.Map
-
-// buildReleased builds a commit, and returns it with the directory of its source.
-func buildReleased(t *testing.T, commit string) (old rig.Product, source string) {
-	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("this copy of the source has no history, so it lacks commit %s: %v", commit, err)
-	}
-	dir := filepath.Join(filepath.Dir(product.Client), commit)
-	build, _ := releases.LoadOrStore(commit, sync.OnceValues(func() (rig.Product, error) { return rig.BuildRevision(commit, dir) }))
-	old, err := build.(func() (rig.Product, error))()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return old, filepath.Join(dir, "source")
-}
-
-// worksWithAnOldLeader checks the status page and the current command line on a new node.
-func worksWithAnOldLeader(t *testing.T, n *rig.Node) {
-	t.Helper()
-	n.Install(product)
-	if code, page, err := n.Get("/"); code != http.StatusOK {
-		t.Errorf("the status page has status %d (%v): %s", code, err, page)
-	}
-	if lines := n.Logs("--search", "absent", "kept"); len(lines) > 0 {
-		t.Errorf("a search found %v", lines)
-	}
-	file := filepath.Join(t.TempDir(), "snapshot") // the documentation advises it before an upgrade
-	mustRefuse(t, n, "add --metadata-only", "operator", "snapshot", "save", file)
-	n.JSON(new(any), "operator", "snapshot", "save", "--metadata-only", file)
-	mustRefuse(t, n, "upgrade all nodes first", "sql", "shop", "SELECT 1")
-	mustRefuse(t, n, "upgrade all nodes first", "secret", "set", "key", "value")
-	mustRefuse(t, n, "upgrade all nodes first", "run", "--queue", "mail", actor(t))
-	mustRefuse(t, n, "upgrade all nodes first", "run", "--secret", "KEY=key", actor(t))
-}
-
-func takeDown(t *testing.T, n *rig.Node, graceful bool) {
-	t.Helper()
-	if !graceful {
-		n.Kill()
-		return
-	}
-	if code := n.Leave(40 * time.Second); code != 0 {
-		t.Errorf("%s exited with code %d", n.Name, code)
-	}
+	backsUp(t, n)
 }
 
 // stored is what a user of the released version has.
@@ -234,15 +154,12 @@ func restores(t *testing.T, s stored) {
 	waitPrinted(t, n, runStoring(t, n, "writer", "set", "a", "1"), "set a = 1", 0)
 }
 
-// backsUp checks that both command lines save and restore an upgraded cluster, and that the current
-// one saves the keys from before the upgrade.
+// backsUp checks that a new snapshot has the keys from before the upgrade.
 func backsUp(t *testing.T, n *rig.Node) {
 	t.Helper()
-	old, current := filepath.Join(t.TempDir(), "old"), filepath.Join(t.TempDir(), "current")
-	n.JSON(&struct{}{}, "operator", "snapshot", "save", old)
-	out, err := exec.Command(product.Client, "operator", "snapshot", "save", "--addr", n.Addr(), current).CombinedOutput()
+	file := filepath.Join(t.TempDir(), "snapshot")
+	out, err := exec.Command(product.Client, "operator", "snapshot", "save", "--addr", n.Addr(), file).CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("with 1 key and 0 databases")) {
 		t.Errorf("save: %v: %s", err, out)
 	}
-	n.JSON(&struct{}{}, "operator", "snapshot", "restore", old)
 }

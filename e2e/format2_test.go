@@ -3,9 +3,7 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -43,11 +40,10 @@ type shop struct {
 	keys, rows     *writer
 }
 
-// Three nodes are upgraded one by one, while clients write keys and rows. Commands are those of the
-// released version, unless it lacks them.
+// Clients write keys and rows while the nodes stop.
 //
 //test:long
-func TestRollingUpgradeKeepsAllData(t *testing.T) {
+func TestFormat2OpensWithAppsDatabasesSecretsAndCertificates(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, releasedWithData)
 	old = old.Precompiled(t, "run", "--http", "/", notesOf(t, source))
@@ -57,17 +53,9 @@ func TestRollingUpgradeKeepsAllData(t *testing.T) {
 	s.keys, s.rows = startWriter(t, s.Nodes(), s.writeKey), startWriter(t, s.Nodes(), s.writeRow)
 	s.check(t, "before the upgrade")
 
-	upgraded := product
-	upgraded.Client = old.Client
-	for at, n := range s.Nodes() {
-		n.Install(upgraded)
-		takeDown(t, n, at != 1)
-		n.Restart()
-		rig.WaitReady(t, n)
-		s.WaitFormed(3)
-		waitVoters(t, s.Cluster, 3)
-		s.check(t, "after the upgrade of "+n.Name)
-	}
+	upgradeAll(t, s.Cluster, product)
+	waitVoters(t, s.Cluster, 3)
+	s.check(t, "after the upgrade")
 	s.keys.stop()
 	s.rows.stop()
 	s.hasAllWrites(t)
@@ -201,7 +189,7 @@ func (s *shop) hasGoodCopies(t *testing.T) {
 	}
 }
 
-// changes checks that the old command line changes old data on new nodes.
+// changes checks that old data can be changed.
 func (s *shop) changes(t *testing.T) {
 	t.Helper()
 	n := s.Any()
@@ -216,17 +204,9 @@ func (s *shop) changes(t *testing.T) {
 	s.wantAccepted(pebble.Finalize, 1)
 }
 
-// restores checks that the old command line's backups of old and new nodes work on a new host.
+// restores checks that the old version's snapshot works on a new host.
 func (s *shop) restores(t *testing.T) {
 	t.Helper()
-	s.Any().Install(product)
-	storeBlob(t, s.Any(), "new", []byte("unknown to the old command line"))
-	s.Any().Install(rig.Product{Node: product.Node, Client: s.old.Client})
-	later := filepath.Join(t.TempDir(), "later")
-	s.Any().JSON(new(any), "operator", "snapshot", "save", later)
-	withApps := filepath.Join(t.TempDir(), "apps")
-	s.Any().Install(product)
-	s.Any().JSON(new(any), "operator", "snapshot", "save", withApps)
 	for _, n := range s.Nodes() {
 		n.Kill()
 	}
@@ -241,61 +221,4 @@ func (s *shop) restores(t *testing.T) {
 	wantRows(t, n, "archive", "SELECT length(a) FROM t", "[[2000000]]")
 	vault := n.Run("--secret", "KEY=key", guest.C(t, filepath.Join("testdata", "secret.c")), "--", "3600000")[0]
 	waitPrinted(t, n, vault.InstanceID, backwards(planted), 0)
-
-	n.Install(rig.Product{Node: product.Node, Client: s.old.Client})
-	mustRefuse(t, n, "a later version of wasmatrix", "operator", "snapshot", "restore", withApps)
-	n.JSON(new(any), "operator", "snapshot", "restore", "--overwrite", later)
-	last := slices.Max(s.rows.acknowledged())
-	wantRows(t, n, "shop", fmt.Sprint("SELECT count(*) FROM t WHERE id = ", last), "[[1]]")
-}
-
-// writer writes through all nodes in turn, and remembers what they have acknowledged.
-type writer struct {
-	stop func()
-
-	mu     sync.Mutex // guards the fields below
-	ids    []int
-	failed error // the last failure
-}
-
-func startWriter(t *testing.T, nodes []*rig.Node, write func(via *rig.Node, id int) error) *writer {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	var work sync.WaitGroup
-	w := &writer{stop: func() { cancel(); work.Wait() }}
-	t.Cleanup(w.stop)
-	work.Go(func() {
-		for id, tick := 0, time.Tick(200*time.Millisecond); ctx.Err() == nil; id++ {
-			err := write(nodes[id%len(nodes)], id)
-			w.mu.Lock()
-			if err == nil {
-				w.ids = append(w.ids, id)
-			} else {
-				w.failed = err
-			}
-			w.mu.Unlock()
-			<-tick
-		}
-	})
-	return w
-}
-
-func (w *writer) acknowledged() []int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.ids)
-}
-
-// waitForMore waits for three more writes in a row, which is one through each node.
-func (w *writer) waitForMore(t *testing.T, what string) {
-	t.Helper()
-	before := len(w.acknowledged())
-	rig.Wait(t, "writes of "+what, 2*time.Minute, func() error {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if n := len(w.ids); n < before+3 || w.ids[n-1]-w.ids[n-3] != 2 {
-			return errors.Join(fmt.Errorf("%d have succeeded", n-before), w.failed)
-		}
-		return nil
-	})
 }

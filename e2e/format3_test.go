@@ -29,11 +29,10 @@ type board struct {
 	snapshot     string
 }
 
-// Three nodes are upgraded one by one, while a script stores blobs, keys and rows. All commands are
-// those of the released version.
+// A script stores blobs, keys and rows while the nodes stop.
 //
 //test:long
-func TestRollingUpgradeKeepsScriptsBlobsJobsHistoryAndBackups(t *testing.T) {
+func TestFormat3OpensWithScriptsBlobsJobsHistoryAndBackups(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, releasedWithScripts)
 	signer := guest.Go(t, filepath.Join(source, "e2e", "testdata", "blobs"), "-buildmode=c-shared")
@@ -44,15 +43,10 @@ func TestRollingUpgradeKeepsScriptsBlobsJobsHistoryAndBackups(t *testing.T) {
 	posts := startWriter(t, b.Nodes(), func(via *rig.Node, id int) error {
 		return answerHas(via, fmt.Sprint("/api/store/", id), "200 stored")
 	})
-	for at, n := range b.Nodes() {
-		rig.WaitReady(t, b.Nodes()...)
-		n.Install(rig.Product{Node: product.Node, Client: old.Client})
-		takeDown(t, n, at != 1)
-		n.Restart()
-		b.WaitFormed(3)
-		posts.waitForMore(t, "posts after the upgrade of "+n.Name)
-		hasPost(t, n, "old")
-	}
+	posts.waitForMore(t, "posts before the upgrade")
+	upgradeAll(t, b.Cluster, current)
+	posts.waitForMore(t, "posts after the upgrade")
+	hasPost(t, b.Any(), "old")
 	posts.stop()
 	for _, id := range posts.acknowledged() {
 		hasPost(t, b.Nodes()[id%3], id)
@@ -154,7 +148,7 @@ func waitPosts(t *testing.T, n *rig.Node, part string) {
 // Version 0.3 has published a private Worker, run its undo script, and recorded no ids of its data.
 //
 //test:long
-func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
+func TestFormat3KeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithScripts)
 	c, dir := old.Form(t, 1), t.TempDir()
@@ -172,21 +166,10 @@ func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	binds("DB", "")
 	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
 
-	n.Install(rig.Product{Node: old.Node, Client: product.Client})
-	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'mixed'", "live.env": "KEY=',a#b'"})
-	if r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir); !strings.Contains(r.Stderr, "too old to compare") {
-		t.Errorf("a deploy that may overwrite a secret: %v", r.Err())
-	}
+	upgradeAll(t, c, product)
+	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'changed'", "live.env": "KEY=',a#b'"})
 	n.JSON(new(any), "deploy", "--timeout", "2m", "--route=/", "--yes", secrets, dir)
-	if r := n.CLI("token", "create", "--app", "shop"); !strings.Contains(r.Stderr, "upgrade all nodes") {
-		t.Errorf("an old leader has created a token for an app: %v", r.Err())
-	}
-
-	n.Kill()
-	n.Install(product)
-	n.Restart()
-	c.WaitFormed(1)
-	waitServes(t, n, "/", "mixed,a#b")
+	waitServes(t, n, "/", "changed,a#b")
 	binds("MAIN", "")
 	r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir)
 	if r.Code != 1 || !strings.Contains(r.Stderr, "if the binding was renamed") {
@@ -198,6 +181,6 @@ func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 		if r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir); r.Code != 0 {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
-		waitServes(t, n, "/", "mixed,new,a#b")
+		waitServes(t, n, "/", "changed,new,a#b")
 	}
 }

@@ -3,25 +3,20 @@
 package e2e
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // releasedWithVolumes is version 0.4, which added volumes, objects, logs and tokens for apps.
 const releasedWithVolumes = "983dede2"
 
-// studioRoutes lead to an object, and to two processes with volumes. One process runs on the voter
-// that is upgraded first, so a new node writes to old voters. The other one runs on the node with
-// role agent, which is upgraded last.
+// studioRoutes lead to an object, and to two processes with volumes. One process runs on a voter,
+// and the other one on the node with role agent.
 var studioRoutes = []string{"/rooms", "/first", "/last"}
 
 // studio is a cluster of that version, with the app in testdata/studio.
@@ -34,11 +29,10 @@ type studio struct {
 	snapshot    string
 }
 
-// Four nodes are upgraded one by one, while clients write to volumes and an object. All commands
-// are those of the released version.
+// Clients write to volumes and an object while the nodes stop.
 //
 //test:long
-func TestRollingUpgradeKeepsVolumesObjectsAndLogs(t *testing.T) {
+func TestFormat4OpensWithVolumesObjectsAndLogs(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithVolumes)
 	s := formStudio(t, old.WithJavaScript(t))
@@ -49,20 +43,13 @@ func TestRollingUpgradeKeepsVolumesObjectsAndLogs(t *testing.T) {
 			return answerHas(via, fmt.Sprint(route, "/store/", id), "200 stored")
 		})
 	}
-	for _, name := range []string{"first", "n1", "n2", "last"} {
-		rig.WaitReady(t, s.Nodes()...)
-		n := s.Get(name)
-		n.Install(rig.Product{Node: product.Node, Client: old.Client})
-		takeDown(t, n, name == "n1")
-		n.Restart()
-		s.WaitFormed(4)
-		for route, w := range writers {
-			w.waitForMore(t, route+" after the upgrade of "+name)
-		}
-		studioHas(t, n, "old")
-		s.hasOldLogs(t)
+	for route, w := range writers {
+		w.waitForMore(t, route+" before the upgrade")
 	}
-	s.waitTrustsOnlyProofs(t)
+	upgradeAll(t, s.Cluster, product.WithJavaScript(t))
+	studioHas(t, s.Get("n1"), "old")
+	s.hasOldLogs(t)
+	waitAdopted(t, s.Get("n1"))
 	for route, w := range writers {
 		w.waitForMore(t, route+" with proofs")
 		w.stop()
@@ -122,7 +109,7 @@ func studioHas(t *testing.T, n *rig.Node, name string) {
 	waitServes(t, n, fmt.Sprint("/rooms/rangSince/", since), "true")
 }
 
-// hasOldLogs searches through the voter that is upgraded first, and the one that is upgraded last.
+// hasOldLogs searches through two voters.
 func (s *studio) hasOldLogs(t *testing.T) {
 	t.Helper()
 	for _, via := range []string{"first", "n2"} {
@@ -136,16 +123,6 @@ func (s *studio) hasOldLogs(t *testing.T) {
 			return r.Err()
 		})
 	}
-}
-
-// waitTrustsOnlyProofs waits until the leader has adopted the grants that version 0.4 has assigned.
-// No command shows that, so it looks into the log of the metadata.
-func (s *studio) waitTrustsOnlyProofs(t *testing.T) {
-	t.Helper()
-	rig.Wait(t, "the adoption of grants", time.Minute, func() error {
-		log, err := os.ReadFile(filepath.Join(s.Get("n1").DataDir, "raft.db"))
-		return errors.Join(err, rig.Want("its setting", bytes.Contains(log, []byte(raftfsm.SettingAdoptedGrants)), true))
-	})
 }
 
 // usesOldData checks the copies, the size of a volume, the history and the first release.

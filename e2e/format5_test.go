@@ -38,11 +38,10 @@ type gallery struct {
 	snapshot    string
 }
 
-// Three nodes are upgraded one by one, while a client writes to a project. All commands are those
-// of the released version.
+// A client writes to a project while the nodes stop.
 //
 //test:long
-func TestRollingUpgradeKeepsProjectsPreviewsDNSAndS3(t *testing.T) {
+func TestFormat5OpensWithProjectsPreviewsDNSAndS3(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithProjects)
 	if out, err := exec.Command(old.Node, "version").Output(); !strings.Contains(string(out), "QuickJS-NG 0.18.0") {
@@ -53,16 +52,11 @@ func TestRollingUpgradeKeepsProjectsPreviewsDNSAndS3(t *testing.T) {
 	w := startWriter(t, g.Nodes(), func(via *rig.Node, id int) error {
 		return hostAnswerHas(via, galleryHost, fmt.Sprint("/store/", id), "200 stored")
 	})
-	for at, n := range g.Nodes() {
-		rig.WaitReady(t, g.Nodes()...)
-		n.Install(rig.Product{Node: product.Node, Client: old.Client})
-		takeDown(t, n, at != 1)
-		n.Restart()
-		g.WaitFormed(3)
-		w.waitForMore(t, "a write after the upgrade of "+n.Name)
-		g.hasOldData(t, n)
-		waitHostServes(t, n, galleryPreview, "/load/draft", "intact")
-	}
+	w.waitForMore(t, "a write before the upgrade")
+	upgradeAll(t, g.Cluster, product.WithJavaScript(t))
+	w.waitForMore(t, "a write after the upgrade")
+	g.hasOldData(t, g.Any())
+	waitHostServes(t, g.Any(), galleryPreview, "/load/draft", "intact")
 	w.stop()
 	for _, id := range w.acknowledged() {
 		waitHostServes(t, g.Nodes()[id%3], galleryHost, fmt.Sprint("/load/", id), "intact")

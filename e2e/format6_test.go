@@ -36,12 +36,11 @@ type diary struct {
 	snapshot    string
 }
 
-// Three nodes are upgraded one by one, while a client makes bursts of commits. All commands are
-// those of the released version.
+// A client makes bursts of commits while the nodes stop.
 //
 //test:long
 //test:nightly
-func TestRollingUpgradeKeepsEarlyCommitsAndShortenedHistories(t *testing.T) {
+func TestFormat6OpensWithEarlyCommitsAndShortenedHistories(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithEarlyCommits)
 	d := formDiary(t, old.WithJavaScript(t))
@@ -52,15 +51,9 @@ func TestRollingUpgradeKeepsEarlyCommitsAndShortenedHistories(t *testing.T) {
 		return hostAnswerHas(via, diaryHost, fmt.Sprint("/store/", id), "200 stored")
 	})
 	d.waitEarlyCommits(t)
-	for at, n := range d.Nodes() {
-		rig.WaitReady(t, d.Nodes()...)
-		n.Install(rig.Product{Node: product.Node, Client: old.Client})
-		takeDown(t, n, at != 1)
-		n.Restart()
-		d.WaitFormed(3)
-		w.waitForMore(t, "a write after the upgrade of "+n.Name)
-		d.hasOldData(t, n)
-	}
+	upgradeAll(t, d.Cluster, product.WithJavaScript(t))
+	w.waitForMore(t, "a write after the upgrade")
+	d.hasOldData(t, d.Any())
 	d.waitEarlyCommits(t)
 	w.stop()
 	for _, id := range w.acknowledged() {
@@ -178,4 +171,26 @@ func (d *diary) restores(t *testing.T) {
 		waitHostServes(t, n, diaryHost, "/load/new", newEntry)
 		n.Kill()
 	}
+}
+
+// A module has the script's source, and each node makes its own snapshot with its own engine.
+func TestScriptOfFormat6AnswersAlikeAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
+	released, _ := buildReleased(t, releasedWithEarlyCommits)
+	c := released.Form(t, 1)
+	n := c.Any()
+	source := newScriptProject(t).write("app.js", `import { AsyncLocalStorage } from 'node:async_hooks';
+const storage = new AsyncLocalStorage(), rows = JSON.parse('[{"name":"a<b","price":1.255}]');
+export default {
+  fetch: () => storage.run('kept', async () => {
+    await null;
+    const shown = rows.map((row) => ({ ...row, name: row.name.replace(/(<)/g, '&lt;'), price: row.price.toFixed(2) }));
+    return Response.json([shown, RegExp.$1, storage.getStore()]);
+  }),
+};`)
+	want := `[[{"name":"a&lt;b","price":"1.25"}],"<","kept"]`
+	n.Run("--http", "/", "--timeout", "3m", source)
+	waitHostServes(t, n, n.IP, "/", want)
+	upgradeAll(t, c, product.WithJavaScript(t))
+	waitHostServes(t, n, n.IP, "/", want)
 }

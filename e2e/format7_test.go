@@ -28,8 +28,7 @@ require('http').createServer((request, response) => {
 // Three nodes are upgraded one by one. Then a release ships new content for all files.
 //
 //test:long
-//test:nightly
-func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
+func TestFormat7IsUpgradedOneNodeAtATime(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithShippedChanges)
 	c, dir := old.WithJavaScript(t).Form(t, 3), t.TempDir()
@@ -47,6 +46,10 @@ func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
 	n.JSON(new(any), "deploy", "--timeout", "5m", itemsApp(t, ""))
 	waitHostServes(t, n, "shop.test", "/", "open,10,first,.")
 	n.JSON(new(any), "secret", "set", "blog.KEY", "of 0.7")
+	backup, snapshot := "file://"+t.TempDir(), filepath.Join(t.TempDir(), "snapshot")
+	_, key := startBackup(n, backup)
+	waitGood(t, n, time.Now())
+	n.JSON(new(any), "operator", "snapshot", "save", "--timeout", "1m", snapshot)
 	w, notes := startWriter(t, c.Nodes(), storeItem), "first"
 	for at, upgraded := range c.Nodes() {
 		rig.WaitReady(t, c.Nodes()...)
@@ -84,7 +87,21 @@ func TestRollingUpgradeKeepsChangedShippedFilesAndWASIServers(t *testing.T) {
 	waitHostServes(t, n, "shop.test", "/", "closed,20,"+notes+",.")
 	n.JSON(new(any), "app", "rollback", "--timeout", "5m", "shop", "1")
 	waitHostServes(t, n, "shop.test", "/", "open,10,"+notes+",.")
+	rolledBack := time.Now()
 	protectsOldSecretsAndHosts(t, n)
+
+	waitGood(t, n, time.Now())
+	for _, n := range c.Nodes() {
+		n.Kill()
+	}
+	for notes, from := range map[string][]string{
+		"first": {snapshot}, notes: {backup, "--backup-key", key, "--bootstrap-to", rolledBack.Format(time.RFC3339Nano)},
+	} {
+		n := product.WithJavaScript(t).New(t).Node("new")
+		n.Start(append([]string{"--join-token", "", "--bootstrap-from"}, from...)...)
+		waitHostServes(t, n, "shop.test", "/", "open,10,"+notes+",.")
+		n.Kill()
+	}
 }
 
 // protectsOldSecretsAndHosts checks records that lack the origin and earlier values of a secret,

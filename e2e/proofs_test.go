@@ -3,10 +3,11 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 const noProof = "has no proof"
@@ -134,81 +136,51 @@ func TestNodeGetsOnlyTheSecretsOfInstancesThatItWasSent(t *testing.T) {
 	mustRefuse(t, v.via, noProof, "update", "--secret", "KEY=key", "harmless")
 }
 
-// The released version signs nothing, and its nodes keep no proofs.
+// Version 0.2 signs nothing, and its nodes keep no proofs. The agent returns after the voters have
+// elected a leader.
 //
 //test:long
-func TestRollingUpgradeAdoptsInstancesWithoutAProof(t *testing.T) {
+func TestUpgradeAdoptsInstancesWithoutAProof(t *testing.T) {
 	t.Parallel()
 	old, _ := buildReleased(t, releasedWithData)
-	t.Run("one node after another", func(t *testing.T) { adoptsDuringAnUpgrade(t, old) })
-	t.Run("a single node that was downgraded", func(t *testing.T) { adoptsAfterADowngrade(t, old) })
-}
-
-func adoptsAfterADowngrade(t *testing.T, old rig.Product) {
-	t.Helper()
-	c := product.Form(t, 1)
-	v := &vault{Cluster: c, via: c.Any()}
-	v.set("key", planted)
-	v.via.Run("--name", "kept", "--secret", "KEY=key", guest.C(t, filepath.Join("testdata", "secret.c")), "--", "3600000")
-	for _, p := range []rig.Product{old, product, product} {
-		v.via.Kill()
-		restarted := time.Now()
-		v.via.Install(p)
-		v.via.Restart()
-		v.runsAgain(t, "kept", planted, restarted)
-	}
-}
-
-func adoptsDuringAnUpgrade(t *testing.T, old rig.Product) {
-	t.Helper()
 	v := newVault(t, old, 3)
 	v.run("early", "--backoff", "0s", v.program, "--", "3600000")
 	v.run("web", "--http", "/web", v.program)
 	v.via.Run("--name", "spread", "--count", "4", "--secret", "KEY=key", v.program, "--", "3600000")
-	install := func(n *rig.Node, p rig.Product, graceful bool) {
-		n.Install(p)
-		takeDown(t, n, graceful)
-		n.Restart()
-		rig.WaitReady(t, n)
-		v.WaitFormed(4)
-		waitVoters(t, v.Cluster, 3)
+	stopAll(t, v.Cluster)
+	for _, n := range v.Nodes() {
+		n.Install(product)
+		if n != v.agent {
+			n.Restart()
+		}
 	}
-	for at, n := range v.Nodes()[:3] {
-		install(n, product, at != 1)
-	}
-	v.waitAsksForProofs(t, false)
-	v.run("meanwhile", v.program, "--", "3600000")
-	install(v.agent, product, true)
-	v.waitAsksForProofs(t, true)
-
+	rig.WaitReady(t, v.Nodes()[:3]...)
 	restarted := time.Now()
-	install(v.Leader(), product, false)
+	v.agent.Restart()
+	v.WaitFormed(4)
+	v.runsAgain(t, "early", planted+"-1", restarted)
+	waitAdopted(t, v.Leader())
+
+	restarted = time.Now()
 	v.rewrite(t, func(own map[string]*pb.Instance) []*pb.Instance {
 		return []*pb.Instance{madeUp(own["early"], "invented")}
 	})
 	v.runsAgain(t, "early", planted+"-1", restarted)
-	v.runsAgain(t, "meanwhile", planted+"-1", restarted)
 	v.isRefused(t, "invented")
 	v.via.JSON(new(any), "stop", "invented")
 	v.set("key", planted+"-2")
 	v.starts(t, "spread", planted+"-2", 4)
 	v.via.JSON(new(any), "update", "--timeout", "60s", "--secret", "KEY=other", "web")
 	v.answers(t, "/web", backwards(planted+"-other"))
-
-	back := v.Followers()[slices.IndexFunc(v.Followers(), func(n *rig.Node) bool { return n != v.agent })]
-	install(back, old, true)
-	v.waitAsksForProofs(t, false)
 }
 
-// waitAsksForProofs waits until the status has no warning about older versions, or has one.
-func (v *vault) waitAsksForProofs(t *testing.T, want bool) {
+// waitAdopted waits until the leader has adopted the instances and grants of an old version.
+// No command shows that, so it looks into the log of the metadata.
+func waitAdopted(t *testing.T, voter *rig.Node) {
 	t.Helper()
-	rig.Wait(t, "the warning about secrets", time.Minute, func() error {
-		out, err := exec.CommandContext(t.Context(), product.Client, "status", "--addr", v.via.Addr()).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return rig.Want("a warning", strings.Contains(string(out), "any node can get any secret"), !want)
+	rig.Wait(t, "the adoption of grants", time.Minute, func() error {
+		log, err := os.ReadFile(filepath.Join(voter.DataDir, "raft.db"))
+		return errors.Join(err, rig.Want("its setting", bytes.Contains(log, []byte(raftfsm.SettingAdoptedGrants)), true))
 	})
 }
 

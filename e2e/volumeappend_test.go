@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,30 +21,27 @@ type ledger struct {
 	want string
 }
 
-// The last page of a growing file has zeros after its end, and a trigger that older versions lack.
-// The process moves between an old node, which has the data, and a new one. All commands are those
-// of the old version.
+// Older versions store appends without the zeros after the end of the last page, and their volumes
+// lack a trigger.
 //
 //test:nightly
-func TestOlderVersionsReadAndChangeAppendedFiles(t *testing.T) {
+func TestFilesOfOlderVersionsCanBeAppendedTo(t *testing.T) {
 	t.Parallel()
 	for _, commit := range []string{releasedWithVolumes, releasedWithEarlyCommits} {
 		t.Run(commit, func(t *testing.T) {
 			old, _ := buildReleased(t, commit)
-			c := old.WithJavaScript(t).Form(t, 1, "--label", "on=old", "--node-loss-grace", "5m")
-			l, newer := &ledger{t: t, node: c.Any()}, c.Node("newer")
-			var join struct{ Token string }
-			l.node.JSON(&join, "join-token", "--role", "agent")
-			newer.Install(product)
-			newer.Start("--join", l.node.IP, "--label", "new=true", "--join-token", join.Token)
-			c.WaitFormed(2)
-			for _, on := range []string{"on=old", "new=true", "on=old", "new=true"} {
-				l.node.JSON(new(any), "deploy", "--timeout", "5m", "--set", "ON="+on, filepath.Join("testdata", "ledger"))
+			c := old.WithJavaScript(t).Form(t, 1, "--label", "on=old")
+			l := &ledger{t: t, node: c.Any()}
+			l.node.JSON(new(any), "deploy", "--timeout", "5m", "--set", "ON=on=old", filepath.Join("testdata", "ledger"))
+			for _, upgraded := range []bool{false, true} {
+				if upgraded {
+					upgradeAll(t, c, product.WithJavaScript(t))
+				}
 				l.check()
 				for _, size := range []int{10, 5, 5, 9000, 9000, 400_000, 100, 100} {
 					l.append("/sync", size)
 				}
-				l.overwriteEnd("changed " + on)
+				l.overwriteEnd(fmt.Sprint("changed ", upgraded))
 				l.append("/sync", 10)
 				l.append("/sync", 10)
 			}
@@ -53,13 +49,8 @@ func TestOlderVersionsReadAndChangeAppendedFiles(t *testing.T) {
 			for range 5 {
 				l.append("/", 100)
 			}
-			newer.Kill()
-			copied := filepath.Join(t.TempDir(), "copy")
-			l.node.JSON(new(any), "volume", "get", "ledger.web", "/data/ledger", copied)
-			if got, err := os.ReadFile(copied); string(got) != l.want {
-				t.Errorf("the copy has %d bytes that differ from the %d answered ones: %v", len(got), len(l.want), err)
-			}
-			newer.Restart()
+			l.node.Kill()
+			l.node.Restart()
 			l.check()
 			l.node.JSON(new(any), "app", "restore", "--yes", "--timeout", "5m", "--to", then.Format(time.RFC3339Nano), "ledger")
 			l.want = had

@@ -162,23 +162,6 @@ func TestDeployExplainsWhatAWASIServerLacks(t *testing.T) {
 	saysAll(t, n, []string{"deploy", "--yes", dir}, "web can listen on a port, but runs once for each request")
 }
 
-func TestNodesOfVersion6GetNeitherWASIProcessesNorDependencies(t *testing.T) {
-	t.Parallel()
-	old, _ := buildReleased(t, releasedWithEarlyCommits)
-	n := old.Form(t, 1).Any()
-	n.Install(rig.Product{Node: old.Node, Client: product.Client})
-	server := guest.Server(t, false)
-	var pushed struct {
-		Hash string `json:"module_hash"`
-	}
-	n.JSON(&pushed, "module", "push", server)
-	for _, module := range []string{server, pushed.Hash} {
-		mustRefuse(t, n, "components as processes", "run", "--process", "--http", "/", module)
-	}
-	mustRefuse(t, n, "components as processes", "deploy", itemsApp(t, ""))
-	mustRefuse(t, n, "the setting dependencies", "deploy", sumApp(t, "    dependencies: {acme:math: adder.wasm}\n"))
-}
-
 //test:large
 func TestLargeRustServersWork(t *testing.T) {
 	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {

@@ -9,11 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coder/websocket"
 
-	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
@@ -85,41 +83,4 @@ func TestWebSocketsOfRustAndComponents(t *testing.T) {
 		t.Errorf("a page of another site gets %s: %s", resp.Status, body)
 	}
 	dialSocket(t, "ws://"+n.IP+":8080/rust", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"http://" + n.IP + ":8080"}}})
-}
-
-//test:long
-func TestRollingUpgradeExplainsWhyWebSocketsFail(t *testing.T) {
-	t.Parallel()
-	oldProduct, _ := buildReleased(t, released)
-	module := webSocketGuest(t)
-	c := oldProduct.Precompiled(t, "run", "--http", "/", module).Form(t, 1, "--label", "version=old")
-	old, current := c.Any(), c.Node("n2")
-	current.Install(serving(t, module))
-	current.Start("--join", old.IP, "--label", "version=new")
-	c.WaitFormed(2)
-	for _, version := range []string{"old", "new"} {
-		old.Run("--name", version, "--http", version+".example/", "--constraint", "version="+version, "--timeout", "5m", module)
-	}
-	for _, way := range []struct {
-		via        *rig.Node
-		host, want string
-		status     int
-	}{
-		{old, "old.example", "without WebSockets; upgrade it", http.StatusNotImplemented},
-		{current, "old.example", "without WebSockets; upgrade it", http.StatusNotImplemented},
-		{old, "new.example", "a node with an older version", http.StatusUpgradeRequired},
-	} {
-		for _, path := range []string{"/coder", "/gorilla"} {
-			rig.Wait(t, "the answer of "+way.host+path+" through "+way.via.Name, time.Minute, func() error {
-				r := handshake(t, path, true)
-				r.Host = way.host
-				resp, body := exchange(t, way.via, r)
-				if !strings.Contains(body, way.want) {
-					return rig.Want("body", body, way.want)
-				}
-				return rig.Want("status", resp.StatusCode, way.status)
-			})
-		}
-	}
-	dialSocket(t, "ws://"+current.IP+":8080/coder", &websocket.DialOptions{Host: "new.example"}).echoes("hello")
 }
