@@ -20,7 +20,6 @@ import (
 
 // RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
 // a symbolic link there: its name is the path in the volume, and its target is [record.String].
-// Version 0.6 ignores these links, and preserves them.
 const RecordsDirectory = 1 << 62
 
 // noDigest is in the record of a shipped file that the guest has never seen, because the volume
