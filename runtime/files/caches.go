@@ -102,7 +102,7 @@ func (f *FS) buildDigest(build *node) string {
 	for _, layer := range build.packed {
 		for _, name := range []string{"BUILD_ID", "server"} {
 			if err := f.sumTree(sum, layer.child(name)); err != nil {
-				f.disk.Explain("can't read the build, so the pages that it has cached are deleted: %s", err)
+				f.hooks.explain("can't read the build, so the pages that it has cached are deleted: %s", err)
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (f *FS) read(c *content, b []byte, at int64) error {
 		}
 		b, at = b[size:], at+size
 		if len(b) > 0 {
-			f.yield()
+			f.hooks.yield()
 		}
 	}
 	return nil
@@ -81,7 +81,7 @@ func (f *FS) write(c *content, b []byte, at int64) (written int, err error) {
 		c.size = max(c.size, at+size)
 		b, at, written = b[size:], at+size, written+int(size)
 		if len(b) > 0 {
-			f.yield()
+			f.hooks.yield()
 		}
 	}
 	return written, nil
@@ -150,7 +150,7 @@ func (f *FS) slots(c *content, size int64) error {
 	if need <= len(c.blocks) {
 		return nil
 	}
-	if err := f.charge(int64(need-len(c.blocks)) * slotCost); err != nil {
+	if err := f.quota.charge(int64(need-len(c.blocks)) * slotCost); err != nil {
 		return err
 	}
 	had := len(c.blocks)
@@ -193,10 +193,10 @@ func (f *FS) truncate(n *node, size int64) {
 			f.free(place, 1)
 		}
 		if n%1024 == 0 {
-			f.yield()
+			f.hooks.yield()
 		}
 	}
-	f.refund(int64(len(c.blocks)-keep) * slotCost)
+	f.quota.refund(int64(len(c.blocks)-keep) * slotCost)
 	if c.blocks = c.blocks[:keep]; keep == 0 {
 		c.blocks = nil
 	}
@@ -204,16 +204,16 @@ func (f *FS) truncate(n *node, size int64) {
 
 // allocate returns up to count free blocks that follow each other.
 func (f *FS) allocate(count int64) (place uint32, got int64, err error) {
-	if err := f.charge(blockSize); err != nil {
+	if err := f.quota.charge(blockSize); err != nil {
 		return 0, 0, err
 	}
 	if place, err = f.scratch.allocate(); err != nil {
-		f.refund(blockSize)
+		f.quota.refund(blockSize)
 		return 0, 0, err
 	}
-	for got = 1; got < count && f.charge(blockSize) == nil; got++ {
+	for got = 1; got < count && f.quota.charge(blockSize) == nil; got++ {
 		if !f.scratch.extend(place + uint32(got)) {
-			f.refund(blockSize)
+			f.quota.refund(blockSize)
 			break
 		}
 	}
@@ -224,5 +224,5 @@ func (f *FS) free(place uint32, count int64) {
 	for n := count - 1; n >= 0; n-- {
 		f.scratch.release(place + uint32(n))
 	}
-	f.refund(count * blockSize)
+	f.quota.refund(count * blockSize)
 }

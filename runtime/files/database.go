@@ -86,7 +86,7 @@ func (f *FS) showDatabases() {
 			err = f.show(at, name)
 		}
 		if err != nil {
-			f.disk.Explain("the database %s has no file: %s", name, err)
+			f.hooks.explain("the database %s has no file: %s", name, err)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (f *FS) findDatabase(name string) (location, error) {
 // OpenDatabase returns the name of the database at an absolute path. A plain file becomes a
 // database. It may wait, so the caller must have let other guests compute.
 func (f *FS) OpenDatabase(name string, create bool) (string, error) {
-	defer f.waiting()()
+	defer f.hooks.waiting()()
 	at, err := f.findUpdated(func() (location, error) { return f.findDatabase(name) })
 	if err == nil {
 		err = f.copyUpDatabase(at)
@@ -152,7 +152,7 @@ func (f *FS) show(at location, name string) error {
 			return err
 		}
 	case n.stored != 0:
-		if err := f.charge(entryCost); err != nil {
+		if err := f.quota.charge(entryCost); err != nil {
 			return err
 		}
 		f.disk.Volume.Unlink(at.dir.stored, at.name)
@@ -185,20 +185,28 @@ func (f *FS) pathOf(dir *node, name string) (string, error) {
 // IsTemporary reports whether an absolute path is in /tmp.
 func IsTemporary(path string) bool { return strings.HasPrefix(path, "/tmp/") }
 
+// hooks holds the functions with which the file system calls the host. All parts share one value,
+// so that [hooks.waiting] applies to all of them.
+type hooks struct {
+	yield   func()
+	block   func(func())
+	explain func(format string, args ...any)
+}
+
 // wait runs a function that waits for the databases, and may use the file system meanwhile.
-func (f *FS) wait(do func() error) (err error) {
-	f.block(func() {
-		defer f.waiting()()
+func (h *hooks) wait(do func() error) (err error) {
+	h.block(func() {
+		defer h.waiting()()
 		err = do()
 	})
 	return err
 }
 
 // waiting turns off the hooks that let other guests compute, for a time in which they do anyway.
-func (f *FS) waiting() (end func()) {
-	yield, block := f.yield, f.block
-	f.yield, f.block = func() {}, func(do func()) { do() }
-	return func() { f.yield, f.block = yield, block }
+func (h *hooks) waiting() (end func()) {
+	yield, block := h.yield, h.block
+	h.yield, h.block = func() {}, func(do func()) { do() }
+	return func() { h.yield, h.block = yield, block }
 }
 
 // measure sets the size and the time of a database's file.
@@ -207,7 +215,7 @@ func (f *FS) measure(n *node) error {
 	if d == nil {
 		return nil
 	}
-	return f.wait(func() error {
+	return f.hooks.wait(func() error {
 		size, version, err := f.disk.Databases.Stat(d.path)
 		if err != nil {
 			return err
@@ -261,12 +269,12 @@ func (f *FS) copyDatabase(n *node) error {
 	}
 	d := n.database.file.database
 	if d == nil || d.path == "" {
-		return f.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
+		return f.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
 	}
 	f.truncate(n, 0)
-	if err := f.wait(func() error { return f.disk.Databases.Copy(d.path, appender{f, &n.data}) }); err != nil {
+	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, appender{f, &n.data}) }); err != nil {
 		f.truncate(n, 0)
-		f.disk.Explain("can't copy the database %s: %s", d.path, err)
+		f.hooks.explain("can't copy the database %s: %s", d.path, err)
 		return err
 	}
 	n.database.copied = true
@@ -301,14 +309,14 @@ func (f *FS) closed(n *node) {
 func (f *FS) truncateDatabase(n *node) error {
 	d := n.database
 	if d == nil || d.path == "" {
-		return f.refuse(ErrBusy, "the file of a removed database can't be changed")
+		return f.hooks.refuse(ErrBusy, "the file of a removed database can't be changed")
 	}
 	return f.explained("overwrite", d.path, func() error {
 		return f.disk.Databases.Truncate(d.path, !f.lasts(d.dir), func() error {
 			delete(f.databases, n)
 			f.vacate(d.path)
 			if n.database, n.data, n.overwritten = nil, (content{}), true; f.lasts(d.dir) {
-				f.refund(entryCost)
+				f.quota.refund(entryCost)
 				f.store(d.dir, d.name, n)
 			}
 			return nil
@@ -318,7 +326,7 @@ func (f *FS) truncateDatabase(n *node) error {
 
 // explained is like wait, and logs the errors for which guests have no code.
 func (f *FS) explained(verb, name string, do func() error) error {
-	err := f.wait(do)
+	err := f.hooks.wait(do)
 	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more
 		return err
 	}
@@ -326,7 +334,7 @@ func (f *FS) explained(verb, name string, do func() error) error {
 	if !ok {
 		code = ErrIO
 	}
-	return f.refuse(code, "can't %s the database %s: %s", verb, name, err)
+	return f.hooks.refuse(code, "can't %s the database %s: %s", verb, name, err)
 }
 
 func (f *FS) removeDatabase(at location) error {
@@ -390,7 +398,7 @@ func (f *FS) pathsAfter(from, to location) (map[*node]string, error) {
 	}
 	paths := map[*node]string{}
 	for _, n := range moved {
-		f.yield()
+		f.hooks.yield()
 		old, err := f.pathOf(n.database.dir, n.database.name)
 		if err != nil {
 			return nil, err

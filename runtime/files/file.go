@@ -46,7 +46,7 @@ func (h *File) Close() {
 
 // Abandon is like Close for a guest that has ended, whose hooks must not run.
 func (h *File) Abandon() {
-	defer h.fs.waiting()()
+	defer h.fs.hooks.waiting()()
 	if h.node.data.size == 0 { // the guest may have been about to write
 		h.node.overwritten = false
 	}

@@ -60,14 +60,12 @@ type FS struct {
 	deployed   int64
 
 	root    *node
-	limit   int64
-	used    int64
+	quota   quota
 	open    int    // files
 	created uint64 // inodes
 	scratch scratch
-	yield   func()
+	hooks   hooks
 	disk    Disk
-	block   func(func())
 
 	loses, refuses, refusesCommit func(name string)
 
@@ -84,12 +82,13 @@ type FS struct {
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
 	f := &FS{
-		limit: min(cfg.Limit, MaxLimit), scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull}, yield: cfg.Yield,
-		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block,
+		hooks: hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain},
+		quota: quota{limit: min(cfg.Limit, MaxLimit)}, scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull},
+		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk,
 		loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit,
 	}
-	if f.yield == nil {
-		f.yield = func() {}
+	if f.hooks.yield == nil {
+		f.hooks.yield = func() {}
 	}
 	f.root.parent = f.root
 	for _, m := range cfg.Mounts {
@@ -104,8 +103,8 @@ func New(cfg Config) *FS {
 	}
 	now := time.Now().UnixNano()
 	f.root.times = allAt(now)
-	if f.block == nil {
-		f.block = func(do func()) { do() }
+	if f.hooks.block == nil {
+		f.hooks.block = func(do func()) { do() }
 	}
 	if f.disk.Volume != nil {
 		f.mount()
@@ -123,7 +122,7 @@ func New(cfg Config) *FS {
 func (f *FS) Close() error { return f.scratch.close() }
 
 // Used returns how much of the limit is used up, in bytes.
-func (f *FS) Used() int64 { return f.used }
+func (f *FS) Used() int64 { return f.quota.used }
 
 // Deployed returns the latest time of the mounts.
 func (f *FS) Deployed() int64 { return f.deployed }
@@ -131,16 +130,19 @@ func (f *FS) Deployed() int64 { return f.deployed }
 // Root opens the directory /.
 func (f *FS) Root() *File { return f.hold(f.root) }
 
+// quota counts the bytes that a guest has used.
+type quota struct{ limit, used int64 }
+
 // charge adds to what the guest has used, or returns an error if that exceeds its limit.
-func (f *FS) charge(bytes int64) error {
-	if bytes > f.limit-f.used {
+func (q *quota) charge(bytes int64) error {
+	if bytes > q.limit-q.used {
 		return ErrNoSpace
 	}
-	f.used += bytes
+	q.used += bytes
 	return nil
 }
 
-func (f *FS) refund(bytes int64) { f.used -= bytes }
+func (q *quota) refund(bytes int64) { q.used -= bytes }
 
 // Kind is the type of a file.
 type Kind uint8

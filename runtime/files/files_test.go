@@ -154,7 +154,7 @@ func TestOnlyRegularFilesGetASizeAndOnlyAPossibleOne(t *testing.T) {
 func TestHidingAPackedFileNeedsRoom(t *testing.T) {
 	g := newGuest(t, 64<<10, Mount{Path: "/", Image: pack(t, map[string]string{"a": "", "b": ""})})
 	g.want(g.Remove("a"), nil)
-	g.fs.limit = g.fs.used
+	g.fs.quota.limit = g.fs.quota.used
 	g.want(g.Remove("b"), ErrNoSpace)
 }
 

@@ -45,7 +45,7 @@ func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
 		}
 		for n, e := range top.children[max(from, position)-position:] {
 			if n%1024 == 1023 {
-				f.yield()
+				f.hooks.yield()
 			}
 			listed := Entry{Name: e.name, Kind: e.kind, Inode: packedInode(dir.inode, e.name), Next: max(from, position) + uint64(n) + 1}
 			if dir.dir.hides(e.name) {
@@ -65,7 +65,7 @@ func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
 	at, _ := slices.BinarySearchFunc(dir.dir.added, after+1, addition.compare)
 	for n, a := range dir.dir.added[at:] {
 		if n%1024 == 1023 {
-			f.yield()
+			f.hooks.yield()
 		}
 		if a.node == nil || dir.dir.hides(a.name) {
 			continue

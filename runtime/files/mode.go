@@ -52,6 +52,6 @@ func (h *File) Space(path string) (Space, error) {
 	if at.node.stored != 0 || at.dir != nil && f.lasts(at.dir) {
 		return f.disk.Volume.Space(), nil
 	}
-	free := max(0, f.limit-f.used)
-	return Space{f.limit, free, f.limit / entryCost, free / entryCost}, nil
+	free := max(0, f.quota.limit-f.quota.used)
+	return Space{f.quota.limit, free, f.quota.limit / entryCost, free / entryCost}, nil
 }

@@ -161,13 +161,13 @@ func (h *File) Symlink(target, path string) error {
 	case at.slash:
 		return ErrNotExist
 	}
-	if err := h.fs.charge(targetCost * int64(len(target))); err != nil {
+	if err := h.fs.quota.charge(targetCost * int64(len(target))); err != nil {
 		return err
 	}
 	link := h.fs.create(Link)
 	link.target = target
 	if err := h.fs.addNew(at, link); err != nil {
-		h.fs.refund(targetCost * int64(len(target)))
+		h.fs.quota.refund(targetCost * int64(len(target)))
 		return err
 	}
 	return nil
@@ -312,7 +312,7 @@ func (h *File) move(from, at location) error {
 		h.fs.keepLock(from.node)
 	}
 	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
-	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && h.fs.used+renameCost > h.fs.limit {
+	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && h.fs.quota.used+renameCost > h.fs.quota.limit {
 		return ErrNoSpace // it must not fail halfway
 	}
 	replaced := at.dir.dir.names[at.name].addition
@@ -350,7 +350,7 @@ func (f *FS) contains(outer, inner *node) bool {
 			return false
 		}
 		if inner = inner.parent; depth%1024 == 0 {
-			f.yield()
+			f.hooks.yield()
 		}
 	}
 	return true

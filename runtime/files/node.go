@@ -163,7 +163,7 @@ func (d *directory) hides(name string) bool {
 // change marks a node as changed by the guest.
 func (f *FS) change(n *node) error {
 	if !n.changed {
-		if err := f.charge(entryCost); err != nil {
+		if err := f.quota.charge(entryCost); err != nil {
 			return err
 		}
 		n.changed = true
@@ -195,7 +195,7 @@ func (f *FS) add(dir *node, as string, n *node) error {
 	}
 	if n.database == nil && f.lasts(dir) {
 		f.store(dir, as, n)
-	} else if err := f.charge(entryCost); err != nil {
+	} else if err := f.quota.charge(entryCost); err != nil {
 		return err
 	} else if n.kind == Regular && n.database == nil {
 		f.noteLoss(dir, as)
@@ -253,7 +253,7 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	}
 	d := &dir.dir
 	known := d.names[as]
-	if known.addition == 0 && entryCost > f.limit-f.used { // hiding a packed file takes memory
+	if known.addition == 0 && entryCost > f.quota.limit-f.quota.used { // hiding a packed file takes memory
 		return ErrNoSpace
 	}
 	if err := f.retire(dir, as, n); err != nil {
@@ -271,11 +271,11 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 			d.dropped = 0
 		}
 		if n.stored == 0 {
-			f.refund(entryCost)
+			f.quota.refund(entryCost)
 		}
 	} else {
 		dir.hide(as)
-		n.name, f.used = "", f.used+entryCost
+		n.name, f.quota.used = "", f.quota.used+entryCost
 	}
 	delete(d.names, as)
 	n.links--
@@ -298,9 +298,9 @@ func (f *FS) release(n *node) {
 	}
 	switch {
 	case len(n.packed) == 0 && n.kind == Link:
-		f.refund(targetCost * int64(len(n.target)))
+		f.quota.refund(targetCost * int64(len(n.target)))
 	case len(n.packed) > 0 && n.changed:
-		f.refund(entryCost)
+		f.quota.refund(entryCost)
 	}
 }
 

@@ -103,7 +103,7 @@ func (f *FS) addLock(at location) error {
 	if err := f.change(at.dir); err != nil {
 		return err
 	}
-	if err := f.charge(entryCost); err != nil {
+	if err := f.quota.charge(entryCost); err != nil {
 		return err
 	}
 	lock := f.create(Directory)
@@ -126,7 +126,7 @@ func (f *FS) roomForLocks(moved, target *node) error {
 func (f *FS) keepLock(dir *node) {
 	name := dir.lock
 	dir.lock = ""
-	f.refund(entryCost)
+	f.quota.refund(entryCost)
 	f.store(dir.parent, name, dir)
 }
 

@@ -119,7 +119,7 @@ func (f *FS) copyPacked(to io.Writer, from *entry, size int64) error {
 		if _, err := to.Write(part); err != nil {
 			return err
 		}
-		f.yield()
+		f.hooks.yield()
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ var sideEndings = []string{walEnding, shmEnding, journalName}
 // dropUnchanged deletes the unchanged copies of files for which the release ships other content.
 // It marks the records of the changed ones as kept.
 func (f *FS) dropUnchanged() {
-	defer f.waiting()()
+	defer f.hooks.waiting()()
 	f.uncompared = map[*node]string{}
 	for _, key := range slices.Sorted(maps.Keys(f.records)) {
 		_ = f.updateFromRelease(path.Join(f.disk.Path, key)) // opening the file tries again
@@ -35,7 +35,7 @@ func (f *FS) updateFromRelease(name string) error {
 	if err == nil {
 		return nil
 	}
-	f.disk.Explain("can't update %s from the release: %s", name, err)
+	f.hooks.explain("can't update %s from the release: %s", name, err)
 	if n := f.placeOf(name).node; n != nil {
 		f.uncompared[n] = name
 	}
@@ -50,7 +50,7 @@ func (f *FS) findUpdated(find func() (location, error)) (location, error) {
 		return at, err
 	}
 	delete(f.uncompared, at.node)
-	if err := f.wait(func() error { return f.updateFromRelease(name) }); err != nil {
+	if err := f.hooks.wait(func() error { return f.updateFromRelease(name) }); err != nil {
 		return at, err
 	}
 	return find()
@@ -80,7 +80,7 @@ func (f *FS) compareWithRelease(name string) error {
 		}
 	}
 	if differs && !r.kept {
-		f.disk.Explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
+		f.hooks.explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
 	}
 	defer f.together()()
 	r.kept = differs

@@ -71,7 +71,7 @@ type Stored struct {
 // mount adds the files of the volume. Packed directories are merged with its own. Packed files
 // cover its own, as mounts do in Docker, unless they are writable.
 func (f *FS) mount() {
-	defer f.waiting()()
+	defer f.hooks.waiting()()
 	top := f.prepareMounts()
 	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
 	f.records = map[string]record{}
@@ -119,7 +119,7 @@ func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]strin
 	enter := dir.adopt
 	switch packed := dir.child(s.Name); {
 	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
-		f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
+		f.hooks.explain("the volume has the invalid name %q, which is left out", s.Name)
 		return nil
 	case packed == nil:
 	case packed.ofBuild && (s.Kind != Directory || f.records[f.keyOfCache(packed)].digest != builds[f.keyOfCache(packed)]):
@@ -129,19 +129,19 @@ func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]strin
 		packed.attach()
 		return packed
 	case !f.isWritable(dir) || f.isTmp(packed):
-		f.disk.Explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
+		f.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
 		return nil
 	case f.givesWay(packed):
 		dir.hide(s.Name)
 	default:
-		f.disk.Explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
+		f.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
 		enter = dir.keepHidden
 	}
 	n := known
 	if n == nil {
 		n = f.create(s.Kind)
 		n.found = true
-		n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
+		n.data.size, n.target, f.quota.used = s.Size, s.Target, f.quota.used+targetCost*int64(len(s.Target))
 	}
 	enter(s.Name, n)
 	return n
@@ -161,7 +161,7 @@ func (f *FS) isTmp(n *node) bool { return n.cache || n.parent == f.root && n.nam
 func (f *FS) place(dir *node) *node {
 	for depth := 1; dir.stored == 0 && !f.isTmp(dir) && dir.parent != dir; depth++ {
 		if dir = dir.parent; depth%1024 == 0 {
-			f.yield()
+			f.hooks.yield()
 		}
 	}
 	return dir
@@ -219,10 +219,10 @@ func (f *FS) storeTime(n *node) {
 func (f *FS) mayChange(dir, n *node) error {
 	switch {
 	case n.database != nil:
-		return f.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
+		return f.hooks.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
 			"use SQL, or replace the whole file")
 	case n.pins > 0:
-		return f.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
+		return f.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.lasts(dir):
 		return f.mayChangeShipped(n)
 	case len(n.packed) > 0:
@@ -247,7 +247,7 @@ func (f *FS) mayMove(from, to location) error {
 	}
 	switch {
 	case f.lasts(from.dir) != f.lasts(to.dir):
-		return f.refuse(ErrOtherDevice,
+		return f.hooks.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
 	case to.node != nil && to.node.database == nil:
 		if err := f.mayChange(to.dir, to.node); err != nil {
@@ -260,8 +260,8 @@ func (f *FS) mayMove(from, to location) error {
 	return f.mayChange(from.dir, from.node)
 }
 
-func (f *FS) refuse(err Error, format string, args ...any) error {
-	f.disk.Explain(format, args...)
+func (h *hooks) refuse(err Error, format string, args ...any) error {
+	h.explain(format, args...)
 	return err
 }
 
@@ -282,7 +282,7 @@ func (n *node) hasFile(name string) bool {
 // Sync waits until the volume has stored all changes, if the file is in it.
 func (h *File) Sync(ctx context.Context) (err error) {
 	if h.node.stored != 0 {
-		h.fs.block(func() { err = h.fs.disk.Volume.Sync(ctx) })
+		h.fs.hooks.block(func() { err = h.fs.disk.Volume.Sync(ctx) })
 	}
 	return err
 }
@@ -295,12 +295,12 @@ func (h *File) Load(at, size int64, done func(error)) bool {
 }
 
 func (h *File) readStored(b []byte, at int64) (err error) {
-	h.fs.block(func() { err = h.fs.disk.Volume.Read(h.node.stored, b, at) })
+	h.fs.hooks.block(func() { err = h.fs.disk.Volume.Read(h.node.stored, b, at) })
 	return err
 }
 
 func (h *File) writeStored(b []byte, at int64) (n int, err error) {
-	if h.fs.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
+	if h.fs.hooks.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
 		h.node.data.size = max(h.node.data.size, at+int64(n))
 		h.fs.storeTime(h.node)
 		h.noteHeader(b, at)
@@ -310,7 +310,7 @@ func (h *File) writeStored(b []byte, at int64) (n int, err error) {
 }
 
 func (h *File) resizeStored(size int64) (err error) {
-	if h.fs.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
+	if h.fs.hooks.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
 		h.node.data.size = size
 		h.fs.storeTime(h.node)
 		h.fs.noteCommit(h.node)

@@ -147,9 +147,9 @@ func (f *FS) isShipped(n *node) bool {
 func (f *FS) mayChangeShipped(n *node) error {
 	switch {
 	case f.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.contains(n, cache) }):
-		return f.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
+		return f.hooks.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
 	case !f.isWritable(n.parent):
-		return f.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
+		return f.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
 			"set `writable-files: true` to let the process change it", n.name)
 	}
 	return f.disk.Volume.Room()
@@ -176,7 +176,7 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 		err = volume.Room()
 	}
 	if err == nil {
-		err = f.charge(targetCost * int64(len(n.target)))
+		err = f.quota.charge(targetCost * int64(len(n.target)))
 	}
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 		return err
 	}
 	if n.changed {
-		f.refund(entryCost)
+		f.quota.refund(entryCost)
 	}
 	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
 	n.attach()
@@ -214,7 +214,7 @@ func (f *FS) copyUpDirectory(dir *node) error {
 		return true
 	})
 	for i, a := range added {
-		f.yield()
+		f.hooks.yield()
 		n := dir.child(a.name)
 		if err := f.copyUp(n); err != nil {
 			return err
@@ -245,7 +245,7 @@ func (f *FS) copyUpDatabase(at location) error {
 		return nil
 	}
 	if f.inCacheOfBuild(at.dir) { // the database would outlast the build, and hide the next one's file
-		return f.refuse(ErrReadOnly, "%q is among the pages of a build, so it can't be a database; ship it elsewhere", at.name)
+		return f.hooks.refuse(ErrReadOnly, "%q is among the pages of a build, so it can't be a database; ship it elsewhere", at.name)
 	}
 	for _, ending := range []string{walEnding, shmEnding} {
 		if side := at.dir.child(at.name + ending); side != nil && side.kind == Regular {
