@@ -49,11 +49,11 @@ func (c *content) run(at, most int64) (place uint32, size int64) {
 }
 
 // read fills b, which must not reach beyond the end of the file.
-func (f *FS) read(c *content, b []byte, at int64) error {
+func (s *scratch) read(c *content, b []byte, at int64) error {
 	for len(b) > 0 {
 		place, size := c.run(at, min(int64(len(b)), piece))
 		if place != 0 {
-			if err := f.scratch.read(b[:size], place, at%blockSize); err != nil {
+			if err := s.readBlocks(b[:size], place, at%blockSize); err != nil {
 				return err
 			}
 		} else if c.packed != nil {
@@ -65,39 +65,39 @@ func (f *FS) read(c *content, b []byte, at int64) error {
 		}
 		b, at = b[size:], at+size
 		if len(b) > 0 {
-			f.hooks.yield()
+			s.hooks.yield()
 		}
 	}
 	return nil
 }
 
 // write writes b, and makes the file larger if necessary. It returns how much was written.
-func (f *FS) write(c *content, b []byte, at int64) (written int, err error) {
+func (s *scratch) write(c *content, b []byte, at int64) (written int, err error) {
 	for len(b) > 0 {
 		size := min(int64(len(b)), piece-at%piece)
-		if err := f.writePiece(c, b[:size], at); err != nil {
+		if err := s.writePiece(c, b[:size], at); err != nil {
 			return written, err
 		}
 		c.size = max(c.size, at+size)
 		b, at, written = b[size:], at+size, written+int(size)
 		if len(b) > 0 {
-			f.hooks.yield()
+			s.hooks.yield()
 		}
 	}
 	return written, nil
 }
 
-func (f *FS) writePiece(c *content, b []byte, at int64) error {
-	if err := f.slots(c, at+int64(len(b))); err != nil {
+func (s *scratch) writePiece(c *content, b []byte, at int64) error {
+	if err := s.slots(c, at+int64(len(b))); err != nil {
 		return err
 	}
 	for len(b) > 0 {
 		place, size := c.run(at, int64(len(b)))
 		var err error
 		if place == 0 {
-			size, err = f.writeNew(c, b[:size], at)
+			size, err = s.writeNew(c, b[:size], at)
 		} else {
-			err = f.scratch.write(b[:size], place, at%blockSize)
+			err = s.writeBlocks(b[:size], place, at%blockSize)
 		}
 		if err != nil {
 			return err
@@ -109,16 +109,16 @@ func (f *FS) writePiece(c *content, b []byte, at int64) error {
 
 // writeNew writes a part of a file that has no blocks yet, or its beginning if there are not enough
 // free blocks side by side. Other bytes in these blocks keep their values.
-func (f *FS) writeNew(c *content, b []byte, at int64) (written int64, err error) {
+func (s *scratch) writeNew(c *content, b []byte, at int64) (written int64, err error) {
 	first, last := at/blockSize, (at+int64(len(b))-1)/blockSize
-	place, count, err := f.allocate(last - first + 1)
+	place, count, err := s.allocate(last - first + 1)
 	if err != nil {
 		return 0, err
 	}
 	before := at % blockSize
 	written = min(int64(len(b)), count*blockSize-before)
 	if before == 0 && written == count*blockSize {
-		err = f.scratch.write(b[:written], place, 0)
+		err = s.writeBlocks(b[:written], place, 0)
 	} else {
 		whole := buffers.Get().(*[piece]byte) //nolint:forcetypeassert // it holds nothing else
 		defer buffers.Put(whole)
@@ -129,11 +129,11 @@ func (f *FS) writeNew(c *content, b []byte, at int64) (written int64, err error)
 		}
 		copy(blocks[before:], b[:written])
 		if err == nil {
-			err = f.scratch.write(blocks, place, 0)
+			err = s.writeBlocks(blocks, place, 0)
 		}
 	}
 	if err != nil {
-		f.free(place, count)
+		s.release(place, count)
 		return 0, err
 	}
 	for n := range count {
@@ -145,12 +145,12 @@ func (f *FS) writeNew(c *content, b []byte, at int64) (written int64, err error)
 var buffers = sync.Pool{New: func() any { return new([piece]byte) }}
 
 // slots makes room for the places of a file's blocks.
-func (f *FS) slots(c *content, size int64) error {
+func (s *scratch) slots(c *content, size int64) error {
 	need := int((size + blockSize - 1) / blockSize)
 	if need <= len(c.blocks) {
 		return nil
 	}
-	if err := f.quota.charge(int64(need-len(c.blocks)) * slotCost); err != nil {
+	if err := s.quota.charge(int64(need-len(c.blocks)) * slotCost); err != nil {
 		return err
 	}
 	had := len(c.blocks)
@@ -160,18 +160,18 @@ func (f *FS) slots(c *content, size int64) error {
 }
 
 // resize changes the size of a file. New bytes are zeros.
-func (f *FS) resize(n *node, size int64) error {
-	switch c := &n.data; {
+func (s *scratch) resize(c *content, size int64) error {
+	switch {
 	case size < c.size:
 		if rest := size % blockSize; rest > 0 && c.block(size/blockSize) != 0 {
 			var zeros [blockSize]byte
-			if err := f.scratch.write(zeros[rest:], c.block(size/blockSize), rest); err != nil {
+			if err := s.writeBlocks(zeros[rest:], c.block(size/blockSize), rest); err != nil {
 				return err
 			}
 		}
-		f.truncate(n, size)
+		s.truncate(c, size)
 	case size > c.size:
-		if err := f.slots(c, size); err != nil {
+		if err := s.slots(c, size); err != nil {
 			return err
 		}
 		c.size = size
@@ -180,8 +180,7 @@ func (f *FS) resize(n *node, size int64) error {
 }
 
 // truncate frees the blocks beyond a size.
-func (f *FS) truncate(n *node, size int64) {
-	c := &n.data
+func (s *scratch) truncate(c *content, size int64) {
 	c.size, c.intact = size, min(c.intact, size)
 	keep := int((size + blockSize - 1) / blockSize)
 	if keep >= len(c.blocks) {
@@ -190,39 +189,43 @@ func (f *FS) truncate(n *node, size int64) {
 	for n := len(c.blocks) - 1; n >= keep; n-- { // in this order, the next file gets them side by side
 		if place := c.blocks[n]; place != 0 {
 			c.blocks[n] = 0
-			f.free(place, 1)
+			s.release(place, 1)
 		}
 		if n%1024 == 0 {
-			f.hooks.yield()
+			s.hooks.yield()
 		}
 	}
-	f.quota.refund(int64(len(c.blocks)-keep) * slotCost)
+	s.quota.refund(int64(len(c.blocks)-keep) * slotCost)
 	if c.blocks = c.blocks[:keep]; keep == 0 {
 		c.blocks = nil
 	}
 }
 
 // allocate returns up to count free blocks that follow each other.
-func (f *FS) allocate(count int64) (place uint32, got int64, err error) {
-	if err := f.quota.charge(blockSize); err != nil {
+func (s *scratch) allocate(count int64) (place uint32, got int64, err error) {
+	if err := s.quota.charge(blockSize); err != nil {
 		return 0, 0, err
 	}
-	if place, err = f.scratch.allocate(); err != nil {
-		f.quota.refund(blockSize)
+	if place, err = s.take(); err != nil {
+		s.quota.refund(blockSize)
 		return 0, 0, err
 	}
-	for got = 1; got < count && f.quota.charge(blockSize) == nil; got++ {
-		if !f.scratch.extend(place + uint32(got)) {
-			f.quota.refund(blockSize)
+	for got = 1; got < count && s.quota.charge(blockSize) == nil; got++ {
+		if !s.extend(place + uint32(got)) {
+			s.quota.refund(blockSize)
 			break
 		}
 	}
 	return place, got, nil
 }
 
-func (f *FS) free(place uint32, count int64) {
+// release makes blocks available again. If none is in use, it returns the space to the host.
+func (s *scratch) release(place uint32, count int64) {
 	for n := count - 1; n >= 0; n-- {
-		f.scratch.release(place + uint32(n))
+		s.free = append(s.free, place+uint32(n))
 	}
-	f.quota.refund(count * blockSize)
+	if len(s.free) == int(s.last) && s.file != nil && s.file.Truncate(0) == nil {
+		s.last, s.free = 0, nil
+	}
+	s.quota.refund(count * blockSize)
 }

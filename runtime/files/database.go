@@ -158,7 +158,7 @@ func (f *FS) show(at location, name string) error {
 		f.disk.Volume.Unlink(at.dir.stored, at.name)
 		f.disk.Volume.Release(n.stored)
 	}
-	f.truncate(n, 0)
+	f.scratch.truncate(&n.data, 0)
 	n.stored, n.database, f.databases[n] = 0, d, true
 	return nil
 }
@@ -271,9 +271,9 @@ func (f *FS) copyDatabase(n *node) error {
 	if d == nil || d.path == "" {
 		return f.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
 	}
-	f.truncate(n, 0)
+	f.scratch.truncate(&n.data, 0)
 	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, appender{f, &n.data}) }); err != nil {
-		f.truncate(n, 0)
+		f.scratch.truncate(&n.data, 0)
 		f.hooks.explain("can't copy the database %s: %s", d.path, err)
 		return err
 	}
@@ -287,7 +287,7 @@ type appender struct {
 	to *content
 }
 
-func (a appender) Write(b []byte) (int, error) { return a.fs.write(a.to, b, a.to.size) }
+func (a appender) Write(b []byte) (int, error) { return a.fs.scratch.write(a.to, b, a.to.size) }
 
 // closed is called after a descriptor of a node was closed.
 func (f *FS) closed(n *node) {

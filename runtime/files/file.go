@@ -90,7 +90,7 @@ func (h *File) Read(b []byte, at int64) (_ int, err error) {
 	default:
 		b = b[:min(int64(len(b)), c.size-at)]
 		if h.node.stored == 0 {
-			err = h.fs.read(c, b, at)
+			err = h.fs.scratch.read(c, b, at)
 		} else {
 			err = h.readStored(b, at)
 		}
@@ -123,7 +123,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	if h.node.stored != 0 {
 		return h.writeStored(b, at)
 	}
-	return h.fs.write(&h.node.data, b, at)
+	return h.fs.scratch.write(&h.node.data, b, at)
 }
 
 // Append is like Write, for a file that was opened for appending. at is the end of the file. A few
@@ -159,7 +159,7 @@ func (h *File) SetSize(size int64) error {
 	if h.node.stored != 0 {
 		return h.resizeStored(size)
 	}
-	return h.fs.resize(h.node, size)
+	return h.fs.scratch.resize(&h.node.data, size)
 }
 
 // change prepares a change of a regular file's content, which keeps at most its first bytes.

@@ -83,10 +83,11 @@ type FS struct {
 func New(cfg Config) *FS {
 	f := &FS{
 		hooks: hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain},
-		quota: quota{limit: min(cfg.Limit, MaxLimit)}, scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull},
-		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk,
+		quota: quota{limit: min(cfg.Limit, MaxLimit)},
+		root:  &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk,
 		loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit,
 	}
+	f.scratch = scratch{hooks: &f.hooks, quota: &f.quota, dir: cfg.Dir, full: cfg.DiskFull}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
 	}

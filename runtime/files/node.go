@@ -293,7 +293,7 @@ func (f *FS) release(n *node) {
 	if n.links > 0 || n.open > 0 {
 		return
 	}
-	if f.truncate(n, 0); n.stored != 0 {
+	if f.scratch.truncate(&n.data, 0); n.stored != 0 {
 		f.disk.Volume.Release(n.stored)
 	}
 	switch {

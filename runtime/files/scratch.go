@@ -11,6 +11,9 @@ import (
 // scratch is the temporary file with the blocks that a guest has written. The first write creates
 // it. Blocks are numbered from 1.
 type scratch struct {
+	hooks *hooks
+	quota *quota
+
 	dir  string
 	file *os.File
 	last uint32   // number of blocks in the file
@@ -21,8 +24,8 @@ type scratch struct {
 // growth is the number of blocks after which the host's disk is checked again.
 const growth = 1 << 20 / blockSize
 
-// allocate returns a block with any content.
-func (s *scratch) allocate() (uint32, error) {
+// take returns a block with any content.
+func (s *scratch) take() (uint32, error) {
 	if n := len(s.free); n > 0 {
 		block := s.free[n-1]
 		s.free = s.free[:n-1]
@@ -48,22 +51,14 @@ func (s *scratch) extend(block uint32) bool {
 	return true
 }
 
-// release makes a block available again. If none is in use, it returns the space to the host.
-func (s *scratch) release(block uint32) {
-	s.free = append(s.free, block)
-	if len(s.free) == int(s.last) && s.file != nil && s.file.Truncate(0) == nil {
-		s.last, s.free = 0, nil
-	}
-}
-
-func (s *scratch) read(b []byte, block uint32, at int64) error {
+func (s *scratch) readBlocks(b []byte, block uint32, at int64) error {
 	if _, err := s.file.ReadAt(b, offset(block, at)); err != nil {
 		return ErrIO
 	}
 	return nil
 }
 
-func (s *scratch) write(b []byte, block uint32, at int64) error {
+func (s *scratch) writeBlocks(b []byte, block uint32, at int64) error {
 	if s.file == nil {
 		file, err := os.CreateTemp(s.dir, "scratch-*")
 		if err != nil {
