@@ -29,7 +29,7 @@ const buildPrefix = "build:"
 // must precede all lookups.
 func (f *FS) addCaches() (paths []string) {
 	empty := Image{root: &entry{kind: Directory}}
-	for _, layer := range f.root.packed {
+	for _, layer := range f.tree.root.packed {
 		for build := range layer.builds("/", deepestBuild) {
 			if len(paths) >= mostCaches {
 				break
@@ -38,7 +38,7 @@ func (f *FS) addCaches() (paths []string) {
 		}
 	}
 	for _, where := range paths {
-		f.root.packed = append(f.root.packed, empty.at(where))
+		f.tree.root.packed = append(f.tree.root.packed, empty.at(where))
 	}
 	return paths
 }
@@ -46,11 +46,11 @@ func (f *FS) addCaches() (paths []string) {
 // markCache ties a directory of the volume to its build, and makes any other one temporary, like
 // /tmp. A packed file may cover it.
 func (f *FS) markCache(dir string) {
-	n := f.root.below(dir)
+	n := f.tree.root.below(dir)
 	if n == nil || n.kind != Directory || slices.Contains(f.caches, n) {
 		return
 	}
-	n.ofBuild = n.name != imageCache && f.place(n.parent).stored != 0
+	n.ofBuild = n.name != imageCache && f.tree.place(n.parent).stored != 0
 	n.cache, n.changed = !n.ofBuild, true
 	n.attach()
 	f.caches = append(f.caches, n)
@@ -60,7 +60,7 @@ func (f *FS) markCache(dir string) {
 func (f *FS) isEmptyCache(dir *node) bool {
 	empty := dir.cache || dir.ofBuild
 	if empty {
-		f.list(dir, 0, func(e Entry) bool {
+		f.tree.list(dir, 0, func(e Entry) bool {
 			empty = f.isEmptyCache(dir.child(e.Name))
 			return empty
 		})
@@ -73,7 +73,7 @@ func (f *FS) isWritable(dir *node) bool { return f.disk.Writable || f.inCacheOfB
 
 // inCacheOfBuild reports whether the volume keeps the files of a directory for one build.
 func (f *FS) inCacheOfBuild(dir *node) bool {
-	return slices.ContainsFunc(f.caches, func(c *node) bool { return c.ofBuild && f.contains(c, dir) })
+	return slices.ContainsFunc(f.caches, func(c *node) bool { return c.ofBuild && f.tree.contains(c, dir) })
 }
 
 // buildDigests returns the digests for the records of the builds' directories, by their keys.
@@ -92,7 +92,7 @@ func (f *FS) buildDigests() map[string]string {
 }
 
 func (f *FS) keyOfCache(dir *node) string {
-	name, _ := f.pathOf(dir.parent, dir.name) // the path of a cache is short
+	name, _ := f.tree.pathOf(dir.parent, dir.name) // the path of a cache is short
 	return f.keyOf(name)
 }
 
@@ -122,7 +122,7 @@ func (f *FS) sumTree(sum hash.Hash, e *entry) error {
 	if e.kind != Regular {
 		return nil
 	}
-	return f.copyPacked(sum, e, e.size)
+	return f.tree.copyPacked(sum, e, e.size)
 }
 
 // dropOtherBuilds deletes what other builds have cached, and gives the directories to the mounted

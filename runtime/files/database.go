@@ -69,7 +69,7 @@ type database struct {
 
 // showDatabases adds the files of the databases, and the directories above them.
 func (f *FS) showDatabases() {
-	root := &File{fs: f, node: f.root}
+	root := &File{fs: f, node: f.tree.root}
 	f.databases = map[*node]bool{}
 	for _, name := range f.disk.Databases.Paths() {
 		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
@@ -92,7 +92,7 @@ func (f *FS) showDatabases() {
 }
 
 func (f *FS) findDatabase(name string) (location, error) {
-	at, err := f.find(f.root, path.Clean("/" + name)[1:], true)
+	at, err := f.tree.find(f.tree.root, path.Clean("/" + name)[1:], true)
 	if err == nil && at.node != nil && at.node.kind != Regular {
 		err = ErrIsDirectory
 	}
@@ -122,7 +122,7 @@ func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 		}
 	default: // programs may create the file before SQLite does
 		if name = path.Clean("/" + name); f.disk.Databases.Name(name) == "" { // commands don't resolve links
-			if name, err = f.pathOf(at.dir, at.name); err != nil {
+			if name, err = f.tree.pathOf(at.dir, at.name); err != nil {
 				return "", err
 			}
 		}
@@ -146,7 +146,7 @@ func (f *FS) show(at location, name string) error {
 	}
 	switch {
 	case n == nil:
-		n = f.create(Regular)
+		n = f.tree.create(Regular)
 		n.database = d
 		if err := f.add(at.dir, at.name, n); err != nil {
 			return err
@@ -164,8 +164,8 @@ func (f *FS) show(at location, name string) error {
 }
 
 // pathOf returns the absolute path of a name in a directory, without symbolic links.
-func (f *FS) pathOf(dir *node, name string) (string, error) {
-	for ; dir != f.root && len(name) < maxPath; dir = dir.parent {
+func (t *tree) pathOf(dir *node, name string) (string, error) {
+	for ; dir != t.root && len(name) < maxPath; dir = dir.parent {
 		own := dir.name
 		if own == "" {
 			at := slices.IndexFunc(dir.parent.dir.added, func(a addition) bool { return a.node == dir })
@@ -373,7 +373,7 @@ func (f *FS) rename(from, to location, relink func() error) error {
 	}
 	for _, name := range slices.Clone(f.vacated) {
 		if at, missing := f.findDatabase(name); err == nil && missing == nil && at.node != nil &&
-			(at.node == from.node || f.contains(from.node, at.dir)) {
+			(at.node == from.node || f.tree.contains(from.node, at.dir)) {
 			f.replace(name)
 		}
 	}
@@ -387,23 +387,23 @@ func (f *FS) pathsAfter(from, to location) (map[*node]string, error) {
 		moved = append(moved, from.node)
 	} else if from.node.kind == Directory {
 		moved = slices.DeleteFunc(slices.Collect(maps.Keys(f.databases)),
-			func(n *node) bool { return !f.contains(from.node, n.database.dir) })
+			func(n *node) bool { return !f.tree.contains(from.node, n.database.dir) })
 	}
 	if len(moved) == 0 {
 		return nil, nil
 	}
-	before, err := f.pathOf(from.dir, from.name)
+	before, err := f.tree.pathOf(from.dir, from.name)
 	if err != nil {
 		return nil, err
 	}
 	paths := map[*node]string{}
 	for _, n := range moved {
 		f.hooks.yield()
-		old, err := f.pathOf(n.database.dir, n.database.name)
+		old, err := f.tree.pathOf(n.database.dir, n.database.name)
 		if err != nil {
 			return nil, err
 		}
-		if paths[n], err = f.pathOf(to.dir, to.name+old[len(before):]); err != nil {
+		if paths[n], err = f.tree.pathOf(to.dir, to.name+old[len(before):]); err != nil {
 			return nil, err
 		}
 	}

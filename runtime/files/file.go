@@ -177,7 +177,7 @@ func (h *File) change(keeps int64) error {
 	if !n.changed && n.links > 0 {
 		f.noteLoss(n.parent, n.name)
 	}
-	if err := f.change(n); err != nil {
+	if err := f.tree.change(n); err != nil {
 		return err
 	}
 	n.touch()
@@ -192,7 +192,7 @@ func (h *File) SetTimes(accessed, modified int64) error {
 }
 
 func (f *FS) setTimes(n *node, accessed, modified int64) error {
-	if err := f.change(n); err != nil {
+	if err := f.tree.change(n); err != nil {
 		return err
 	}
 	if accessed != Unchanged {

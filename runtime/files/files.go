@@ -4,7 +4,6 @@ import (
 	"math"
 	"path"
 	"strings"
-	"time"
 )
 
 const (
@@ -56,13 +55,11 @@ type Mount struct {
 // FS is the file system of one guest. Its methods and those of its files are not safe for
 // concurrent use, since a guest makes one call at a time.
 type FS struct {
-	linuxPaths bool // see [FS.UseLinuxPaths]
-	deployed   int64
+	deployed int64
 
-	root    *node
+	tree    tree
 	quota   quota
-	open    int    // files
-	created uint64 // inodes
+	open    int // files
 	scratch scratch
 	hooks   hooks
 	disk    Disk
@@ -81,31 +78,20 @@ type FS struct {
 
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
-	f := &FS{
-		hooks: hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain},
-		quota: quota{limit: min(cfg.Limit, MaxLimit)},
-		root:  &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk,
-		loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit,
-	}
+	root, builds := newRoot(cfg.Mounts)
+	f := &FS{disk: cfg.Disk, builds: builds, loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit}
+	f.hooks = hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain}
+	f.quota = quota{limit: min(cfg.Limit, MaxLimit)}
+	f.tree = tree{hooks: &f.hooks, quota: &f.quota, root: root}
 	f.scratch = scratch{hooks: &f.hooks, quota: &f.quota, dir: cfg.Dir, full: cfg.DiskFull}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
 	}
-	f.root.parent = f.root
-	for _, m := range cfg.Mounts {
-		f.deployed = max(f.deployed, m.Deployed)
-		f.root.packed = append([]*entry{m.Image.at(m.Path)}, f.root.packed...)
-		if m.Build {
-			f.builds = append(f.builds, f.root.packed[0])
-		}
-	}
-	if f.root.packedEntry("tmp") == nil {
-		f.root.packed = append(f.root.packed, &entry{kind: Directory, children: []*entry{{name: "tmp", kind: Directory}}})
-	}
-	now := time.Now().UnixNano()
-	f.root.times = allAt(now)
 	if f.hooks.block == nil {
 		f.hooks.block = func(do func()) { do() }
+	}
+	for _, m := range cfg.Mounts {
+		f.deployed = max(f.deployed, m.Deployed)
 	}
 	if f.disk.Volume != nil {
 		f.mount()
@@ -129,14 +115,14 @@ func (f *FS) Used() int64 { return f.quota.used }
 func (f *FS) Deployed() int64 { return f.deployed }
 
 // Root opens the directory /.
-func (f *FS) Root() *File { return f.hold(f.root) }
+func (f *FS) Root() *File { return f.hold(f.tree.root) }
 
 // quota counts the bytes that a guest has used.
 type quota struct{ limit, used int64 }
 
 // charge adds to what the guest has used, or returns an error if that exceeds its limit.
 func (q *quota) charge(bytes int64) error {
-	if bytes > q.limit-q.used {
+	if bytes > q.left() {
 		return ErrNoSpace
 	}
 	q.used += bytes
@@ -144,6 +130,8 @@ func (q *quota) charge(bytes int64) error {
 }
 
 func (q *quota) refund(bytes int64) { q.used -= bytes }
+
+func (q *quota) left() int64 { return q.limit - q.used }
 
 // Kind is the type of a file.
 type Kind uint8

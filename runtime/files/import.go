@@ -56,7 +56,7 @@ func pageSizeIn(head []byte) int64 { return int64(head[pageSizeAt])<<8 | int64(h
 
 // importFile turns a plain file into a database, with the transactions in its write-ahead log.
 func (f *FS) importFile(at location) error {
-	name, err := f.pathOf(at.dir, at.name)
+	name, err := f.tree.pathOf(at.dir, at.name)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ func (h *File) List(from uint64, emit func(Entry) bool) error {
 	if h.node.kind != Directory {
 		return ErrNotDirectory
 	}
-	h.fs.list(h.node, from, emit)
+	h.fs.tree.list(h.node, from, emit)
 	return nil
 }
 
@@ -36,7 +36,7 @@ func (l *Listing) List(from uint64, emit func(Entry) bool) error {
 // list calls emit for the entries of a directory, from a position on, until it returns false. Files
 // that are added or removed meanwhile don't change the positions of others. A name that the images
 // have keeps its position there, whichever file has it.
-func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
+func (t *tree) list(dir *node, from uint64, emit func(Entry) bool) {
 	position := uint64(0)
 	for layer, top := range dir.packed {
 		if from >= position+uint64(len(top.children)) {
@@ -45,7 +45,7 @@ func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
 		}
 		for n, e := range top.children[max(from, position)-position:] {
 			if n%1024 == 1023 {
-				f.hooks.yield()
+				t.hooks.yield()
 			}
 			listed := Entry{Name: e.name, Kind: e.kind, Inode: packedInode(dir.inode, e.name), Next: max(from, position) + uint64(n) + 1}
 			if dir.dir.hides(e.name) {
@@ -65,7 +65,7 @@ func (f *FS) list(dir *node, from uint64, emit func(Entry) bool) {
 	at, _ := slices.BinarySearchFunc(dir.dir.added, after+1, addition.compare)
 	for n, a := range dir.dir.added[at:] {
 		if n%1024 == 1023 {
-			f.hooks.yield()
+			t.hooks.yield()
 		}
 		if a.node == nil || dir.dir.hides(a.name) {
 			continue

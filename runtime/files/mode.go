@@ -16,7 +16,7 @@ func (m Mode) Bits() uint32 { return uint32(m & 0o7777) }
 func (h *File) SetMode(path string, mode Mode) error {
 	at, err := h.orItself(path)
 	if err == nil {
-		err = h.fs.change(at.node)
+		err = h.fs.tree.change(at.node)
 	}
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (h *File) orItself(path string) (location, error) {
 	if path == "" {
 		return location{node: h.node}, nil
 	}
-	return h.fs.existing(h.node, path, true)
+	return h.fs.tree.existing(h.node, path, true)
 }
 
 // Space describes how much a volume or the scratch space can hold.
@@ -52,6 +52,6 @@ func (h *File) Space(path string) (Space, error) {
 	if at.node.stored != 0 || at.dir != nil && f.lasts(at.dir) {
 		return f.disk.Volume.Space(), nil
 	}
-	free := max(0, f.quota.limit-f.quota.used)
+	free := max(0, f.quota.left())
 	return Space{f.quota.limit, free, f.quota.limit / entryCost, free / entryCost}, nil
 }

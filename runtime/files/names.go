@@ -19,7 +19,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 	} else {
 		follow = follow || slash
 	}
-	at, err := f.findUpdated(func() (location, error) { return f.find(h.node, path, follow) })
+	at, err := f.findUpdated(func() (location, error) { return f.tree.find(h.node, path, follow) })
 	switch n := at.node; {
 	case err != nil:
 		return nil, err
@@ -33,7 +33,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 		if err := f.copyUpBeforeLog(at); err != nil {
 			return nil, err
 		}
-		n = f.create(Regular)
+		n = f.tree.create(Regular)
 		if err := f.addNew(at, n); err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
 
 // Lookup describes the file at a path. Without follow, this may be a symbolic link.
 func (h *File) Lookup(path string, follow bool) (Info, error) {
-	at, err := h.fs.existing(h.node, path, follow || isDirectoryPath(path))
+	at, err := h.fs.tree.existing(h.node, path, follow || isDirectoryPath(path))
 	if err != nil {
 		return Info{}, err
 	}
@@ -89,7 +89,7 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 // Has reports whether a path leads to a file or a directory. A database without content doesn't
 // count, because a deleted one keeps its path.
 func (h *File) Has(path string) (bool, error) {
-	at, err := h.fs.existing(h.node, path, true)
+	at, err := h.fs.tree.existing(h.node, path, true)
 	if errors.Is(err, ErrNotExist) || errors.Is(err, ErrNotDirectory) {
 		return false, nil
 	}
@@ -101,13 +101,13 @@ func (h *File) Has(path string) (bool, error) {
 
 // IsStored reports whether the file at a path is in the volume, unlike a shipped one.
 func (h *File) IsStored(path string) bool {
-	at, err := h.fs.existing(h.node, path, true)
+	at, err := h.fs.tree.existing(h.node, path, true)
 	return err == nil && at.node.stored != 0
 }
 
 // SetTimesAt is like SetTimes for the file at a path.
 func (h *File) SetTimesAt(path string, follow bool, accessed, modified int64) error {
-	at, err := h.fs.existing(h.node, path, follow || isDirectoryPath(path))
+	at, err := h.fs.tree.existing(h.node, path, follow || isDirectoryPath(path))
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (h *File) SetTimesAt(path string, follow bool, accessed, modified int64) er
 
 // Mkdir creates a directory.
 func (h *File) Mkdir(path string) error {
-	at, err := h.fs.find(h.node, path, false)
+	at, err := h.fs.tree.find(h.node, path, false)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (h *File) Mkdir(path string) error {
 	case at.node != nil:
 		return ErrExist
 	}
-	return h.fs.addNew(at, h.fs.create(Directory))
+	return h.fs.addNew(at, h.fs.tree.create(Directory))
 }
 
 // MkdirAll creates a directory and those above it, unless they exist.
@@ -149,10 +149,10 @@ func (h *File) Symlink(target, path string) error {
 	if err := checkTarget(target); err != nil {
 		return err
 	}
-	if strings.HasPrefix(target, "/") && !h.fs.linuxPaths {
+	if strings.HasPrefix(target, "/") && !h.fs.tree.linuxPaths {
 		return ErrNotPermitted
 	}
-	at, err := h.fs.find(h.node, path, false)
+	at, err := h.fs.tree.find(h.node, path, false)
 	switch {
 	case err != nil:
 		return err
@@ -164,7 +164,7 @@ func (h *File) Symlink(target, path string) error {
 	if err := h.fs.quota.charge(targetCost * int64(len(target))); err != nil {
 		return err
 	}
-	link := h.fs.create(Link)
+	link := h.fs.tree.create(Link)
 	link.target = target
 	if err := h.fs.addNew(at, link); err != nil {
 		h.fs.quota.refund(targetCost * int64(len(target)))
@@ -175,7 +175,7 @@ func (h *File) Symlink(target, path string) error {
 
 // ReadLink returns where a symbolic link leads to.
 func (h *File) ReadLink(path string) (string, error) {
-	at, err := h.fs.existing(h.node, path, isDirectoryPath(path))
+	at, err := h.fs.tree.existing(h.node, path, isDirectoryPath(path))
 	if err != nil {
 		return "", err
 	}
@@ -187,7 +187,7 @@ func (h *File) ReadLink(path string) (string, error) {
 
 // Remove removes a file or symbolic link. Its content remains until it is closed.
 func (h *File) Remove(path string) error {
-	at, err := h.fs.existing(h.node, path, false)
+	at, err := h.fs.tree.existing(h.node, path, false)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (h *File) Remove(path string) error {
 
 // RemoveDirectory removes an empty directory.
 func (h *File) RemoveDirectory(path string) error {
-	at, err := h.fs.existing(h.node, path, false)
+	at, err := h.fs.tree.existing(h.node, path, false)
 	switch {
 	case err != nil:
 		return err
@@ -215,7 +215,7 @@ func (h *File) RemoveDirectory(path string) error {
 		return ErrInvalid
 	case h.fs.isEmptyCache(at.node): // it stays, or its successor would outlast the build
 		return nil
-	case !h.fs.isEmpty(at.node):
+	case !h.fs.tree.isEmpty(at.node):
 		return ErrNotEmpty
 	}
 	if err := h.fs.mayChange(at.dir, at.node); err != nil {
@@ -226,12 +226,12 @@ func (h *File) RemoveDirectory(path string) error {
 
 // Link gives a file another name in the directory to.
 func (h *File) Link(path string, to *File, as string) error {
-	from, err := h.fs.existing(h.node, path, isDirectoryPath(path))
+	from, err := h.fs.tree.existing(h.node, path, isDirectoryPath(path))
 	if err != nil {
 		return err
 	}
 	defer from.keep()()
-	at, err := h.fs.find(to.node, as, false)
+	at, err := h.fs.tree.find(to.node, as, false)
 	switch {
 	case err != nil:
 		return err
@@ -250,7 +250,7 @@ func (h *File) Link(path string, to *File, as string) error {
 	if err := h.fs.copyUp(from.node); err != nil {
 		return err
 	}
-	if err := h.fs.change(from.node); err != nil {
+	if err := h.fs.tree.change(from.node); err != nil {
 		return err
 	}
 	return h.fs.addNew(at, from.node)
@@ -259,12 +259,12 @@ func (h *File) Link(path string, to *File, as string) error {
 // Rename moves a file to the path as in the directory to. It replaces a file or an empty directory
 // there.
 func (h *File) Rename(path string, to *File, as string) error {
-	from, err := h.fs.find(h.node, path, false)
+	from, err := h.fs.tree.find(h.node, path, false)
 	if err != nil {
 		return err
 	}
 	defer from.keep()()
-	at, err := h.fs.find(to.node, as, false)
+	at, err := h.fs.tree.find(to.node, as, false)
 	if err != nil {
 		return err
 	}
@@ -278,9 +278,9 @@ func (h *File) Rename(path string, to *File, as string) error {
 	switch {
 	case (from.slash || at.slash) && !isDirectory:
 		return ErrNotDirectory
-	case isDirectory && from.node != at.node && h.fs.contains(from.node, at.dir):
+	case isDirectory && from.node != at.node && h.fs.tree.contains(from.node, at.dir):
 		return ErrInvalid
-	case at.node != nil && at.node != from.node && h.fs.contains(at.node, from.dir):
+	case at.node != nil && at.node != from.node && h.fs.tree.contains(at.node, from.dir):
 		return ErrNotEmpty
 	case at.node == from.node:
 		return nil
@@ -294,7 +294,7 @@ func (h *File) Rename(path string, to *File, as string) error {
 			return ErrIsDirectory
 		case !replacesDirectory && isDirectory:
 			return ErrNotDirectory
-		case replacesDirectory && !h.fs.isEmpty(at.node):
+		case replacesDirectory && !h.fs.tree.isEmpty(at.node):
 			return ErrNotEmpty
 		}
 	}
@@ -312,7 +312,7 @@ func (h *File) move(from, at location) error {
 		h.fs.keepLock(from.node)
 	}
 	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
-	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && h.fs.quota.used+renameCost > h.fs.quota.limit {
+	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > h.fs.quota.left() {
 		return ErrNoSpace // it must not fail halfway
 	}
 	replaced := at.dir.dir.names[at.name].addition
@@ -321,7 +321,7 @@ func (h *File) move(from, at location) error {
 			return err
 		}
 	}
-	if err := h.fs.change(from.node); err != nil {
+	if err := h.fs.tree.change(from.node); err != nil {
 		return err
 	}
 	if err := h.fs.add(at.dir, at.name, from.node); err != nil {
@@ -344,13 +344,13 @@ func (l location) keep() (release func()) {
 }
 
 // contains reports whether a directory is inside of another one, or is that one.
-func (f *FS) contains(outer, inner *node) bool {
+func (t *tree) contains(outer, inner *node) bool {
 	for depth := 1; inner != outer; depth++ {
 		if inner.parent == inner {
 			return false
 		}
 		if inner = inner.parent; depth%1024 == 0 {
-			f.hooks.yield()
+			t.hooks.yield()
 		}
 	}
 	return true

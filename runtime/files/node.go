@@ -160,10 +160,37 @@ func (d *directory) hides(name string) bool {
 	return removed
 }
 
+// tree holds the names and nodes of one guest in memory, on top of the packed directories. It never
+// calls the volume or the databases.
+type tree struct {
+	hooks *hooks
+	quota *quota
+
+	root       *node
+	created    uint64 // inodes
+	linuxPaths bool   // see [FS.UseLinuxPaths]
+}
+
+// newRoot returns a directory that has the mounts and /tmp, and the layers of it that are builds.
+func newRoot(mounts []Mount) (root *node, builds []*entry) {
+	root = &node{kind: Directory, inode: 1, links: 1, changed: true, times: allAt(time.Now().UnixNano())}
+	root.parent = root
+	for _, m := range mounts {
+		root.packed = append([]*entry{m.Image.at(m.Path)}, root.packed...)
+		if m.Build {
+			builds = append(builds, root.packed[0])
+		}
+	}
+	if root.packedEntry("tmp") == nil {
+		root.packed = append(root.packed, &entry{kind: Directory, children: []*entry{{name: "tmp", kind: Directory}}})
+	}
+	return root, builds
+}
+
 // change marks a node as changed by the guest.
-func (f *FS) change(n *node) error {
+func (t *tree) change(n *node) error {
 	if !n.changed {
-		if err := f.quota.charge(entryCost); err != nil {
+		if err := t.quota.charge(entryCost); err != nil {
 			return err
 		}
 		n.changed = true
@@ -179,10 +206,10 @@ func (n *node) touch() {
 }
 
 // create returns a new node that is in no directory yet.
-func (f *FS) create(kind Kind) *node {
-	f.created++
+func (t *tree) create(kind Kind) *node {
+	t.created++
 	now := time.Now().UnixNano()
-	return &node{kind: kind, inode: 1 + f.created, times: allAt(now), changed: true}
+	return &node{kind: kind, inode: 1 + t.created, times: allAt(now), changed: true}
 }
 
 // add adds a name to a directory. The directory must not have it.
@@ -190,7 +217,7 @@ func (f *FS) add(dir *node, as string, n *node) error {
 	if dir.links == 0 {
 		return ErrNotExist // it was removed while open
 	}
-	if err := f.change(dir); err != nil {
+	if err := f.tree.change(dir); err != nil {
 		return err
 	}
 	if n.database == nil && f.lasts(dir) {
@@ -248,13 +275,8 @@ func (d *directory) renumberLast(number uint64) {
 
 // remove removes a name from a directory.
 func (f *FS) remove(dir *node, as string, n *node) error {
-	if err := f.change(dir); err != nil {
+	if err := f.tree.prepareRemove(dir, as); err != nil {
 		return err
-	}
-	d := &dir.dir
-	known := d.names[as]
-	if known.addition == 0 && entryCost > f.quota.limit-f.quota.used { // hiding a packed file takes memory
-		return ErrNoSpace
 	}
 	if err := f.retire(dir, as, n); err != nil {
 		return err
@@ -263,7 +285,30 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 		f.disk.Volume.Unlink(dir.stored, as)
 		f.noteCommit(n)
 	}
-	if known.addition > 0 {
+	f.tree.remove(dir, as, n)
+	if n.lock == "" { // each query would change the volume
+		dir.touch()
+		f.storeTime(dir)
+	}
+	f.release(n)
+	return nil
+}
+
+// prepareRemove returns an error unless the quota allows the removal of a name.
+func (t *tree) prepareRemove(dir *node, as string) error {
+	if err := t.change(dir); err != nil {
+		return err
+	}
+	if dir.dir.names[as].addition == 0 && entryCost > t.quota.left() { // hiding a packed file takes memory
+		return ErrNoSpace
+	}
+	return nil
+}
+
+// remove removes a name from memory. [tree.prepareRemove] must have succeeded.
+func (t *tree) remove(dir *node, as string, n *node) {
+	d := &dir.dir
+	if known := d.names[as]; known.addition > 0 {
 		at, _ := slices.BinarySearchFunc(d.added, known.addition, addition.compare)
 		d.added[at].node, d.added[at].name = nil, ""
 		if d.dropped++; d.dropped > 16 && d.dropped > len(d.added)/2 {
@@ -271,21 +316,16 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 			d.dropped = 0
 		}
 		if n.stored == 0 {
-			f.quota.refund(entryCost)
+			t.quota.refund(entryCost)
 		}
 	} else {
 		dir.hide(as)
-		n.name, f.quota.used = "", f.quota.used+entryCost
+		n.name = ""
+		t.quota.used += entryCost
 	}
 	delete(d.names, as)
 	n.links--
 	n.times.changed = time.Now().UnixNano()
-	if n.lock == "" { // each query would change the volume
-		dir.touch()
-		f.storeTime(dir)
-	}
-	f.release(n)
-	return nil
 }
 
 // release frees what a node takes if it has no name and is not open.
@@ -305,9 +345,9 @@ func (f *FS) release(n *node) {
 }
 
 // isEmpty reports whether a directory has no entries.
-func (f *FS) isEmpty(n *node) bool {
+func (t *tree) isEmpty(n *node) bool {
 	empty := true
-	f.list(n, 0, func(Entry) bool {
+	t.list(n, 0, func(Entry) bool {
 		empty = false
 		return false
 	})

@@ -58,7 +58,7 @@ func (h *File) mayCommit(b []byte, at int64) error {
 			break
 		}
 	}
-	if !commits || f.lasts(dir) || f.isTmp(f.place(dir)) {
+	if !commits || f.lasts(dir) || f.tree.isTmp(f.tree.place(dir)) {
 		return nil
 	}
 	f.refusesCommit(name)
@@ -89,7 +89,7 @@ func (f *FS) isLock(at location) (bool, error) {
 	}
 	// `volume put` may have brought the lock of a program that was killed elsewhere. A directory that
 	// this process has created may be a lock that it holds.
-	stale := at.node.kind == Directory && at.node.found && f.isEmpty(at.node)
+	stale := at.node.kind == Directory && at.node.found && f.tree.isEmpty(at.node)
 	return stale && isDatabase, err
 }
 
@@ -100,13 +100,13 @@ func (f *FS) addLock(at location) error {
 			return err
 		}
 	}
-	if err := f.change(at.dir); err != nil {
+	if err := f.tree.change(at.dir); err != nil {
 		return err
 	}
 	if err := f.quota.charge(entryCost); err != nil {
 		return err
 	}
-	lock := f.create(Directory)
+	lock := f.tree.create(Directory)
 	lock.lock = at.name
 	at.dir.adopt(at.name, lock)
 	at.dir.child(strings.TrimSuffix(at.name, lockEnding)).ofSQLite = true // it may be encrypted

@@ -42,19 +42,19 @@ func checkTarget(target string) error {
 
 // UseLinuxPaths allows two things that WASI forbids. The guest can create symbolic links to
 // absolute paths, which start at its own root. And ".." in that root is the root itself.
-func (f *FS) UseLinuxPaths() { f.linuxPaths = true }
+func (f *FS) UseLinuxPaths() { f.tree.linuxPaths = true }
 
 // RealPath returns the absolute path of a file, without symbolic links, "." and "..". It takes a
 // path that is relative to the root.
 func (f *FS) RealPath(path string) (string, error) {
-	at, err := f.existing(f.root, path, true)
+	at, err := f.tree.existing(f.tree.root, path, true)
 	switch {
 	case err != nil:
 		return "", err
 	case at.dir != nil:
-		return f.pathOf(at.dir, at.name)
+		return f.tree.pathOf(at.dir, at.name)
 	}
-	path, err = f.pathOf(at.node, "")
+	path, err = f.tree.pathOf(at.node, "")
 	return cmp.Or(strings.TrimSuffix(path, "/"), "/"), err
 }
 
@@ -68,7 +68,7 @@ type location struct {
 
 // find follows a path from a directory, which it never leaves. If follow is set, it also follows a
 // symbolic link at the end.
-func (f *FS) find(base *node, path string, follow bool) (location, error) {
+func (t *tree) find(base *node, path string, follow bool) (location, error) {
 	if err := checkTarget(path); err != nil {
 		return location{}, err
 	}
@@ -92,7 +92,7 @@ func (f *FS) find(base *node, path string, follow bool) (location, error) {
 		case ".":
 			at = location{node: dir}
 		case "..":
-			if (dir == base || dir.parent == dir) && (base != f.root || !f.linuxPaths) {
+			if (dir == base || dir.parent == dir) && (base != t.root || !t.linuxPaths) {
 				return location{}, ErrNotPermitted
 			}
 			at = location{node: dir.parent}
@@ -109,7 +109,7 @@ func (f *FS) find(base *node, path string, follow bool) (location, error) {
 			}
 			target := at.node.target
 			if strings.HasPrefix(target, "/") {
-				if base != f.root { // the root is outside of the directory
+				if base != t.root { // the root is outside of the directory
 					return location{}, ErrNotPermitted
 				}
 				dir, target = base, strings.TrimLeft(target, "/")
@@ -125,15 +125,15 @@ func (f *FS) find(base *node, path string, follow bool) (location, error) {
 }
 
 // existing is like find, but the file must exist.
-func (f *FS) existing(base *node, path string, follow bool) (location, error) {
-	at, err := f.find(base, path, follow)
+func (t *tree) existing(base *node, path string, follow bool) (location, error) {
+	at, err := t.find(base, path, follow)
 	switch {
 	case err != nil:
 		return location{}, err
 	case at.node == nil:
 		return location{}, ErrNotExist
 	case at.slash && at.node.kind != Directory:
-		if _, err := f.find(base, path, true); errors.Is(err, ErrNotPermitted) { // a link that leads out of base
+		if _, err := t.find(base, path, true); errors.Is(err, ErrNotPermitted) { // a link that leads out of base
 			return location{}, err
 		}
 		return location{}, ErrNotDirectory

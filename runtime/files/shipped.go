@@ -28,13 +28,13 @@ func Describe(mounts []Mount, volume string) func(path string) (Shipped, error) 
 	f := New(Config{Mounts: mounts, Disk: Disk{Path: volume}})
 	f.prepareMounts()
 	return func(path string) (Shipped, error) {
-		n := f.root.below(path)
-		if n == nil || n == f.root {
+		n := f.tree.root.below(path)
+		if n == nil || n == f.tree.root {
 			return Shipped{}, ErrNotExist
 		}
-		digest, err := f.digest(n)
+		digest, err := f.tree.digest(n)
 		return Shipped{
-			Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.isTmp(n) || n.ofBuild,
+			Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.tree.isTmp(n) || n.ofBuild,
 		}, err
 	}
 }
@@ -86,7 +86,7 @@ func newDigest(kind Kind) hash.Hash {
 func textOf(digest hash.Hash) string { return hex.EncodeToString(digest.Sum(nil)[:16]) }
 
 // digest returns [Shipped.Digest] for a packed node, whatever the guest has done to it.
-func (f *FS) digest(n *node) (string, error) {
+func (t *tree) digest(n *node) (string, error) {
 	sum := newDigest(n.kind)
 	switch n.kind {
 	case Link:
@@ -101,7 +101,7 @@ func (f *FS) digest(n *node) (string, error) {
 		slices.Sort(names)
 		sum.Write([]byte(strings.Join(slices.Compact(names), "/")))
 	case Regular:
-		if err := f.copyPacked(sum, n.packed[0], n.packed[0].size); err != nil {
+		if err := t.copyPacked(sum, n.packed[0], n.packed[0].size); err != nil {
 			return "", err
 		}
 	}
@@ -109,7 +109,7 @@ func (f *FS) digest(n *node) (string, error) {
 }
 
 // copyPacked writes the first bytes of a packed file.
-func (f *FS) copyPacked(to io.Writer, from *entry, size int64) error {
+func (t *tree) copyPacked(to io.Writer, from *entry, size int64) error {
 	buffer := make([]byte, min(size, piece))
 	for at := int64(0); at < size; at += piece {
 		part := buffer[:min(piece, size-at)]
@@ -119,7 +119,7 @@ func (f *FS) copyPacked(to io.Writer, from *entry, size int64) error {
 		if _, err := to.Write(part); err != nil {
 			return err
 		}
-		f.hooks.yield()
+		t.hooks.yield()
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (f *FS) importSuccessor(from, to location) error {
 	if !replaces && len(f.vacated) == 0 || n.stored != 0 || !f.isSQLite(n) {
 		return nil
 	}
-	name, err := f.pathOf(to.dir, to.name)
+	name, err := f.tree.pathOf(to.dir, to.name)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (f *FS) updateFromRelease(name string) error {
 		return nil
 	}
 	f.hooks.explain("can't update %s from the release: %s", name, err)
-	if n := f.placeOf(name).node; n != nil {
+	if n := f.tree.placeOf(name).node; n != nil {
 		f.uncompared[n] = name
 	}
 	return ErrIO
@@ -57,7 +57,7 @@ func (f *FS) findUpdated(find func() (location, error)) (location, error) {
 }
 
 func (f *FS) compareWithRelease(name string) error {
-	at, key := f.placeOf(name), f.keyOf(name)
+	at, key := f.tree.placeOf(name), f.keyOf(name)
 	r, exists := f.records[key]
 	if !exists || at.dir == nil {
 		return nil
@@ -108,8 +108,8 @@ func (f *FS) replaceIfUnchanged(at location, name string, r record) (bool, error
 
 // placeOf returns the location of an absolute path, without following links. Its directory is nil
 // if there is none.
-func (f *FS) placeOf(name string) location {
-	dir := f.root.below(path.Dir(name))
+func (t *tree) placeOf(name string) location {
+	dir := t.root.below(path.Dir(name))
 	if dir == nil || dir.kind != Directory {
 		return location{}
 	}
@@ -131,7 +131,7 @@ func (f *FS) differs(shipped *node, key string) (bool, error) {
 	if shipped == nil {
 		return exists, nil
 	}
-	digest, err := f.digest(shipped)
+	digest, err := f.tree.digest(shipped)
 	return digest != r.digest, err
 }
 
@@ -143,7 +143,7 @@ func (f *FS) IsUnchanged(name string) bool {
 		if !ok {
 			continue
 		}
-		if isDatabase, err := f.isDatabaseFile(f.placeOf(main).node); err != nil {
+		if isDatabase, err := f.isDatabaseFile(f.tree.placeOf(main).node); err != nil {
 			return false
 		} else if isDatabase {
 			name = main
@@ -154,7 +154,7 @@ func (f *FS) IsUnchanged(name string) bool {
 	if !exists {
 		return false
 	}
-	unchanged, err := f.isUnchanged(f.placeOf(name), r)
+	unchanged, err := f.isUnchanged(f.tree.placeOf(name), r)
 	return err == nil && unchanged
 }
 
@@ -171,7 +171,7 @@ func (f *FS) isUnchanged(at location, r record) (bool, error) {
 	case r.kept, r.digest == noDigest, n == nil, n.kind == Directory, len(n.packed) > 0:
 		return false, nil
 	case n.kind == Link:
-		digest, err := f.digest(n)
+		digest, err := f.tree.digest(n)
 		return digest == r.digest, err
 	case n.database != nil:
 		sums := newPageSums()

@@ -101,9 +101,9 @@ func (f *FS) prepareMounts() *node {
 	caches := f.addCaches()
 	if f.disk.Path != "/" {
 		empty := Image{root: &entry{kind: Directory}}
-		f.root.packed = append([]*entry{empty.at(f.disk.Path)}, f.root.packed...)
+		f.tree.root.packed = append([]*entry{empty.at(f.disk.Path)}, f.tree.root.packed...)
 	}
-	top := f.root.below(f.disk.Path)
+	top := f.tree.root.below(f.disk.Path)
 	top.stored, top.changed = VolumeRoot, true
 	top.attach()
 	top.pin(1)
@@ -124,11 +124,11 @@ func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]strin
 	case packed == nil:
 	case packed.ofBuild && (s.Kind != Directory || f.records[f.keyOfCache(packed)].digest != builds[f.keyOfCache(packed)]):
 		enter = dir.keepHidden
-	case packed.kind == Directory && s.Kind == Directory && !f.isTmp(packed):
+	case packed.kind == Directory && s.Kind == Directory && !f.tree.isTmp(packed):
 		packed.changed = true
 		packed.attach()
 		return packed
-	case !f.isWritable(dir) || f.isTmp(packed):
+	case !f.isWritable(dir) || f.tree.isTmp(packed):
 		f.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
 		return nil
 	case f.givesWay(packed):
@@ -139,7 +139,7 @@ func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]strin
 	}
 	n := known
 	if n == nil {
-		n = f.create(s.Kind)
+		n = f.tree.create(s.Kind)
 		n.found = true
 		n.data.size, n.target, f.quota.used = s.Size, s.Target, f.quota.used+targetCost*int64(len(s.Target))
 	}
@@ -155,20 +155,20 @@ func (n *node) pin(change int32) {
 }
 
 // isTmp reports whether a directory is /tmp, or is treated like it.
-func (f *FS) isTmp(n *node) bool { return n.cache || n.parent == f.root && n.name == "tmp" }
+func (t *tree) isTmp(n *node) bool { return n.cache || n.parent == t.root && n.name == "tmp" }
 
 // place returns the volume's directory, /tmp or the root: the first one at or above a directory.
-func (f *FS) place(dir *node) *node {
-	for depth := 1; dir.stored == 0 && !f.isTmp(dir) && dir.parent != dir; depth++ {
+func (t *tree) place(dir *node) *node {
+	for depth := 1; dir.stored == 0 && !t.isTmp(dir) && dir.parent != dir; depth++ {
 		if dir = dir.parent; depth%1024 == 0 {
-			f.hooks.yield()
+			t.hooks.yield()
 		}
 	}
 	return dir
 }
 
 // lasts reports whether a directory is in the volume.
-func (f *FS) lasts(dir *node) bool { return f.disk.Volume != nil && f.place(dir).stored != 0 }
+func (f *FS) lasts(dir *node) bool { return f.disk.Volume != nil && f.tree.place(dir).stored != 0 }
 
 // together returns the end of an operation that the volume stores as a whole.
 func (f *FS) together() (end func()) {
@@ -233,7 +233,7 @@ func (f *FS) mayChange(dir, n *node) error {
 
 // mayLose returns an error if the guest must not change a file in a directory that doesn't last.
 func (f *FS) mayLose(dir *node, name string) error {
-	if f.refuses == nil || f.isTmp(f.place(dir)) {
+	if f.refuses == nil || f.tree.isTmp(f.tree.place(dir)) {
 		return nil
 	}
 	f.refuses(name)
@@ -267,7 +267,7 @@ func (h *hooks) refuse(err Error, format string, args ...any) error {
 
 // noteLoss reports the first file outside of /tmp whose change ends with the guest.
 func (f *FS) noteLoss(dir *node, name string) {
-	if f.loses != nil && !f.isTmp(f.place(dir)) {
+	if f.loses != nil && !f.tree.isTmp(f.tree.place(dir)) {
 		f.loses(name)
 		f.loses = nil
 	}

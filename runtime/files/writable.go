@@ -106,7 +106,7 @@ func (f *FS) dropRecord(key string) {
 
 // givesWay reports whether the volume's file or record at the path of a shipped node applies.
 func (f *FS) givesWay(n *node) bool {
-	name, err := f.pathOf(n.parent, n.name)
+	name, err := f.tree.pathOf(n.parent, n.name)
 	if err != nil || !f.inBuild(n, name) {
 		return err == nil
 	}
@@ -114,7 +114,7 @@ func (f *FS) givesWay(n *node) bool {
 	if !ok {
 		return false
 	}
-	digest, err := f.digest(n)
+	digest, err := f.tree.digest(n)
 	return err == nil && digest == r.digest
 }
 
@@ -122,7 +122,7 @@ func (f *FS) givesWay(n *node) bool {
 func (f *FS) hideDeleted(top *node) {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(f.records))) { // files before their directory
 		n := top.below(key)
-		if n != nil && f.isShipped(n) && n.stored == 0 && !f.isTmp(n) && !n.ofBuild && f.isEmpty(n) && f.givesWay(n) {
+		if n != nil && f.isShipped(n) && n.stored == 0 && !f.tree.isTmp(n) && !n.ofBuild && f.tree.isEmpty(n) && f.givesWay(n) {
 			n.parent.hide(n.name)
 		}
 	}
@@ -146,7 +146,7 @@ func (f *FS) isShipped(n *node) bool {
 // mayChangeShipped is the part of mayChange for a packed file in the volume.
 func (f *FS) mayChangeShipped(n *node) error {
 	switch {
-	case f.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.contains(n, cache) }):
+	case f.tree.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.tree.contains(n, cache) }):
 		return f.hooks.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
 	case !f.isWritable(n.parent):
 		return f.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
@@ -182,7 +182,7 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 		return err
 	}
 	copied := &node{stored: volume.Create(n.kind, n.target)}
-	if err := f.copyPacked(storedAppender{&File{fs: f, node: copied}}, n.packed[0], size); err != nil {
+	if err := f.tree.copyPacked(storedAppender{&File{fs: f, node: copied}}, n.packed[0], size); err != nil {
 		volume.Release(copied.stored)
 		return err
 	}
@@ -209,7 +209,7 @@ func (f *FS) copyUpDirectory(dir *node) error {
 	}
 	f.storeDirectory(dir)
 	var added []addition
-	f.list(dir, 0, func(e Entry) bool {
+	f.tree.list(dir, 0, func(e Entry) bool {
 		added = append(added, addition{number: e.Next, name: e.Name}) // a listing in progress keeps its position
 		return true
 	})
@@ -285,13 +285,13 @@ func (f *FS) retire(dir *node, name string, n *node) error {
 // recordFor returns the record for a name that has the node n. A file that covers a shipped one
 // keeps the digest of its first change, because the guest has seen no later content.
 func (f *FS) recordFor(dir *node, name string, n *node) (key string, r record, err error) {
-	name, err = f.pathOf(dir, name)
+	name, err = f.tree.pathOf(dir, name)
 	if err != nil {
 		return "", r, err
 	}
 	key = f.keyOf(name)
 	if len(n.packed) > 0 {
-		if r.digest, err = f.digest(n); err == nil {
+		if r.digest, err = f.tree.digest(n); err == nil {
 			r.pages, err = f.pagesOf(n, name)
 		}
 		return key, r, err
