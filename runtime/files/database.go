@@ -272,7 +272,7 @@ func (f *FS) copyDatabase(n *node) error {
 		return f.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
 	}
 	f.scratch.truncate(&n.data, 0)
-	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, appender{f, &n.data}) }); err != nil {
+	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, nodeIO{f, n}) }); err != nil {
 		f.scratch.truncate(&n.data, 0)
 		f.hooks.explain("can't copy the database %s: %s", d.path, err)
 		return err
@@ -281,13 +281,6 @@ func (f *FS) copyDatabase(n *node) error {
 	delete(d.unread, n)
 	return nil
 }
-
-type appender struct {
-	fs *FS
-	to *content
-}
-
-func (a appender) Write(b []byte) (int, error) { return a.fs.scratch.write(a.to, b, a.to.size) }
 
 // closed is called after a descriptor of a node was closed.
 func (f *FS) closed(n *node) {

@@ -13,7 +13,7 @@ type File struct {
 	// See ownsqlite.go.
 	opened     location // where Open has found or created it
 	probed     *node    // the file, once this descriptor has read its start
-	isDatabase bool     // this descriptor has read or written SQLite's header
+	isDatabase bool     // this descriptor has read SQLite's header
 
 	changed bool // its content, apart from the entries of a log
 	logged  int  // bytes of those entries
@@ -74,32 +74,15 @@ func (n *node) info() Info {
 }
 
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
-func (h *File) Read(b []byte, at int64) (_ int, err error) {
+func (h *File) Read(b []byte, at int64) (int, error) {
 	h.follow()
 	if err := h.fs.copyDatabase(h.node); err != nil {
 		return 0, err
 	}
 	h.noteProbe(at)
-	switch c := &h.node.data; {
-	case h.node.kind != Regular:
-		return 0, ErrIsDirectory
-	case at < 0:
-		return 0, ErrInvalid
-	case at >= c.size:
-		return 0, nil
-	default:
-		b = b[:min(int64(len(b)), c.size-at)]
-		if h.node.stored == 0 {
-			err = h.fs.scratch.read(c, b, at)
-		} else {
-			err = h.readStored(b, at)
-		}
-		if err != nil {
-			return 0, err
-		}
-		h.noteHeader(b, at)
-		return len(b), nil
-	}
+	n, err := h.fs.read(h.node, b, at)
+	h.isDatabase = h.isDatabase || isHeader(b[:n], at)
+	return n, err
 }
 
 // Write writes to a position of a regular file. If it returns an error, it may have written a part.
@@ -120,10 +103,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	if err := h.change(MaxLimit); err != nil {
 		return 0, err
 	}
-	if h.node.stored != 0 {
-		return h.writeStored(b, at)
-	}
-	return h.fs.scratch.write(&h.node.data, b, at)
+	return h.fs.write(h.node, b, at)
 }
 
 // Append is like Write, for a file that was opened for appending. at is the end of the file. A few
@@ -156,10 +136,7 @@ func (h *File) SetSize(size int64) error {
 	if err := h.change(size); err != nil {
 		return err
 	}
-	if h.node.stored != 0 {
-		return h.resizeStored(size)
-	}
-	return h.fs.scratch.resize(&h.node.data, size)
+	return h.fs.resize(h.node, size)
 }
 
 // change prepares a change of a regular file's content, which keeps at most its first bytes.

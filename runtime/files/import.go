@@ -29,12 +29,8 @@ func (f *FS) head(n *node) ([]byte, error) {
 	if n == nil || n.kind != Regular || n.database != nil {
 		return b, nil
 	}
-	return b, f.readAt(n, b, 0)
-}
-
-func (f *FS) readAt(n *node, b []byte, at int64) error {
-	_, err := (&File{fs: f, node: n}).Read(b, at)
-	return err
+	_, err := f.read(n, b, 0)
+	return b, err
 }
 
 // isSQLite reports whether a plain file begins like a database.
@@ -138,7 +134,7 @@ func (r *pageReader) readLog() error {
 	frame, size := make([]byte, frameHeader+r.pageSize), frameHeader+r.pageSize
 	r.newer = map[uint32]int64{}
 	for at := int64(walHeader); at+size <= r.log.data.size; at += size {
-		if err := r.fs.readAt(r.log, frame, at); err != nil {
+		if _, err := r.fs.read(r.log, frame, at); err != nil {
 			return err
 		}
 		if !bytes.Equal(frame[8:16], head[16:24]) || !matches(frame[16:], frame[:8], frame[frameHeader:]) {
@@ -167,7 +163,7 @@ func (r *pageReader) Read(b []byte) (int, error) {
 	}
 	b = b[:min(int64(len(b)), r.pageSize-within, r.size-r.at)]
 	clear(b)
-	if err := r.fs.readAt(from, b, at); err != nil {
+	if _, err := r.fs.read(from, b, at); err != nil {
 		return 0, err
 	}
 	r.at += int64(len(b))

@@ -26,9 +26,9 @@ func isJournal(name string) bool {
 
 // noteHeader recognizes a database by bytes that the guest has read or written. SQLite reads the
 // header when it opens a database, and writes it in the first commit to a new one.
-func (h *File) noteHeader(b []byte, at int64) {
+func (n *node) noteHeader(b []byte, at int64) {
 	if isHeader(b, at) {
-		h.node.ofSQLite, h.isDatabase = true, true
+		n.ofSQLite = true
 	}
 }
 
@@ -79,9 +79,8 @@ func (f *FS) isLock(at location) (bool, error) {
 	if !ok || !f.disk.OwnSQLite || at.dir == nil || !f.lasts(at.dir) || !at.dir.hasFile(name) {
 		return false, nil
 	}
-	database := &File{fs: f, node: at.dir.child(name)}
 	header := make([]byte, len(sqltext.FileMagic))
-	n, err := database.Read(header, 0)
+	n, err := f.read(at.dir.child(name), header, 0)
 	// A new database is empty, and only its name shows an encrypted one.
 	isDatabase := n == 0 || string(header) == sqltext.FileMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if at.node == nil {

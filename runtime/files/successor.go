@@ -118,8 +118,9 @@ func (f *FS) unload(n, log *node) error {
 	part := make([]byte, largestPage)
 	for at := int64(0); at < own.data.size && err == nil; at += largestPage {
 		part = part[:min(largestPage, own.data.size-at)]
-		if err = f.readAt(own, part, at); err == nil {
-			_, err = (&File{fs: f, node: n}).Write(part, at)
+		if _, err = f.read(own, part, at); err == nil {
+			n.touch()
+			_, err = f.write(n, part, at)
 		}
 	}
 	return err

@@ -185,7 +185,7 @@ func (f *FS) isUnchanged(at location, r record) (bool, error) {
 		sums, err := f.sumPages(n, at.dir.child(at.name+walEnding))
 		return err == nil && sums.match(r), err
 	}
-	digest, err := Digest(io.NewSectionReader(nodeReader{f, n}, 0, n.data.size))
+	digest, err := Digest(io.NewSectionReader(nodeIO{f, n}, 0, n.data.size))
 	return digest == r.digest, err
 }
 
@@ -226,15 +226,6 @@ func (f *FS) dropCopy(at location, name string) error {
 	}
 	_, err := f.OpenDatabase(name, false) // commands and other components know the database by its name
 	return err
-}
-
-type nodeReader struct {
-	fs   *FS
-	node *node
-}
-
-func (r nodeReader) ReadAt(b []byte, at int64) (int, error) {
-	return (&File{fs: r.fs, node: r.node}).Read(b, at)
 }
 
 // pagesOf returns [record.pages] for a shipped file at an absolute path.

@@ -294,26 +294,67 @@ func (h *File) Load(at, size int64, done func(error)) bool {
 		h.fs.disk.Volume.Load(n.stored, at, size, done)
 }
 
-func (h *File) readStored(b []byte, at int64) (err error) {
-	h.fs.hooks.block(func() { err = h.fs.disk.Volume.Read(h.node.stored, b, at) })
+// read is [File.Read] for a node that has its content.
+func (f *FS) read(n *node, b []byte, at int64) (int, error) {
+	switch {
+	case n.kind != Regular:
+		return 0, ErrIsDirectory
+	case at < 0:
+		return 0, ErrInvalid
+	case at >= n.data.size:
+		return 0, nil
+	}
+	b = b[:min(int64(len(b)), n.data.size-at)]
+	if err := f.fill(n, b, at); err != nil {
+		return 0, err
+	}
+	n.noteHeader(b, at)
+	return len(b), nil
+}
+
+func (f *FS) fill(n *node, b []byte, at int64) error {
+	if n.stored == 0 {
+		return f.scratch.read(&n.data, b, at)
+	}
+	var err error
+	f.hooks.block(func() { err = f.disk.Volume.Read(n.stored, b, at) })
 	return err
 }
 
-func (h *File) writeStored(b []byte, at int64) (n int, err error) {
-	if h.fs.hooks.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
-		h.node.data.size = max(h.node.data.size, at+int64(n))
-		h.fs.storeTime(h.node)
-		h.noteHeader(b, at)
-		h.fs.noteCommit(h.node)
+func (f *FS) write(n *node, b []byte, at int64) (int, error) {
+	if n.stored == 0 {
+		return f.scratch.write(&n.data, b, at)
 	}
-	return n, err
+	var written int
+	var err error
+	if f.hooks.block(func() { written, err = f.disk.Volume.Write(n.stored, b, at) }); written > 0 {
+		n.data.size = max(n.data.size, at+int64(written))
+		f.storeTime(n)
+		n.noteHeader(b, at)
+		f.noteCommit(n)
+	}
+	return written, err
 }
 
-func (h *File) resizeStored(size int64) (err error) {
-	if h.fs.hooks.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
-		h.node.data.size = size
-		h.fs.storeTime(h.node)
-		h.fs.noteCommit(h.node)
+func (f *FS) resize(n *node, size int64) error {
+	if n.stored == 0 {
+		return f.scratch.resize(&n.data, size)
+	}
+	var err error
+	if f.hooks.block(func() { err = f.disk.Volume.Resize(n.stored, size) }); err == nil {
+		n.data.size = size
+		f.storeTime(n)
+		f.noteCommit(n)
 	}
 	return err
 }
+
+// nodeIO is an [io.ReaderAt] for a node, and an [io.Writer] that appends to it.
+type nodeIO struct {
+	fs   *FS
+	node *node
+}
+
+func (n nodeIO) ReadAt(b []byte, at int64) (int, error) { return n.fs.read(n.node, b, at) }
+
+func (n nodeIO) Write(b []byte) (int, error) { return n.fs.write(n.node, b, n.node.data.size) }

@@ -182,7 +182,7 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 		return err
 	}
 	copied := &node{stored: volume.Create(n.kind, n.target)}
-	if err := f.tree.copyPacked(storedAppender{&File{fs: f, node: copied}}, n.packed[0], size); err != nil {
+	if err := f.tree.copyPacked(nodeIO{f, copied}, n.packed[0], size); err != nil {
 		volume.Release(copied.stored)
 		return err
 	}
@@ -197,10 +197,6 @@ func (f *FS) copyUpFile(n *node, size int64) error {
 	f.setRecord(key, r)
 	return nil
 }
-
-type storedAppender struct{ to *File }
-
-func (a storedAppender) Write(b []byte) (int, error) { return a.to.writeStored(b, a.to.node.data.size) }
 
 // copyUpDirectory copies all that a directory contains, and separates it from the images.
 func (f *FS) copyUpDirectory(dir *node) error {
