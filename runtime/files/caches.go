@@ -142,7 +142,7 @@ func (f *FS) dropOtherBuilds(top *node, digests map[string]string) {
 		if f.records[key].digest == digest {
 			continue
 		}
-		end := f.together()
+		end := f.storage.together()
 		f.setRecord(key, record{digest: buildPrefix})
 		end()
 		for below := range f.records {
@@ -152,7 +152,7 @@ func (f *FS) dropOtherBuilds(top *node, digests map[string]string) {
 		}
 		if digest != "" {
 			if dir != nil && dir.ofBuild { // a file of the volume may cover the build
-				f.discardHidden(dir.parent, dir.name)
+				f.storage.discardHidden(dir.parent, dir.name)
 			}
 			f.setRecord(key, record{digest: digest})
 		} else if f.removeCache(dir, path.Base(key)) == nil { // the next start tries again
@@ -167,7 +167,7 @@ func (f *FS) removeCache(dir *node, name string) error {
 		return nil
 	}
 	for _, a := range dir.dir.added {
-		f.discard(dir, a.name, a.node)
+		f.storage.discard(dir, a.name, a.node)
 	}
 	dir.dir = directory{}
 	return f.remove(dir.parent, name, dir)

@@ -144,22 +144,31 @@ func (f *FS) show(at location, name string) error {
 		}
 		n = nil
 	}
-	switch {
-	case n == nil:
+	if n == nil {
 		n = f.tree.create(Regular)
 		n.database = d
-		if err := f.add(at.dir, at.name, n); err != nil {
+		if err := f.storage.add(at.dir, at.name, n); err != nil {
 			return err
 		}
-	case n.stored != 0:
-		if err := f.quota.charge(entryCost); err != nil {
-			return err
-		}
-		f.disk.Volume.Unlink(at.dir.stored, at.name)
-		f.disk.Volume.Release(n.stored)
 	}
-	f.scratch.truncate(&n.data, 0)
-	n.stored, n.database, f.databases[n] = 0, d, true
+	if err := f.storage.dropContent(at.dir, at.name, n); err != nil {
+		return err
+	}
+	n.database, f.databases[n] = d, true
+	return nil
+}
+
+// dropContent empties a file with one name, and takes it out of the volume. The tree keeps it.
+func (s *storage) dropContent(dir *node, name string, n *node) error {
+	if n.stored != 0 {
+		if err := s.quota.charge(entryCost); err != nil {
+			return err
+		}
+		s.volume.Unlink(dir.stored, name)
+		s.volume.Release(n.stored)
+	}
+	s.scratch.truncate(&n.data, 0)
+	n.stored = 0
 	return nil
 }
 
@@ -259,7 +268,7 @@ func (h *File) follow() {
 	}
 	n.open--
 	h.node.open++
-	h.fs.release(n)
+	h.fs.storage.release(n)
 }
 
 // copyDatabase fills the node of a descriptor, unless it is filled or belongs to a plain file.
@@ -272,7 +281,7 @@ func (f *FS) copyDatabase(n *node) error {
 		return f.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
 	}
 	f.scratch.truncate(&n.data, 0)
-	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, nodeIO{f, n}) }); err != nil {
+	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, f.storage.plain(n)) }); err != nil {
 		f.scratch.truncate(&n.data, 0)
 		f.hooks.explain("can't copy the database %s: %s", d.path, err)
 		return err
@@ -305,12 +314,12 @@ func (f *FS) truncateDatabase(n *node) error {
 		return f.hooks.refuse(ErrBusy, "the file of a removed database can't be changed")
 	}
 	return f.explained("overwrite", d.path, func() error {
-		return f.disk.Databases.Truncate(d.path, !f.lasts(d.dir), func() error {
+		return f.disk.Databases.Truncate(d.path, !f.storage.lasts(d.dir), func() error {
 			delete(f.databases, n)
 			f.vacate(d.path)
-			if n.database, n.data, n.overwritten = nil, (content{}), true; f.lasts(d.dir) {
+			if n.database, n.data, n.overwritten = nil, (content{}), true; f.storage.lasts(d.dir) {
 				f.quota.refund(entryCost)
-				f.store(d.dir, d.name, n)
+				f.storage.store(d.dir, d.name, n)
 			}
 			return nil
 		})
@@ -352,7 +361,7 @@ func (f *FS) rename(from, to location, relink func() error) error {
 	case err != nil:
 	case replaced == nil && len(paths) == 0:
 		err = func() error {
-			defer f.together()()
+			defer f.storage.together()()
 			return relink()
 		}()
 	default:

@@ -37,9 +37,9 @@ func (h *File) Close() {
 		h.probed.probes--
 	}
 	if h.node.stored != 0 {
-		h.fs.disk.Volume.Closed(h.node.stored, h.changed)
+		h.fs.storage.volume.Closed(h.node.stored, h.changed)
 	}
-	h.fs.release(h.node)
+	h.fs.storage.release(h.node)
 	h.node.detach()
 	h.fs.closed(h.node)
 }
@@ -80,7 +80,7 @@ func (h *File) Read(b []byte, at int64) (int, error) {
 		return 0, err
 	}
 	h.noteProbe(at)
-	n, err := h.fs.read(h.node, b, at)
+	n, err := h.fs.storage.read(h.node, b, at)
 	h.isDatabase = h.isDatabase || isHeader(b[:n], at)
 	return n, err
 }
@@ -103,7 +103,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	if err := h.change(MaxLimit); err != nil {
 		return 0, err
 	}
-	return h.fs.write(h.node, b, at)
+	return h.fs.storage.write(h.node, b, at)
 }
 
 // Append is like Write, for a file that was opened for appending. at is the end of the file. A few
@@ -136,7 +136,7 @@ func (h *File) SetSize(size int64) error {
 	if err := h.change(size); err != nil {
 		return err
 	}
-	return h.fs.resize(h.node, size)
+	return h.fs.storage.resize(h.node, size)
 }
 
 // change prepares a change of a regular file's content, which keeps at most its first bytes.
@@ -152,7 +152,7 @@ func (h *File) change(keeps int64) error {
 		}
 	}
 	if !n.changed && n.links > 0 {
-		f.noteLoss(n.parent, n.name)
+		f.storage.noteLoss(n.parent, n.name)
 	}
 	if err := f.tree.change(n); err != nil {
 		return err
@@ -165,11 +165,11 @@ func (h *File) change(keeps int64) error {
 // SetTimes changes the times of last access and modification, in nanoseconds since 1970. It ignores
 // times that are [Unchanged].
 func (h *File) SetTimes(accessed, modified int64) error {
-	return h.fs.setTimes(h.node, accessed, modified)
+	return h.fs.storage.setTimes(h.node, accessed, modified)
 }
 
-func (f *FS) setTimes(n *node, accessed, modified int64) error {
-	if err := f.tree.change(n); err != nil {
+func (s *storage) setTimes(n *node, accessed, modified int64) error {
+	if err := s.tree.change(n); err != nil {
 		return err
 	}
 	if accessed != Unchanged {
@@ -177,7 +177,7 @@ func (f *FS) setTimes(n *node, accessed, modified int64) error {
 	}
 	if modified != Unchanged { // as on macOS, a copy that keeps the time of its original is as old as that
 		n.times.modified, n.times.created = modified, min(n.times.created, modified)
-		f.storeTime(n)
+		s.storeTime(n)
 	}
 	n.times.changed = time.Now().UnixNano()
 	return nil

@@ -64,7 +64,9 @@ type FS struct {
 	hooks   hooks
 	disk    Disk
 
-	loses, refuses, refusesCommit func(name string)
+	storage storage
+
+	refusesCommit func(name string)
 
 	builds  []*entry          // the roots of the mounts that are builds
 	caches  []*node           // see caches.go
@@ -79,11 +81,15 @@ type FS struct {
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
 	root, builds := newRoot(cfg.Mounts)
-	f := &FS{disk: cfg.Disk, builds: builds, loses: cfg.Loses, refuses: cfg.Refuses, refusesCommit: cfg.RefusesCommit}
+	f := &FS{disk: cfg.Disk, builds: builds, refusesCommit: cfg.RefusesCommit}
 	f.hooks = hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain}
 	f.quota = quota{limit: min(cfg.Limit, MaxLimit)}
 	f.tree = tree{hooks: &f.hooks, quota: &f.quota, root: root}
 	f.scratch = scratch{hooks: &f.hooks, quota: &f.quota, dir: cfg.Dir, full: cfg.DiskFull}
+	f.storage = storage{
+		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch,
+		volume: cfg.Disk.Volume, reportsCommits: cfg.Disk.OwnSQLite, loses: cfg.Loses, refuses: cfg.Refuses,
+	}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
 	}
@@ -93,7 +99,7 @@ func New(cfg Config) *FS {
 	for _, m := range cfg.Mounts {
 		f.deployed = max(f.deployed, m.Deployed)
 	}
-	if f.disk.Volume != nil {
+	if cfg.Disk.Volume != nil {
 		f.mount()
 	}
 	if f.disk.Databases != nil {

@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-
-	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // The parts of SQLite's file format that an import reads.
@@ -23,28 +21,28 @@ const (
 // mostFrames limits the memory for the index of a write-ahead log to about 10 MiB.
 const mostFrames = 1 << 18
 
-// head returns the first bytes of a plain file, and zeros for those that it lacks. n may be nil.
-func (f *FS) head(n *node) ([]byte, error) {
+// head returns the first bytes of the file, and zeros for those that it lacks. Its node may be nil.
+func (p plainFile) head() ([]byte, error) {
 	b := make([]byte, sqliteHeader)
-	if n == nil || n.kind != Regular || n.database != nil {
+	if n := p.node; n == nil || n.kind != Regular || n.database != nil {
 		return b, nil
 	}
-	_, err := f.read(n, b, 0)
+	_, err := p.ReadAt(b, 0)
 	return b, err
 }
 
-// isSQLite reports whether a plain file begins like a database.
-func (f *FS) isSQLite(n *node) bool {
-	head, err := f.head(n)
-	return err == nil && bytes.HasPrefix(head, []byte(sqltext.FileMagic))
+// isSQLite reports whether the file begins like a database.
+func (p plainFile) isSQLite() bool {
+	head, err := p.head()
+	return err == nil && isHeader(head, 0)
 }
 
-// isComplete reports whether a plain file has all pages of a database. One in WAL mode counts only
-// if it is urgent, because its log may follow.
-func (f *FS) isComplete(at location, urgent bool) bool {
-	head, err := f.head(at.node)
-	return err == nil && f.isSQLite(at.node) && (urgent || head[walModeAt] != inWAL) &&
-		pageSizeIn(head)*int64(binary.BigEndian.Uint32(head[pagesAt:])) == at.node.data.size
+// isComplete reports whether the file has all pages of a database. One in WAL mode counts only if
+// it is urgent, because its log may follow.
+func (p plainFile) isComplete(urgent bool) bool {
+	head, err := p.head()
+	return err == nil && p.isSQLite() && (urgent || head[walModeAt] != inWAL) &&
+		pageSizeIn(head)*int64(binary.BigEndian.Uint32(head[pagesAt:])) == p.node.data.size
 }
 
 // pageSizeIn reads the size of pages from a header, in which 1 stands for 65,536.
@@ -75,18 +73,19 @@ func (f *FS) importFile(at location) error {
 }
 
 func (f *FS) readSQLite(at location) (*pageReader, error) {
-	head, err := f.head(at.node)
+	file := f.storage.plain(at.node)
+	head, err := file.head()
 	if err != nil {
 		return nil, err
 	}
-	r := &pageReader{fs: f, file: at.node, log: at.dir.child(at.name + walEnding), pageSize: pageSizeIn(head)}
-	switch journal, err := f.head(at.dir.child(at.name + journalName)); {
+	r := &pageReader{file: file, log: f.storage.plain(at.dir.child(at.name + walEnding)), pageSize: pageSizeIn(head)}
+	switch journal, err := f.storage.plain(at.dir.child(at.name + journalName)).head(); {
 	case err != nil:
 		return nil, err
 	case len(at.node.packed) > 0:
 		return nil, fmt.Errorf("%w: it comes from --files or the project; in a volume, set `writable-files: true`; "+
 			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
-	case !bytes.HasPrefix(head, []byte(sqltext.FileMagic)), r.pageSize < smallestPage, r.pageSize > largestPage:
+	case !isHeader(head, 0), r.pageSize < smallestPage, r.pageSize > largestPage:
 		return nil, ErrNotDatabase
 	case at.node.links > 1:
 		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
@@ -99,8 +98,7 @@ func (f *FS) readSQLite(at location) (*pageReader, error) {
 
 // pageReader reads a plain SQLite file as it is after the commits in its write-ahead log.
 type pageReader struct {
-	fs                 *FS
-	file, log          *node
+	file, log          plainFile
 	pageSize, size, at int64
 	inWAL              bool
 	newer              map[uint32]int64 // offsets in the log, by the number of their page
@@ -109,7 +107,7 @@ type pageReader struct {
 // readLog finds the committed pages. Like SQLite, it stops at the first frame that isn't valid.
 func (r *pageReader) readLog() error {
 	number := binary.BigEndian.Uint32
-	head, err := r.fs.head(r.log)
+	head, err := r.log.head()
 	if err != nil || number(head)&^1 != walMagic || int64(number(head[8:])) != r.pageSize {
 		return err
 	}
@@ -133,8 +131,8 @@ func (r *pageReader) readLog() error {
 	var open []uint32 // the pages since the last commit
 	frame, size := make([]byte, frameHeader+r.pageSize), frameHeader+r.pageSize
 	r.newer = map[uint32]int64{}
-	for at := int64(walHeader); at+size <= r.log.data.size; at += size {
-		if _, err := r.fs.read(r.log, frame, at); err != nil {
+	for at := int64(walHeader); at+size <= r.log.node.data.size; at += size {
+		if _, err := r.log.ReadAt(frame, at); err != nil {
 			return err
 		}
 		if !bytes.Equal(frame[8:16], head[16:24]) || !matches(frame[16:], frame[:8], frame[frameHeader:]) {
@@ -163,7 +161,7 @@ func (r *pageReader) Read(b []byte) (int, error) {
 	}
 	b = b[:min(int64(len(b)), r.pageSize-within, r.size-r.at)]
 	clear(b)
-	if _, err := r.fs.read(from, b, at); err != nil {
+	if _, err := from.ReadAt(b, at); err != nil {
 		return 0, err
 	}
 	r.at += int64(len(b))

@@ -15,15 +15,18 @@ func (m Mode) Bits() uint32 { return uint32(m & 0o7777) }
 // SetMode sets the mode of the file at a path, or of h if the path is empty.
 func (h *File) SetMode(path string, mode Mode) error {
 	at, err := h.orItself(path)
-	if err == nil {
-		err = h.fs.tree.change(at.node)
-	}
 	if err != nil {
 		return err
 	}
-	n := at.node
+	return h.fs.storage.setMode(at.node, mode)
+}
+
+func (s *storage) setMode(n *node, mode Mode) error {
+	if err := s.tree.change(n); err != nil {
+		return err
+	}
 	if n.stored != 0 && n.mode != mode {
-		h.fs.disk.Volume.SetMode(n.stored, mode)
+		s.volume.SetMode(n.stored, mode)
 	}
 	n.mode, n.times.changed = mode, time.Now().UnixNano()
 	return nil
@@ -49,8 +52,8 @@ func (h *File) Space(path string) (Space, error) {
 		at.dir = at.node
 	}
 	f := h.fs
-	if at.node.stored != 0 || at.dir != nil && f.lasts(at.dir) {
-		return f.disk.Volume.Space(), nil
+	if at.node.stored != 0 || at.dir != nil && f.storage.lasts(at.dir) {
+		return f.storage.volume.Space(), nil
 	}
 	free := max(0, f.quota.left())
 	return Space{f.quota.limit, free, f.quota.limit / entryCost, free / entryCost}, nil

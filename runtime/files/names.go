@@ -34,7 +34,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 			return nil, err
 		}
 		n = f.tree.create(Regular)
-		if err := f.addNew(at, n); err != nil {
+		if err := f.storage.addNew(at, n); err != nil {
 			return nil, err
 		}
 		created := f.hold(n)
@@ -111,7 +111,7 @@ func (h *File) SetTimesAt(path string, follow bool, accessed, modified int64) er
 	if err != nil {
 		return err
 	}
-	return h.fs.setTimes(at.node, accessed, modified)
+	return h.fs.storage.setTimes(at.node, accessed, modified)
 }
 
 // Mkdir creates a directory.
@@ -128,7 +128,7 @@ func (h *File) Mkdir(path string) error {
 	case at.node != nil:
 		return ErrExist
 	}
-	return h.fs.addNew(at, h.fs.tree.create(Directory))
+	return h.fs.storage.addNew(at, h.fs.tree.create(Directory))
 }
 
 // MkdirAll creates a directory and those above it, unless they exist.
@@ -166,7 +166,7 @@ func (h *File) Symlink(target, path string) error {
 	}
 	link := h.fs.tree.create(Link)
 	link.target = target
-	if err := h.fs.addNew(at, link); err != nil {
+	if err := h.fs.storage.addNew(at, link); err != nil {
 		h.fs.quota.refund(targetCost * int64(len(target)))
 		return err
 	}
@@ -253,7 +253,7 @@ func (h *File) Link(path string, to *File, as string) error {
 	if err := h.fs.tree.change(from.node); err != nil {
 		return err
 	}
-	return h.fs.addNew(at, from.node)
+	return h.fs.storage.addNew(at, from.node)
 }
 
 // Rename moves a file to the path as in the directory to. It replaces a file or an empty directory
@@ -309,7 +309,7 @@ func (h *File) Rename(path string, to *File, as string) error {
 
 func (h *File) move(from, at location) error {
 	if from.node.lock != "" {
-		h.fs.keepLock(from.node)
+		h.fs.storage.keepLock(from.node)
 	}
 	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
 	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > h.fs.quota.left() {
@@ -324,7 +324,7 @@ func (h *File) move(from, at location) error {
 	if err := h.fs.tree.change(from.node); err != nil {
 		return err
 	}
-	if err := h.fs.add(at.dir, at.name, from.node); err != nil {
+	if err := h.fs.storage.add(at.dir, at.name, from.node); err != nil {
 		return err
 	}
 	if replaced != 0 { // a listing in progress must meet the name once

@@ -213,39 +213,39 @@ func (t *tree) create(kind Kind) *node {
 }
 
 // add adds a name to a directory. The directory must not have it.
-func (f *FS) add(dir *node, as string, n *node) error {
+func (s *storage) add(dir *node, as string, n *node) error {
 	if dir.links == 0 {
 		return ErrNotExist // it was removed while open
 	}
-	if err := f.tree.change(dir); err != nil {
+	if err := s.tree.change(dir); err != nil {
 		return err
 	}
-	if n.database == nil && f.lasts(dir) {
-		f.store(dir, as, n)
-	} else if err := f.quota.charge(entryCost); err != nil {
+	if n.database == nil && s.lasts(dir) {
+		s.store(dir, as, n)
+	} else if err := s.quota.charge(entryCost); err != nil {
 		return err
 	} else if n.kind == Regular && n.database == nil {
-		f.noteLoss(dir, as)
+		s.noteLoss(dir, as)
 	}
 	dir.adopt(as, n)
 	dir.touch()
-	f.storeTime(dir)
+	s.storeTime(dir)
 	return nil
 }
 
 // addNew is like add for a further name, which needs room.
-func (f *FS) addNew(at location, n *node) error {
+func (s *storage) addNew(at location, n *node) error {
 	if n.kind != Directory { // servers create their directories at the start, and may never use them
-		if err := f.mayLose(at.dir, at.name); err != nil {
+		if err := s.mayLose(at.dir, at.name); err != nil {
 			return err
 		}
 	}
-	if f.lasts(at.dir) {
-		if err := f.disk.Volume.Room(); err != nil {
+	if s.lasts(at.dir) {
+		if err := s.volume.Room(); err != nil {
 			return err
 		}
 	}
-	return f.add(at.dir, at.name, n)
+	return s.add(at.dir, at.name, n)
 }
 
 // adopt enters a name into a directory.
@@ -281,17 +281,22 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 	if err := f.retire(dir, as, n); err != nil {
 		return err
 	}
+	f.storage.remove(dir, as, n)
+	return nil
+}
+
+// remove removes a name from the tree and the volume. [tree.prepareRemove] must have succeeded.
+func (s *storage) remove(dir *node, as string, n *node) {
 	if n.stored != 0 {
-		f.disk.Volume.Unlink(dir.stored, as)
-		f.noteCommit(n)
+		s.volume.Unlink(dir.stored, as)
+		s.noteCommit(n)
 	}
-	f.tree.remove(dir, as, n)
+	s.tree.remove(dir, as, n)
 	if n.lock == "" { // each query would change the volume
 		dir.touch()
-		f.storeTime(dir)
+		s.storeTime(dir)
 	}
-	f.release(n)
-	return nil
+	s.release(n)
 }
 
 // prepareRemove returns an error unless the quota allows the removal of a name.
@@ -329,18 +334,18 @@ func (t *tree) remove(dir *node, as string, n *node) {
 }
 
 // release frees what a node takes if it has no name and is not open.
-func (f *FS) release(n *node) {
+func (s *storage) release(n *node) {
 	if n.links > 0 || n.open > 0 {
 		return
 	}
-	if f.scratch.truncate(&n.data, 0); n.stored != 0 {
-		f.disk.Volume.Release(n.stored)
+	if s.scratch.truncate(&n.data, 0); n.stored != 0 {
+		s.volume.Release(n.stored)
 	}
 	switch {
 	case len(n.packed) == 0 && n.kind == Link:
-		f.quota.refund(targetCost * int64(len(n.target)))
+		s.quota.refund(targetCost * int64(len(n.target)))
 	case len(n.packed) > 0 && n.changed:
-		f.quota.refund(entryCost)
+		s.quota.refund(entryCost)
 	}
 }
 

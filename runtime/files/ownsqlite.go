@@ -58,7 +58,7 @@ func (h *File) mayCommit(b []byte, at int64) error {
 			break
 		}
 	}
-	if !commits || f.lasts(dir) || f.tree.isTmp(f.tree.place(dir)) {
+	if !commits || f.storage.lasts(dir) || f.tree.isTmp(f.tree.place(dir)) {
 		return nil
 	}
 	f.refusesCommit(name)
@@ -67,20 +67,20 @@ func (h *File) mayCommit(b []byte, at int64) error {
 
 // noteCommit is called after a change of a stored file, or of its name. Any such change of a
 // database or a journal may be the last one of a commit.
-func (f *FS) noteCommit(n *node) {
-	if n.ofSQLite && f.disk.OwnSQLite {
-		f.disk.Volume.Committed()
+func (s *storage) noteCommit(n *node) {
+	if n.ofSQLite && s.reportsCommits {
+		s.volume.Committed()
 	}
 }
 
 // isLock reports whether a new directory would be the lock of a database in the volume.
 func (f *FS) isLock(at location) (bool, error) {
 	name, ok := strings.CutSuffix(at.name, lockEnding)
-	if !ok || !f.disk.OwnSQLite || at.dir == nil || !f.lasts(at.dir) || !at.dir.hasFile(name) {
+	if !ok || !f.disk.OwnSQLite || at.dir == nil || !f.storage.lasts(at.dir) || !at.dir.hasFile(name) {
 		return false, nil
 	}
 	header := make([]byte, len(sqltext.FileMagic))
-	n, err := f.read(at.dir.child(name), header, 0)
+	n, err := f.storage.read(at.dir.child(name), header, 0)
 	// A new database is empty, and only its name shows an encrypted one.
 	isDatabase := n == 0 || string(header) == sqltext.FileMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if at.node == nil {
@@ -117,16 +117,16 @@ func (f *FS) roomForLocks(moved, target *node) error {
 	if moved.lock == "" && target.lock == "" {
 		return nil
 	}
-	return f.disk.Volume.Room()
+	return f.storage.volume.Room()
 }
 
 // keepLock makes a lock an ordinary directory. SQLite neither renames its lock nor puts files in
 // it, so the guest uses the directory for something else.
-func (f *FS) keepLock(dir *node) {
+func (s *storage) keepLock(dir *node) {
 	name := dir.lock
 	dir.lock = ""
-	f.quota.refund(entryCost)
-	f.store(dir.parent, name, dir)
+	s.quota.refund(entryCost)
+	s.store(dir.parent, name, dir)
 }
 
 // hidesLock reports whether a lookup must miss a lock. Before version 3.47, SQLite takes its own

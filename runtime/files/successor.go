@@ -25,7 +25,7 @@ func (f *FS) occupy(name string) {
 // the volume, only a database outlasts the process, so the rename must fail if the load does.
 func (f *FS) importSuccessor(from, to location) error {
 	n, replaces := from.node, to.node != nil && to.node.database != nil
-	if !replaces && len(f.vacated) == 0 || n.stored != 0 || !f.isSQLite(n) {
+	if !replaces && len(f.vacated) == 0 || n.stored != 0 || !f.storage.plain(n).isSQLite() {
 		return nil
 	}
 	name, err := f.tree.pathOf(to.dir, to.name)
@@ -60,9 +60,9 @@ func (f *FS) replace(name string) {
 	}
 	urgent := n.stored == 0 && !IsTemporary(name) || f.disk.Databases.Awaited(name)
 	emptied := urgent && n.overwritten && n.data.size == 0
-	if n.database == nil && (n.open > 0 || !emptied && !f.isComplete(at, urgent)) {
+	if n.database == nil && (n.open > 0 || !emptied && !f.storage.plain(n).isComplete(urgent)) {
 		if n.overwritten && n.stored == 0 {
-			f.noteLoss(at.dir, at.name)
+			f.storage.noteLoss(at.dir, at.name)
 		}
 		return
 	} else if isLog && n.database != nil {
@@ -103,7 +103,7 @@ func (f *FS) unload(n, log *node) error {
 		return nil
 	}
 	own := n.descriptor()
-	defer f.release(own)
+	defer f.storage.release(own)
 	defer delete(d.unread, own)
 	if err := f.copyDatabase(own); err != nil {
 		return err
@@ -118,9 +118,9 @@ func (f *FS) unload(n, log *node) error {
 	part := make([]byte, largestPage)
 	for at := int64(0); at < own.data.size && err == nil; at += largestPage {
 		part = part[:min(largestPage, own.data.size-at)]
-		if _, err = f.read(own, part, at); err == nil {
+		if _, err = f.storage.read(own, part, at); err == nil {
 			n.touch()
-			_, err = f.write(n, part, at)
+			_, err = f.storage.write(n, part, at)
 		}
 	}
 	return err

@@ -1,15 +1,12 @@
 package files
 
 import (
-	"bytes"
 	"hash"
 	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // A guest copies a shipped file into its volume when it saves the same content again, and when it
@@ -82,7 +79,7 @@ func (f *FS) compareWithRelease(name string) error {
 	if differs && !r.kept {
 		f.hooks.explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
 	}
-	defer f.together()()
+	defer f.storage.together()()
 	r.kept = differs
 	f.setRecord(key, r)
 	return nil
@@ -143,7 +140,7 @@ func (f *FS) IsUnchanged(name string) bool {
 		if !ok {
 			continue
 		}
-		if isDatabase, err := f.isDatabaseFile(f.tree.placeOf(main).node); err != nil {
+		if isDatabase, err := f.storage.plain(f.tree.placeOf(main).node).isDatabase(); err != nil {
 			return false
 		} else if isDatabase {
 			name = main
@@ -158,11 +155,11 @@ func (f *FS) IsUnchanged(name string) bool {
 	return err == nil && unchanged
 }
 
-// isDatabaseFile reports whether a node, which may be nil, is a database or a plain SQLite file.
+// isDatabase reports whether the node, which may be nil, is a database or a plain SQLite file.
 // If a failed read counted as "no", the commits in the file's log would not count as a change.
-func (f *FS) isDatabaseFile(n *node) (bool, error) {
-	head, err := f.head(n)
-	return n != nil && n.database != nil || bytes.HasPrefix(head, []byte(sqltext.FileMagic)), err
+func (p plainFile) isDatabase() (bool, error) {
+	head, err := p.head()
+	return p.node != nil && p.node.database != nil || isHeader(head, 0), err
 }
 
 func (f *FS) isUnchanged(at location, r record) (bool, error) {
@@ -178,21 +175,21 @@ func (f *FS) isUnchanged(at location, r record) (bool, error) {
 		err := f.disk.Databases.Copy(n.database.path, sums)
 		return err == nil && sums.match(r), err
 	}
-	switch isSQLite, err := f.isDatabaseFile(n); {
+	switch isSQLite, err := f.storage.plain(n).isDatabase(); {
 	case err != nil:
 		return false, err
 	case isSQLite:
-		sums, err := f.sumPages(n, at.dir.child(at.name+walEnding))
+		sums, err := f.storage.plain(n).sumPages(at.dir.child(at.name + walEnding))
 		return err == nil && sums.match(r), err
 	}
-	digest, err := Digest(io.NewSectionReader(nodeIO{f, n}, 0, n.data.size))
+	digest, err := Digest(io.NewSectionReader(f.storage.plain(n), 0, n.data.size))
 	return digest == r.digest, err
 }
 
 // dropCopy lets the shipped file show at an absolute path, with its shipped journals.
 func (f *FS) dropCopy(at location, name string) error {
 	endings := []string{""}
-	switch isDatabase, err := f.isDatabaseFile(at.node); {
+	switch isDatabase, err := f.storage.plain(at.node).isDatabase(); {
 	case err != nil:
 		return err
 	case isDatabase:
@@ -214,14 +211,14 @@ func (f *FS) dropCopy(at location, name string) error {
 		return nil
 	}
 	if at.node.database == nil {
-		defer f.together()()
+		defer f.storage.together()()
 		return drop()
 	}
 	if err := f.moveDatabases(at.node, nil, drop); err != nil {
 		return err
 	}
 	f.occupy(name)
-	if !f.isSQLite(at.dir.child(at.name)) {
+	if !f.storage.plain(at.dir.child(at.name)).isSQLite() {
 		return nil
 	}
 	_, err := f.OpenDatabase(name, false) // commands and other components know the database by its name
@@ -230,17 +227,17 @@ func (f *FS) dropCopy(at location, name string) error {
 
 // pagesOf returns [record.pages] for a shipped file at an absolute path.
 func (f *FS) pagesOf(n *node, name string) (string, error) {
-	if !f.isSQLite(n) || f.inBuild(n, name) {
+	if !f.storage.plain(n).isSQLite() || f.inBuild(n, name) {
 		return "", nil
 	}
-	sums, err := f.sumPages(n, n.parent.shippedChild(n.name+walEnding))
+	sums, err := f.storage.plain(n).sumPages(n.parent.shippedChild(n.name + walEnding))
 	return textOf(sums.pages), err
 }
 
-// sumPages reads a plain SQLite file with the commits in its log, which may be nil.
-func (f *FS) sumPages(file, log *node) (*pageSums, error) {
-	head, err := f.head(file)
-	r := &pageReader{fs: f, file: file, log: log, size: file.data.size, pageSize: max(pageSizeIn(head), smallestPage)}
+// sumPages reads a SQLite file with the commits in its log, which may be nil.
+func (p plainFile) sumPages(log *node) (*pageSums, error) {
+	head, err := p.head()
+	r := &pageReader{file: p, log: p.storage.plain(log), size: p.node.data.size, pageSize: max(pageSizeIn(head), smallestPage)}
 	sums := newPageSums()
 	if err == nil {
 		err = r.readLog()

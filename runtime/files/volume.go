@@ -73,7 +73,7 @@ type Stored struct {
 func (f *FS) mount() {
 	defer f.hooks.waiting()()
 	top := f.prepareMounts()
-	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
+	names, nodes := f.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
 	f.records = map[string]record{}
 	for _, s := range names[RecordsDirectory] {
 		f.records[s.Name] = parseRecord(s.File, s.Target)
@@ -167,51 +167,64 @@ func (t *tree) place(dir *node) *node {
 	return dir
 }
 
+// storage changes names, content and attributes, and puts each change where it belongs: into the
+// volume, or into the scratch file. It reports or refuses changes that would end with the guest.
+type storage struct {
+	hooks   *hooks
+	quota   *quota
+	tree    *tree
+	scratch *scratch
+
+	volume         Volume // may be nil
+	reportsCommits bool   // see [Disk.OwnSQLite]
+	loses, refuses func(name string)
+}
+
 // lasts reports whether a directory is in the volume.
-func (f *FS) lasts(dir *node) bool { return f.disk.Volume != nil && f.tree.place(dir).stored != 0 }
+func (s *storage) lasts(dir *node) bool { return s.volume != nil && s.tree.place(dir).stored != 0 }
 
 // together returns the end of an operation that the volume stores as a whole.
-func (f *FS) together() (end func()) {
-	if f.disk.Volume == nil {
+func (s *storage) together() (end func()) {
+	if s.volume == nil {
 		return func() {}
 	}
-	return f.disk.Volume.Together()
+	return s.volume.Together()
 }
 
 // store gives a file a name in the volume. A packed directory enters the volume with its first one.
-func (f *FS) store(dir *node, as string, n *node) {
-	f.storeDirectory(dir)
+func (s *storage) store(dir *node, as string, n *node) {
+	s.storeDirectory(dir)
 	if n.stored == 0 {
-		n.stored = f.disk.Volume.Create(n.kind, n.target)
-		f.storeAttributes(n)
+		n.stored = s.volume.Create(n.kind, n.target)
+		s.storeAttributes(n)
 	}
-	f.discardHidden(dir, as)
-	f.disk.Volume.Link(dir.stored, as, n.stored)
+	s.discardHidden(dir, as)
+	s.volume.Link(dir.stored, as, n.stored)
 }
 
-func (f *FS) storeDirectory(dir *node) {
+func (s *storage) storeDirectory(dir *node) {
 	switch {
 	case dir.lock != "":
-		f.keepLock(dir)
+		s.keepLock(dir)
 	case dir.stored == 0:
 		dir.changed = true
 		dir.attach()
-		f.store(dir.parent, dir.name, dir)
+		s.store(dir.parent, dir.name, dir)
 	}
 }
 
-func (f *FS) storeAttributes(n *node) {
+func (s *storage) storeAttributes(n *node) {
 	if n.mode != 0 {
-		f.disk.Volume.SetMode(n.stored, n.mode)
+		s.volume.SetMode(n.stored, n.mode)
 	}
-	f.storeTime(n)
+	s.storeTime(n)
 }
 
 // storeTime gives the volume the time that the guest sees. By the volume's own reading of the
 // clock, each file would look changed after a restart.
-func (f *FS) storeTime(n *node) {
+func (s *storage) storeTime(n *node) {
 	if n.stored != 0 {
-		f.disk.Volume.Touch(n.stored, n.times.modified, n.times.created)
+		s.volume.Touch(n.stored, n.times.modified, n.times.created)
 	}
 }
 
@@ -223,30 +236,30 @@ func (f *FS) mayChange(dir, n *node) error {
 			"use SQL, or replace the whole file")
 	case n.pins > 0:
 		return f.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
-	case len(n.packed) > 0 && f.lasts(dir):
+	case len(n.packed) > 0 && f.storage.lasts(dir):
 		return f.mayChangeShipped(n)
 	case len(n.packed) > 0:
-		return f.mayLose(dir, n.name)
+		return f.storage.mayLose(dir, n.name)
 	}
 	return nil
 }
 
 // mayLose returns an error if the guest must not change a file in a directory that doesn't last.
-func (f *FS) mayLose(dir *node, name string) error {
-	if f.refuses == nil || f.tree.isTmp(f.tree.place(dir)) {
+func (s *storage) mayLose(dir *node, name string) error {
+	if s.refuses == nil || s.tree.isTmp(s.tree.place(dir)) {
 		return nil
 	}
-	f.refuses(name)
+	s.refuses(name)
 	return ErrReadOnly
 }
 
 // mayMove returns an error unless a file may get a name in another directory.
 func (f *FS) mayMove(from, to location) error {
-	if err := f.mayLose(to.dir, to.name); err != nil {
+	if err := f.storage.mayLose(to.dir, to.name); err != nil {
 		return err
 	}
 	switch {
-	case f.lasts(from.dir) != f.lasts(to.dir):
+	case f.storage.lasts(from.dir) != f.storage.lasts(to.dir):
 		return f.hooks.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
 	case to.node != nil && to.node.database == nil:
@@ -266,10 +279,10 @@ func (h *hooks) refuse(err Error, format string, args ...any) error {
 }
 
 // noteLoss reports the first file outside of /tmp whose change ends with the guest.
-func (f *FS) noteLoss(dir *node, name string) {
-	if f.loses != nil && !f.tree.isTmp(f.tree.place(dir)) {
-		f.loses(name)
-		f.loses = nil
+func (s *storage) noteLoss(dir *node, name string) {
+	if s.loses != nil && !s.tree.isTmp(s.tree.place(dir)) {
+		s.loses(name)
+		s.loses = nil
 	}
 }
 
@@ -282,7 +295,7 @@ func (n *node) hasFile(name string) bool {
 // Sync waits until the volume has stored all changes, if the file is in it.
 func (h *File) Sync(ctx context.Context) (err error) {
 	if h.node.stored != 0 {
-		h.fs.hooks.block(func() { err = h.fs.disk.Volume.Sync(ctx) })
+		h.fs.hooks.block(func() { err = h.fs.storage.volume.Sync(ctx) })
 	}
 	return err
 }
@@ -291,11 +304,11 @@ func (h *File) Sync(ctx context.Context) (err error) {
 func (h *File) Load(at, size int64, done func(error)) bool {
 	n := h.node
 	return n.stored != 0 && n.kind == Regular && size > 0 && at >= 0 && at < n.data.size &&
-		h.fs.disk.Volume.Load(n.stored, at, size, done)
+		h.fs.storage.volume.Load(n.stored, at, size, done)
 }
 
 // read is [File.Read] for a node that has its content.
-func (f *FS) read(n *node, b []byte, at int64) (int, error) {
+func (s *storage) read(n *node, b []byte, at int64) (int, error) {
 	switch {
 	case n.kind != Regular:
 		return 0, ErrIsDirectory
@@ -305,56 +318,60 @@ func (f *FS) read(n *node, b []byte, at int64) (int, error) {
 		return 0, nil
 	}
 	b = b[:min(int64(len(b)), n.data.size-at)]
-	if err := f.fill(n, b, at); err != nil {
+	if err := s.fill(n, b, at); err != nil {
 		return 0, err
 	}
 	n.noteHeader(b, at)
 	return len(b), nil
 }
 
-func (f *FS) fill(n *node, b []byte, at int64) error {
+func (s *storage) fill(n *node, b []byte, at int64) error {
 	if n.stored == 0 {
-		return f.scratch.read(&n.data, b, at)
+		return s.scratch.read(&n.data, b, at)
 	}
 	var err error
-	f.hooks.block(func() { err = f.disk.Volume.Read(n.stored, b, at) })
+	s.hooks.block(func() { err = s.volume.Read(n.stored, b, at) })
 	return err
 }
 
-func (f *FS) write(n *node, b []byte, at int64) (int, error) {
+func (s *storage) write(n *node, b []byte, at int64) (int, error) {
 	if n.stored == 0 {
-		return f.scratch.write(&n.data, b, at)
+		return s.scratch.write(&n.data, b, at)
 	}
 	var written int
 	var err error
-	if f.hooks.block(func() { written, err = f.disk.Volume.Write(n.stored, b, at) }); written > 0 {
+	if s.hooks.block(func() { written, err = s.volume.Write(n.stored, b, at) }); written > 0 {
 		n.data.size = max(n.data.size, at+int64(written))
-		f.storeTime(n)
+		s.storeTime(n)
 		n.noteHeader(b, at)
-		f.noteCommit(n)
+		s.noteCommit(n)
 	}
 	return written, err
 }
 
-func (f *FS) resize(n *node, size int64) error {
+func (s *storage) resize(n *node, size int64) error {
 	if n.stored == 0 {
-		return f.scratch.resize(&n.data, size)
+		return s.scratch.resize(&n.data, size)
 	}
 	var err error
-	if f.hooks.block(func() { err = f.disk.Volume.Resize(n.stored, size) }); err == nil {
+	if s.hooks.block(func() { err = s.volume.Resize(n.stored, size) }); err == nil {
 		n.data.size = size
-		f.storeTime(n)
-		f.noteCommit(n)
+		s.storeTime(n)
+		s.noteCommit(n)
 	}
 	return err
 }
 
-// nodeIO is an [io.ReaderAt] for a node, and an [io.Writer] that appends to it.
-type nodeIO struct {
-	fs   *FS
-	node *node
+// plainFile represents the content of a node, whether the volume, the scratch file or an image has
+// it. Unlike a [File], it needs no descriptor, and never copies a database.
+type plainFile struct {
+	storage *storage
+	node    *node
 }
 
-func (n nodeIO) ReadAt(b []byte, at int64) (int, error) { return n.fs.read(n.node, b, at) }
+func (s *storage) plain(n *node) plainFile { return plainFile{s, n} }
 
-func (n nodeIO) Write(b []byte) (int, error) { return n.fs.write(n.node, b, n.node.data.size) }
+func (p plainFile) ReadAt(b []byte, at int64) (int, error) { return p.storage.read(p.node, b, at) }
+
+// Write appends to the file.
+func (p plainFile) Write(b []byte) (int, error) { return p.storage.write(p.node, b, p.node.data.size) }

@@ -70,10 +70,10 @@ func (f *FS) Replaced() map[string]string {
 
 // SetReplaced records which shipped content the volume's file at an absolute path replaces.
 func (f *FS) SetReplaced(name, digest string) error {
-	if err := f.disk.Volume.Room(); err != nil {
+	if err := f.storage.volume.Room(); err != nil {
 		return err
 	}
-	defer f.together()()
+	defer f.storage.together()()
 	f.setRecord(f.keyOf(name), record{digest: digest})
 	return nil
 }
@@ -91,15 +91,15 @@ func (f *FS) setRecord(key string, r record) {
 		return
 	}
 	f.dropRecord(key)
-	r.file = f.disk.Volume.Create(Link, r.String())
-	f.disk.Volume.Link(RecordsDirectory, key, r.file)
+	r.file = f.storage.volume.Create(Link, r.String())
+	f.storage.volume.Link(RecordsDirectory, key, r.file)
 	f.records[key] = r
 }
 
 func (f *FS) dropRecord(key string) {
 	if r, ok := f.records[key]; ok {
-		f.disk.Volume.Unlink(RecordsDirectory, key)
-		f.disk.Volume.Release(r.file)
+		f.storage.volume.Unlink(RecordsDirectory, key)
+		f.storage.volume.Release(r.file)
 		delete(f.records, key)
 	}
 }
@@ -140,7 +140,7 @@ func (n *node) hide(name string) {
 
 // isShipped reports whether a node is a shipped file that must enter the volume before it changes.
 func (f *FS) isShipped(n *node) bool {
-	return len(n.packed) > 0 && n.name != "" && f.isWritable(n.parent) && f.lasts(n.parent)
+	return len(n.packed) > 0 && n.name != "" && f.isWritable(n.parent) && f.storage.lasts(n.parent)
 }
 
 // mayChangeShipped is the part of mayChange for a packed file in the volume.
@@ -152,7 +152,7 @@ func (f *FS) mayChangeShipped(n *node) error {
 		return f.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
 			"set `writable-files: true` to let the process change it", n.name)
 	}
-	return f.disk.Volume.Room()
+	return f.storage.volume.Room()
 }
 
 // copyUp puts a shipped file or directory into the volume, at the same path. Other nodes stay as
@@ -170,40 +170,48 @@ func (f *FS) copyUp(n *node) error {
 // copyUpFile copies a link, or the first bytes of a file. The copy gets its name and its record at
 // once, when it is complete. The next writer deletes a copy that has no name.
 func (f *FS) copyUpFile(n *node, size int64) error {
-	volume := f.disk.Volume
 	key, r, err := f.recordFor(n.parent, n.name, n)
-	if err == nil {
-		err = volume.Room()
-	}
-	if err == nil {
-		err = f.quota.charge(targetCost * int64(len(n.target)))
-	}
 	if err != nil {
 		return err
 	}
-	copied := &node{stored: volume.Create(n.kind, n.target)}
-	if err := f.tree.copyPacked(nodeIO{f, copied}, n.packed[0], size); err != nil {
-		volume.Release(copied.stored)
+	if err := f.storage.copyIn(n, size); err != nil {
+		return err
+	}
+	defer f.storage.together()()
+	f.storage.store(n.parent, n.name, n)
+	f.setRecord(key, r)
+	return nil
+}
+
+// copyIn copies a packed link, or the first bytes of a packed file, into the volume. The node then
+// represents the copy, which has no name there yet.
+func (s *storage) copyIn(n *node, size int64) error {
+	if err := s.volume.Room(); err != nil {
+		return err
+	}
+	if err := s.quota.charge(targetCost * int64(len(n.target))); err != nil {
+		return err
+	}
+	copied := &node{stored: s.volume.Create(n.kind, n.target)}
+	if err := s.tree.copyPacked(s.plain(copied), n.packed[0], size); err != nil {
+		s.volume.Release(copied.stored)
 		return err
 	}
 	if n.changed {
-		f.quota.refund(entryCost)
+		s.quota.refund(entryCost)
 	}
 	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
 	n.attach()
-	f.storeAttributes(n)
-	defer f.together()()
-	f.store(n.parent, n.name, n)
-	f.setRecord(key, r)
+	s.storeAttributes(n)
 	return nil
 }
 
 // copyUpDirectory copies all that a directory contains, and separates it from the images.
 func (f *FS) copyUpDirectory(dir *node) error {
-	if err := f.disk.Volume.Room(); err != nil {
+	if err := f.storage.volume.Room(); err != nil {
 		return err
 	}
-	f.storeDirectory(dir)
+	f.storage.storeDirectory(dir)
 	var added []addition
 	f.tree.list(dir, 0, func(e Entry) bool {
 		added = append(added, addition{number: e.Next, name: e.Name}) // a listing in progress keeps its position
@@ -237,7 +245,7 @@ func (f *FS) copyUpDirectory(dir *node) error {
 
 // copyUpDatabase copies a shipped SQLite file and its log, so that it can become a database.
 func (f *FS) copyUpDatabase(at location) error {
-	if n := at.node; n == nil || !f.isShipped(n) || n.data.size > 0 && !f.isSQLite(n) {
+	if n := at.node; n == nil || !f.isShipped(n) || n.data.size > 0 && !f.storage.plain(n).isSQLite() {
 		return nil
 	}
 	if f.inCacheOfBuild(at.dir) { // the database would outlast the build, and hide the next one's file
@@ -265,15 +273,15 @@ func (f *FS) copyUpBeforeLog(log location) error {
 
 // retire keeps a shipped file from returning at a name that the node n is about to leave.
 func (f *FS) retire(dir *node, name string, n *node) error {
-	if dir.packedEntry(name) == nil || !f.isWritable(dir) || !f.lasts(dir) {
+	if dir.packedEntry(name) == nil || !f.isWritable(dir) || !f.storage.lasts(dir) {
 		return nil
 	}
 	key, r, err := f.recordFor(dir, name, n)
 	if err != nil {
 		return err
 	}
-	f.storeDirectory(dir) // so that a sync of the directory waits for the record
-	f.discardHidden(dir, name)
+	f.storage.storeDirectory(dir) // so that a sync of the directory waits for the record
+	f.storage.discardHidden(dir, name)
 	f.setRecord(key, r)
 	return nil
 }
@@ -311,18 +319,18 @@ func (n *node) keepHidden(name string, file *node) {
 }
 
 // discardHidden deletes the file that keepHidden holds for a name, if there is one.
-func (f *FS) discardHidden(dir *node, name string) {
+func (s *storage) discardHidden(dir *node, name string) {
 	if n := dir.dir.hidden[name]; n != nil {
 		delete(dir.dir.hidden, name)
-		f.discard(dir, name, n)
+		s.discard(dir, name, n)
 	}
 }
 
-func (f *FS) discard(dir *node, name string, n *node) {
+func (s *storage) discard(dir *node, name string, n *node) {
 	for _, a := range n.dir.added {
-		f.discard(n, a.name, a.node)
+		s.discard(n, a.name, a.node)
 	}
-	f.disk.Volume.Unlink(dir.stored, name)
+	s.volume.Unlink(dir.stored, name)
 	n.links--
-	f.release(n)
+	s.release(n)
 }
