@@ -27,9 +27,9 @@ const buildPrefix = "build:"
 
 // addCaches creates the directories that belong to the mounted builds, and returns their paths. It
 // must precede all lookups.
-func (f *FS) addCaches() (paths []string) {
+func (o *overlay) addCaches() (paths []string) {
 	empty := Image{root: &entry{kind: Directory}}
-	for _, layer := range f.tree.root.packed {
+	for _, layer := range o.tree.root.packed {
 		for build := range layer.builds("/", deepestBuild) {
 			if len(paths) >= mostCaches {
 				break
@@ -38,30 +38,30 @@ func (f *FS) addCaches() (paths []string) {
 		}
 	}
 	for _, where := range paths {
-		f.tree.root.packed = append(f.tree.root.packed, empty.at(where))
+		o.tree.root.packed = append(o.tree.root.packed, empty.at(where))
 	}
 	return paths
 }
 
 // markCache ties a directory of the volume to its build, and makes any other one temporary, like
 // /tmp. A packed file may cover it.
-func (f *FS) markCache(dir string) {
-	n := f.tree.root.below(dir)
-	if n == nil || n.kind != Directory || slices.Contains(f.caches, n) {
+func (o *overlay) markCache(dir string) {
+	n := o.tree.root.below(dir)
+	if n == nil || n.kind != Directory || slices.Contains(o.caches, n) {
 		return
 	}
-	n.ofBuild = n.name != imageCache && f.tree.place(n.parent).stored != 0
+	n.ofBuild = n.name != imageCache && o.tree.place(n.parent).stored != 0
 	n.cache, n.changed = !n.ofBuild, true
 	n.attach()
-	f.caches = append(f.caches, n)
+	o.caches = append(o.caches, n)
 }
 
 // isEmptyCache reports whether a directory is a cache that contains only empty caches.
-func (f *FS) isEmptyCache(dir *node) bool {
+func (o *overlay) isEmptyCache(dir *node) bool {
 	empty := dir.cache || dir.ofBuild
 	if empty {
-		f.tree.list(dir, 0, func(e Entry) bool {
-			empty = f.isEmptyCache(dir.child(e.Name))
+		o.tree.list(dir, 0, func(e Entry) bool {
+			empty = o.isEmptyCache(dir.child(e.Name))
 			return empty
 		})
 	}
@@ -69,108 +69,108 @@ func (f *FS) isEmptyCache(dir *node) bool {
 }
 
 // isWritable reports whether the guest may change the shipped files of a directory in the volume.
-func (f *FS) isWritable(dir *node) bool { return f.disk.Writable || f.inCacheOfBuild(dir) }
+func (o *overlay) isWritable(dir *node) bool { return o.writable || o.inCacheOfBuild(dir) }
 
 // inCacheOfBuild reports whether the volume keeps the files of a directory for one build.
-func (f *FS) inCacheOfBuild(dir *node) bool {
-	return slices.ContainsFunc(f.caches, func(c *node) bool { return c.ofBuild && f.tree.contains(c, dir) })
+func (o *overlay) inCacheOfBuild(dir *node) bool {
+	return slices.ContainsFunc(o.caches, func(c *node) bool { return c.ofBuild && o.tree.contains(c, dir) })
 }
 
 // buildDigests returns the digests for the records of the builds' directories, by their keys.
-func (f *FS) buildDigests() map[string]string {
+func (o *overlay) buildDigests() map[string]string {
 	all, ofBuilds := map[string]string{}, map[*node]string{}
-	for _, c := range f.caches {
+	for _, c := range o.caches {
 		if !c.ofBuild {
 			continue
 		}
 		if ofBuilds[c.parent] == "" {
-			ofBuilds[c.parent] = f.buildDigest(c.parent)
+			ofBuilds[c.parent] = o.buildDigest(c.parent)
 		}
-		all[f.keyOfCache(c)] = ofBuilds[c.parent]
+		all[o.keyOfCache(c)] = ofBuilds[c.parent]
 	}
 	return all
 }
 
-func (f *FS) keyOfCache(dir *node) string {
-	name, _ := f.tree.pathOf(dir.parent, dir.name) // the path of a cache is short
-	return f.keyOf(name)
+func (o *overlay) keyOfCache(dir *node) string {
+	name, _ := o.tree.pathOf(dir.parent, dir.name) // the path of a cache is short
+	return o.records.keyOf(name)
 }
 
 // buildDigest covers the build's code and pages, because a project can give all builds the same id.
-func (f *FS) buildDigest(build *node) string {
+func (o *overlay) buildDigest(build *node) string {
 	sum := newDigest(Directory)
 	for _, layer := range build.packed {
 		for _, name := range []string{"BUILD_ID", "server"} {
-			if err := f.sumTree(sum, layer.child(name)); err != nil {
-				f.hooks.explain("can't read the build, so the pages that it has cached are deleted: %s", err)
+			if err := o.sumTree(sum, layer.child(name)); err != nil {
+				o.hooks.explain("can't read the build, so the pages that it has cached are deleted: %s", err)
 			}
 		}
 	}
 	return buildPrefix + textOf(sum)
 }
 
-func (f *FS) sumTree(sum hash.Hash, e *entry) error {
+func (o *overlay) sumTree(sum hash.Hash, e *entry) error {
 	if e == nil {
 		return nil
 	}
 	fmt.Fprintf(sum, "%q %q %d %d\n", e.name, e.target, e.size, len(e.children))
 	for _, c := range e.children {
-		if err := f.sumTree(sum, c); err != nil {
+		if err := o.sumTree(sum, c); err != nil {
 			return err
 		}
 	}
 	if e.kind != Regular {
 		return nil
 	}
-	return f.tree.copyPacked(sum, e, e.size)
+	return o.tree.copyPacked(sum, e, e.size)
 }
 
 // dropOtherBuilds deletes what other builds have cached, and gives the directories to the mounted
 // ones. A directory has no valid record meanwhile, so no build sees a part of it after a crash.
-func (f *FS) dropOtherBuilds(top *node, digests map[string]string) {
+func (o *overlay) dropOtherBuilds(top *node, digests map[string]string) {
 	if len(digests) == 0 { // a release step may lack the build
 		return
 	}
 	dirs := maps.Clone(digests)
-	for key, r := range f.records {
+	for key, r := range o.records.byKey {
 		if strings.HasPrefix(r.digest, buildPrefix) {
 			dirs[key] = digests[key]
 		}
 	}
 	for key, digest := range dirs {
 		dir := top.below(key)
-		if f.records[key].digest == digest {
+		if o.records.byKey[key].digest == digest {
 			continue
 		}
-		end := f.storage.together()
-		f.setRecord(key, record{digest: buildPrefix})
+		end := o.storage.together()
+		o.records.set(key, record{digest: buildPrefix})
 		end()
-		for below := range f.records {
+		for below := range o.records.byKey {
 			if strings.HasPrefix(below, key+"/") {
-				f.dropRecord(below)
+				o.records.drop(below)
 			}
 		}
 		if digest != "" {
 			if dir != nil && dir.ofBuild { // a file of the volume may cover the build
-				f.storage.discardHidden(dir.parent, dir.name)
+				o.storage.discardHidden(dir.parent, dir.name)
 			}
-			f.setRecord(key, record{digest: digest})
-		} else if f.removeCache(dir, path.Base(key)) == nil { // the next start tries again
-			f.dropRecord(key)
+			o.records.set(key, record{digest: digest})
+		} else if o.removeCache(dir, path.Base(key)) == nil { // the next start tries again
+			o.records.drop(key)
 		}
 	}
 }
 
 // removeCache deletes the directory of a build that the release lacks, if the volume has it.
-func (f *FS) removeCache(dir *node, name string) error {
+func (o *overlay) removeCache(dir *node, name string) error {
 	if dir == nil || dir.kind != Directory || len(dir.packed) > 0 {
 		return nil
 	}
 	for _, a := range dir.dir.added {
-		f.storage.discard(dir, a.name, a.node)
+		o.storage.discard(dir, a.name, a.node)
 	}
 	dir.dir = directory{}
-	return f.remove(dir.parent, name, dir)
+	return o.remove(dir.parent, name, dir)
 }
 
 // isBuild reports whether a directory is a build of Next.js, which may have another name.

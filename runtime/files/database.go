@@ -74,7 +74,7 @@ func (f *FS) showDatabases() {
 	for _, name := range f.disk.Databases.Paths() {
 		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
 		at, err := f.findDatabase(name)
-		if err == nil && at.node != nil && f.isShipped(at.node) { // like the volume's files, a database covers it
+		if err == nil && at.node != nil && f.overlay.isShipped(at.node) { // like the volume's files, a database covers it
 			at.dir.hide(at.name)
 			at.node = nil
 		}
@@ -105,7 +105,7 @@ func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 	defer f.hooks.waiting()()
 	at, err := f.findUpdated(func() (location, error) { return f.findDatabase(name) })
 	if err == nil {
-		err = f.copyUpDatabase(at)
+		err = f.overlay.copyUpDatabase(at)
 	}
 	switch n := at.node; {
 	case err != nil:
@@ -139,7 +139,7 @@ func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 func (f *FS) show(at location, name string) error {
 	n, d := at.node, &database{path: name, dir: at.dir, name: at.name, unread: map[*node]bool{}}
 	if n != nil && n.links > 1 {
-		if err := f.remove(at.dir, at.name, n); err != nil {
+		if err := f.overlay.remove(at.dir, at.name, n); err != nil {
 			return err
 		}
 		n = nil
@@ -340,7 +340,7 @@ func (f *FS) explained(verb, name string, do func() error) error {
 }
 
 func (f *FS) removeDatabase(at location) error {
-	return f.moveDatabases(at.node, nil, func() error { return f.remove(at.dir, at.name, at.node) })
+	return f.moveDatabases(at.node, nil, func() error { return f.overlay.remove(at.dir, at.name, at.node) })
 }
 
 // rename runs a function that renames a file or a directory, and lets the databases follow.

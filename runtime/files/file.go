@@ -146,8 +146,8 @@ func (h *File) change(keeps int64) error {
 	if err := f.mayChange(n.parent, n); err != nil {
 		return err
 	}
-	if f.isShipped(n) {
-		if err := f.copyUpFile(n, min(keeps, n.data.size)); err != nil {
+	if f.overlay.isShipped(n) {
+		if err := f.overlay.copyUpFile(n, min(keeps, n.data.size)); err != nil {
 			return err
 		}
 	}

@@ -68,9 +68,8 @@ type FS struct {
 
 	refusesCommit func(name string)
 
-	builds  []*entry          // the roots of the mounts that are builds
-	caches  []*node           // see caches.go
-	records map[string]record // see writable.go
+	records records
+	overlay overlay
 
 	uncompared map[*node]string // with their paths; see unchanged.go
 
@@ -81,7 +80,7 @@ type FS struct {
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
 	root, builds := newRoot(cfg.Mounts)
-	f := &FS{disk: cfg.Disk, builds: builds, refusesCommit: cfg.RefusesCommit}
+	f := &FS{disk: cfg.Disk, refusesCommit: cfg.RefusesCommit}
 	f.hooks = hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain}
 	f.quota = quota{limit: min(cfg.Limit, MaxLimit)}
 	f.tree = tree{hooks: &f.hooks, quota: &f.quota, root: root}
@@ -89,6 +88,11 @@ func New(cfg Config) *FS {
 	f.storage = storage{
 		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch,
 		volume: cfg.Disk.Volume, reportsCommits: cfg.Disk.OwnSQLite, loses: cfg.Loses, refuses: cfg.Refuses,
+	}
+	f.records = records{volume: cfg.Disk.Volume, top: cfg.Disk.Path}
+	f.overlay = overlay{
+		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, storage: &f.storage, records: &f.records,
+		writable: cfg.Disk.Writable, builds: builds,
 	}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
@@ -100,12 +104,12 @@ func New(cfg Config) *FS {
 		f.deployed = max(f.deployed, m.Deployed)
 	}
 	if cfg.Disk.Volume != nil {
-		f.mount()
+		f.overlay.mount(cfg.Disk.Path)
 	}
 	if f.disk.Databases != nil {
 		f.showDatabases()
 	}
-	if f.disk.Writable {
+	if cfg.Disk.Writable {
 		f.dropUnchanged()
 	}
 	return f

@@ -65,7 +65,7 @@ func (f *FS) importFile(at location) error {
 		at.node.database.lacksLog = content.inWAL && len(content.newer) == 0
 		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
 			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
-				_ = f.remove(at.dir, side, n) // only hiding a packed file can fail
+				_ = f.overlay.remove(at.dir, side, n) // only hiding a packed file can fail
 			}
 		}
 		return nil

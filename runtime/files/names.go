@@ -30,7 +30,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 	case n == nil && how.Directory:
 		return nil, ErrInvalid
 	case n == nil:
-		if err := f.copyUpBeforeLog(at); err != nil {
+		if err := f.overlay.copyUpBeforeLog(at); err != nil {
 			return nil, err
 		}
 		n = f.tree.create(Regular)
@@ -200,7 +200,7 @@ func (h *File) Remove(path string) error {
 	if err := h.fs.mayChange(at.dir, at.node); err != nil {
 		return err
 	}
-	return h.fs.remove(at.dir, at.name, at.node)
+	return h.fs.overlay.remove(at.dir, at.name, at.node)
 }
 
 // RemoveDirectory removes an empty directory.
@@ -213,7 +213,7 @@ func (h *File) RemoveDirectory(path string) error {
 		return ErrNotDirectory
 	case at.dir == nil:
 		return ErrInvalid
-	case h.fs.isEmptyCache(at.node): // it stays, or its successor would outlast the build
+	case h.fs.overlay.isEmptyCache(at.node): // it stays, or its successor would outlast the build
 		return nil
 	case !h.fs.tree.isEmpty(at.node):
 		return ErrNotEmpty
@@ -221,7 +221,7 @@ func (h *File) RemoveDirectory(path string) error {
 	if err := h.fs.mayChange(at.dir, at.node); err != nil {
 		return err
 	}
-	return h.fs.remove(at.dir, at.name, at.node)
+	return h.fs.overlay.remove(at.dir, at.name, at.node)
 }
 
 // Link gives a file another name in the directory to.
@@ -247,7 +247,7 @@ func (h *File) Link(path string, to *File, as string) error {
 	if err := h.fs.mayMove(from, at); err != nil {
 		return err
 	}
-	if err := h.fs.copyUp(from.node); err != nil {
+	if err := h.fs.overlay.copyUp(from.node); err != nil {
 		return err
 	}
 	if err := h.fs.tree.change(from.node); err != nil {
@@ -301,7 +301,7 @@ func (h *File) Rename(path string, to *File, as string) error {
 	if err := h.fs.roomForLocks(from.node, at.dir); err != nil {
 		return err
 	}
-	if err := h.fs.copyUp(from.node); err != nil {
+	if err := h.fs.overlay.copyUp(from.node); err != nil {
 		return err
 	}
 	return h.fs.rename(from, at, func() error { return h.move(from, at) })
@@ -317,7 +317,7 @@ func (h *File) move(from, at location) error {
 	}
 	replaced := at.dir.dir.names[at.name].addition
 	if at.node != nil {
-		if err := h.fs.remove(at.dir, at.name, at.node); err != nil {
+		if err := h.fs.overlay.remove(at.dir, at.name, at.node); err != nil {
 			return err
 		}
 	}
@@ -330,7 +330,7 @@ func (h *File) move(from, at location) error {
 	if replaced != 0 { // a listing in progress must meet the name once
 		at.dir.dir.renumberLast(replaced)
 	}
-	return h.fs.remove(from.dir, from.name, from.node)
+	return h.fs.overlay.remove(from.dir, from.name, from.node)
 }
 
 // keep makes others find the same nodes until the returned function is called.

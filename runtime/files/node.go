@@ -274,14 +274,14 @@ func (d *directory) renumberLast(number uint64) {
 }
 
 // remove removes a name from a directory.
-func (f *FS) remove(dir *node, as string, n *node) error {
-	if err := f.tree.prepareRemove(dir, as); err != nil {
+func (o *overlay) remove(dir *node, as string, n *node) error {
+	if err := o.tree.prepareRemove(dir, as); err != nil {
 		return err
 	}
-	if err := f.retire(dir, as, n); err != nil {
+	if err := o.retire(dir, as, n); err != nil {
 		return err
 	}
-	f.storage.remove(dir, as, n)
+	o.storage.remove(dir, as, n)
 	return nil
 }
 

@@ -95,7 +95,7 @@ func (f *FS) isLock(at location) (bool, error) {
 // addLock adds a directory that the volume doesn't store, in place of a stale one.
 func (f *FS) addLock(at location) error {
 	if at.node != nil {
-		if err := f.remove(at.dir, at.name, at.node); err != nil {
+		if err := f.overlay.remove(at.dir, at.name, at.node); err != nil {
 			return err
 		}
 	}

@@ -25,8 +25,8 @@ type Shipped struct {
 // Describe returns a function that describes what mounts have at an absolute path, or returns
 // [ErrNotExist]. It follows no symbolic links. volume is the path of the guest's volume.
 func Describe(mounts []Mount, volume string) func(path string) (Shipped, error) {
-	f := New(Config{Mounts: mounts, Disk: Disk{Path: volume}})
-	f.prepareMounts()
+	f := New(Config{Mounts: mounts})
+	f.overlay.prepareMounts(volume)
 	return func(path string) (Shipped, error) {
 		n := f.tree.root.below(path)
 		if n == nil || n == f.tree.root {
@@ -34,7 +34,7 @@ func Describe(mounts []Mount, volume string) func(path string) (Shipped, error) 
 		}
 		digest, err := f.tree.digest(n)
 		return Shipped{
-			Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.inBuild(n, path), Temporary: f.tree.isTmp(n) || n.ofBuild,
+			Kind: n.kind, Size: n.data.size, Digest: digest, InBuild: f.overlay.inBuild(n, path), Temporary: f.tree.isTmp(n) || n.ofBuild,
 		}, err
 	}
 }
@@ -46,8 +46,8 @@ func IsBuildName(name string) bool {
 
 // inBuild reports whether the packed node at an absolute path belongs to a build. Only the names of
 // directories inside of the volume count, because a volume at /build/data is meant for data.
-func (f *FS) inBuild(n *node, path string) bool {
-	for _, layer := range f.builds {
+func (o *overlay) inBuild(n *node, path string) bool {
+	for _, layer := range o.builds {
 		if own := (&node{packed: []*entry{layer}}).below(path); own != nil && own.packed[0] == n.packed[0] {
 			return true
 		}

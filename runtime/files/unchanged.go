@@ -21,8 +21,8 @@ var sideEndings = []string{walEnding, shmEnding, journalName}
 func (f *FS) dropUnchanged() {
 	defer f.hooks.waiting()()
 	f.uncompared = map[*node]string{}
-	for _, key := range slices.Sorted(maps.Keys(f.records)) {
-		_ = f.updateFromRelease(path.Join(f.disk.Path, key)) // opening the file tries again
+	for _, key := range slices.Sorted(maps.Keys(f.records.byKey)) {
+		_ = f.updateFromRelease(f.records.pathOf(key)) // opening the file tries again
 	}
 }
 
@@ -54,14 +54,14 @@ func (f *FS) findUpdated(find func() (location, error)) (location, error) {
 }
 
 func (f *FS) compareWithRelease(name string) error {
-	at, key := f.tree.placeOf(name), f.keyOf(name)
-	r, exists := f.records[key]
+	at, key := f.tree.placeOf(name), f.records.keyOf(name)
+	r, exists := f.records.byKey[key]
 	if !exists || at.dir == nil {
 		return nil
 	}
 	isDatabase := at.node != nil && at.node.database != nil
 	shipped := at.dir.shippedChild(at.name)
-	if shipped == nil || shipped.kind == Directory || !isDatabase && f.inBuild(shipped, name) {
+	if shipped == nil || shipped.kind == Directory || !isDatabase && f.overlay.inBuild(shipped, name) {
 		return nil
 	}
 	differs, err := f.differs(shipped, key)
@@ -81,7 +81,7 @@ func (f *FS) compareWithRelease(name string) error {
 	}
 	defer f.storage.together()()
 	r.kept = differs
-	f.setRecord(key, r)
+	f.records.set(key, r)
 	return nil
 }
 
@@ -124,7 +124,7 @@ func (n *node) shippedChild(name string) *node {
 
 // differs reports whether a shipped file, which may be nil, is not the one that a record names.
 func (f *FS) differs(shipped *node, key string) (bool, error) {
-	r, exists := f.records[key]
+	r, exists := f.records.byKey[key]
 	if shipped == nil {
 		return exists, nil
 	}
@@ -147,7 +147,7 @@ func (f *FS) IsUnchanged(name string) bool {
 			break
 		}
 	}
-	r, exists := f.records[f.keyOf(name)]
+	r, exists := f.records.byKey[f.records.keyOf(name)]
 	if !exists {
 		return false
 	}
@@ -199,13 +199,13 @@ func (f *FS) dropCopy(at location, name string) error {
 		for _, ending := range endings {
 			n := at.dir.child(at.name + ending)
 			if n != nil && n.kind != Directory && len(n.packed) == 0 {
-				if err := f.remove(at.dir, at.name+ending, n); err != nil {
+				if err := f.overlay.remove(at.dir, at.name+ending, n); err != nil {
 					return err
 				}
 			}
 			if at.dir.child(at.name+ending) == nil {
 				delete(at.dir.dir.removed, at.name+ending)
-				f.dropRecord(f.keyOf(name + ending))
+				f.records.drop(f.records.keyOf(name + ending))
 			}
 		}
 		return nil
@@ -226,11 +226,11 @@ func (f *FS) dropCopy(at location, name string) error {
 }
 
 // pagesOf returns [record.pages] for a shipped file at an absolute path.
-func (f *FS) pagesOf(n *node, name string) (string, error) {
-	if !f.storage.plain(n).isSQLite() || f.inBuild(n, name) {
+func (o *overlay) pagesOf(n *node, name string) (string, error) {
+	if !o.storage.plain(n).isSQLite() || o.inBuild(n, name) {
 		return "", nil
 	}
-	sums, err := f.storage.plain(n).sumPages(n.parent.shippedChild(n.name + walEnding))
+	sums, err := o.storage.plain(n).sumPages(n.parent.shippedChild(n.name + walEnding))
 	return textOf(sums.pages), err
 }
 

@@ -70,19 +70,19 @@ type Stored struct {
 
 // mount adds the files of the volume. Packed directories are merged with its own. Packed files
 // cover its own, as mounts do in Docker, unless they are writable.
-func (f *FS) mount() {
-	defer f.hooks.waiting()()
-	top := f.prepareMounts()
-	names, nodes := f.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
-	f.records = map[string]record{}
+func (o *overlay) mount(where string) {
+	defer o.hooks.waiting()()
+	top := o.prepareMounts(where)
+	names, nodes := o.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
+	o.records.byKey = map[string]record{}
 	for _, s := range names[RecordsDirectory] {
-		f.records[s.Name] = parseRecord(s.File, s.Target)
+		o.records.byKey[s.Name] = parseRecord(s.File, s.Target)
 	}
-	builds := f.buildDigests()
+	builds := o.buildDigests()
 	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
 		for _, s := range names[dir.stored] {
-			n := f.mountName(dir, s, nodes[s.File], builds)
+			n := o.mountName(dir, s, nodes[s.File], builds)
 			if n == nil {
 				continue
 			}
@@ -92,56 +92,56 @@ func (f *FS) mount() {
 			}
 		}
 	}
-	f.dropOtherBuilds(top, builds)
-	f.hideDeleted(top)
+	o.dropOtherBuilds(top, builds)
+	o.hideDeleted(top)
 }
 
 // prepareMounts adds the directories of the caches and of the volume, and returns the latter.
-func (f *FS) prepareMounts() *node {
-	caches := f.addCaches()
-	if f.disk.Path != "/" {
+func (o *overlay) prepareMounts(where string) *node {
+	caches := o.addCaches()
+	if where != "/" {
 		empty := Image{root: &entry{kind: Directory}}
-		f.tree.root.packed = append([]*entry{empty.at(f.disk.Path)}, f.tree.root.packed...)
+		o.tree.root.packed = append([]*entry{empty.at(where)}, o.tree.root.packed...)
 	}
-	top := f.tree.root.below(f.disk.Path)
+	top := o.tree.root.below(where)
 	top.stored, top.changed = VolumeRoot, true
 	top.attach()
 	top.pin(1)
 	for _, dir := range caches {
-		f.markCache(dir)
+		o.markCache(dir)
 	}
 	return top
 }
 
 // mountName returns the node for a name of the volume, or nil if the name is left out. known is
-// the node of a file that has another name already. builds is from [FS.buildDigests].
-func (f *FS) mountName(dir *node, s Stored, known *node, builds map[string]string) *node {
+// the node of a file that has another name already. builds is from [overlay.buildDigests].
+func (o *overlay) mountName(dir *node, s Stored, known *node, builds map[string]string) *node {
 	enter := dir.adopt
 	switch packed := dir.child(s.Name); {
 	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
-		f.hooks.explain("the volume has the invalid name %q, which is left out", s.Name)
+		o.hooks.explain("the volume has the invalid name %q, which is left out", s.Name)
 		return nil
 	case packed == nil:
-	case packed.ofBuild && (s.Kind != Directory || f.records[f.keyOfCache(packed)].digest != builds[f.keyOfCache(packed)]):
+	case packed.ofBuild && (s.Kind != Directory || o.records.byKey[o.keyOfCache(packed)].digest != builds[o.keyOfCache(packed)]):
 		enter = dir.keepHidden
-	case packed.kind == Directory && s.Kind == Directory && !f.tree.isTmp(packed):
+	case packed.kind == Directory && s.Kind == Directory && !o.tree.isTmp(packed):
 		packed.changed = true
 		packed.attach()
 		return packed
-	case !f.isWritable(dir) || f.tree.isTmp(packed):
-		f.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
+	case !o.isWritable(dir) || o.tree.isTmp(packed):
+		o.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
 		return nil
-	case f.givesWay(packed):
+	case o.givesWay(packed):
 		dir.hide(s.Name)
 	default:
-		f.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
+		o.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
 		enter = dir.keepHidden
 	}
 	n := known
 	if n == nil {
-		n = f.tree.create(s.Kind)
+		n = o.tree.create(s.Kind)
 		n.found = true
-		n.data.size, n.target, f.quota.used = s.Size, s.Target, f.quota.used+targetCost*int64(len(s.Target))
+		n.data.size, n.target, o.quota.used = s.Size, s.Target, o.quota.used+targetCost*int64(len(s.Target))
 	}
 	enter(s.Name, n)
 	return n
@@ -237,7 +237,7 @@ func (f *FS) mayChange(dir, n *node) error {
 	case n.pins > 0:
 		return f.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) > 0 && f.storage.lasts(dir):
-		return f.mayChangeShipped(n)
+		return f.overlay.mayChangeShipped(n)
 	case len(n.packed) > 0:
 		return f.storage.mayLose(dir, n.name)
 	}

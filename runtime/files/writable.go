@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// With [Disk.Writable], a guest can change the shipped files that lie in its volume.
+// overlay merges the shipped files with those of the volume. With [Disk.Writable], a guest can
+// change the shipped files that lie in its volume.
 //
 // The first change copies a shipped file into the volume, whose files then cover shipped ones. The
 // volume also gets a record of the path, with the digest of the shipped content. A record without
@@ -17,6 +18,17 @@ import (
 //
 // In a build, a record applies only while its digest matches. After that, the shipped file shows,
 // and the volume's copy stays hidden until the guest changes that path again.
+type overlay struct {
+	hooks   *hooks
+	quota   *quota
+	tree    *tree
+	storage *storage
+	records *records
+
+	writable bool
+	builds   []*entry // the roots of the mounts that are builds
+	caches   []*node  // see caches.go
+}
 
 // RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
 // a symbolic link there: its name is the path in the volume, and its target is [record.String].
@@ -60,9 +72,9 @@ func (r record) String() string {
 // absolute paths.
 func (f *FS) Replaced() map[string]string {
 	all := map[string]string{}
-	for key, r := range f.records {
+	for key, r := range f.records.byKey {
 		if !strings.HasPrefix(r.digest, buildPrefix) {
-			all[path.Join(f.disk.Path, key)] = r.digest
+			all[f.records.pathOf(key)] = r.digest
 		}
 	}
 	return all
@@ -74,55 +86,64 @@ func (f *FS) SetReplaced(name, digest string) error {
 		return err
 	}
 	defer f.storage.together()()
-	f.setRecord(f.keyOf(name), record{digest: digest})
+	f.records.set(f.records.keyOf(name), record{digest: digest})
 	return nil
 }
 
 // ForgetReplaced deletes the record of an absolute path, if there is one.
-func (f *FS) ForgetReplaced(name string) { f.dropRecord(f.keyOf(name)) }
+func (f *FS) ForgetReplaced(name string) { f.records.drop(f.records.keyOf(name)) }
+
+// records holds the records of a volume, and stores each change of them.
+type records struct {
+	volume Volume
+	top    string // the volume's path
+	byKey  map[string]record
+}
 
 // keyOf returns the name of the record for an absolute path in the volume.
-func (f *FS) keyOf(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, f.disk.Path), "/")
+func (rs *records) keyOf(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, rs.top), "/")
 }
 
-func (f *FS) setRecord(key string, r record) {
-	if f.records[key].String() == r.String() {
+func (rs *records) pathOf(key string) string { return path.Join(rs.top, key) }
+
+func (rs *records) set(key string, r record) {
+	if rs.byKey[key].String() == r.String() {
 		return
 	}
-	f.dropRecord(key)
-	r.file = f.storage.volume.Create(Link, r.String())
-	f.storage.volume.Link(RecordsDirectory, key, r.file)
-	f.records[key] = r
+	rs.drop(key)
+	r.file = rs.volume.Create(Link, r.String())
+	rs.volume.Link(RecordsDirectory, key, r.file)
+	rs.byKey[key] = r
 }
 
-func (f *FS) dropRecord(key string) {
-	if r, ok := f.records[key]; ok {
-		f.storage.volume.Unlink(RecordsDirectory, key)
-		f.storage.volume.Release(r.file)
-		delete(f.records, key)
+func (rs *records) drop(key string) {
+	if r, ok := rs.byKey[key]; ok {
+		rs.volume.Unlink(RecordsDirectory, key)
+		rs.volume.Release(r.file)
+		delete(rs.byKey, key)
 	}
 }
 
 // givesWay reports whether the volume's file or record at the path of a shipped node applies.
-func (f *FS) givesWay(n *node) bool {
-	name, err := f.tree.pathOf(n.parent, n.name)
-	if err != nil || !f.inBuild(n, name) {
+func (o *overlay) givesWay(n *node) bool {
+	name, err := o.tree.pathOf(n.parent, n.name)
+	if err != nil || !o.inBuild(n, name) {
 		return err == nil
 	}
-	r, ok := f.records[f.keyOf(name)]
+	r, ok := o.records.byKey[o.records.keyOf(name)]
 	if !ok {
 		return false
 	}
-	digest, err := f.tree.digest(n)
+	digest, err := o.tree.digest(n)
 	return err == nil && digest == r.digest
 }
 
 // hideDeleted hides the shipped files that have a record, but no file in the volume.
-func (f *FS) hideDeleted(top *node) {
-	for _, key := range slices.Backward(slices.Sorted(maps.Keys(f.records))) { // files before their directory
+func (o *overlay) hideDeleted(top *node) {
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(o.records.byKey))) { // files before their directory
 		n := top.below(key)
-		if n != nil && f.isShipped(n) && n.stored == 0 && !f.tree.isTmp(n) && !n.ofBuild && f.tree.isEmpty(n) && f.givesWay(n) {
+		if n != nil && o.isShipped(n) && n.stored == 0 && !o.tree.isTmp(n) && !n.ofBuild && o.tree.isEmpty(n) && o.givesWay(n) {
 			n.parent.hide(n.name)
 		}
 	}
@@ -139,47 +160,47 @@ func (n *node) hide(name string) {
 }
 
 // isShipped reports whether a node is a shipped file that must enter the volume before it changes.
-func (f *FS) isShipped(n *node) bool {
-	return len(n.packed) > 0 && n.name != "" && f.isWritable(n.parent) && f.storage.lasts(n.parent)
+func (o *overlay) isShipped(n *node) bool {
+	return len(n.packed) > 0 && n.name != "" && o.isWritable(n.parent) && o.storage.lasts(n.parent)
 }
 
 // mayChangeShipped is the part of mayChange for a packed file in the volume.
-func (f *FS) mayChangeShipped(n *node) error {
+func (o *overlay) mayChangeShipped(n *node) error {
 	switch {
-	case f.tree.isTmp(n) || slices.ContainsFunc(f.caches, func(cache *node) bool { return f.tree.contains(n, cache) }):
-		return f.hooks.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
-	case !f.isWritable(n.parent):
-		return f.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
+	case o.tree.isTmp(n) || slices.ContainsFunc(o.caches, func(cache *node) bool { return o.tree.contains(n, cache) }):
+		return o.hooks.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
+	case !o.isWritable(n.parent):
+		return o.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
 			"set `writable-files: true` to let the process change it", n.name)
 	}
-	return f.storage.volume.Room()
+	return o.storage.volume.Room()
 }
 
 // copyUp puts a shipped file or directory into the volume, at the same path. Other nodes stay as
 // they are. The guest sees no difference, so a crash or a failure may end it after any file.
-func (f *FS) copyUp(n *node) error {
+func (o *overlay) copyUp(n *node) error {
 	switch {
-	case !f.isShipped(n):
+	case !o.isShipped(n):
 		return nil
 	case n.kind == Directory:
-		return f.copyUpDirectory(n)
+		return o.copyUpDirectory(n)
 	}
-	return f.copyUpFile(n, n.data.size)
+	return o.copyUpFile(n, n.data.size)
 }
 
 // copyUpFile copies a link, or the first bytes of a file. The copy gets its name and its record at
 // once, when it is complete. The next writer deletes a copy that has no name.
-func (f *FS) copyUpFile(n *node, size int64) error {
-	key, r, err := f.recordFor(n.parent, n.name, n)
+func (o *overlay) copyUpFile(n *node, size int64) error {
+	key, r, err := o.recordFor(n.parent, n.name, n)
 	if err != nil {
 		return err
 	}
-	if err := f.storage.copyIn(n, size); err != nil {
+	if err := o.storage.copyIn(n, size); err != nil {
 		return err
 	}
-	defer f.storage.together()()
-	f.storage.store(n.parent, n.name, n)
-	f.setRecord(key, r)
+	defer o.storage.together()()
+	o.storage.store(n.parent, n.name, n)
+	o.records.set(key, r)
 	return nil
 }
 
@@ -207,28 +228,28 @@ func (s *storage) copyIn(n *node, size int64) error {
 }
 
 // copyUpDirectory copies all that a directory contains, and separates it from the images.
-func (f *FS) copyUpDirectory(dir *node) error {
-	if err := f.storage.volume.Room(); err != nil {
+func (o *overlay) copyUpDirectory(dir *node) error {
+	if err := o.storage.volume.Room(); err != nil {
 		return err
 	}
-	f.storage.storeDirectory(dir)
+	o.storage.storeDirectory(dir)
 	var added []addition
-	f.tree.list(dir, 0, func(e Entry) bool {
+	o.tree.list(dir, 0, func(e Entry) bool {
 		added = append(added, addition{number: e.Next, name: e.Name}) // a listing in progress keeps its position
 		return true
 	})
 	for i, a := range added {
-		f.hooks.yield()
+		o.hooks.yield()
 		n := dir.child(a.name)
-		if err := f.copyUp(n); err != nil {
+		if err := o.copyUp(n); err != nil {
 			return err
 		}
-		if err := f.retire(dir, a.name, n); err != nil {
+		if err := o.retire(dir, a.name, n); err != nil {
 			return err
 		}
 		added[i].node = n
 	}
-	if err := f.retire(dir.parent, dir.name, dir); err != nil {
+	if err := o.retire(dir.parent, dir.name, dir); err != nil {
 		return err
 	}
 	was := dir.dir.names
@@ -244,63 +265,63 @@ func (f *FS) copyUpDirectory(dir *node) error {
 }
 
 // copyUpDatabase copies a shipped SQLite file and its log, so that it can become a database.
-func (f *FS) copyUpDatabase(at location) error {
-	if n := at.node; n == nil || !f.isShipped(n) || n.data.size > 0 && !f.storage.plain(n).isSQLite() {
+func (o *overlay) copyUpDatabase(at location) error {
+	if n := at.node; n == nil || !o.isShipped(n) || n.data.size > 0 && !o.storage.plain(n).isSQLite() {
 		return nil
 	}
-	if f.inCacheOfBuild(at.dir) { // the database would outlast the build, and hide the next one's file
-		return f.hooks.refuse(ErrReadOnly, "%q is among the pages of a build, so it can't be a database; ship it elsewhere", at.name)
+	if o.inCacheOfBuild(at.dir) { // the database would outlast the build, and hide the next one's file
+		return o.hooks.refuse(ErrReadOnly, "%q is among the pages of a build, so it can't be a database; ship it elsewhere", at.name)
 	}
 	for _, ending := range []string{walEnding, shmEnding} {
 		if side := at.dir.child(at.name + ending); side != nil && side.kind == Regular {
-			if err := f.copyUp(side); err != nil {
+			if err := o.copyUp(side); err != nil {
 				return err
 			}
 		}
 	}
-	return f.copyUp(at.node)
+	return o.copyUp(at.node)
 }
 
 // copyUpBeforeLog copies a shipped SQLite file for which the guest creates a log. The log would
 // damage the file of another release.
-func (f *FS) copyUpBeforeLog(log location) error {
+func (o *overlay) copyUpBeforeLog(log location) error {
 	name, isLog := strings.CutSuffix(log.name, walEnding)
 	if !isLog {
 		return nil
 	}
-	return f.copyUpDatabase(location{dir: log.dir, name: name, node: log.dir.child(name)})
+	return o.copyUpDatabase(location{dir: log.dir, name: name, node: log.dir.child(name)})
 }
 
 // retire keeps a shipped file from returning at a name that the node n is about to leave.
-func (f *FS) retire(dir *node, name string, n *node) error {
-	if dir.packedEntry(name) == nil || !f.isWritable(dir) || !f.storage.lasts(dir) {
+func (o *overlay) retire(dir *node, name string, n *node) error {
+	if dir.packedEntry(name) == nil || !o.isWritable(dir) || !o.storage.lasts(dir) {
 		return nil
 	}
-	key, r, err := f.recordFor(dir, name, n)
+	key, r, err := o.recordFor(dir, name, n)
 	if err != nil {
 		return err
 	}
-	f.storage.storeDirectory(dir) // so that a sync of the directory waits for the record
-	f.storage.discardHidden(dir, name)
-	f.setRecord(key, r)
+	o.storage.storeDirectory(dir) // so that a sync of the directory waits for the record
+	o.storage.discardHidden(dir, name)
+	o.records.set(key, r)
 	return nil
 }
 
 // recordFor returns the record for a name that has the node n. A file that covers a shipped one
 // keeps the digest of its first change, because the guest has seen no later content.
-func (f *FS) recordFor(dir *node, name string, n *node) (key string, r record, err error) {
-	name, err = f.tree.pathOf(dir, name)
+func (o *overlay) recordFor(dir *node, name string, n *node) (key string, r record, err error) {
+	name, err = o.tree.pathOf(dir, name)
 	if err != nil {
 		return "", r, err
 	}
-	key = f.keyOf(name)
+	key = o.records.keyOf(name)
 	if len(n.packed) > 0 {
-		if r.digest, err = f.tree.digest(n); err == nil {
-			r.pages, err = f.pagesOf(n, name)
+		if r.digest, err = o.tree.digest(n); err == nil {
+			r.pages, err = o.pagesOf(n, name)
 		}
 		return key, r, err
 	}
-	if earlier, ok := f.records[key]; ok {
+	if earlier, ok := o.records.byKey[key]; ok {
 		return key, earlier, nil
 	}
 	return key, record{digest: noDigest}, nil
