@@ -67,32 +67,56 @@ type database struct {
 	copied, early bool
 }
 
+// sqliteFiles shows the replicated databases as files, and turns plain SQLite files into databases.
+// It also handles the locks and commits of a guest's own SQLite: see ownsqlite.go.
+type sqliteFiles struct {
+	hooks   *hooks
+	quota   *quota
+	tree    *tree
+	scratch *scratch
+	storage *storage
+	overlay *overlay
+	// findUpdated is [updater.findUpdated]. An update may open a database, and opening a database
+	// repeats a failed update.
+	findUpdated func(find func() (location, error)) (location, error)
+
+	catalog Databases // may be nil
+	files   map[*node]bool
+	vacated []string // paths that have lost their database
+
+	own           bool // see [Disk.OwnSQLite]
+	refusesCommit func(name string)
+}
+
 // showDatabases adds the files of the databases, and the directories above them.
-func (f *FS) showDatabases() {
+func (f *FS) showDatabases(paths []string) {
 	root := &File{fs: f, node: f.tree.root}
-	f.databases = map[*node]bool{}
-	for _, name := range f.disk.Databases.Paths() {
+	for _, name := range paths {
 		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
-		at, err := f.findDatabase(name)
-		if err == nil && at.node != nil && f.overlay.isShipped(at.node) { // like the volume's files, a database covers it
-			at.dir.hide(at.name)
-			at.node = nil
-		}
-		switch {
-		case err != nil:
-		case at.node != nil && (at.node.database != nil || at.node.data.size > 0 || len(at.node.packed) > 0):
-			err = ErrPlainFile
-		default:
-			err = f.show(at, name)
-		}
-		if err != nil {
+		if err := f.sqlite.showExisting(name); err != nil {
 			f.hooks.explain("the database %s has no file: %s", name, err)
 		}
 	}
 }
 
-func (f *FS) findDatabase(name string) (location, error) {
-	at, err := f.tree.find(f.tree.root, path.Clean("/" + name)[1:], true)
+// showExisting adds the file of a database that existed when the process started.
+func (s *sqliteFiles) showExisting(name string) error {
+	at, err := s.find(name)
+	if err != nil {
+		return err
+	}
+	if at.node != nil && s.overlay.isShipped(at.node) { // like the volume's files, a database covers it
+		at.dir.hide(at.name)
+		at.node = nil
+	}
+	if at.node != nil && (at.node.database != nil || at.node.data.size > 0 || len(at.node.packed) > 0) {
+		return ErrPlainFile
+	}
+	return s.show(at, name)
+}
+
+func (s *sqliteFiles) find(name string) (location, error) {
+	at, err := s.tree.find(s.tree.root, path.Clean("/" + name)[1:], true)
 	if err == nil && at.node != nil && at.node.kind != Regular {
 		err = ErrIsDirectory
 	}
@@ -102,59 +126,63 @@ func (f *FS) findDatabase(name string) (location, error) {
 // OpenDatabase returns the name of the database at an absolute path. A plain file becomes a
 // database. It may wait, so the caller must have let other guests compute.
 func (f *FS) OpenDatabase(name string, create bool) (string, error) {
-	defer f.hooks.waiting()()
-	at, err := f.findUpdated(func() (location, error) { return f.findDatabase(name) })
+	return f.sqlite.open(name, create)
+}
+
+func (s *sqliteFiles) open(name string, create bool) (string, error) {
+	defer s.hooks.waiting()()
+	at, err := s.findUpdated(func() (location, error) { return s.find(name) })
 	if err == nil {
-		err = f.overlay.copyUpDatabase(at)
+		err = s.overlay.copyUpDatabase(at)
 	}
 	switch n := at.node; {
 	case err != nil:
 		return "", err
-	case f.disk.Databases == nil:
+	case s.catalog == nil:
 		return "", ErrNotPermitted
 	case n != nil && n.database != nil:
 	case n != nil && (n.data.size > 0 || len(n.packed) > 0):
-		if f.disk.Databases.Name(path.Clean("/"+name)) != "" {
+		if s.catalog.Name(path.Clean("/"+name)) != "" {
 			return "", ErrPlainFile
 		}
-		if err := f.importFile(at); err != nil {
+		if err := s.importFile(at); err != nil {
 			return "", err
 		}
 	default: // programs may create the file before SQLite does
-		if name = path.Clean("/" + name); f.disk.Databases.Name(name) == "" { // commands don't resolve links
-			if name, err = f.tree.pathOf(at.dir, at.name); err != nil {
+		if name = path.Clean("/" + name); s.catalog.Name(name) == "" { // commands don't resolve links
+			if name, err = s.tree.pathOf(at.dir, at.name); err != nil {
 				return "", err
 			}
 		}
-		found, err := f.disk.Databases.Open(name, create || n != nil)
+		found, err := s.catalog.Open(name, create || n != nil)
 		if err != nil {
 			return "", err
 		}
-		return found, f.show(at, name)
+		return found, s.show(at, name)
 	}
-	return f.disk.Databases.Open(at.node.database.path, false)
+	return s.catalog.Open(at.node.database.path, false)
 }
 
 // show gives a database its file. A plain file keeps its node, so that its descriptors follow.
-func (f *FS) show(at location, name string) error {
+func (s *sqliteFiles) show(at location, name string) error {
 	n, d := at.node, &database{path: name, dir: at.dir, name: at.name, unread: map[*node]bool{}}
 	if n != nil && n.links > 1 {
-		if err := f.overlay.remove(at.dir, at.name, n); err != nil {
+		if err := s.overlay.remove(at.dir, at.name, n); err != nil {
 			return err
 		}
 		n = nil
 	}
 	if n == nil {
-		n = f.tree.create(Regular)
+		n = s.tree.create(Regular)
 		n.database = d
-		if err := f.storage.add(at.dir, at.name, n); err != nil {
+		if err := s.storage.add(at.dir, at.name, n); err != nil {
 			return err
 		}
 	}
-	if err := f.storage.dropContent(at.dir, at.name, n); err != nil {
+	if err := s.storage.dropContent(at.dir, at.name, n); err != nil {
 		return err
 	}
-	n.database, f.databases[n] = d, true
+	n.database, s.files[n] = d, true
 	return nil
 }
 
@@ -219,13 +247,13 @@ func (h *hooks) waiting() (end func()) {
 }
 
 // measure sets the size and the time of a database's file.
-func (f *FS) measure(n *node) error {
+func (s *sqliteFiles) measure(n *node) error {
 	d := n.database
 	if d == nil {
 		return nil
 	}
-	return f.hooks.wait(func() error {
-		size, version, err := f.disk.Databases.Stat(d.path)
+	return s.hooks.wait(func() error {
+		size, version, err := s.catalog.Stat(d.path)
 		if err != nil {
 			return err
 		}
@@ -238,8 +266,8 @@ func (f *FS) measure(n *node) error {
 }
 
 // measureUnread sets the size for a descriptor that was open before its file became a database.
-func (f *FS) measureUnread(n *node) {
-	if d := n.database; d != nil && d.early && !d.copied && f.measure(d.file) == nil { // a read reports a failure
+func (s *sqliteFiles) measureUnread(n *node) {
+	if d := n.database; d != nil && d.early && !d.copied && s.measure(d.file) == nil { // a read reports a failure
 		n.data.size = d.file.data.size
 	}
 }
@@ -271,19 +299,19 @@ func (h *File) follow() {
 	h.fs.storage.release(n)
 }
 
-// copyDatabase fills the node of a descriptor, unless it is filled or belongs to a plain file.
-func (f *FS) copyDatabase(n *node) error {
+// copyForReading fills the node of a descriptor, unless it is filled or belongs to a plain file.
+func (s *sqliteFiles) copyForReading(n *node) error {
 	if n.database == nil || n.database.copied {
 		return nil
 	}
 	d := n.database.file.database
 	if d == nil || d.path == "" {
-		return f.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
+		return s.hooks.refuse(ErrIO, "the file of a database can't be read, because it was removed before it could be copied")
 	}
-	f.scratch.truncate(&n.data, 0)
-	if err := f.hooks.wait(func() error { return f.disk.Databases.Copy(d.path, f.storage.plain(n)) }); err != nil {
-		f.scratch.truncate(&n.data, 0)
-		f.hooks.explain("can't copy the database %s: %s", d.path, err)
+	s.scratch.truncate(&n.data, 0)
+	if err := s.hooks.wait(func() error { return s.catalog.Copy(d.path, s.storage.plain(n)) }); err != nil {
+		s.scratch.truncate(&n.data, 0)
+		s.hooks.explain("can't copy the database %s: %s", d.path, err)
 		return err
 	}
 	n.database.copied = true
@@ -292,34 +320,34 @@ func (f *FS) copyDatabase(n *node) error {
 }
 
 // closed is called after a descriptor of a node was closed.
-func (f *FS) closed(n *node) {
+func (s *sqliteFiles) closed(n *node) {
 	if d := n.database; d != nil && d.file != nil && d.file.database != nil {
 		delete(d.file.database.unread, n)
 	}
-	if n.database != nil || n.kind != Regular || n.open > 0 || n.links == 0 || len(f.vacated) == 0 {
+	if n.database != nil || n.kind != Regular || n.open > 0 || n.links == 0 || len(s.vacated) == 0 {
 		return
 	}
-	for _, name := range slices.Clone(f.vacated) {
-		at, err := f.findDatabase(name)
+	for _, name := range slices.Clone(s.vacated) {
+		at, err := s.find(name)
 		if err == nil && at.node == n && (n.overwritten || n.stored == 0 || strings.HasSuffix(name, walEnding)) {
-			f.replace(name)
+			s.replace(name)
 		}
 	}
 }
 
-// truncateDatabase turns the file of a database into an empty plain file.
-func (f *FS) truncateDatabase(n *node) error {
+// truncate turns the file of a database into an empty plain file.
+func (s *sqliteFiles) truncate(n *node) error {
 	d := n.database
 	if d == nil || d.path == "" {
-		return f.hooks.refuse(ErrBusy, "the file of a removed database can't be changed")
+		return s.hooks.refuse(ErrBusy, "the file of a removed database can't be changed")
 	}
-	return f.explained("overwrite", d.path, func() error {
-		return f.disk.Databases.Truncate(d.path, !f.storage.lasts(d.dir), func() error {
-			delete(f.databases, n)
-			f.vacate(d.path)
-			if n.database, n.data, n.overwritten = nil, (content{}), true; f.storage.lasts(d.dir) {
-				f.quota.refund(entryCost)
-				f.storage.store(d.dir, d.name, n)
+	return s.explained("overwrite", d.path, func() error {
+		return s.catalog.Truncate(d.path, !s.storage.lasts(d.dir), func() error {
+			delete(s.files, n)
+			s.vacate(d.path)
+			if n.database, n.data, n.overwritten = nil, (content{}), true; s.storage.lasts(d.dir) {
+				s.quota.refund(entryCost)
+				s.storage.store(d.dir, d.name, n)
 			}
 			return nil
 		})
@@ -327,8 +355,8 @@ func (f *FS) truncateDatabase(n *node) error {
 }
 
 // explained is like wait, and logs the errors for which guests have no code.
-func (f *FS) explained(verb, name string, do func() error) error {
-	err := f.hooks.wait(do)
+func (s *sqliteFiles) explained(verb, name string, do func() error) error {
+	err := s.hooks.wait(do)
 	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more
 		return err
 	}
@@ -336,36 +364,36 @@ func (f *FS) explained(verb, name string, do func() error) error {
 	if !ok {
 		code = ErrIO
 	}
-	return f.hooks.refuse(code, "can't %s the database %s: %s", verb, name, err)
+	return s.hooks.refuse(code, "can't %s the database %s: %s", verb, name, err)
 }
 
-func (f *FS) removeDatabase(at location) error {
-	return f.moveDatabases(at.node, nil, func() error { return f.overlay.remove(at.dir, at.name, at.node) })
+func (s *sqliteFiles) remove(at location) error {
+	return s.move(at.node, nil, func() error { return s.overlay.remove(at.dir, at.name, at.node) })
 }
 
 // rename runs a function that renames a file or a directory, and lets the databases follow.
-func (f *FS) rename(from, to location, relink func() error) error {
+func (s *sqliteFiles) rename(from, to location, relink func() error) error {
 	var replaced *node
 	if to.node != nil && to.node.database != nil && from.node.kind != Directory {
 		replaced = to.node
 	}
 	wasPlain := from.node.database == nil
-	if err := f.importSuccessor(from, to); err != nil {
+	if err := s.importSuccessor(from, to); err != nil {
 		return err
 	}
 	if d := from.node.database; d != nil && wasPlain { // the next file at its old path replaces nothing
-		defer f.occupy(d.path)
+		defer s.occupy(d.path)
 	}
-	paths, err := f.pathsAfter(from, to)
+	paths, err := s.pathsAfter(from, to)
 	switch {
 	case err != nil:
 	case replaced == nil && len(paths) == 0:
 		err = func() error {
-			defer f.storage.together()()
+			defer s.storage.together()()
 			return relink()
 		}()
 	default:
-		err = f.moveDatabases(replaced, paths, func() error {
+		err = s.move(replaced, paths, func() error {
 			err := relink()
 			if d := from.node.database; d != nil && err == nil {
 				d.dir, d.name = to.dir, to.name
@@ -373,71 +401,71 @@ func (f *FS) rename(from, to location, relink func() error) error {
 			return err
 		})
 	}
-	for _, name := range slices.Clone(f.vacated) {
-		if at, missing := f.findDatabase(name); err == nil && missing == nil && at.node != nil &&
-			(at.node == from.node || f.tree.contains(from.node, at.dir)) {
-			f.replace(name)
+	for _, name := range slices.Clone(s.vacated) {
+		if at, missing := s.find(name); err == nil && missing == nil && at.node != nil &&
+			(at.node == from.node || s.tree.contains(from.node, at.dir)) {
+			s.replace(name)
 		}
 	}
 	return err
 }
 
 // pathsAfter returns the new paths of the databases that a rename moves.
-func (f *FS) pathsAfter(from, to location) (map[*node]string, error) {
+func (s *sqliteFiles) pathsAfter(from, to location) (map[*node]string, error) {
 	var moved []*node
 	if from.node.database != nil {
 		moved = append(moved, from.node)
 	} else if from.node.kind == Directory {
-		moved = slices.DeleteFunc(slices.Collect(maps.Keys(f.databases)),
-			func(n *node) bool { return !f.tree.contains(from.node, n.database.dir) })
+		moved = slices.DeleteFunc(slices.Collect(maps.Keys(s.files)),
+			func(n *node) bool { return !s.tree.contains(from.node, n.database.dir) })
 	}
 	if len(moved) == 0 {
 		return nil, nil
 	}
-	before, err := f.tree.pathOf(from.dir, from.name)
+	before, err := s.tree.pathOf(from.dir, from.name)
 	if err != nil {
 		return nil, err
 	}
 	paths := map[*node]string{}
 	for _, n := range moved {
-		f.hooks.yield()
-		old, err := f.tree.pathOf(n.database.dir, n.database.name)
+		s.hooks.yield()
+		old, err := s.tree.pathOf(n.database.dir, n.database.name)
 		if err != nil {
 			return nil, err
 		}
-		if paths[n], err = f.tree.pathOf(to.dir, to.name+old[len(before):]); err != nil {
+		if paths[n], err = s.tree.pathOf(to.dir, to.name+old[len(before):]); err != nil {
 			return nil, err
 		}
 	}
 	return paths, nil
 }
 
-// moveDatabases removes one database, unless that is nil, and gives others new paths.
-func (f *FS) moveDatabases(removed *node, paths map[*node]string, change func() error) error {
+// move removes one database, unless that is nil, and gives others new paths.
+func (s *sqliteFiles) move(removed *node, paths map[*node]string, change func() error) error {
 	var moves []Move
 	if removed != nil {
 		for n := range removed.database.unread {
-			_ = f.copyDatabase(n) // it has said why, and only reads of that descriptor fail
+			_ = s.copyForReading(n) // it has said why, and only reads of that descriptor fail
 		}
 		moves = append(moves, Move{From: removed.database.path, IfVersion: removed.database.unchangedAt})
 	}
 	for n, to := range paths {
 		moves = append(moves, Move{From: n.database.path, To: to})
 	}
-	return f.explained("rename or remove", moves[0].From, func() error {
-		return f.disk.Databases.Move(moves, func() error {
+	return s.explained("rename or remove", moves[0].From, func() error {
+		return s.catalog.Move(moves, func() error {
 			if err := change(); err != nil {
 				return err
 			}
 			if removed != nil {
 				removed.database.path = ""
-				delete(f.databases, removed)
+				delete(s.files, removed)
 			}
 			for n, to := range paths {
 				n.database.path = to
 			}
 			for _, m := range moves {
-				f.vacate(m.From)
+				s.vacate(m.From)
 			}
 			return nil
 		})

@@ -41,7 +41,7 @@ func (h *File) Close() {
 	}
 	h.fs.storage.release(h.node)
 	h.node.detach()
-	h.fs.closed(h.node)
+	h.fs.sqlite.closed(h.node)
 }
 
 // Abandon is like Close for a guest that has ended, whose hooks must not run.
@@ -56,7 +56,7 @@ func (h *File) Abandon() {
 // Info describes the file.
 func (h *File) Info() Info {
 	h.follow()
-	h.fs.measureUnread(h.node)
+	h.fs.sqlite.measureUnread(h.node)
 	info := h.node.info()
 	info.Size = h.shownSize(info.Size)
 	return info
@@ -76,7 +76,7 @@ func (n *node) info() Info {
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
 func (h *File) Read(b []byte, at int64) (int, error) {
 	h.follow()
-	if err := h.fs.copyDatabase(h.node); err != nil {
+	if err := h.fs.sqlite.copyForReading(h.node); err != nil {
 		return 0, err
 	}
 	h.noteProbe(at)
@@ -97,7 +97,7 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	case len(b) == 0:
 		return 0, nil
 	}
-	if err := h.mayCommit(b, at); err != nil {
+	if err := h.fs.sqlite.mayCommit(h, b, at); err != nil {
 		return 0, err
 	}
 	if err := h.change(MaxLimit); err != nil {
@@ -129,7 +129,7 @@ func (h *File) SetSize(size int64) error {
 		return ErrTooLarge
 	}
 	if h.follow(); h.node.database != nil && size == 0 {
-		if err := h.fs.truncateDatabase(h.node.database.file); err != nil {
+		if err := h.fs.sqlite.truncate(h.node.database.file); err != nil {
 			return err
 		}
 	}

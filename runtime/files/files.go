@@ -55,32 +55,24 @@ type Mount struct {
 // FS is the file system of one guest. Its methods and those of its files are not safe for
 // concurrent use, since a guest makes one call at a time.
 type FS struct {
-	deployed int64
-
-	tree    tree
-	quota   quota
-	open    int // files
-	scratch scratch
 	hooks   hooks
-	disk    Disk
-
+	quota   quota
+	tree    tree
+	scratch scratch
 	storage storage
-
-	refusesCommit func(name string)
-
 	records records
 	overlay overlay
+	sqlite  sqliteFiles
+	updater updater
 
-	uncompared map[*node]string // with their paths; see unchanged.go
-
-	databases map[*node]bool
-	vacated   []string // paths that have lost their database
+	deployed int64
+	open     int // files
 }
 
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
 	root, builds := newRoot(cfg.Mounts)
-	f := &FS{disk: cfg.Disk, refusesCommit: cfg.RefusesCommit}
+	f := &FS{}
 	f.hooks = hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain}
 	f.quota = quota{limit: min(cfg.Limit, MaxLimit)}
 	f.tree = tree{hooks: &f.hooks, quota: &f.quota, root: root}
@@ -94,6 +86,11 @@ func New(cfg Config) *FS {
 		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, storage: &f.storage, records: &f.records,
 		writable: cfg.Disk.Writable, builds: builds,
 	}
+	f.sqlite = sqliteFiles{
+		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch, storage: &f.storage, overlay: &f.overlay,
+		findUpdated: f.updater.findUpdated, catalog: cfg.Disk.Databases, own: cfg.Disk.OwnSQLite, refusesCommit: cfg.RefusesCommit,
+	}
+	f.updater = updater{hooks: &f.hooks, tree: &f.tree, storage: &f.storage, records: &f.records, overlay: &f.overlay, sqlite: &f.sqlite}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
 	}
@@ -106,11 +103,12 @@ func New(cfg Config) *FS {
 	if cfg.Disk.Volume != nil {
 		f.overlay.mount(cfg.Disk.Path)
 	}
-	if f.disk.Databases != nil {
-		f.showDatabases()
+	if cfg.Disk.Databases != nil {
+		f.sqlite.files = map[*node]bool{}
+		f.showDatabases(cfg.Disk.Databases.Paths())
 	}
 	if cfg.Disk.Writable {
-		f.dropUnchanged()
+		f.updater.dropUnchanged()
 	}
 	return f
 }

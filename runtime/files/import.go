@@ -49,37 +49,37 @@ func (p plainFile) isComplete(urgent bool) bool {
 func pageSizeIn(head []byte) int64 { return int64(head[pageSizeAt])<<8 | int64(head[pageSizeAt+1])<<16 }
 
 // importFile turns a plain file into a database, with the transactions in its write-ahead log.
-func (f *FS) importFile(at location) error {
-	name, err := f.tree.pathOf(at.dir, at.name)
+func (s *sqliteFiles) importFile(at location) error {
+	name, err := s.tree.pathOf(at.dir, at.name)
 	if err != nil {
 		return err
 	}
-	content, err := f.readSQLite(at)
+	content, err := s.readSQLite(at)
 	if err != nil {
 		return err
 	}
-	return f.disk.Databases.Import(name, content, func() error {
-		if err := f.show(at, name); err != nil {
+	return s.catalog.Import(name, content, func() error {
+		if err := s.show(at, name); err != nil {
 			return err
 		}
 		at.node.database.lacksLog = content.inWAL && len(content.newer) == 0
 		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
 			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
-				_ = f.overlay.remove(at.dir, side, n) // only hiding a packed file can fail
+				_ = s.overlay.remove(at.dir, side, n) // only hiding a packed file can fail
 			}
 		}
 		return nil
 	})
 }
 
-func (f *FS) readSQLite(at location) (*pageReader, error) {
-	file := f.storage.plain(at.node)
+func (s *sqliteFiles) readSQLite(at location) (*pageReader, error) {
+	file := s.storage.plain(at.node)
 	head, err := file.head()
 	if err != nil {
 		return nil, err
 	}
-	r := &pageReader{file: file, log: f.storage.plain(at.dir.child(at.name + walEnding)), pageSize: pageSizeIn(head)}
-	switch journal, err := f.storage.plain(at.dir.child(at.name + journalName)).head(); {
+	r := &pageReader{file: file, log: s.storage.plain(at.dir.child(at.name + walEnding)), pageSize: pageSizeIn(head)}
+	switch journal, err := s.storage.plain(at.dir.child(at.name + journalName)).head(); {
 	case err != nil:
 		return nil, err
 	case len(at.node.packed) > 0:

@@ -19,7 +19,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 	} else {
 		follow = follow || slash
 	}
-	at, err := f.findUpdated(func() (location, error) { return f.tree.find(h.node, path, follow) })
+	at, err := f.updater.findUpdated(func() (location, error) { return f.tree.find(h.node, path, follow) })
 	switch n := at.node; {
 	case err != nil:
 		return nil, err
@@ -55,7 +55,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 
 func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
 	n := at.node
-	if err := f.measure(n); err != nil {
+	if err := f.sqlite.measure(n); err != nil {
 		return nil, err
 	}
 	if n.database != nil {
@@ -82,7 +82,7 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 	if hidesLock(at) {
 		return Info{}, ErrNotExist
 	}
-	err = h.fs.measure(at.node)
+	err = h.fs.sqlite.measure(at.node)
 	return at.node.info(), err
 }
 
@@ -94,7 +94,7 @@ func (h *File) Has(path string) (bool, error) {
 		return false, nil
 	}
 	if err == nil {
-		err = h.fs.measure(at.node)
+		err = h.fs.sqlite.measure(at.node)
 	}
 	return err == nil && (at.node.database == nil || at.node.info().Size > 0), err
 }
@@ -120,11 +120,11 @@ func (h *File) Mkdir(path string) error {
 	if err != nil {
 		return err
 	}
-	switch isLock, err := h.fs.isLock(at); {
+	switch isLock, err := h.fs.sqlite.isLock(at); {
 	case err != nil:
 		return err
 	case isLock:
-		return h.fs.addLock(at)
+		return h.fs.sqlite.addLock(at)
 	case at.node != nil:
 		return ErrExist
 	}
@@ -195,7 +195,7 @@ func (h *File) Remove(path string) error {
 		return ErrIsDirectory
 	}
 	if at.node.database != nil {
-		return h.fs.removeDatabase(at)
+		return h.fs.sqlite.remove(at)
 	}
 	if err := h.fs.mayChange(at.dir, at.node); err != nil {
 		return err
@@ -298,13 +298,13 @@ func (h *File) Rename(path string, to *File, as string) error {
 			return ErrNotEmpty
 		}
 	}
-	if err := h.fs.roomForLocks(from.node, at.dir); err != nil {
+	if err := h.fs.sqlite.roomForLocks(from.node, at.dir); err != nil {
 		return err
 	}
 	if err := h.fs.overlay.copyUp(from.node); err != nil {
 		return err
 	}
-	return h.fs.rename(from, at, func() error { return h.move(from, at) })
+	return h.fs.sqlite.rename(from, at, func() error { return h.move(from, at) })
 }
 
 func (h *File) move(from, at location) error {

@@ -46,9 +46,9 @@ func (h *File) noteProbe(at int64) {
 
 // mayCommit returns an error if a write is part of a commit that would be lost. It refuses the
 // write to a journal, and not its creation, because readers create an empty log, too.
-func (h *File) mayCommit(b []byte, at int64) error {
-	f, dir, name := h.fs, h.opened.dir, h.opened.name
-	if f.refusesCommit == nil || dir == nil || h.node.stored != 0 || h.node.links == 0 {
+func (s *sqliteFiles) mayCommit(h *File, b []byte, at int64) error {
+	dir, name := h.opened.dir, h.opened.name
+	if s.refusesCommit == nil || dir == nil || h.node.stored != 0 || h.node.links == 0 {
 		return nil
 	}
 	commits := h.probed != nil && (h.isDatabase || isHeader(b, at))
@@ -58,10 +58,10 @@ func (h *File) mayCommit(b []byte, at int64) error {
 			break
 		}
 	}
-	if !commits || f.storage.lasts(dir) || f.tree.isTmp(f.tree.place(dir)) {
+	if !commits || s.storage.lasts(dir) || s.tree.isTmp(s.tree.place(dir)) {
 		return nil
 	}
-	f.refusesCommit(name)
+	s.refusesCommit(name)
 	return ErrReadOnly
 }
 
@@ -74,13 +74,13 @@ func (s *storage) noteCommit(n *node) {
 }
 
 // isLock reports whether a new directory would be the lock of a database in the volume.
-func (f *FS) isLock(at location) (bool, error) {
+func (s *sqliteFiles) isLock(at location) (bool, error) {
 	name, ok := strings.CutSuffix(at.name, lockEnding)
-	if !ok || !f.disk.OwnSQLite || at.dir == nil || !f.storage.lasts(at.dir) || !at.dir.hasFile(name) {
+	if !ok || !s.own || at.dir == nil || !s.storage.lasts(at.dir) || !at.dir.hasFile(name) {
 		return false, nil
 	}
 	header := make([]byte, len(sqltext.FileMagic))
-	n, err := f.storage.read(at.dir.child(name), header, 0)
+	n, err := s.storage.read(at.dir.child(name), header, 0)
 	// A new database is empty, and only its name shows an encrypted one.
 	isDatabase := n == 0 || string(header) == sqltext.FileMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if at.node == nil {
@@ -88,24 +88,24 @@ func (f *FS) isLock(at location) (bool, error) {
 	}
 	// `volume put` may have brought the lock of a program that was killed elsewhere. A directory that
 	// this process has created may be a lock that it holds.
-	stale := at.node.kind == Directory && at.node.found && f.tree.isEmpty(at.node)
+	stale := at.node.kind == Directory && at.node.found && s.tree.isEmpty(at.node)
 	return stale && isDatabase, err
 }
 
 // addLock adds a directory that the volume doesn't store, in place of a stale one.
-func (f *FS) addLock(at location) error {
+func (s *sqliteFiles) addLock(at location) error {
 	if at.node != nil {
-		if err := f.overlay.remove(at.dir, at.name, at.node); err != nil {
+		if err := s.overlay.remove(at.dir, at.name, at.node); err != nil {
 			return err
 		}
 	}
-	if err := f.tree.change(at.dir); err != nil {
+	if err := s.tree.change(at.dir); err != nil {
 		return err
 	}
-	if err := f.quota.charge(entryCost); err != nil {
+	if err := s.quota.charge(entryCost); err != nil {
 		return err
 	}
-	lock := f.tree.create(Directory)
+	lock := s.tree.create(Directory)
 	lock.lock = at.name
 	at.dir.adopt(at.name, lock)
 	at.dir.child(strings.TrimSuffix(at.name, lockEnding)).ofSQLite = true // it may be encrypted
@@ -113,11 +113,11 @@ func (f *FS) addLock(at location) error {
 }
 
 // roomForLocks returns an error unless the volume has room for a lock that a rename would store.
-func (f *FS) roomForLocks(moved, target *node) error {
+func (s *sqliteFiles) roomForLocks(moved, target *node) error {
 	if moved.lock == "" && target.lock == "" {
 		return nil
 	}
-	return f.storage.volume.Room()
+	return s.storage.volume.Room()
 }
 
 // keepLock makes a lock an ordinary directory. SQLite neither renames its lock nor puts files in

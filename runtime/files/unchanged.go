@@ -9,98 +9,110 @@ import (
 	"strings"
 )
 
+// updater replaces the unchanged copies of shipped files.
+//
 // A guest copies a shipped file into its volume when it saves the same content again, and when it
 // opens a database. Such a copy is not a change. If a release ships other content at its path, the
-// file system deletes the copy and its record together, before the guest starts.
+// updater deletes the copy and its record together, before the guest starts.
+type updater struct {
+	hooks   *hooks
+	tree    *tree
+	storage *storage
+	records *records
+	overlay *overlay
+	sqlite  *sqliteFiles
+
+	uncompared map[*node]string // files whose update has failed, with their paths
+}
 
 // sideEndings are those of the files that belong to a SQLite file.
 var sideEndings = []string{walEnding, shmEnding, journalName}
 
 // dropUnchanged deletes the unchanged copies of files for which the release ships other content.
 // It marks the records of the changed ones as kept.
-func (f *FS) dropUnchanged() {
-	defer f.hooks.waiting()()
-	f.uncompared = map[*node]string{}
-	for _, key := range slices.Sorted(maps.Keys(f.records.byKey)) {
-		_ = f.updateFromRelease(f.records.pathOf(key)) // opening the file tries again
+func (u *updater) dropUnchanged() {
+	defer u.hooks.waiting()()
+	u.uncompared = map[*node]string{}
+	for _, key := range slices.Sorted(maps.Keys(u.records.byKey)) {
+		_ = u.updateFromRelease(u.records.pathOf(key)) // opening the file tries again
 	}
 }
 
 // updateFromRelease remembers a file that it can't compare, because that may have old content.
-func (f *FS) updateFromRelease(name string) error {
-	err := f.compareWithRelease(name)
+func (u *updater) updateFromRelease(name string) error {
+	err := u.compareWithRelease(name)
 	if err == nil {
 		return nil
 	}
-	f.hooks.explain("can't update %s from the release: %s", name, err)
-	if n := f.tree.placeOf(name).node; n != nil {
-		f.uncompared[n] = name
+	u.hooks.explain("can't update %s from the release: %s", name, err)
+	if n := u.tree.placeOf(name).node; n != nil {
+		u.uncompared[n] = name
 	}
 	return ErrIO
 }
 
 // findUpdated returns the result of find, after it has repeated a failed update of that file.
-func (f *FS) findUpdated(find func() (location, error)) (location, error) {
+func (u *updater) findUpdated(find func() (location, error)) (location, error) {
 	at, err := find()
-	name, failed := f.uncompared[at.node]
+	name, failed := u.uncompared[at.node]
 	if err != nil || !failed {
 		return at, err
 	}
-	delete(f.uncompared, at.node)
-	if err := f.hooks.wait(func() error { return f.updateFromRelease(name) }); err != nil {
+	delete(u.uncompared, at.node)
+	if err := u.hooks.wait(func() error { return u.updateFromRelease(name) }); err != nil {
 		return at, err
 	}
 	return find()
 }
 
-func (f *FS) compareWithRelease(name string) error {
-	at, key := f.tree.placeOf(name), f.records.keyOf(name)
-	r, exists := f.records.byKey[key]
+func (u *updater) compareWithRelease(name string) error {
+	at, key := u.tree.placeOf(name), u.records.keyOf(name)
+	r, exists := u.records.byKey[key]
 	if !exists || at.dir == nil {
 		return nil
 	}
 	isDatabase := at.node != nil && at.node.database != nil
 	shipped := at.dir.shippedChild(at.name)
-	if shipped == nil || shipped.kind == Directory || !isDatabase && f.overlay.inBuild(shipped, name) {
+	if shipped == nil || shipped.kind == Directory || !isDatabase && u.overlay.inBuild(shipped, name) {
 		return nil
 	}
-	differs, err := f.differs(shipped, key)
+	differs, err := u.differs(shipped, key)
 	if log := at.dir.shippedChild(at.name + walEnding); err == nil && !differs && (isDatabase || r.pages != "") {
-		differs, err = f.differs(log, key+walEnding)
+		differs, err = u.differs(log, key+walEnding)
 	}
 	if err != nil {
 		return err
 	}
 	if differs {
-		if replaced, err := f.replaceIfUnchanged(at, name, r); replaced || err != nil {
+		if replaced, err := u.replaceIfUnchanged(at, name, r); replaced || err != nil {
 			return err
 		}
 	}
 	if differs && !r.kept {
-		f.hooks.explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
+		u.hooks.explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
 	}
-	defer f.storage.together()()
+	defer u.storage.together()()
 	r.kept = differs
-	f.records.set(key, r)
+	u.records.set(key, r)
 	return nil
 }
 
 // replaceIfUnchanged deletes a copy that still has the content of its record, and reports whether
 // it has done so. Other components may write to a database meanwhile.
-func (f *FS) replaceIfUnchanged(at location, name string, r record) (bool, error) {
+func (u *updater) replaceIfUnchanged(at location, name string, r record) (bool, error) {
 	if at.node != nil && at.node.database != nil {
 		d := at.node.database
-		_, version, err := f.disk.Databases.Stat(d.path)
+		_, version, err := u.sqlite.catalog.Stat(d.path)
 		if err != nil {
 			return false, err
 		}
 		d.unchangedAt = &version
 		defer func() { d.unchangedAt = nil }()
 	}
-	if unchanged, err := f.isUnchanged(at, r); err != nil || !unchanged {
+	if unchanged, err := u.isUnchanged(at, r); err != nil || !unchanged {
 		return false, err
 	}
-	return true, f.dropCopy(at, name)
+	return true, u.dropCopy(at, name)
 }
 
 // placeOf returns the location of an absolute path, without following links. Its directory is nil
@@ -123,12 +135,12 @@ func (n *node) shippedChild(name string) *node {
 }
 
 // differs reports whether a shipped file, which may be nil, is not the one that a record names.
-func (f *FS) differs(shipped *node, key string) (bool, error) {
-	r, exists := f.records.byKey[key]
+func (u *updater) differs(shipped *node, key string) (bool, error) {
+	r, exists := u.records.byKey[key]
 	if shipped == nil {
 		return exists, nil
 	}
-	digest, err := f.tree.digest(shipped)
+	digest, err := u.tree.digest(shipped)
 	return digest != r.digest, err
 }
 
@@ -151,7 +163,7 @@ func (f *FS) IsUnchanged(name string) bool {
 	if !exists {
 		return false
 	}
-	unchanged, err := f.isUnchanged(f.tree.placeOf(name), r)
+	unchanged, err := f.updater.isUnchanged(f.tree.placeOf(name), r)
 	return err == nil && unchanged
 }
 
@@ -162,34 +174,34 @@ func (p plainFile) isDatabase() (bool, error) {
 	return p.node != nil && p.node.database != nil || isHeader(head, 0), err
 }
 
-func (f *FS) isUnchanged(at location, r record) (bool, error) {
+func (u *updater) isUnchanged(at location, r record) (bool, error) {
 	n := at.node
 	switch {
 	case r.kept, r.digest == noDigest, n == nil, n.kind == Directory, len(n.packed) > 0:
 		return false, nil
 	case n.kind == Link:
-		digest, err := f.tree.digest(n)
+		digest, err := u.tree.digest(n)
 		return digest == r.digest, err
 	case n.database != nil:
 		sums := newPageSums()
-		err := f.disk.Databases.Copy(n.database.path, sums)
+		err := u.sqlite.catalog.Copy(n.database.path, sums)
 		return err == nil && sums.match(r), err
 	}
-	switch isSQLite, err := f.storage.plain(n).isDatabase(); {
+	switch isSQLite, err := u.storage.plain(n).isDatabase(); {
 	case err != nil:
 		return false, err
 	case isSQLite:
-		sums, err := f.storage.plain(n).sumPages(at.dir.child(at.name + walEnding))
+		sums, err := u.storage.plain(n).sumPages(at.dir.child(at.name + walEnding))
 		return err == nil && sums.match(r), err
 	}
-	digest, err := Digest(io.NewSectionReader(f.storage.plain(n), 0, n.data.size))
+	digest, err := Digest(io.NewSectionReader(u.storage.plain(n), 0, n.data.size))
 	return digest == r.digest, err
 }
 
 // dropCopy lets the shipped file show at an absolute path, with its shipped journals.
-func (f *FS) dropCopy(at location, name string) error {
+func (u *updater) dropCopy(at location, name string) error {
 	endings := []string{""}
-	switch isDatabase, err := f.storage.plain(at.node).isDatabase(); {
+	switch isDatabase, err := u.storage.plain(at.node).isDatabase(); {
 	case err != nil:
 		return err
 	case isDatabase:
@@ -199,29 +211,29 @@ func (f *FS) dropCopy(at location, name string) error {
 		for _, ending := range endings {
 			n := at.dir.child(at.name + ending)
 			if n != nil && n.kind != Directory && len(n.packed) == 0 {
-				if err := f.overlay.remove(at.dir, at.name+ending, n); err != nil {
+				if err := u.overlay.remove(at.dir, at.name+ending, n); err != nil {
 					return err
 				}
 			}
 			if at.dir.child(at.name+ending) == nil {
 				delete(at.dir.dir.removed, at.name+ending)
-				f.records.drop(f.records.keyOf(name + ending))
+				u.records.drop(u.records.keyOf(name + ending))
 			}
 		}
 		return nil
 	}
 	if at.node.database == nil {
-		defer f.storage.together()()
+		defer u.storage.together()()
 		return drop()
 	}
-	if err := f.moveDatabases(at.node, nil, drop); err != nil {
+	if err := u.sqlite.move(at.node, nil, drop); err != nil {
 		return err
 	}
-	f.occupy(name)
-	if !f.storage.plain(at.dir.child(at.name)).isSQLite() {
+	u.sqlite.occupy(name)
+	if !u.storage.plain(at.dir.child(at.name)).isSQLite() {
 		return nil
 	}
-	_, err := f.OpenDatabase(name, false) // commands and other components know the database by its name
+	_, err := u.sqlite.open(name, false) // commands and other components know the database by its name
 	return err
 }
 
