@@ -68,9 +68,6 @@ func (o *overlay) isEmptyCache(dir *node) bool {
 	return empty
 }
 
-// isWritable reports whether the guest may change the shipped files of a directory in the volume.
-func (o *overlay) isWritable(dir *node) bool { return o.writable || o.inCacheOfBuild(dir) }
-
 // inCacheOfBuild reports whether the volume keeps the files of a directory for one build.
 func (o *overlay) inCacheOfBuild(dir *node) bool {
 	return slices.ContainsFunc(o.caches, func(c *node) bool { return c.ofBuild && o.tree.contains(c, dir) })

@@ -1,71 +1,14 @@
 package files
 
 import (
+	"bytes"
 	"errors"
-	"io"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 )
-
-// Databases are the SQLite files of a process, by their absolute paths. They are replicated
-// databases, which the file system shows as files. Its methods may wait.
-//
-// Some methods take a function that changes the names in the file system. They call it at most
-// once, and store both changes as one.
-type Databases interface {
-	// Paths returns those that existed when the process started.
-	Paths() []string
-	// Name returns the database of a known file, or "".
-	Name(path string) string
-	// Open returns the name of a file's database. It returns [ErrNotExist] unless the file exists or
-	// may be created.
-	Open(path string, create bool) (name string, err error)
-	// Stat returns the size of a file, and a number that changes with each commit.
-	Stat(path string) (size, version int64, err error)
-	// Copy writes the file as it is at one moment.
-	Copy(path string, to io.Writer) error
-	// Import turns a plain file into a database.
-	Import(path string, content io.Reader, change func() error) error
-	// Move renames and removes files. Their connections keep their content.
-	Move(moves []Move, change func() error) error
-	// Truncate removes a file. Its connections fail until the path has a database again. With keep,
-	// a restart before that finds the old database.
-	Truncate(path string, keep bool, change func() error) error
-	// Awaited reports whether connections wait for the new content of a truncated file.
-	Awaited(path string) bool
-	// Replaced notes that a file has taken the place of another database.
-	Replaced(path string)
-}
-
-// Move is the new path of a database. To is empty for one that is removed.
-type Move struct {
-	From, To string
-	// IfVersion makes the removal fail if the database has another version. Rows that others write
-	// after that are kept in a database without a file. It may be nil.
-	IfVersion *int64
-}
-
-// database marks the file of a database. Each descriptor has a node of its own, which gets a copy
-// with its first read.
-type database struct {
-	// Of the file itself.
-	path    string // empty once it is removed
-	dir     *node
-	name    string
-	version int64
-	unread  map[*node]bool // descriptors without a copy
-	// lacksLog is set if it was loaded from a file in WAL mode alone. loaded is its version then.
-	lacksLog bool
-	loaded   int64
-	// unchangedAt is its version while a release replaces it: see unchanged.go.
-	unchangedAt *int64
-
-	// Of a descriptor.
-	file          *node
-	copied, early bool
-}
 
 // sqliteFiles shows the replicated databases as files, and turns plain SQLite files into databases.
 // It also handles the locks and commits of a guest's own SQLite: see ownsqlite.go.
@@ -88,15 +31,24 @@ type sqliteFiles struct {
 	refusesCommit func(name string)
 }
 
-// showDatabases adds the files of the databases, and the directories above them.
-func (f *FS) showDatabases(paths []string) {
-	root := &File{fs: f, node: f.tree.root}
-	for _, name := range paths {
-		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
-		if err := f.sqlite.showExisting(name); err != nil {
-			f.hooks.explain("the database %s has no file: %s", name, err)
-		}
-	}
+// database marks the file of a database. Each descriptor has a node of its own, which gets a copy
+// with its first read.
+type database struct {
+	// Of the file itself.
+	path    string // empty once it is removed
+	dir     *node
+	name    string
+	version int64
+	unread  map[*node]bool // descriptors without a copy
+	// lacksLog is set if it was loaded from a file in WAL mode alone. loaded is its version then.
+	lacksLog bool
+	loaded   int64
+	// unchangedAt is its version while a release replaces it: see unchanged.go.
+	unchangedAt *int64
+
+	// Of a descriptor.
+	file          *node
+	copied, early bool
 }
 
 // showExisting adds the file of a database that existed when the process started.
@@ -113,20 +65,6 @@ func (s *sqliteFiles) showExisting(name string) error {
 		return ErrPlainFile
 	}
 	return s.show(at, name)
-}
-
-func (s *sqliteFiles) find(name string) (location, error) {
-	at, err := s.tree.find(s.tree.root, path.Clean("/" + name)[1:], true)
-	if err == nil && at.node != nil && at.node.kind != Regular {
-		err = ErrIsDirectory
-	}
-	return at, err
-}
-
-// OpenDatabase returns the name of the database at an absolute path. A plain file becomes a
-// database. It may wait, so the caller must have let other guests compute.
-func (f *FS) OpenDatabase(name string, create bool) (string, error) {
-	return f.sqlite.open(name, create)
 }
 
 func (s *sqliteFiles) open(name string, create bool) (string, error) {
@@ -163,6 +101,62 @@ func (s *sqliteFiles) open(name string, create bool) (string, error) {
 	return s.catalog.Open(at.node.database.path, false)
 }
 
+func (s *sqliteFiles) find(name string) (location, error) {
+	at, err := s.tree.find(s.tree.root, path.Clean("/" + name)[1:], true)
+	if err == nil && at.node != nil && at.node.kind != Regular {
+		err = ErrIsDirectory
+	}
+	return at, err
+}
+
+// importFile turns a plain file into a database, with the transactions in its write-ahead log.
+func (s *sqliteFiles) importFile(at location) error {
+	name, err := s.tree.pathOf(at.dir, at.name)
+	if err != nil {
+		return err
+	}
+	content, err := s.readSQLite(at)
+	if err != nil {
+		return err
+	}
+	return s.catalog.Import(name, content, func() error {
+		if err := s.show(at, name); err != nil {
+			return err
+		}
+		at.node.database.lacksLog = content.inWAL && len(content.newer) == 0
+		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
+			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
+				_ = s.overlay.remove(at.dir, side, n) // only hiding a packed file can fail
+			}
+		}
+		return nil
+	})
+}
+
+func (s *sqliteFiles) readSQLite(at location) (*pageReader, error) {
+	file := s.storage.plain(at.node)
+	head, err := file.head()
+	if err != nil {
+		return nil, err
+	}
+	r := &pageReader{file: file, log: s.storage.plain(at.dir.child(at.name + walEnding)), pageSize: pageSizeIn(head)}
+	switch journal, err := s.storage.plain(at.dir.child(at.name + journalName)).head(); {
+	case err != nil:
+		return nil, err
+	case len(at.node.packed) > 0:
+		return nil, fmt.Errorf("%w: it comes from --files or the project; in a volume, set `writable-files: true`; "+
+			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
+	case !isHeader(head, 0), r.pageSize < smallestPage, r.pageSize > largestPage:
+		return nil, ErrNotDatabase
+	case at.node.links > 1:
+		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
+	case bytes.HasPrefix(journal, []byte(journalMagic)):
+		return nil, fmt.Errorf("%w: its -journal file has an unfinished transaction; open both with sqlite3 first", ErrBusy)
+	}
+	r.size, r.inWAL = at.node.data.size, head[walModeAt] == inWAL
+	return r, r.readLog()
+}
+
 // show gives a database its file. A plain file keeps its node, so that its descriptors follow.
 func (s *sqliteFiles) show(at location, name string) error {
 	n, d := at.node, &database{path: name, dir: at.dir, name: at.name, unread: map[*node]bool{}}
@@ -184,66 +178,6 @@ func (s *sqliteFiles) show(at location, name string) error {
 	}
 	n.database, s.files[n] = d, true
 	return nil
-}
-
-// dropContent empties a file with one name, and takes it out of the volume. The tree keeps it.
-func (s *storage) dropContent(dir *node, name string, n *node) error {
-	if n.stored != 0 {
-		if err := s.quota.charge(entryCost); err != nil {
-			return err
-		}
-		s.volume.Unlink(dir.stored, name)
-		s.volume.Release(n.stored)
-	}
-	s.scratch.truncate(&n.data, 0)
-	n.stored = 0
-	return nil
-}
-
-// pathOf returns the absolute path of a name in a directory, without symbolic links.
-func (t *tree) pathOf(dir *node, name string) (string, error) {
-	for ; dir != t.root && len(name) < maxPath; dir = dir.parent {
-		own := dir.name
-		if own == "" {
-			at := slices.IndexFunc(dir.parent.dir.added, func(a addition) bool { return a.node == dir })
-			if at < 0 {
-				return "", ErrNotExist
-			}
-			own = dir.parent.dir.added[at].name
-		}
-		name = own + "/" + name
-	}
-	if len(name) >= maxPath {
-		return "", ErrNameTooLong
-	}
-	return "/" + name, nil
-}
-
-// IsTemporary reports whether an absolute path is in /tmp.
-func IsTemporary(path string) bool { return strings.HasPrefix(path, "/tmp/") }
-
-// hooks holds the functions with which the file system calls the host. All parts share one value,
-// so that [hooks.waiting] applies to all of them.
-type hooks struct {
-	yield   func()
-	block   func(func())
-	explain func(format string, args ...any)
-}
-
-// wait runs a function that waits for the databases, and may use the file system meanwhile.
-func (h *hooks) wait(do func() error) (err error) {
-	h.block(func() {
-		defer h.waiting()()
-		err = do()
-	})
-	return err
-}
-
-// waiting turns off the hooks that let other guests compute, for a time in which they do anyway.
-func (h *hooks) waiting() (end func()) {
-	yield, block := h.yield, h.block
-	h.yield, h.block = func() {}, func(do func()) { do() }
-	return func() { h.yield, h.block = yield, block }
 }
 
 // measure sets the size and the time of a database's file.
@@ -270,33 +204,6 @@ func (s *sqliteFiles) measureUnread(n *node) {
 	if d := n.database; d != nil && d.early && !d.copied && s.measure(d.file) == nil { // a read reports a failure
 		n.data.size = d.file.data.size
 	}
-}
-
-// descriptor returns the node for a descriptor of a database's file.
-func (n *node) descriptor() *node {
-	own := new(*n)
-	own.links, own.open, own.database = 0, 0, &database{file: n}
-	n.database.unread[own] = true
-	return own
-}
-
-// follow changes the node of a descriptor whose file has become a database, or a plain file again.
-func (h *File) follow() {
-	n, d := h.node, h.node.database
-	switch {
-	case d == nil:
-		return
-	case d.file == nil:
-		h.node = n.descriptor()
-		h.node.database.early = true
-	case d.file.database == nil && d.file.links > 0:
-		h.node = d.file
-	default:
-		return
-	}
-	n.open--
-	h.node.open++
-	h.fs.storage.release(n)
 }
 
 // copyForReading fills the node of a descriptor, unless it is filled or belongs to a plain file.
@@ -352,19 +259,6 @@ func (s *sqliteFiles) truncate(n *node) error {
 			return nil
 		})
 	})
-}
-
-// explained is like wait, and logs the errors for which guests have no code.
-func (s *sqliteFiles) explained(verb, name string, do func() error) error {
-	err := s.hooks.wait(do)
-	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more
-		return err
-	}
-	code, ok := errors.AsType[Error](err)
-	if !ok {
-		code = ErrIO
-	}
-	return s.hooks.refuse(code, "can't %s the database %s: %s", verb, name, err)
 }
 
 func (s *sqliteFiles) remove(at location) error {
@@ -470,4 +364,25 @@ func (s *sqliteFiles) move(removed *node, paths map[*node]string, change func() 
 			return nil
 		})
 	})
+}
+
+// explained is like wait, and logs the errors for which guests have no code.
+func (s *sqliteFiles) explained(verb, name string, do func() error) error {
+	err := s.hooks.wait(do)
+	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more
+		return err
+	}
+	code, ok := errors.AsType[Error](err)
+	if !ok {
+		code = ErrIO
+	}
+	return s.hooks.refuse(code, "can't %s the database %s: %s", verb, name, err)
+}
+
+// descriptor returns the node for a descriptor of a database's file.
+func (n *node) descriptor() *node {
+	own := new(*n)
+	own.links, own.open, own.database = 0, 0, &database{file: n}
+	n.database.unread[own] = true
+	return own
 }

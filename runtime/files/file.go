@@ -1,6 +1,9 @@
 package files
 
-import "time"
+import (
+	"context"
+	"math"
+)
 
 // File is an open file or directory. Paths in its methods are relative to it and can't leave it,
 // not even through symbolic links.
@@ -8,7 +11,7 @@ type File struct {
 	fs   *FS
 	node *node
 
-	temporary bool // see temporary.go
+	temporary bool // see ownsqlite.go
 
 	// See ownsqlite.go.
 	opened     location // where Open has found or created it
@@ -29,30 +32,6 @@ func (f *FS) hold(n *node) *File {
 	return &File{fs: f, node: n}
 }
 
-// Close closes the file. It must be called once.
-func (h *File) Close() {
-	h.fs.open--
-	h.node.open--
-	if h.probed != nil {
-		h.probed.probes--
-	}
-	if h.node.stored != 0 {
-		h.fs.storage.volume.Closed(h.node.stored, h.changed)
-	}
-	h.fs.storage.release(h.node)
-	h.node.detach()
-	h.fs.sqlite.closed(h.node)
-}
-
-// Abandon is like Close for a guest that has ended, whose hooks must not run.
-func (h *File) Abandon() {
-	defer h.fs.hooks.waiting()()
-	if h.node.data.size == 0 { // the guest may have been about to write
-		h.node.overwritten = false
-	}
-	h.Close()
-}
-
 // Info describes the file.
 func (h *File) Info() Info {
 	h.follow()
@@ -62,16 +41,8 @@ func (h *File) Info() Info {
 	return info
 }
 
-func (n *node) info() Info {
-	size := n.data.size
-	if n.kind == Link {
-		size = int64(len(n.target))
-	}
-	return Info{
-		Kind: n.kind, Mode: n.mode, Size: size, Inode: n.inode, Links: n.links,
-		Accessed: n.times.accessed, Modified: n.times.modified, Changed: n.times.changed, Created: n.times.created,
-	}
-}
+// Parent returns the inode of the directory that contains this directory.
+func (h *File) Parent() uint64 { return h.node.parent.inode }
 
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
 func (h *File) Read(b []byte, at int64) (int, error) {
@@ -83,6 +54,13 @@ func (h *File) Read(b []byte, at int64) (int, error) {
 	n, err := h.fs.storage.read(h.node, b, at)
 	h.isDatabase = h.isDatabase || isHeader(b[:n], at)
 	return n, err
+}
+
+// Load is [Volume.Load] for any file.
+func (h *File) Load(at, size int64, done func(error)) bool {
+	n := h.node
+	return n.stored != 0 && n.kind == Regular && size > 0 && at >= 0 && at < n.data.size &&
+		h.fs.storage.volume.Load(n.stored, at, size, done)
 }
 
 // Write writes to a position of a regular file. If it returns an error, it may have written a part.
@@ -162,26 +140,110 @@ func (h *File) change(keeps int64) error {
 	return nil
 }
 
+// mayChange returns an error if a file in a directory must stay as it is. Its change would be lost.
+func (f *FS) mayChange(dir, n *node) error {
+	switch {
+	case n.database != nil:
+		return f.hooks.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
+			"use SQL, or replace the whole file")
+	case n.pins > 0:
+		return f.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
+	case len(n.packed) > 0 && f.storage.lasts(dir):
+		return f.overlay.mayChangeShipped(n)
+	case len(n.packed) > 0:
+		return f.storage.mayLose(dir, n.name)
+	}
+	return nil
+}
+
 // SetTimes changes the times of last access and modification, in nanoseconds since 1970. It ignores
 // times that are [Unchanged].
 func (h *File) SetTimes(accessed, modified int64) error {
 	return h.fs.storage.setTimes(h.node, accessed, modified)
 }
 
-func (s *storage) setTimes(n *node, accessed, modified int64) error {
-	if err := s.tree.change(n); err != nil {
-		return err
+// Sync waits until the volume has stored all changes, if the file is in it.
+func (h *File) Sync(ctx context.Context) (err error) {
+	if h.node.stored != 0 {
+		h.fs.hooks.block(func() { err = h.fs.storage.volume.Sync(ctx) })
 	}
-	if accessed != Unchanged {
-		n.times.accessed = accessed
-	}
-	if modified != Unchanged { // as on macOS, a copy that keeps the time of its original is as old as that
-		n.times.modified, n.times.created = modified, min(n.times.created, modified)
-		s.storeTime(n)
-	}
-	n.times.changed = time.Now().UnixNano()
-	return nil
+	return err
 }
 
-// Parent returns the inode of the directory that contains this directory.
-func (h *File) Parent() uint64 { return h.node.parent.inode }
+// Close closes the file. It must be called once.
+func (h *File) Close() {
+	h.fs.open--
+	h.node.open--
+	if h.probed != nil {
+		h.probed.probes--
+	}
+	if h.node.stored != 0 {
+		h.fs.storage.volume.Closed(h.node.stored, h.changed)
+	}
+	h.fs.storage.release(h.node)
+	h.node.detach()
+	h.fs.sqlite.closed(h.node)
+}
+
+// Abandon is like Close for a guest that has ended, whose hooks must not run.
+func (h *File) Abandon() {
+	defer h.fs.hooks.waiting()()
+	if h.node.data.size == 0 { // the guest may have been about to write
+		h.node.overwritten = false
+	}
+	h.Close()
+}
+
+// follow changes the node of a descriptor whose file has become a database, or a plain file again.
+func (h *File) follow() {
+	n, d := h.node, h.node.database
+	switch {
+	case d == nil:
+		return
+	case d.file == nil:
+		h.node = n.descriptor()
+		h.node.database.early = true
+	case d.file.database == nil && d.file.links > 0:
+		h.node = d.file
+	default:
+		return
+	}
+	n.open--
+	h.node.open++
+	h.fs.storage.release(n)
+}
+
+// Info describes a file.
+type Info struct {
+	Kind  Kind
+	Mode  Mode
+	Size  int64
+	Inode uint64 // identifies the file while the guest runs
+	Links uint64
+	// These are times in nanoseconds since 1970.
+	Accessed, Modified, Changed, Created int64
+}
+
+func (n *node) info() Info {
+	size := n.data.size
+	if n.kind == Link {
+		size = int64(len(n.target))
+	}
+	return Info{
+		Kind: n.kind, Mode: n.mode, Size: size, Inode: n.inode, Links: n.links,
+		Accessed: n.times.accessed, Modified: n.times.modified, Changed: n.times.changed, Created: n.times.created,
+	}
+}
+
+// Kind is the type of a file.
+type Kind uint8
+
+// The types of files.
+const (
+	Regular Kind = iota
+	Directory
+	Link // a symbolic link
+)
+
+// Unchanged is a time that [File.SetTimes] ignores.
+const Unchanged = math.MinInt64

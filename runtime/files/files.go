@@ -1,21 +1,9 @@
 package files
 
 import (
-	"math"
+	"cmp"
 	"path"
 	"strings"
-)
-
-const (
-	// entryCost is what a name in a directory counts towards the limit, in bytes. It takes a sixth of
-	// that in the node's memory. targetCost is the same for each byte of a symbolic link.
-	entryCost, targetCost = 4 << 10, 6
-	// renameCost is the most that renaming a file may cost.
-	renameCost = 6 * entryCost
-	// maxOpen is how many files a guest can have open.
-	maxOpen = 4096
-	// MaxLimit is the largest limit for a guest, in bytes.
-	MaxLimit = 64 << 30
 )
 
 // Config configures the file system of a guest.
@@ -48,7 +36,7 @@ type Mount struct {
 	Image *Image
 	// Deployed is when the instance got the image, in nanoseconds since 1970. It may be 0.
 	Deployed int64
-	// Build says that the image is the output of a build: see writable.go.
+	// Build says that the image is the output of a build: see overlay.go.
 	Build bool
 }
 
@@ -113,8 +101,43 @@ func New(cfg Config) *FS {
 	return f
 }
 
-// Close releases everything that the guest has written. No file may be used afterwards.
-func (f *FS) Close() error { return f.scratch.close() }
+// showDatabases adds the files of the databases, and the directories above them.
+func (f *FS) showDatabases(paths []string) {
+	root := &File{fs: f, node: f.tree.root}
+	for _, name := range paths {
+		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
+		if err := f.sqlite.showExisting(name); err != nil {
+			f.hooks.explain("the database %s has no file: %s", name, err)
+		}
+	}
+}
+
+// UseLinuxPaths allows two things that WASI forbids. The guest can create symbolic links to
+// absolute paths, which start at its own root. And ".." in that root is the root itself.
+func (f *FS) UseLinuxPaths() { f.tree.linuxPaths = true }
+
+// Root opens the directory /.
+func (f *FS) Root() *File { return f.hold(f.tree.root) }
+
+// RealPath returns the absolute path of a file, without symbolic links, "." and "..". It takes a
+// path that is relative to the root.
+func (f *FS) RealPath(path string) (string, error) {
+	at, err := f.tree.existing(f.tree.root, path, true)
+	switch {
+	case err != nil:
+		return "", err
+	case at.dir != nil:
+		return f.tree.pathOf(at.dir, at.name)
+	}
+	path, err = f.tree.pathOf(at.node, "")
+	return cmp.Or(strings.TrimSuffix(path, "/"), "/"), err
+}
+
+// OpenDatabase returns the name of the database at an absolute path. A plain file becomes a
+// database. It may wait, so the caller must have let other guests compute.
+func (f *FS) OpenDatabase(name string, create bool) (string, error) {
+	return f.sqlite.open(name, create)
+}
 
 // Used returns how much of the limit is used up, in bytes.
 func (f *FS) Used() int64 { return f.quota.used }
@@ -122,8 +145,49 @@ func (f *FS) Used() int64 { return f.quota.used }
 // Deployed returns the latest time of the mounts.
 func (f *FS) Deployed() int64 { return f.deployed }
 
-// Root opens the directory /.
-func (f *FS) Root() *File { return f.hold(f.tree.root) }
+// Close releases everything that the guest has written. No file may be used afterwards.
+func (f *FS) Close() error { return f.scratch.close() }
+
+// hooks holds the functions with which the file system calls the host. All parts share one value,
+// so that [hooks.waiting] applies to all of them.
+type hooks struct {
+	yield   func()
+	block   func(func())
+	explain func(format string, args ...any)
+}
+
+// wait runs a function that waits for the databases, and may use the file system meanwhile.
+func (h *hooks) wait(do func() error) (err error) {
+	h.block(func() {
+		defer h.waiting()()
+		err = do()
+	})
+	return err
+}
+
+// waiting turns off the hooks that let other guests compute, for a time in which they do anyway.
+func (h *hooks) waiting() (end func()) {
+	yield, block := h.yield, h.block
+	h.yield, h.block = func() {}, func(do func()) { do() }
+	return func() { h.yield, h.block = yield, block }
+}
+
+func (h *hooks) refuse(err Error, format string, args ...any) error {
+	h.explain(format, args...)
+	return err
+}
+
+const (
+	// entryCost is what a name in a directory counts towards the limit, in bytes. It takes a sixth of
+	// that in the node's memory. targetCost is the same for each byte of a symbolic link.
+	entryCost, targetCost = 4 << 10, 6
+	// renameCost is the most that renaming a file may cost.
+	renameCost = 6 * entryCost
+	// maxOpen is how many files a guest can have open.
+	maxOpen = 4096
+	// MaxLimit is the largest limit for a guest, in bytes.
+	MaxLimit = 64 << 30
+)
 
 // quota counts the bytes that a guest has used.
 type quota struct{ limit, used int64 }
@@ -140,56 +204,3 @@ func (q *quota) charge(bytes int64) error {
 func (q *quota) refund(bytes int64) { q.used -= bytes }
 
 func (q *quota) left() int64 { return q.limit - q.used }
-
-// Kind is the type of a file.
-type Kind uint8
-
-// The types of files.
-const (
-	Regular Kind = iota
-	Directory
-	Link // a symbolic link
-)
-
-// Info describes a file.
-type Info struct {
-	Kind  Kind
-	Mode  Mode
-	Size  int64
-	Inode uint64 // identifies the file while the guest runs
-	Links uint64
-	// These are times in nanoseconds since 1970.
-	Accessed, Modified, Changed, Created int64
-}
-
-// Unchanged is a time that [File.SetTimes] ignores.
-const Unchanged = math.MinInt64
-
-// How describes how to open a file.
-type How struct {
-	Follow    bool // the symbolic link at the end of the path; others are always followed
-	Create    bool // a regular file if there is none
-	Exclusive bool // fail if the file exists, with Create
-	Directory bool // fail if it isn't a directory
-	Truncate  bool // to size 0
-}
-
-// Entry is a name in a directory.
-type Entry struct {
-	Name  string
-	Kind  Kind
-	Inode uint64
-	Next  uint64 // the position of the next entry, for [File.List]
-}
-
-// at returns the root of a tree that contains the image at a path.
-func (i *Image) at(where string) *entry {
-	top := i.root
-	names := strings.Split(strings.Trim(path.Clean("/"+where), "/"), "/")
-	for n := len(names) - 1; n >= 0 && names[n] != ""; n-- {
-		named := *top
-		named.name = names[n]
-		top = &entry{kind: Directory, modified: named.modified, children: []*entry{&named}}
-	}
-	return top
-}

@@ -6,16 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
+	"path"
 	"sort"
 	"strings"
-)
-
-const (
-	// MaxEntries is the maximum number of files in an image. Each takes about 150 bytes of a node's
-	// memory.
-	MaxEntries = 1 << 18
-	// MaxDepth is the maximum number of directories in a path of an image.
-	MaxDepth = 255
 )
 
 // Image is a packed directory that guests can mount. It is read-only and safe for concurrent use.
@@ -24,25 +18,13 @@ type Image struct {
 	root *entry
 }
 
-// entry is a file in an image.
-type entry struct {
-	name     string
-	target   string // of a link
-	children []*entry
-	data     io.ReaderAt // content of a regular file
-	at, size int64       // where the content is
-	modified int64       // nanoseconds since 1970
-	kind     Kind
-}
-
-// child returns the entry with a name, or nil.
-func (e *entry) child(name string) *entry {
-	n := sort.Search(len(e.children), func(n int) bool { return e.children[n].name >= name })
-	if n < len(e.children) && e.children[n].name == name {
-		return e.children[n]
-	}
-	return nil
-}
+const (
+	// MaxEntries is the maximum number of files in an image. Each takes about 150 bytes of a node's
+	// memory.
+	MaxEntries = 1 << 18
+	// MaxDepth is the maximum number of directories in a path of an image.
+	MaxDepth = 255
+)
 
 // IsImage reports whether a file that starts with these bytes may be an image. 512 bytes suffice.
 // The image of an empty directory has only the two blocks of zeros that end an archive.
@@ -98,6 +80,76 @@ func Open(data io.ReaderAt, size int64) (*Image, error) {
 	}
 }
 
+// at returns the root of a tree that contains the image at a path.
+func (i *Image) at(where string) *entry {
+	top := i.root
+	names := strings.Split(strings.Trim(path.Clean("/"+where), "/"), "/")
+	for n := len(names) - 1; n >= 0 && names[n] != ""; n-- {
+		named := *top
+		named.name = names[n]
+		top = &entry{kind: Directory, modified: named.modified, children: []*entry{&named}}
+	}
+	return top
+}
+
+// Find returns what a path names, starting at the root of the image. It follows symbolic links that
+// stay in the image.
+func (i *Image) Find(path string) (Found, bool) {
+	parents := append(make([]*entry, 0, 8), i.root)
+	for links := 0; path != ""; {
+		var name string
+		name, path, _ = strings.Cut(path, "/")
+		if name == "" || name == "." {
+			continue
+		}
+		if name == ".." && len(parents) > 1 {
+			parents = parents[:len(parents)-1]
+			continue
+		}
+		switch next := parents[len(parents)-1].child(name); {
+		case next == nil:
+			return Found{}, false
+		case next.kind != Link:
+			parents = append(parents, next)
+		case links == maxLinks || strings.HasPrefix(next.target, "/"):
+			return Found{}, false
+		default:
+			path, links = next.target+"/"+path, links+1
+		}
+	}
+	return Found{parents[len(parents)-1]}, true
+}
+
+// Names returns the paths of the regular files in the image.
+func (i *Image) Names() iter.Seq[string] {
+	return func(yield func(string) bool) { i.root.walk("", yield) }
+}
+
+// Found is a file or a directory in an image. Values for the same file are equal.
+type Found struct{ entry *entry }
+
+// IsDir reports whether it is a directory.
+func (f Found) IsDir() bool { return f.entry.kind == Directory }
+
+// Size returns the size of a file in bytes.
+func (f Found) Size() int64 { return f.entry.size }
+
+// Content returns a new reader of a file.
+func (f Found) Content() *io.SectionReader {
+	return io.NewSectionReader(f.entry.data, f.entry.at, f.entry.size)
+}
+
+// entry is a file in an image.
+type entry struct {
+	name     string
+	target   string // of a link
+	children []*entry
+	data     io.ReaderAt // content of a regular file
+	at, size int64       // where the content is
+	modified int64       // nanoseconds since 1970
+	kind     Kind
+}
+
 func newEntry(h *tar.Header, data io.ReaderAt, at, size int64) (*entry, error) {
 	e := &entry{modified: h.ModTime.UnixNano()}
 	switch h.Typeflag {
@@ -122,6 +174,24 @@ func newEntry(h *tar.Header, data io.ReaderAt, at, size int64) (*entry, error) {
 		return nil, fmt.Errorf("unknown type %q", h.Typeflag)
 	}
 	return e, nil
+}
+
+// child returns the entry with a name, or nil.
+func (e *entry) child(name string) *entry {
+	n := sort.Search(len(e.children), func(n int) bool { return e.children[n].name >= name })
+	if n < len(e.children) && e.children[n].name == name {
+		return e.children[n]
+	}
+	return nil
+}
+
+func (e *entry) walk(prefix string, yield func(string) bool) bool {
+	for _, c := range e.children {
+		if c.kind == Directory && !c.walk(prefix+c.name+"/", yield) || c.data != nil && !yield(prefix+c.name) {
+			return false
+		}
+	}
+	return true
 }
 
 // read reads from a regular file's content. What lies beyond its end becomes zeros.

@@ -2,16 +2,6 @@ package files
 
 import "slices"
 
-// List calls emit for the entries of a directory until it returns false. It starts at the beginning
-// if from is 0, or after an earlier entry if from is its Next. It doesn't list "." and "..".
-func (h *File) List(from uint64, emit func(Entry) bool) error {
-	if h.node.kind != Directory {
-		return ErrNotDirectory
-	}
-	h.fs.tree.list(h.node, from, emit)
-	return nil
-}
-
 // Listing represents one pass over a directory, during which the guest may change it. The pass
 // leaves out names that are added meanwhile, so it ends even if each step adds one.
 type Listing struct {
@@ -31,6 +21,24 @@ func (h *File) Listing() *Listing {
 // List is like [File.List].
 func (l *Listing) List(from uint64, emit func(Entry) bool) error {
 	return l.dir.List(from, func(e Entry) bool { return e.Next <= l.end && emit(e) })
+}
+
+// List calls emit for the entries of a directory until it returns false. It starts at the beginning
+// if from is 0, or after an earlier entry if from is its Next. It doesn't list "." and "..".
+func (h *File) List(from uint64, emit func(Entry) bool) error {
+	if h.node.kind != Directory {
+		return ErrNotDirectory
+	}
+	h.fs.tree.list(h.node, from, emit)
+	return nil
+}
+
+// Entry is a name in a directory.
+type Entry struct {
+	Name  string
+	Kind  Kind
+	Inode uint64
+	Next  uint64 // the position of the next entry, for [File.List]
 }
 
 // list calls emit for the entries of a directory, from a position on, until it returns false. Files

@@ -53,6 +53,15 @@ func (h *File) Open(path string, how How) (*File, error) {
 	return f.holdExisting(at, how.Truncate)
 }
 
+// How describes how to open a file.
+type How struct {
+	Follow    bool // the symbolic link at the end of the path; others are always followed
+	Create    bool // a regular file if there is none
+	Exclusive bool // fail if the file exists, with Create
+	Directory bool // fail if it isn't a directory
+	Truncate  bool // to size 0
+}
+
 func (f *FS) holdExisting(at location, truncate bool) (*File, error) {
 	n := at.node
 	if err := f.sqlite.measure(n); err != nil {
@@ -112,6 +121,52 @@ func (h *File) SetTimesAt(path string, follow bool, accessed, modified int64) er
 		return err
 	}
 	return h.fs.storage.setTimes(at.node, accessed, modified)
+}
+
+// SetMode sets the mode of the file at a path, or of h if the path is empty.
+func (h *File) SetMode(path string, mode Mode) error {
+	at, err := h.orItself(path)
+	if err != nil {
+		return err
+	}
+	return h.fs.storage.setMode(at.node, mode)
+}
+
+// Mode holds the twelve permission bits of Unix, which restrict nobody here. It is 0 until a
+// program sets them, because WASI has no modes.
+type Mode uint16
+
+// ModeOf returns the mode with some bits.
+func ModeOf(bits uint32) Mode { return 1<<15 | Mode(bits&0o7777) }
+
+// Bits returns the permission bits.
+func (m Mode) Bits() uint32 { return uint32(m & 0o7777) }
+
+// Space describes the storage at a path, or that of h if the path is empty.
+func (h *File) Space(path string) (Space, error) {
+	at, err := h.orItself(path)
+	if err != nil {
+		return Space{}, err
+	}
+	if at.node.kind == Directory {
+		at.dir = at.node
+	}
+	f := h.fs
+	if at.node.stored != 0 || at.dir != nil && f.storage.lasts(at.dir) {
+		return f.storage.volume.Space(), nil
+	}
+	free := max(0, f.quota.left())
+	return Space{f.quota.limit, free, f.quota.limit / entryCost, free / entryCost}, nil
+}
+
+// Space describes how much a volume or the scratch space can hold.
+type Space struct{ Bytes, FreeBytes, Names, FreeNames int64 }
+
+func (h *File) orItself(path string) (location, error) {
+	if path == "" {
+		return location{node: h.node}, nil
+	}
+	return h.fs.tree.existing(h.node, path, true)
 }
 
 // Mkdir creates a directory.
@@ -307,6 +362,26 @@ func (h *File) Rename(path string, to *File, as string) error {
 	return h.fs.sqlite.rename(from, at, func() error { return h.move(from, at) })
 }
 
+// mayMove returns an error unless a file may get a name in another directory.
+func (f *FS) mayMove(from, to location) error {
+	if err := f.storage.mayLose(to.dir, to.name); err != nil {
+		return err
+	}
+	switch {
+	case f.storage.lasts(from.dir) != f.storage.lasts(to.dir):
+		return f.hooks.refuse(ErrOtherDevice,
+			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
+	case to.node != nil && to.node.database == nil:
+		if err := f.mayChange(to.dir, to.node); err != nil {
+			return err
+		}
+	}
+	if from.node.database != nil {
+		return nil
+	}
+	return f.mayChange(from.dir, from.node)
+}
+
 func (h *File) move(from, at location) error {
 	if from.node.lock != "" {
 		h.fs.storage.keepLock(from.node)
@@ -333,25 +408,6 @@ func (h *File) move(from, at location) error {
 	return h.fs.overlay.remove(from.dir, from.name, from.node)
 }
 
-// keep makes others find the same nodes until the returned function is called.
-func (l location) keep() (release func()) {
-	n := l.node
-	if n == nil {
-		n = l.dir
-	}
-	n.attach()
-	return n.detach
-}
-
-// contains reports whether a directory is inside of another one, or is that one.
-func (t *tree) contains(outer, inner *node) bool {
-	for depth := 1; inner != outer; depth++ {
-		if inner.parent == inner {
-			return false
-		}
-		if inner = inner.parent; depth%1024 == 0 {
-			t.hooks.yield()
-		}
-	}
-	return true
-}
+// isDirectoryPath reports whether a path ends with a slash. Most operations then follow a symbolic
+// link at its end.
+func isDirectoryPath(path string) bool { return strings.HasSuffix(path, "/") }

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"path"
 	"slices"
 	"strings"
@@ -32,10 +31,6 @@ func (n *node) noteHeader(b []byte, at int64) {
 	}
 }
 
-func isHeader(b []byte, at int64) bool {
-	return at == 0 && bytes.HasPrefix(b, []byte(sqltext.FileMagic))
-}
-
 // noteProbe is called before each read. Only the descriptors of the guest count.
 func (h *File) noteProbe(at int64) {
 	if at == 0 && h.probed == nil && h.opened.dir != nil {
@@ -63,14 +58,6 @@ func (s *sqliteFiles) mayCommit(h *File, b []byte, at int64) error {
 	}
 	s.refusesCommit(name)
 	return ErrReadOnly
-}
-
-// noteCommit is called after a change of a stored file, or of its name. Any such change of a
-// database or a journal may be the last one of a commit.
-func (s *storage) noteCommit(n *node) {
-	if n.ofSQLite && s.reportsCommits {
-		s.volume.Committed()
-	}
 }
 
 // isLock reports whether a new directory would be the lock of a database in the volume.
@@ -120,17 +107,26 @@ func (s *sqliteFiles) roomForLocks(moved, target *node) error {
 	return s.storage.volume.Room()
 }
 
-// keepLock makes a lock an ordinary directory. SQLite neither renames its lock nor puts files in
-// it, so the guest uses the directory for something else.
-func (s *storage) keepLock(dir *node) {
-	name := dir.lock
-	dir.lock = ""
-	s.quota.refund(entryCost)
-	s.store(dir.parent, name, dir)
-}
-
 // hidesLock reports whether a lookup must miss a lock. Before version 3.47, SQLite takes its own
 // lock for that of another writer. It then doesn't roll a journal back, and reads half a commit.
 func hidesLock(at location) bool {
 	return at.node.lock != "" && at.dir != nil && at.dir.hasFile(strings.TrimSuffix(at.name, lockEnding)+journalName)
+}
+
+// Some versions of SQLite for WASI, such as 3.50, can't open an empty temporary file. They see that
+// its mode isn't 0600, and call fchmod, which is a null pointer there. So large sorts and
+// transactions would trap. SQLite leaves a file with content alone, and takes a size of 1 for 0. It
+// removes the name right away.
+
+// isTemporaryOfSQLite reports whether a new file is opened like a temporary one of SQLite.
+func isTemporaryOfSQLite(name string, how How) bool {
+	return how.Exclusive && strings.HasPrefix(name, "etilqs_")
+}
+
+// shownSize returns the size that the guest is told for an open file.
+func (h *File) shownSize(size int64) int64 {
+	if h.temporary && h.node.links > 0 {
+		return max(size, 1)
+	}
+	return size
 }

@@ -44,32 +44,6 @@ func IsBuildName(name string) bool {
 	return slices.Contains([]string{"build", "dist", "node_modules", "out", ".next", ".nuxt", ".output", ".svelte-kit"}, name)
 }
 
-// inBuild reports whether the packed node at an absolute path belongs to a build. Only the names of
-// directories inside of the volume count, because a volume at /build/data is meant for data.
-func (o *overlay) inBuild(n *node, path string) bool {
-	for _, layer := range o.builds {
-		if own := (&node{packed: []*entry{layer}}).below(path); own != nil && own.packed[0] == n.packed[0] {
-			return true
-		}
-	}
-	for ; n.stored != VolumeRoot && n.parent != n; n = n.parent {
-		if n.kind == Directory && (IsBuildName(n.name) || slices.ContainsFunc(n.packed, (*entry).isBuild)) {
-			return true
-		}
-	}
-	return false
-}
-
-// below returns the node at a path below a directory, or nil. It follows no symbolic links.
-func (n *node) below(path string) *node {
-	for name := range strings.FieldsFuncSeq(path, func(c rune) bool { return c == '/' }) {
-		if n = n.child(name); n == nil {
-			return nil
-		}
-	}
-	return n
-}
-
 // Digest returns the [Shipped.Digest] that a regular file with some content has.
 func Digest(content io.Reader) (string, error) {
 	sum := newDigest(Regular)

@@ -1,10 +1,8 @@
 package files
 
 import (
-	"hash"
 	"io"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 )
@@ -38,19 +36,6 @@ func (u *updater) dropUnchanged() {
 	}
 }
 
-// updateFromRelease remembers a file that it can't compare, because that may have old content.
-func (u *updater) updateFromRelease(name string) error {
-	err := u.compareWithRelease(name)
-	if err == nil {
-		return nil
-	}
-	u.hooks.explain("can't update %s from the release: %s", name, err)
-	if n := u.tree.placeOf(name).node; n != nil {
-		u.uncompared[n] = name
-	}
-	return ErrIO
-}
-
 // findUpdated returns the result of find, after it has repeated a failed update of that file.
 func (u *updater) findUpdated(find func() (location, error)) (location, error) {
 	at, err := find()
@@ -63,6 +48,19 @@ func (u *updater) findUpdated(find func() (location, error)) (location, error) {
 		return at, err
 	}
 	return find()
+}
+
+// updateFromRelease remembers a file that it can't compare, because that may have old content.
+func (u *updater) updateFromRelease(name string) error {
+	err := u.compareWithRelease(name)
+	if err == nil {
+		return nil
+	}
+	u.hooks.explain("can't update %s from the release: %s", name, err)
+	if n := u.tree.placeOf(name).node; n != nil {
+		u.uncompared[n] = name
+	}
+	return ErrIO
 }
 
 func (u *updater) compareWithRelease(name string) error {
@@ -97,6 +95,16 @@ func (u *updater) compareWithRelease(name string) error {
 	return nil
 }
 
+// differs reports whether a shipped file, which may be nil, is not the one that a record names.
+func (u *updater) differs(shipped *node, key string) (bool, error) {
+	r, exists := u.records.byKey[key]
+	if shipped == nil {
+		return exists, nil
+	}
+	digest, err := u.tree.digest(shipped)
+	return digest != r.digest, err
+}
+
 // replaceIfUnchanged deletes a copy that still has the content of its record, and reports whether
 // it has done so. Other components may write to a database meanwhile.
 func (u *updater) replaceIfUnchanged(at location, name string, r record) (bool, error) {
@@ -113,35 +121,6 @@ func (u *updater) replaceIfUnchanged(at location, name string, r record) (bool, 
 		return false, err
 	}
 	return true, u.dropCopy(at, name)
-}
-
-// placeOf returns the location of an absolute path, without following links. Its directory is nil
-// if there is none.
-func (t *tree) placeOf(name string) location {
-	dir := t.root.below(path.Dir(name))
-	if dir == nil || dir.kind != Directory {
-		return location{}
-	}
-	return location{dir: dir, name: path.Base(name), node: dir.child(path.Base(name))}
-}
-
-// shippedChild returns what the mounts have for a name in a directory, or nil.
-func (n *node) shippedChild(name string) *node {
-	child := (&node{packed: n.packed}).child(name)
-	if child != nil {
-		child.parent = n
-	}
-	return child
-}
-
-// differs reports whether a shipped file, which may be nil, is not the one that a record names.
-func (u *updater) differs(shipped *node, key string) (bool, error) {
-	r, exists := u.records.byKey[key]
-	if shipped == nil {
-		return exists, nil
-	}
-	digest, err := u.tree.digest(shipped)
-	return digest != r.digest, err
 }
 
 // IsUnchanged reports whether the file at an absolute path is a copy that gives way to new shipped
@@ -165,13 +144,6 @@ func (f *FS) IsUnchanged(name string) bool {
 	}
 	unchanged, err := f.updater.isUnchanged(f.tree.placeOf(name), r)
 	return err == nil && unchanged
-}
-
-// isDatabase reports whether the node, which may be nil, is a database or a plain SQLite file.
-// If a failed read counted as "no", the commits in the file's log would not count as a change.
-func (p plainFile) isDatabase() (bool, error) {
-	head, err := p.head()
-	return p.node != nil && p.node.database != nil || isHeader(head, 0), err
 }
 
 func (u *updater) isUnchanged(at location, r record) (bool, error) {
@@ -235,65 +207,4 @@ func (u *updater) dropCopy(at location, name string) error {
 	}
 	_, err := u.sqlite.open(name, false) // commands and other components know the database by its name
 	return err
-}
-
-// pagesOf returns [record.pages] for a shipped file at an absolute path.
-func (o *overlay) pagesOf(n *node, name string) (string, error) {
-	if !o.storage.plain(n).isSQLite() || o.inBuild(n, name) {
-		return "", nil
-	}
-	sums, err := o.storage.plain(n).sumPages(n.parent.shippedChild(n.name + walEnding))
-	return textOf(sums.pages), err
-}
-
-// sumPages reads a SQLite file with the commits in its log, which may be nil.
-func (p plainFile) sumPages(log *node) (*pageSums, error) {
-	head, err := p.head()
-	r := &pageReader{file: p, log: p.storage.plain(log), size: p.node.data.size, pageSize: max(pageSizeIn(head), smallestPage)}
-	sums := newPageSums()
-	if err == nil {
-		err = r.readLog()
-	}
-	if err == nil {
-		_, err = io.Copy(sums, r)
-	}
-	return sums, err
-}
-
-// pageSums computes the digests of a SQLite file. The first write must have the whole header.
-type pageSums struct {
-	// pages leaves out the fields of the header that SQLite changes without a change of the data.
-	pages hash.Hash
-	// These are the file's [Shipped.Digest] in each journal mode, for records without pages.
-	withJournal, withLog hash.Hash
-	started              bool
-}
-
-func newPageSums() *pageSums {
-	return &pageSums{pages: newDigest(Regular), withJournal: newDigest(Regular), withLog: newDigest(Regular)}
-}
-
-func (s *pageSums) Write(b []byte) (int, error) {
-	rest := b
-	if !s.started && len(b) >= sqliteHeader {
-		head := slices.Clone(b[:sqliteHeader])
-		head[walModeAt], head[walModeAt+1] = inWAL, inWAL
-		s.withLog.Write(head)
-		head[walModeAt], head[walModeAt+1] = 1, 1
-		s.withJournal.Write(head)
-		clear(head[changesAt : pagesAt+4])
-		clear(head[writerAt:])
-		s.pages.Write(head)
-		rest = b[sqliteHeader:]
-	}
-	s.started = true
-	_, err := io.MultiWriter(s.pages, s.withJournal, s.withLog).Write(rest)
-	return len(b), err
-}
-
-func (s *pageSums) match(r record) bool {
-	if r.pages != "" {
-		return textOf(s.pages) == r.pages
-	}
-	return textOf(s.withJournal) == r.digest || textOf(s.withLog) == r.digest
 }

@@ -2,7 +2,6 @@ package files
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 )
@@ -30,99 +29,83 @@ type overlay struct {
 	caches   []*node  // see caches.go
 }
 
-// RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
-// a symbolic link there: its name is the path in the volume, and its target is [record.String].
-const RecordsDirectory = 1 << 62
-
-// noDigest is in the record of a shipped file that the guest has never seen, because the volume
-// had that path first.
-const noDigest = "-"
-
-type record struct {
-	file   uint64
-	digest string
-	// pages is the digest of a shipped SQLite file's data, with the commits in its shipped log.
-	// It is empty for other files, in builds, and in the records of version 0.7 and of commands.
-	pages string
-	// kept says that the guest has run with its own file while the release had other content. If the
-	// guest then writes the content that the digest names, that is a change, too.
-	kept bool
-}
-
-const keptEnding = " kept"
-
-func parseRecord(file uint64, text string) record {
-	r := record{file: file}
-	text, r.kept = strings.CutSuffix(text, keptEnding)
-	r.digest, r.pages, _ = strings.Cut(text, " ")
-	return r
-}
-
-// String returns the stored form. Version 0.7 takes all of it for the digest. Outside of builds,
-// that only makes its deploys print a note.
-func (r record) String() string {
-	text := strings.TrimSpace(r.digest + " " + r.pages)
-	if r.kept {
-		text += keptEnding
+// mount adds the files of the volume. Packed directories are merged with its own. Packed files
+// cover its own, as mounts do in Docker, unless they are writable.
+func (o *overlay) mount(where string) {
+	defer o.hooks.waiting()()
+	top := o.prepareMounts(where)
+	names, nodes := o.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
+	o.records.byKey = map[string]record{}
+	for _, s := range names[RecordsDirectory] {
+		o.records.byKey[s.Name] = parseRecord(s.File, s.Target)
 	}
-	return text
-}
-
-// Replaced returns the digests of the shipped files that were changed or deleted, by their
-// absolute paths.
-func (f *FS) Replaced() map[string]string {
-	all := map[string]string{}
-	for key, r := range f.records.byKey {
-		if !strings.HasPrefix(r.digest, buildPrefix) {
-			all[f.records.pathOf(key)] = r.digest
+	builds := o.buildDigests()
+	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
+		dir := dirs[0]
+		for _, s := range names[dir.stored] {
+			n := o.mountName(dir, s, nodes[s.File], builds)
+			if n == nil {
+				continue
+			}
+			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified, s.Created}, n
+			if n.mode = s.Mode; n.kind == Directory {
+				dirs = append(dirs, n)
+			}
 		}
 	}
-	return all
+	o.dropOtherBuilds(top, builds)
+	o.hideDeleted(top)
 }
 
-// SetReplaced records which shipped content the volume's file at an absolute path replaces.
-func (f *FS) SetReplaced(name, digest string) error {
-	if err := f.storage.volume.Room(); err != nil {
-		return err
+// prepareMounts adds the directories of the caches and of the volume, and returns the latter.
+func (o *overlay) prepareMounts(where string) *node {
+	caches := o.addCaches()
+	if where != "/" {
+		empty := Image{root: &entry{kind: Directory}}
+		o.tree.root.packed = append([]*entry{empty.at(where)}, o.tree.root.packed...)
 	}
-	defer f.storage.together()()
-	f.records.set(f.records.keyOf(name), record{digest: digest})
-	return nil
-}
-
-// ForgetReplaced deletes the record of an absolute path, if there is one.
-func (f *FS) ForgetReplaced(name string) { f.records.drop(f.records.keyOf(name)) }
-
-// records holds the records of a volume, and stores each change of them.
-type records struct {
-	volume Volume
-	top    string // the volume's path
-	byKey  map[string]record
-}
-
-// keyOf returns the name of the record for an absolute path in the volume.
-func (rs *records) keyOf(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, rs.top), "/")
-}
-
-func (rs *records) pathOf(key string) string { return path.Join(rs.top, key) }
-
-func (rs *records) set(key string, r record) {
-	if rs.byKey[key].String() == r.String() {
-		return
+	top := o.tree.root.below(where)
+	top.stored, top.changed = VolumeRoot, true
+	top.attach()
+	top.pin(1)
+	for _, dir := range caches {
+		o.markCache(dir)
 	}
-	rs.drop(key)
-	r.file = rs.volume.Create(Link, r.String())
-	rs.volume.Link(RecordsDirectory, key, r.file)
-	rs.byKey[key] = r
+	return top
 }
 
-func (rs *records) drop(key string) {
-	if r, ok := rs.byKey[key]; ok {
-		rs.volume.Unlink(RecordsDirectory, key)
-		rs.volume.Release(r.file)
-		delete(rs.byKey, key)
+// mountName returns the node for a name of the volume, or nil if the name is left out. known is
+// the node of a file that has another name already. builds is from [overlay.buildDigests].
+func (o *overlay) mountName(dir *node, s Stored, known *node, builds map[string]string) *node {
+	enter := dir.adopt
+	switch packed := dir.child(s.Name); {
+	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
+		o.hooks.explain("the volume has the invalid name %q, which is left out", s.Name)
+		return nil
+	case packed == nil:
+	case packed.ofBuild && (s.Kind != Directory || o.records.byKey[o.keyOfCache(packed)].digest != builds[o.keyOfCache(packed)]):
+		enter = dir.keepHidden
+	case packed.kind == Directory && s.Kind == Directory && !o.tree.isTmp(packed):
+		packed.changed = true
+		packed.attach()
+		return packed
+	case !o.isWritable(dir) || o.tree.isTmp(packed):
+		o.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
+		return nil
+	case o.givesWay(packed):
+		dir.hide(s.Name)
+	default:
+		o.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
+		enter = dir.keepHidden
 	}
+	n := known
+	if n == nil {
+		n = o.tree.create(s.Kind)
+		n.found = true
+		n.data.size, n.target, o.quota.used = s.Size, s.Target, o.quota.used+targetCost*int64(len(s.Target))
+	}
+	enter(s.Name, n)
+	return n
 }
 
 // givesWay reports whether the volume's file or record at the path of a shipped node applies.
@@ -149,19 +132,28 @@ func (o *overlay) hideDeleted(top *node) {
 	}
 }
 
-// hide removes a packed name from a directory, for this run only.
-func (n *node) hide(name string) {
-	if n.dir.removed == nil {
-		n.dir.removed = map[string]struct{}{}
-	}
-	n.dir.removed[name], n.changed = struct{}{}, true
-	delete(n.dir.names, name)
-	n.attach()
-}
-
 // isShipped reports whether a node is a shipped file that must enter the volume before it changes.
 func (o *overlay) isShipped(n *node) bool {
 	return len(n.packed) > 0 && n.name != "" && o.isWritable(n.parent) && o.storage.lasts(n.parent)
+}
+
+// isWritable reports whether the guest may change the shipped files of a directory in the volume.
+func (o *overlay) isWritable(dir *node) bool { return o.writable || o.inCacheOfBuild(dir) }
+
+// inBuild reports whether the packed node at an absolute path belongs to a build. Only the names of
+// directories inside of the volume count, because a volume at /build/data is meant for data.
+func (o *overlay) inBuild(n *node, path string) bool {
+	for _, layer := range o.builds {
+		if own := (&node{packed: []*entry{layer}}).below(path); own != nil && own.packed[0] == n.packed[0] {
+			return true
+		}
+	}
+	for ; n.stored != VolumeRoot && n.parent != n; n = n.parent {
+		if n.kind == Directory && (IsBuildName(n.name) || slices.ContainsFunc(n.packed, (*entry).isBuild)) {
+			return true
+		}
+	}
+	return false
 }
 
 // mayChangeShipped is the part of mayChange for a packed file in the volume.
@@ -201,29 +193,6 @@ func (o *overlay) copyUpFile(n *node, size int64) error {
 	defer o.storage.together()()
 	o.storage.store(n.parent, n.name, n)
 	o.records.set(key, r)
-	return nil
-}
-
-// copyIn copies a packed link, or the first bytes of a packed file, into the volume. The node then
-// represents the copy, which has no name there yet.
-func (s *storage) copyIn(n *node, size int64) error {
-	if err := s.volume.Room(); err != nil {
-		return err
-	}
-	if err := s.quota.charge(targetCost * int64(len(n.target))); err != nil {
-		return err
-	}
-	copied := &node{stored: s.volume.Create(n.kind, n.target)}
-	if err := s.tree.copyPacked(s.plain(copied), n.packed[0], size); err != nil {
-		s.volume.Release(copied.stored)
-		return err
-	}
-	if n.changed {
-		s.quota.refund(entryCost)
-	}
-	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
-	n.attach()
-	s.storeAttributes(n)
 	return nil
 }
 
@@ -292,6 +261,18 @@ func (o *overlay) copyUpBeforeLog(log location) error {
 	return o.copyUpDatabase(location{dir: log.dir, name: name, node: log.dir.child(name)})
 }
 
+// remove removes a name from a directory.
+func (o *overlay) remove(dir *node, as string, n *node) error {
+	if err := o.tree.prepareRemove(dir, as); err != nil {
+		return err
+	}
+	if err := o.retire(dir, as, n); err != nil {
+		return err
+	}
+	o.storage.remove(dir, as, n)
+	return nil
+}
+
 // retire keeps a shipped file from returning at a name that the node n is about to leave.
 func (o *overlay) retire(dir *node, name string, n *node) error {
 	if dir.packedEntry(name) == nil || !o.isWritable(dir) || !o.storage.lasts(dir) {
@@ -327,31 +308,11 @@ func (o *overlay) recordFor(dir *node, name string, n *node) (key string, r reco
 	return key, record{digest: noDigest}, nil
 }
 
-// keepHidden holds a file of the volume that a newer build covers.
-func (n *node) keepHidden(name string, file *node) {
-	if n.dir.hidden == nil {
-		n.dir.hidden = map[string]*node{}
+// pagesOf returns [record.pages] for a shipped file at an absolute path.
+func (o *overlay) pagesOf(n *node, name string) (string, error) {
+	if !o.storage.plain(n).isSQLite() || o.inBuild(n, name) {
+		return "", nil
 	}
-	n.dir.hidden[name] = file
-	file.links++
-	if file.kind == Directory {
-		file.parent = n
-	}
-}
-
-// discardHidden deletes the file that keepHidden holds for a name, if there is one.
-func (s *storage) discardHidden(dir *node, name string) {
-	if n := dir.dir.hidden[name]; n != nil {
-		delete(dir.dir.hidden, name)
-		s.discard(dir, name, n)
-	}
-}
-
-func (s *storage) discard(dir *node, name string, n *node) {
-	for _, a := range n.dir.added {
-		s.discard(n, a.name, a.node)
-	}
-	s.volume.Unlink(dir.stored, name)
-	n.links--
-	s.release(n)
+	sums, err := o.storage.plain(n).sumPages(n.parent.shippedChild(n.name + walEnding))
+	return textOf(sums.pages), err
 }

@@ -4,8 +4,26 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash"
 	"io"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
+
+// plainFile represents the content of a node, whether the volume, the scratch file or an image has
+// it. Unlike a [File], it needs no descriptor, and never copies a database.
+type plainFile struct {
+	storage *storage
+	node    *node
+}
+
+func (s *storage) plain(n *node) plainFile { return plainFile{s, n} }
+
+func (p plainFile) ReadAt(b []byte, at int64) (int, error) { return p.storage.read(p.node, b, at) }
+
+// Write appends to the file.
+func (p plainFile) Write(b []byte) (int, error) { return p.storage.write(p.node, b, p.node.data.size) }
 
 // The parts of SQLite's file format that an import reads.
 const (
@@ -17,9 +35,6 @@ const (
 	smallestPage, largestPage, inWAL  = 512, 1 << 16, 2
 	walEnding, shmEnding, journalName = "-wal", "-shm", "-journal"
 )
-
-// mostFrames limits the memory for the index of a write-ahead log to about 10 MiB.
-const mostFrames = 1 << 18
 
 // head returns the first bytes of the file, and zeros for those that it lacks. Its node may be nil.
 func (p plainFile) head() ([]byte, error) {
@@ -37,6 +52,13 @@ func (p plainFile) isSQLite() bool {
 	return err == nil && isHeader(head, 0)
 }
 
+// isDatabase reports whether the node, which may be nil, is a database or a plain SQLite file.
+// If a failed read counted as "no", the commits in the file's log would not count as a change.
+func (p plainFile) isDatabase() (bool, error) {
+	head, err := p.head()
+	return p.node != nil && p.node.database != nil || isHeader(head, 0), err
+}
+
 // isComplete reports whether the file has all pages of a database. One in WAL mode counts only if
 // it is urgent, because its log may follow.
 func (p plainFile) isComplete(urgent bool) bool {
@@ -45,56 +67,26 @@ func (p plainFile) isComplete(urgent bool) bool {
 		pageSizeIn(head)*int64(binary.BigEndian.Uint32(head[pagesAt:])) == p.node.data.size
 }
 
+// sumPages reads a SQLite file with the commits in its log, which may be nil.
+func (p plainFile) sumPages(log *node) (*pageSums, error) {
+	head, err := p.head()
+	r := &pageReader{file: p, log: p.storage.plain(log), size: p.node.data.size, pageSize: max(pageSizeIn(head), smallestPage)}
+	sums := newPageSums()
+	if err == nil {
+		err = r.readLog()
+	}
+	if err == nil {
+		_, err = io.Copy(sums, r)
+	}
+	return sums, err
+}
+
+func isHeader(b []byte, at int64) bool {
+	return at == 0 && bytes.HasPrefix(b, []byte(sqltext.FileMagic))
+}
+
 // pageSizeIn reads the size of pages from a header, in which 1 stands for 65,536.
 func pageSizeIn(head []byte) int64 { return int64(head[pageSizeAt])<<8 | int64(head[pageSizeAt+1])<<16 }
-
-// importFile turns a plain file into a database, with the transactions in its write-ahead log.
-func (s *sqliteFiles) importFile(at location) error {
-	name, err := s.tree.pathOf(at.dir, at.name)
-	if err != nil {
-		return err
-	}
-	content, err := s.readSQLite(at)
-	if err != nil {
-		return err
-	}
-	return s.catalog.Import(name, content, func() error {
-		if err := s.show(at, name); err != nil {
-			return err
-		}
-		at.node.database.lacksLog = content.inWAL && len(content.newer) == 0
-		for _, side := range []string{at.name + walEnding, at.name + shmEnding} {
-			if n := at.dir.child(side); n != nil && n.kind == Regular && n.database == nil && len(n.packed) == 0 {
-				_ = s.overlay.remove(at.dir, side, n) // only hiding a packed file can fail
-			}
-		}
-		return nil
-	})
-}
-
-func (s *sqliteFiles) readSQLite(at location) (*pageReader, error) {
-	file := s.storage.plain(at.node)
-	head, err := file.head()
-	if err != nil {
-		return nil, err
-	}
-	r := &pageReader{file: file, log: s.storage.plain(at.dir.child(at.name + walEnding)), pageSize: pageSizeIn(head)}
-	switch journal, err := s.storage.plain(at.dir.child(at.name + journalName)).head(); {
-	case err != nil:
-		return nil, err
-	case len(at.node.packed) > 0:
-		return nil, fmt.Errorf("%w: it comes from --files or the project; in a volume, set `writable-files: true`; "+
-			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
-	case !isHeader(head, 0), r.pageSize < smallestPage, r.pageSize > largestPage:
-		return nil, ErrNotDatabase
-	case at.node.links > 1:
-		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
-	case bytes.HasPrefix(journal, []byte(journalMagic)):
-		return nil, fmt.Errorf("%w: its -journal file has an unfinished transaction; open both with sqlite3 first", ErrBusy)
-	}
-	r.size, r.inWAL = at.node.data.size, head[walModeAt] == inWAL
-	return r, r.readLog()
-}
 
 // pageReader reads a plain SQLite file as it is after the commits in its write-ahead log.
 type pageReader struct {
@@ -103,6 +95,9 @@ type pageReader struct {
 	inWAL              bool
 	newer              map[uint32]int64 // offsets in the log, by the number of their page
 }
+
+// mostFrames limits the memory for the index of a write-ahead log to about 10 MiB.
+const mostFrames = 1 << 18
 
 // readLog finds the committed pages. Like SQLite, it stops at the first frame that isn't valid.
 func (r *pageReader) readLog() error {
@@ -166,4 +161,42 @@ func (r *pageReader) Read(b []byte) (int, error) {
 	}
 	r.at += int64(len(b))
 	return len(b), nil
+}
+
+// pageSums computes the digests of a SQLite file. The first write must have the whole header.
+type pageSums struct {
+	// pages leaves out the fields of the header that SQLite changes without a change of the data.
+	pages hash.Hash
+	// These are the file's [Shipped.Digest] in each journal mode, for records without pages.
+	withJournal, withLog hash.Hash
+	started              bool
+}
+
+func newPageSums() *pageSums {
+	return &pageSums{pages: newDigest(Regular), withJournal: newDigest(Regular), withLog: newDigest(Regular)}
+}
+
+func (s *pageSums) Write(b []byte) (int, error) {
+	rest := b
+	if !s.started && len(b) >= sqliteHeader {
+		head := slices.Clone(b[:sqliteHeader])
+		head[walModeAt], head[walModeAt+1] = inWAL, inWAL
+		s.withLog.Write(head)
+		head[walModeAt], head[walModeAt+1] = 1, 1
+		s.withJournal.Write(head)
+		clear(head[changesAt : pagesAt+4])
+		clear(head[writerAt:])
+		s.pages.Write(head)
+		rest = b[sqliteHeader:]
+	}
+	s.started = true
+	_, err := io.MultiWriter(s.pages, s.withJournal, s.withLog).Write(rest)
+	return len(b), err
+}
+
+func (s *pageSums) match(r record) bool {
+	if r.pages != "" {
+		return textOf(s.pages) == r.pages
+	}
+	return textOf(s.withJournal) == r.digest || textOf(s.withLog) == r.digest
 }

@@ -1,0 +1,299 @@
+package files
+
+import "time"
+
+// storage changes names, content and attributes, and puts each change where it belongs: into the
+// volume, or into the scratch file. It reports or refuses changes that would end with the guest.
+type storage struct {
+	hooks   *hooks
+	quota   *quota
+	tree    *tree
+	scratch *scratch
+
+	volume         Volume // may be nil
+	reportsCommits bool   // see [Disk.OwnSQLite]
+	loses, refuses func(name string)
+}
+
+// lasts reports whether a directory is in the volume.
+func (s *storage) lasts(dir *node) bool { return s.volume != nil && s.tree.place(dir).stored != 0 }
+
+// together returns the end of an operation that the volume stores as a whole.
+func (s *storage) together() (end func()) {
+	if s.volume == nil {
+		return func() {}
+	}
+	return s.volume.Together()
+}
+
+// addNew is like add for a further name, which needs room.
+func (s *storage) addNew(at location, n *node) error {
+	if n.kind != Directory { // servers create their directories at the start, and may never use them
+		if err := s.mayLose(at.dir, at.name); err != nil {
+			return err
+		}
+	}
+	if s.lasts(at.dir) {
+		if err := s.volume.Room(); err != nil {
+			return err
+		}
+	}
+	return s.add(at.dir, at.name, n)
+}
+
+// add adds a name to a directory. The directory must not have it.
+func (s *storage) add(dir *node, as string, n *node) error {
+	if dir.links == 0 {
+		return ErrNotExist // it was removed while open
+	}
+	if err := s.tree.change(dir); err != nil {
+		return err
+	}
+	if n.database == nil && s.lasts(dir) {
+		s.store(dir, as, n)
+	} else if err := s.quota.charge(entryCost); err != nil {
+		return err
+	} else if n.kind == Regular && n.database == nil {
+		s.noteLoss(dir, as)
+	}
+	dir.adopt(as, n)
+	dir.touch()
+	s.storeTime(dir)
+	return nil
+}
+
+// store gives a file a name in the volume. A packed directory enters the volume with its first one.
+func (s *storage) store(dir *node, as string, n *node) {
+	s.storeDirectory(dir)
+	if n.stored == 0 {
+		n.stored = s.volume.Create(n.kind, n.target)
+		s.storeAttributes(n)
+	}
+	s.discardHidden(dir, as)
+	s.volume.Link(dir.stored, as, n.stored)
+}
+
+func (s *storage) storeDirectory(dir *node) {
+	switch {
+	case dir.lock != "":
+		s.keepLock(dir)
+	case dir.stored == 0:
+		dir.changed = true
+		dir.attach()
+		s.store(dir.parent, dir.name, dir)
+	}
+}
+
+// keepLock makes a lock an ordinary directory. SQLite neither renames its lock nor puts files in
+// it, so the guest uses the directory for something else.
+func (s *storage) keepLock(dir *node) {
+	name := dir.lock
+	dir.lock = ""
+	s.quota.refund(entryCost)
+	s.store(dir.parent, name, dir)
+}
+
+// copyIn copies a packed link, or the first bytes of a packed file, into the volume. The node then
+// represents the copy, which has no name there yet.
+func (s *storage) copyIn(n *node, size int64) error {
+	if err := s.volume.Room(); err != nil {
+		return err
+	}
+	if err := s.quota.charge(targetCost * int64(len(n.target))); err != nil {
+		return err
+	}
+	copied := &node{stored: s.volume.Create(n.kind, n.target)}
+	if err := s.tree.copyPacked(s.plain(copied), n.packed[0], size); err != nil {
+		s.volume.Release(copied.stored)
+		return err
+	}
+	if n.changed {
+		s.quota.refund(entryCost)
+	}
+	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
+	n.attach()
+	s.storeAttributes(n)
+	return nil
+}
+
+// read is [File.Read] for a node that has its content.
+func (s *storage) read(n *node, b []byte, at int64) (int, error) {
+	switch {
+	case n.kind != Regular:
+		return 0, ErrIsDirectory
+	case at < 0:
+		return 0, ErrInvalid
+	case at >= n.data.size:
+		return 0, nil
+	}
+	b = b[:min(int64(len(b)), n.data.size-at)]
+	if err := s.fill(n, b, at); err != nil {
+		return 0, err
+	}
+	n.noteHeader(b, at)
+	return len(b), nil
+}
+
+func (s *storage) fill(n *node, b []byte, at int64) error {
+	if n.stored == 0 {
+		return s.scratch.read(&n.data, b, at)
+	}
+	var err error
+	s.hooks.block(func() { err = s.volume.Read(n.stored, b, at) })
+	return err
+}
+
+func (s *storage) write(n *node, b []byte, at int64) (int, error) {
+	if n.stored == 0 {
+		return s.scratch.write(&n.data, b, at)
+	}
+	var written int
+	var err error
+	if s.hooks.block(func() { written, err = s.volume.Write(n.stored, b, at) }); written > 0 {
+		n.data.size = max(n.data.size, at+int64(written))
+		s.storeTime(n)
+		n.noteHeader(b, at)
+		s.noteCommit(n)
+	}
+	return written, err
+}
+
+func (s *storage) resize(n *node, size int64) error {
+	if n.stored == 0 {
+		return s.scratch.resize(&n.data, size)
+	}
+	var err error
+	if s.hooks.block(func() { err = s.volume.Resize(n.stored, size) }); err == nil {
+		n.data.size = size
+		s.storeTime(n)
+		s.noteCommit(n)
+	}
+	return err
+}
+
+func (s *storage) setMode(n *node, mode Mode) error {
+	if err := s.tree.change(n); err != nil {
+		return err
+	}
+	if n.stored != 0 && n.mode != mode {
+		s.volume.SetMode(n.stored, mode)
+	}
+	n.mode, n.times.changed = mode, time.Now().UnixNano()
+	return nil
+}
+
+func (s *storage) setTimes(n *node, accessed, modified int64) error {
+	if err := s.tree.change(n); err != nil {
+		return err
+	}
+	if accessed != Unchanged {
+		n.times.accessed = accessed
+	}
+	if modified != Unchanged { // as on macOS, a copy that keeps the time of its original is as old as that
+		n.times.modified, n.times.created = modified, min(n.times.created, modified)
+		s.storeTime(n)
+	}
+	n.times.changed = time.Now().UnixNano()
+	return nil
+}
+
+func (s *storage) storeAttributes(n *node) {
+	if n.mode != 0 {
+		s.volume.SetMode(n.stored, n.mode)
+	}
+	s.storeTime(n)
+}
+
+// storeTime gives the volume the time that the guest sees. By the volume's own reading of the
+// clock, each file would look changed after a restart.
+func (s *storage) storeTime(n *node) {
+	if n.stored != 0 {
+		s.volume.Touch(n.stored, n.times.modified, n.times.created)
+	}
+}
+
+// remove removes a name from the tree and the volume. [tree.prepareRemove] must have succeeded.
+func (s *storage) remove(dir *node, as string, n *node) {
+	if n.stored != 0 {
+		s.volume.Unlink(dir.stored, as)
+		s.noteCommit(n)
+	}
+	s.tree.remove(dir, as, n)
+	if n.lock == "" { // each query would change the volume
+		dir.touch()
+		s.storeTime(dir)
+	}
+	s.release(n)
+}
+
+// dropContent empties a file with one name, and takes it out of the volume. The tree keeps it.
+func (s *storage) dropContent(dir *node, name string, n *node) error {
+	if n.stored != 0 {
+		if err := s.quota.charge(entryCost); err != nil {
+			return err
+		}
+		s.volume.Unlink(dir.stored, name)
+		s.volume.Release(n.stored)
+	}
+	s.scratch.truncate(&n.data, 0)
+	n.stored = 0
+	return nil
+}
+
+// discardHidden deletes the file that keepHidden holds for a name, if there is one.
+func (s *storage) discardHidden(dir *node, name string) {
+	if n := dir.dir.hidden[name]; n != nil {
+		delete(dir.dir.hidden, name)
+		s.discard(dir, name, n)
+	}
+}
+
+func (s *storage) discard(dir *node, name string, n *node) {
+	for _, a := range n.dir.added {
+		s.discard(n, a.name, a.node)
+	}
+	s.volume.Unlink(dir.stored, name)
+	n.links--
+	s.release(n)
+}
+
+// release frees what a node takes if it has no name and is not open.
+func (s *storage) release(n *node) {
+	if n.links > 0 || n.open > 0 {
+		return
+	}
+	if s.scratch.truncate(&n.data, 0); n.stored != 0 {
+		s.volume.Release(n.stored)
+	}
+	switch {
+	case len(n.packed) == 0 && n.kind == Link:
+		s.quota.refund(targetCost * int64(len(n.target)))
+	case len(n.packed) > 0 && n.changed:
+		s.quota.refund(entryCost)
+	}
+}
+
+// noteCommit is called after a change of a stored file, or of its name. Any such change of a
+// database or a journal may be the last one of a commit.
+func (s *storage) noteCommit(n *node) {
+	if n.ofSQLite && s.reportsCommits {
+		s.volume.Committed()
+	}
+}
+
+// mayLose returns an error if the guest must not change a file in a directory that doesn't last.
+func (s *storage) mayLose(dir *node, name string) error {
+	if s.refuses == nil || s.tree.isTmp(s.tree.place(dir)) {
+		return nil
+	}
+	s.refuses(name)
+	return ErrReadOnly
+}
+
+// noteLoss reports the first file outside of /tmp whose change ends with the guest.
+func (s *storage) noteLoss(dir *node, name string) {
+	if s.loses != nil && !s.tree.isTmp(s.tree.place(dir)) {
+		s.loses(name)
+		s.loses = nil
+	}
+}
