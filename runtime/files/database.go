@@ -265,8 +265,8 @@ func (s *sqliteFiles) remove(at location) error {
 	return s.move(at.node, nil, func() error { return s.overlay.remove(at.dir, at.name, at.node) })
 }
 
-// rename runs a function that renames a file or a directory, and lets the databases follow.
-func (s *sqliteFiles) rename(from, to location, relink func() error) error {
+// rename renames a file or a directory, and lets the databases follow.
+func (s *sqliteFiles) rename(from, to location) error {
 	var replaced *node
 	if to.node != nil && to.node.database != nil && from.node.kind != Directory {
 		replaced = to.node
@@ -284,11 +284,11 @@ func (s *sqliteFiles) rename(from, to location, relink func() error) error {
 	case replaced == nil && len(paths) == 0:
 		err = func() error {
 			defer s.storage.together()()
-			return relink()
+			return s.overlay.relink(from, to)
 		}()
 	default:
 		err = s.move(replaced, paths, func() error {
-			err := relink()
+			err := s.overlay.relink(from, to)
 			if d := from.node.database; d != nil && err == nil {
 				d.dir, d.name = to.dir, to.name
 			}

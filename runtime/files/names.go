@@ -252,7 +252,7 @@ func (h *File) Remove(path string) error {
 	if at.node.database != nil {
 		return h.fs.sqlite.remove(at)
 	}
-	if err := h.fs.mayChange(at.dir, at.node); err != nil {
+	if err := h.fs.overlay.mayChange(at.dir, at.node); err != nil {
 		return err
 	}
 	return h.fs.overlay.remove(at.dir, at.name, at.node)
@@ -273,7 +273,7 @@ func (h *File) RemoveDirectory(path string) error {
 	case !h.fs.tree.isEmpty(at.node):
 		return ErrNotEmpty
 	}
-	if err := h.fs.mayChange(at.dir, at.node); err != nil {
+	if err := h.fs.overlay.mayChange(at.dir, at.node); err != nil {
 		return err
 	}
 	return h.fs.overlay.remove(at.dir, at.name, at.node)
@@ -297,9 +297,9 @@ func (h *File) Link(path string, to *File, as string) error {
 	case from.node.kind == Directory:
 		return ErrNotPermitted
 	case from.node.database != nil:
-		return h.fs.mayChange(from.dir, from.node)
+		return h.fs.overlay.mayChange(from.dir, from.node)
 	}
-	if err := h.fs.mayMove(from, at); err != nil {
+	if err := h.fs.overlay.mayMove(from, at); err != nil {
 		return err
 	}
 	if err := h.fs.overlay.copyUp(from.node); err != nil {
@@ -340,7 +340,7 @@ func (h *File) Rename(path string, to *File, as string) error {
 	case at.node == from.node:
 		return nil
 	}
-	if err := h.fs.mayMove(from, at); err != nil {
+	if err := h.fs.overlay.mayMove(from, at); err != nil {
 		return err
 	}
 	if at.node != nil {
@@ -359,53 +359,54 @@ func (h *File) Rename(path string, to *File, as string) error {
 	if err := h.fs.overlay.copyUp(from.node); err != nil {
 		return err
 	}
-	return h.fs.sqlite.rename(from, at, func() error { return h.move(from, at) })
+	return h.fs.sqlite.rename(from, at)
 }
 
 // mayMove returns an error unless a file may get a name in another directory.
-func (f *FS) mayMove(from, to location) error {
-	if err := f.storage.mayLose(to.dir, to.name); err != nil {
+func (o *overlay) mayMove(from, to location) error {
+	if err := o.storage.mayLose(to.dir, to.name); err != nil {
 		return err
 	}
 	switch {
-	case f.storage.lasts(from.dir) != f.storage.lasts(to.dir):
-		return f.hooks.refuse(ErrOtherDevice,
+	case o.storage.lasts(from.dir) != o.storage.lasts(to.dir):
+		return o.hooks.refuse(ErrOtherDevice,
 			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
 	case to.node != nil && to.node.database == nil:
-		if err := f.mayChange(to.dir, to.node); err != nil {
+		if err := o.mayChange(to.dir, to.node); err != nil {
 			return err
 		}
 	}
 	if from.node.database != nil {
 		return nil
 	}
-	return f.mayChange(from.dir, from.node)
+	return o.mayChange(from.dir, from.node)
 }
 
-func (h *File) move(from, at location) error {
+// relink gives a file its new name, and removes the old one.
+func (o *overlay) relink(from, at location) error {
 	if from.node.lock != "" {
-		h.fs.storage.keepLock(from.node)
+		o.storage.keepLock(from.node)
 	}
 	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
-	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > h.fs.quota.left() {
+	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > o.quota.left() {
 		return ErrNoSpace // it must not fail halfway
 	}
 	replaced := at.dir.dir.names[at.name].addition
 	if at.node != nil {
-		if err := h.fs.overlay.remove(at.dir, at.name, at.node); err != nil {
+		if err := o.remove(at.dir, at.name, at.node); err != nil {
 			return err
 		}
 	}
-	if err := h.fs.tree.change(from.node); err != nil {
+	if err := o.tree.change(from.node); err != nil {
 		return err
 	}
-	if err := h.fs.storage.add(at.dir, at.name, from.node); err != nil {
+	if err := o.storage.add(at.dir, at.name, from.node); err != nil {
 		return err
 	}
 	if replaced != 0 { // a listing in progress must meet the name once
 		at.dir.dir.renumberLast(replaced)
 	}
-	return h.fs.overlay.remove(from.dir, from.name, from.node)
+	return o.remove(from.dir, from.name, from.node)
 }
 
 // isDirectoryPath reports whether a path ends with a slash. Most operations then follow a symbolic

@@ -35,10 +35,7 @@ func (o *overlay) mount(where string) {
 	defer o.hooks.waiting()()
 	top := o.prepareMounts(where)
 	names, nodes := o.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
-	o.records.byKey = map[string]record{}
-	for _, s := range names[RecordsDirectory] {
-		o.records.byKey[s.Name] = parseRecord(s.File, s.Target)
-	}
+	o.records.load(names[RecordsDirectory])
 	builds := o.buildDigests()
 	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
@@ -101,8 +98,8 @@ func (o *overlay) mountName(dir *node, s Stored, known *node, builds map[string]
 	n := known
 	if n == nil {
 		n = o.tree.create(s.Kind)
-		n.found = true
-		n.data.size, n.target, o.quota.used = s.Size, s.Target, o.quota.used+targetCost*int64(len(s.Target))
+		n.found, n.data.size, n.target = true, s.Size, s.Target
+		o.quota.used += targetCost * int64(len(s.Target)) // what the volume has may exceed the limit
 	}
 	enter(s.Name, n)
 	return n
@@ -154,18 +151,6 @@ func (o *overlay) inBuild(n *node, path string) bool {
 		}
 	}
 	return false
-}
-
-// mayChangeShipped is the part of mayChange for a packed file in the volume.
-func (o *overlay) mayChangeShipped(n *node) error {
-	switch {
-	case o.tree.isTmp(n) || slices.ContainsFunc(o.caches, func(cache *node) bool { return o.tree.contains(n, cache) }):
-		return o.hooks.refuse(ErrReadOnly, "%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
-	case !o.isWritable(n.parent):
-		return o.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
-			"set `writable-files: true` to let the process change it", n.name)
-	}
-	return o.storage.volume.Room()
 }
 
 // copyUp puts a shipped file or directory into the volume, at the same path. Other nodes stay as
@@ -263,8 +248,11 @@ func (o *overlay) copyUpBeforeLog(log location) error {
 
 // remove removes a name from a directory.
 func (o *overlay) remove(dir *node, as string, n *node) error {
-	if err := o.tree.prepareRemove(dir, as); err != nil {
+	if err := o.tree.change(dir); err != nil {
 		return err
+	}
+	if dir.dir.names[as].addition == 0 && entryCost > o.quota.left() { // hiding a packed file takes memory
+		return ErrNoSpace
 	}
 	if err := o.retire(dir, as, n); err != nil {
 		return err

@@ -16,6 +16,13 @@ type records struct {
 // a symbolic link there: its name is the path in the volume, and its target is [record.String].
 const RecordsDirectory = 1 << 62
 
+func (rs *records) load(links []Stored) {
+	rs.byKey = map[string]record{}
+	for _, link := range links {
+		rs.byKey[link.Name] = parseRecord(link.File, link.Target)
+	}
+}
+
 // keyOf returns the name of the record for an absolute path in the volume.
 func (rs *records) keyOf(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, rs.top), "/")

@@ -212,7 +212,7 @@ func (s *storage) storeTime(n *node) {
 	}
 }
 
-// remove removes a name from the tree and the volume. [tree.prepareRemove] must have succeeded.
+// remove removes a name from the tree and the volume. It is the last step of [overlay.remove].
 func (s *storage) remove(dir *node, as string, n *node) {
 	if n.stored != 0 {
 		s.volume.Unlink(dir.stored, as)

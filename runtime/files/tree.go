@@ -177,18 +177,7 @@ func (t *tree) change(n *node) error {
 	return nil
 }
 
-// prepareRemove returns an error unless the quota allows the removal of a name.
-func (t *tree) prepareRemove(dir *node, as string) error {
-	if err := t.change(dir); err != nil {
-		return err
-	}
-	if dir.dir.names[as].addition == 0 && entryCost > t.quota.left() { // hiding a packed file takes memory
-		return ErrNoSpace
-	}
-	return nil
-}
-
-// remove removes a name from memory. [tree.prepareRemove] must have succeeded.
+// remove removes a name from memory. It can't fail, because [overlay.remove] checks the quota.
 func (t *tree) remove(dir *node, as string, n *node) {
 	d := &dir.dir
 	if known := d.names[as]; known.addition > 0 {
