@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"math"
-	"slices"
 )
 
 // File is an open file or directory. Paths in its methods are relative to it and can't leave it,
@@ -139,28 +138,6 @@ func (h *File) change(keeps int64) error {
 	n.touch()
 	h.changed = true
 	return nil
-}
-
-// mayChange returns an error if a file in a directory must stay as it is. Its change would be lost.
-func (o *overlay) mayChange(dir, n *node) error {
-	switch {
-	case n.database != nil:
-		return o.hooks.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
-			"use SQL, or replace the whole file")
-	case n.pins > 0:
-		return o.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
-	case len(n.packed) == 0:
-		return nil
-	case !o.storage.lasts(dir):
-		return o.storage.mayLose(dir, n.name)
-	case o.tree.isTmp(n) || slices.ContainsFunc(o.caches, func(cache *node) bool { return o.tree.contains(n, cache) }):
-		return o.hooks.refuse(ErrReadOnly,
-			"%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
-	case !o.isWritable(n.parent):
-		return o.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
-			"set `writable-files: true` to let the process change it", n.name)
-	}
-	return o.storage.volume.Room()
 }
 
 // SetTimes changes the times of last access and modification, in nanoseconds since 1970. It ignores

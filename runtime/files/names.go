@@ -362,53 +362,6 @@ func (h *File) Rename(path string, to *File, as string) error {
 	return h.fs.sqlite.rename(from, at)
 }
 
-// mayMove returns an error unless a file may get a name in another directory.
-func (o *overlay) mayMove(from, to location) error {
-	if err := o.storage.mayLose(to.dir, to.name); err != nil {
-		return err
-	}
-	switch {
-	case o.storage.lasts(from.dir) != o.storage.lasts(to.dir):
-		return o.hooks.refuse(ErrOtherDevice,
-			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
-	case to.node != nil && to.node.database == nil:
-		if err := o.mayChange(to.dir, to.node); err != nil {
-			return err
-		}
-	}
-	if from.node.database != nil {
-		return nil
-	}
-	return o.mayChange(from.dir, from.node)
-}
-
-// relink gives a file its new name, and removes the old one.
-func (o *overlay) relink(from, at location) error {
-	if from.node.lock != "" {
-		o.storage.keepLock(from.node)
-	}
-	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
-	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > o.quota.left() {
-		return ErrNoSpace // it must not fail halfway
-	}
-	replaced := at.dir.dir.names[at.name].addition
-	if at.node != nil {
-		if err := o.remove(at.dir, at.name, at.node); err != nil {
-			return err
-		}
-	}
-	if err := o.tree.change(from.node); err != nil {
-		return err
-	}
-	if err := o.storage.add(at.dir, at.name, from.node); err != nil {
-		return err
-	}
-	if replaced != 0 { // a listing in progress must meet the name once
-		at.dir.dir.renumberLast(replaced)
-	}
-	return o.remove(from.dir, from.name, from.node)
-}
-
 // isDirectoryPath reports whether a path ends with a slash. Most operations then follow a symbolic
 // link at its end.
 func isDirectoryPath(path string) bool { return strings.HasSuffix(path, "/") }

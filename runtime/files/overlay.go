@@ -153,6 +153,48 @@ func (o *overlay) inBuild(n *node, path string) bool {
 	return false
 }
 
+// mayChange returns an error if a file in a directory must stay as it is. Its change would be lost.
+func (o *overlay) mayChange(dir, n *node) error {
+	switch {
+	case n.database != nil:
+		return o.hooks.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
+			"use SQL, or replace the whole file")
+	case n.pins > 0:
+		return o.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
+	case len(n.packed) == 0:
+		return nil
+	case !o.storage.lasts(dir):
+		return o.storage.mayLose(dir, n.name)
+	case o.tree.isTmp(n) || slices.ContainsFunc(o.caches, func(cache *node) bool { return o.tree.contains(n, cache) }):
+		return o.hooks.refuse(ErrReadOnly,
+			"%q can't be renamed or removed, because it is or contains /tmp or the cache of a build", n.name)
+	case !o.isWritable(n.parent):
+		return o.hooks.refuse(ErrReadOnly, "%q comes from --files or the project, so it is read-only in the volume; "+
+			"set `writable-files: true` to let the process change it", n.name)
+	}
+	return o.storage.volume.Room()
+}
+
+// mayMove returns an error unless a file may get a name in another directory.
+func (o *overlay) mayMove(from, to location) error {
+	if err := o.storage.mayLose(to.dir, to.name); err != nil {
+		return err
+	}
+	switch {
+	case o.storage.lasts(from.dir) != o.storage.lasts(to.dir):
+		return o.hooks.refuse(ErrOtherDevice,
+			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
+	case to.node != nil && to.node.database == nil:
+		if err := o.mayChange(to.dir, to.node); err != nil {
+			return err
+		}
+	}
+	if from.node.database != nil {
+		return nil
+	}
+	return o.mayChange(from.dir, from.node)
+}
+
 // copyUp puts a shipped file or directory into the volume, at the same path. Other nodes stay as
 // they are. The guest sees no difference, so a crash or a failure may end it after any file.
 func (o *overlay) copyUp(n *node) error {
@@ -244,6 +286,33 @@ func (o *overlay) copyUpBeforeLog(log location) error {
 		return nil
 	}
 	return o.copyUpDatabase(location{dir: log.dir, name: name, node: log.dir.child(name)})
+}
+
+// relink gives a file its new name, and removes the old one.
+func (o *overlay) relink(from, at location) error {
+	if from.node.lock != "" {
+		o.storage.keepLock(from.node)
+	}
+	hidesPacked := from.node.name != "" || at.node != nil && at.node.name != ""
+	if (from.node.stored == 0 || at.dir.stored == 0 || hidesPacked) && renameCost > o.quota.left() {
+		return ErrNoSpace // it must not fail halfway
+	}
+	replaced := at.dir.dir.names[at.name].addition
+	if at.node != nil {
+		if err := o.remove(at.dir, at.name, at.node); err != nil {
+			return err
+		}
+	}
+	if err := o.tree.change(from.node); err != nil {
+		return err
+	}
+	if err := o.storage.add(at.dir, at.name, from.node); err != nil {
+		return err
+	}
+	if replaced != 0 { // a listing in progress must meet the name once
+		at.dir.dir.renumberLast(replaced)
+	}
+	return o.remove(from.dir, from.name, from.node)
 }
 
 // remove removes a name from a directory.
