@@ -11,12 +11,11 @@ type File struct {
 	fs   *FS
 	node *node
 
-	temporary bool // see ownsqlite.go
-
 	// See ownsqlite.go.
 	opened     location // where Open has found or created it
 	probed     *node    // the file, once this descriptor has read its start
 	isDatabase bool     // this descriptor has read SQLite's header
+	temporary  bool     // it never shows the size 0; see [isTemporaryOfSQLite]
 
 	changed bool // its content, apart from the entries of a log
 	logged  int  // bytes of those entries
@@ -37,7 +36,9 @@ func (h *File) Info() Info {
 	h.follow()
 	h.fs.sqlite.measureUnread(h.node)
 	info := h.node.info()
-	info.Size = h.shownSize(info.Size)
+	if h.temporary && h.node.links > 0 {
+		info.Size = max(info.Size, 1)
+	}
 	return info
 }
 

@@ -14,7 +14,6 @@ import (
 
 // Image is a packed directory that guests can mount. It is read-only and safe for concurrent use.
 type Image struct {
-	data io.ReaderAt
 	root *entry
 }
 
@@ -39,7 +38,7 @@ func IsImage(start []byte) bool {
 func Open(data io.ReaderAt, size int64) (*Image, error) {
 	section := io.NewSectionReader(data, 0, size)
 	archive := tar.NewReader(section)
-	image := &Image{data: data, root: &entry{kind: Directory}}
+	image := &Image{root: &entry{kind: Directory}}
 	parents, paths := []*entry{image.root}, []string{""} // the directories that contain the last file
 	for count := 0; ; count++ {
 		header, err := archive.Next()

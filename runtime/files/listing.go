@@ -56,14 +56,14 @@ func (t *tree) list(dir *node, from uint64, emit func(Entry) bool) {
 				t.hooks.yield()
 			}
 			listed := Entry{Name: e.name, Kind: e.kind, Inode: packedInode(dir.inode, e.name), Next: max(from, position) + uint64(n) + 1}
-			if dir.dir.hides(e.name) {
+			if dir.dir.removed[e.name] {
 				successor := dir.dir.names[e.name].node
 				if successor == nil {
 					continue
 				}
 				listed.Kind, listed.Inode = successor.kind, successor.inode
 			}
-			if !covered(dir.packed[:layer], e.name) && !emit(listed) {
+			if dir.packed[:layer].child(e.name) == nil && !emit(listed) { // an upper layer may cover it
 				return
 			}
 		}
@@ -75,20 +75,11 @@ func (t *tree) list(dir *node, from uint64, emit func(Entry) bool) {
 		if n%1024 == 1023 {
 			t.hooks.yield()
 		}
-		if a.node == nil || dir.dir.hides(a.name) {
+		if a.node == nil || dir.dir.removed[a.name] {
 			continue
 		}
 		if !emit(Entry{Name: a.name, Kind: a.node.kind, Inode: a.node.inode, Next: position + a.number}) {
 			return
 		}
 	}
-}
-
-func covered(upper []*entry, name string) bool {
-	for _, layer := range upper {
-		if layer.child(name) != nil {
-			return true
-		}
-	}
-	return false
 }

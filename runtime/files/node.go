@@ -23,14 +23,14 @@ type node struct {
 	name    string
 	changed bool // it must be kept, and counts towards the limit
 
-	packed []*entry // in the mounted images; directories of several images are merged, the first wins
+	packed layers
 	dir    directory
 	data   content
 	target string // of a link
 
 	stored   uint64    // its number in the volume, or 0
 	database *database // nil for other files
-	pins     int32     // how many volumes a directory contains
+	pinned   bool      // a directory is or contains the volume
 
 	overwritten bool // it was a database
 	cache       bool // it is a temporary directory of a build; see caches.go
@@ -52,7 +52,7 @@ func (n *node) child(name string) *node {
 	if known, ok := n.dir.names[name]; ok {
 		return known.node
 	}
-	if n.dir.hides(name) {
+	if n.dir.removed[name] {
 		return nil
 	}
 	var packed []*entry
@@ -96,16 +96,6 @@ func (n *node) below(path string) *node {
 func (n *node) hasFile(name string) bool {
 	file := n.child(name)
 	return file != nil && file.kind == Regular && file.database == nil
-}
-
-// packedEntry returns the entry that a directory's images have for a name, or nil.
-func (n *node) packedEntry(name string) *entry {
-	for _, layer := range n.packed {
-		if e := layer.child(name); e != nil {
-			return e
-		}
-	}
-	return nil
 }
 
 // shippedChild returns what the mounts have for a name in a directory, or nil.
@@ -165,9 +155,9 @@ func (n *node) adopt(as string, child *node) {
 // hide removes a packed name from a directory, for this run only.
 func (n *node) hide(name string) {
 	if n.dir.removed == nil {
-		n.dir.removed = map[string]struct{}{}
+		n.dir.removed = map[string]bool{}
 	}
-	n.dir.removed[name], n.changed = struct{}{}, true
+	n.dir.removed[name], n.changed = true, true
 	delete(n.dir.names, name)
 	n.attach()
 }
@@ -184,26 +174,33 @@ func (n *node) keepHidden(name string, file *node) {
 	}
 }
 
-// pin keeps a directory and those above it from being renamed or removed, or ends that.
-func (n *node) pin(change int32) {
-	for ; n.parent != n; n = n.parent {
-		n.pins += change
-	}
-}
-
 // touch sets the times of a changed node to now.
 func (n *node) touch() {
 	now := time.Now().UnixNano()
 	n.times.modified, n.times.changed = now, now
 }
 
+// layers holds the entries of a file in the mounted images. Directories of several images are
+// merged, and the first wins.
+type layers []*entry
+
+// child returns the first entry that the layers of a directory have for a name, or nil.
+func (l layers) child(name string) *entry {
+	for _, layer := range l {
+		if e := layer.child(name); e != nil {
+			return e
+		}
+	}
+	return nil
+}
+
 // directory holds the names that the guest has added to a directory and removed from it.
 type directory struct {
-	names   map[string]name // added names, and unchanged files that have a node
-	added   []addition      // in the order in which they were added
-	last    uint64          // number of the last addition
-	dropped int             // additions that were removed again
-	removed map[string]struct{}
+	names   map[string]name  // added names, and unchanged files that have a node
+	added   []addition       // in the order in which they were added
+	last    uint64           // number of the last addition
+	dropped int              // additions that were removed again
+	removed map[string]bool  // the names of packed files
 	hidden  map[string]*node // files of the volume that a newer build covers
 }
 
@@ -225,12 +222,6 @@ func (d *directory) set(as string, to name) {
 		d.names = map[string]name{}
 	}
 	d.names[as] = to
-}
-
-// hides reports whether the packed file with a name was removed.
-func (d *directory) hides(name string) bool {
-	_, removed := d.removed[name]
-	return removed
 }
 
 // renumberLast gives the latest addition the number of one that was removed, and so its position.

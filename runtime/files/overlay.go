@@ -64,7 +64,9 @@ func (o *overlay) prepareMounts(where string) *node {
 	top := o.tree.root.below(where)
 	top.stored, top.changed = VolumeRoot, true
 	top.attach()
-	top.pin(1)
+	for dir := top; dir.parent != dir; dir = dir.parent {
+		dir.pinned = true
+	}
 	for _, dir := range caches {
 		o.markCache(dir)
 	}
@@ -159,7 +161,7 @@ func (o *overlay) mayChange(dir, n *node) error {
 	case n.database != nil:
 		return o.hooks.refuse(ErrBusy, "the file of a database can't be changed in place or get a hard link; "+
 			"use SQL, or replace the whole file")
-	case n.pins > 0:
+	case n.pinned:
 		return o.hooks.refuse(ErrBusy, "a directory that contains the volume can't be renamed or removed")
 	case len(n.packed) == 0:
 		return nil
@@ -332,7 +334,7 @@ func (o *overlay) remove(dir *node, as string, n *node) error {
 
 // retire keeps a shipped file from returning at a name that the node n is about to leave.
 func (o *overlay) retire(dir *node, name string, n *node) error {
-	if dir.packedEntry(name) == nil || !o.isWritable(dir) || !o.storage.lasts(dir) {
+	if dir.packed.child(name) == nil || !o.isWritable(dir) || !o.storage.lasts(dir) {
 		return nil
 	}
 	key, r, err := o.recordFor(dir, name, n)

@@ -31,7 +31,7 @@ func (n *node) noteHeader(b []byte, at int64) {
 	}
 }
 
-// noteProbe is called before each read. Only the descriptors of the guest count.
+// noteProbe is called before each read.
 func (h *File) noteProbe(at int64) {
 	if at == 0 && h.probed == nil && h.opened.dir != nil {
 		h.probed = h.node
@@ -69,7 +69,7 @@ func (s *sqliteFiles) isLock(at location) (bool, error) {
 	header := make([]byte, len(sqltext.FileMagic))
 	n, err := s.storage.read(at.dir.child(name), header, 0)
 	// A new database is empty, and only its name shows an encrypted one.
-	isDatabase := n == 0 || string(header) == sqltext.FileMagic || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
+	isDatabase := n == 0 || isHeader(header, 0) || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if at.node == nil {
 		return isDatabase, err
 	}
@@ -113,20 +113,12 @@ func hidesLock(at location) bool {
 	return at.node.lock != "" && at.dir != nil && at.dir.hasFile(strings.TrimSuffix(at.name, lockEnding)+journalName)
 }
 
+// isTemporaryOfSQLite reports whether a new file is opened like a temporary one of SQLite.
+//
 // Some versions of SQLite for WASI, such as 3.50, can't open an empty temporary file. They see that
 // its mode isn't 0600, and call fchmod, which is a null pointer there. So large sorts and
 // transactions would trap. SQLite leaves a file with content alone, and takes a size of 1 for 0. It
 // removes the name right away.
-
-// isTemporaryOfSQLite reports whether a new file is opened like a temporary one of SQLite.
 func isTemporaryOfSQLite(name string, how How) bool {
 	return how.Exclusive && strings.HasPrefix(name, "etilqs_")
-}
-
-// shownSize returns the size that the guest is told for an open file.
-func (h *File) shownSize(size int64) int64 {
-	if h.temporary && h.node.links > 0 {
-		return max(size, 1)
-	}
-	return size
 }

@@ -30,7 +30,7 @@ func newRoot(mounts []Mount) (root *node, builds []*entry) {
 			builds = append(builds, root.packed[0])
 		}
 	}
-	if root.packedEntry("tmp") == nil {
+	if root.packed.child("tmp") == nil {
 		root.packed = append(root.packed, &entry{kind: Directory, children: []*entry{{name: "tmp", kind: Directory}}})
 	}
 	return root, builds
