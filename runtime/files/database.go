@@ -23,9 +23,9 @@ type sqliteFiles struct {
 	// repeats a failed update.
 	findUpdated func(find func() (location, error)) (location, error)
 
-	catalog Databases // may be nil
-	files   map[*node]bool
-	vacated []string // paths that have lost their database
+	catalog Databases      // may be nil
+	files   map[*node]bool // the nodes of the databases
+	vacated []string       // paths that have lost their database
 
 	own           bool // see [Disk.OwnSQLite]
 	refusesCommit func(name string)
@@ -366,7 +366,7 @@ func (s *sqliteFiles) move(removed *node, paths map[*node]string, change func() 
 	})
 }
 
-// explained is like wait, and logs the errors for which guests have no code.
+// explained is like [hooks.wait], and logs the errors for which guests have no code.
 func (s *sqliteFiles) explained(verb, name string, do func() error) error {
 	err := s.hooks.wait(do)
 	if _, coded := err.(Error); err == nil || coded { //nolint:errorlint // a wrapped one says more

@@ -10,4 +10,17 @@
 // Names are looked up in these structures and never passed to the operating system. So no path of
 // the host is reachable, whatever a guest does with links and "..". WASI preview 1 and 0.2 are thin
 // layers over [File], which represents an open file or directory.
+//
+// FS and File divide each operation among these parts, each of which uses only earlier ones:
+//
+//   - [tree] has the names and nodes in memory, and resolves paths.
+//   - [storage] puts changes into the volume, or into the [scratch] file.
+//   - [overlay] merges shipped files with the volume, and copies them into it before they change.
+//     Its [records] say which ones were changed.
+//   - [sqliteFiles] shows replicated databases as files, and knows a guest's own SQLite.
+//   - [updater] replaces unchanged copies with the files of a new release. It is the one exception:
+//     sqliteFiles calls it through a function before it opens a database.
+//
+// The parts share the nodes, the [quota] and the [hooks]. Only storage and records change the
+// volume's files. No part has a lock: whoever shares an FS must lock whole operations.
 package files

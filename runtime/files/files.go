@@ -41,7 +41,8 @@ type Mount struct {
 }
 
 // FS is the file system of one guest. Its methods and those of its files are not safe for
-// concurrent use, since a guest makes one call at a time.
+// concurrent use, since a guest makes one call at a time. Its parts point to each other, so an FS
+// must not be copied.
 type FS struct {
 	hooks   hooks
 	quota   quota
@@ -78,7 +79,9 @@ func New(cfg Config) *FS {
 		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch, storage: &f.storage, overlay: &f.overlay,
 		findUpdated: f.updater.findUpdated, catalog: cfg.Disk.Databases, own: cfg.Disk.OwnSQLite, refusesCommit: cfg.RefusesCommit,
 	}
-	f.updater = updater{hooks: &f.hooks, tree: &f.tree, storage: &f.storage, records: &f.records, overlay: &f.overlay, sqlite: &f.sqlite}
+	f.updater = updater{
+		hooks: &f.hooks, tree: &f.tree, storage: &f.storage, records: &f.records, overlay: &f.overlay, sqlite: &f.sqlite,
+	}
 	if f.hooks.yield == nil {
 		f.hooks.yield = func() {}
 	}

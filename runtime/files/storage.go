@@ -116,7 +116,7 @@ func (s *storage) copyIn(n *node, size int64) error {
 	return nil
 }
 
-// read is [File.Read] for a node that has its content.
+// read reads from a plain file, or from the copy of a database, as [File.Read] describes.
 func (s *storage) read(n *node, b []byte, at int64) (int, error) {
 	switch {
 	case n.kind != Regular:
@@ -240,7 +240,7 @@ func (s *storage) dropContent(dir *node, name string, n *node) error {
 	return nil
 }
 
-// discardHidden deletes the file that keepHidden holds for a name, if there is one.
+// discardHidden deletes the file that [node.keepHidden] holds for a name, if there is one.
 func (s *storage) discardHidden(dir *node, name string) {
 	if n := dir.dir.hidden[name]; n != nil {
 		delete(dir.dir.hidden, name)
