@@ -32,9 +32,6 @@ const (
 	sendTimeout = 3 * time.Second
 )
 
-// settingSeeded is set once a new cluster has got its default providers.
-const settingSeeded = "providers.seeded"
-
 // providerService manages providers.
 type providerService struct {
 	pb.UnimplementedProviderServiceServer
@@ -324,5 +321,5 @@ func (k *providerKeeper) seedProviders() bool {
 			return false
 		}
 	}
-	return k.fsm.Setting(settingSeeded) != "" || putSetting(k.term.ctx, k.cluster, settingSeeded, "1") == nil
+	return k.fsm.Setting(raftfsm.SettingSeeded) != "" || putSetting(k.term.ctx, k.cluster, raftfsm.SettingSeeded, "1") == nil
 }

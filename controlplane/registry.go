@@ -66,7 +66,7 @@ func (pr *providerRegistry) checkRevoked(have, take []*pb.Grant) error {
 }
 
 func (pr *providerRegistry) provider(id string) (*pb.Provider, error) {
-	seeded := pr.fsm.Setting(settingSeeded) != "" // first, since it is written last
+	seeded := pr.fsm.Setting(raftfsm.SettingSeeded) != "" // first, since it is written last
 	p, ok := pr.fsm.Provider(id)
 	if !ok && !seeded && slices.Contains(capability.Types(), id) {
 		return nil, rpc.Errorf(rpc.NoLeader, "the new cluster is still creating its providers; try again")

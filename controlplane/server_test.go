@@ -400,7 +400,7 @@ func TestVotersLearnAtOnceThatALiveNodeIsLost(t *testing.T) {
 
 func TestOlderClusterGetsTheDefaultProvidersOfNewTypes(t *testing.T) {
 	r := servesShop(t)
-	if err := putSetting(t.Context(), r.s.cluster, settingSeeded, "1"); err != nil {
+	if err := putSetting(t.Context(), r.s.cluster, raftfsm.SettingSeeded, "1"); err != nil {
 		t.Fatal(err)
 	}
 	done := r.providers.seedProviders()

@@ -138,10 +138,6 @@ func (f *FSM) putSetting(key, value string) error {
 	if key == "" {
 		return errors.New("setting key is required")
 	}
-	if value == "" {
-		delete(f.settings, key)
-		return nil
-	}
-	f.settings[key] = value
+	f.setLocked(key, value)
 	return nil
 }

@@ -18,10 +18,11 @@ type FSM struct {
 	clusterID string
 	nodes     map[string]*pb.Node
 	providers map[string]*pb.Provider
-	settings  map[string]string
-	security  *pb.Security  // nil in clusters without authentication
-	applied   uint64        // the index of the last command; 0 if a snapshot came after it
-	changed   chan struct{} // closed and replaced on each change
+	settings  map[string]string                         // as they are stored
+	records   map[*kind]map[string]func() proto.Message // those of them that are messages, by name
+	security  *pb.Security                              // nil in clusters without authentication
+	applied   uint64                                    // the index of the last command; 0 if a snapshot came after it
+	changed   chan struct{}                             // closed and replaced on each change
 }
 
 var _ raft.FSM = (*FSM)(nil)

@@ -11,47 +11,35 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Backup returns the state to save. It lacks the releases, which [FSM.Apps] returns: those of a
-// hundred apps would make it too large for one message.
+// Backup returns the state to save. It lacks the releases, which [FSM.Apps] returns.
 func (f *FSM) Backup() *pb.Metadata {
 	m := f.Metadata()
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
-		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, appRestorePrefix) ||
-			strings.HasPrefix(key, stagedPrefix) || key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced ||
-			key == settingBootstrap || key == settingBackup || key == settingErasures || key == settingDNS ||
-			strings.HasPrefix(key, removedPreviewPrefix)
+		k, _ := kindOf(key)
+		return !k.saved
 	})
 	return m
 }
 
-// KeepCurrent replaces the marks of drained and removed nodes, the updates, the releases, the least
-// voters, the adopted instances, the running backup and the foundings of Raft groups in a saved
-// state with the current ones. They are facts: a group would keep waiting for a founder of another
-// cluster. Merge can't do that: during an upgrade, all voters must merge alike.
+// KeepCurrent applies the rules of table.go to the settings of a saved state, before it is restored.
+// Merge can't do that, because a log must have the same result in each version that replays it.
 func KeepCurrent(now, saved *pb.Metadata) {
-	isMark := func(key, _ string) bool {
-		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
-			strings.HasPrefix(key, appRestorePrefix) || key == settingDNS || strings.HasPrefix(key, removedPreviewPrefix) ||
-			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingCompleted || key == SettingBackupMissed || key == SettingDisplaced || strings.HasPrefix(key, heldPrefix) ||
-			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||
-			strings.HasPrefix(key, stagedPrefix) || strings.HasPrefix(key, previewPrefix) // a real app may have its name by now
+	settings := map[string]string{}
+	for key, value := range saved.GetSettings() {
+		if k, _ := kindOf(key); k.restore != keep {
+			settings[key] = value
+		}
 	}
-	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {
-		if key == SettingRoutedHosts {
-			value = saved.GetSettings()[key] + value
-		}
-		// A secret may have been changed because it leaked, so a backup only adds those that are
-		// missing.
-		if isMark(key, value) || strings.HasPrefix(key, secretPrefix) || key == settingAlerts || key == settingBlobStorage ||
-			key == SettingPreviewKey || key == SettingRoutedHosts {
-			if saved.Settings == nil {
-				saved.Settings = map[string]string{}
-			}
-			saved.Settings[key] = value
+		switch k, _ := kindOf(key); k.restore {
+		case keep, fill:
+			settings[key] = value
+		case join:
+			settings[key] += value
+		case replace:
 		}
 	}
+	saved.Settings = settings
 }
 
 // Restored is the result of Merge.

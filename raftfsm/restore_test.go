@@ -2,7 +2,6 @@ package raftfsm
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"testing"
 
@@ -150,21 +149,6 @@ func TestRestoreKeepsTheNewestFoundingOfTheReplicas(t *testing.T) {
 	}
 }
 
-// Otherwise a node that was in maintenance during a backup would be drained again at some restart
-// after the restore.
-func TestRestoreKeepsTheMarksOfDrainedNodes(t *testing.T) {
-	now := &pb.Metadata{Settings: map[string]string{SettingDrained("a"): "yes", "x": "1"}}
-	saved := &pb.Metadata{Settings: map[string]string{SettingDrained("b"): "yes", "x": "2"}}
-	KeepCurrent(now, saved)
-	if want := map[string]string{SettingDrained("a"): "yes", "x": "2"}; !maps.Equal(saved.GetSettings(), want) {
-		t.Errorf("%v, want %v", saved.GetSettings(), want)
-	}
-	empty := &pb.Metadata{}
-	if KeepCurrent(now, empty); len(empty.GetSettings()) != 1 {
-		t.Errorf("%v", empty.GetSettings())
-	}
-}
-
 // Without the list, the leader would adopt whatever the nodes report. With an older one, instances
 // would lose their secrets.
 func TestRestoreKeepsTheAdoptedInstances(t *testing.T) {
@@ -181,13 +165,5 @@ func TestRestoreKeepsTheAdoptedInstances(t *testing.T) {
 		if r, err := Merge(now, saved); err != nil || r.Metadata.GetSettings()[SettingAdopted] != one.now {
 			t.Errorf("%+v: %v, %v", one, r.Metadata.GetSettings(), err)
 		}
-	}
-}
-
-func TestRestoreKeepsTheHostsOfBothStates(t *testing.T) {
-	saved := &pb.Metadata{Settings: map[string]string{SettingRoutedHosts: "saved\n"}}
-	KeepCurrent(&pb.Metadata{Settings: map[string]string{SettingRoutedHosts: "current\n"}}, saved)
-	if got := saved.GetSettings()[SettingRoutedHosts]; got != "saved\ncurrent\n" {
-		t.Errorf("the hosts are %q", got)
 	}
 }

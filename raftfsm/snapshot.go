@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -58,9 +57,9 @@ func (f *FSM) resetLocked(m *pb.Metadata) {
 		f.providers[p.GetProviderId()] = p
 	}
 	f.security = m.GetSecurity()
-	f.settings = maps.Clone(m.GetSettings())
-	if f.settings == nil {
-		f.settings = map[string]string{}
+	f.settings, f.records = map[string]string{}, map[*kind]map[string]func() proto.Message{}
+	for key, value := range m.GetSettings() {
+		f.setLocked(key, value)
 	}
 }
 
