@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/store/kv/decimal"
@@ -29,7 +29,7 @@ type memory struct {
 type memoryBucket struct {
 	used    int64
 	entries map[string]memoryEntry
-	order   *btree.BTreeG[string]
+	order   btree.Set[string]
 }
 
 type memoryEntry struct {
@@ -58,7 +58,6 @@ func sooner(a, b deadline) bool {
 }
 
 const (
-	treeDegree = 32
 	// The most expired keys that a write removes, in addition to its own: usually, and if there is
 	// no space.
 	memorySweep     = 16
@@ -67,7 +66,7 @@ const (
 
 func newMemory(providerID string, quota capability.Quota) *memory {
 	return &memory{
-		providerID: providerID, quota: quota, buckets: map[string]*memoryBucket{}, soon: btree.NewG(treeDegree, sooner),
+		providerID: providerID, quota: quota, buckets: map[string]*memoryBucket{}, soon: btree.NewBTreeG(sooner),
 	}
 }
 
@@ -79,7 +78,7 @@ func (m *memory) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.buckets, m.used = map[string]*memoryBucket{}, 0
-	m.soon.Clear(false)
+	m.soon.Clear()
 	return nil
 }
 
@@ -142,15 +141,15 @@ func (m *memory) putLocked(bucket, key string, e memoryEntry) (uint64, error) {
 	m.dropLocked(bucket, key)
 	b := m.buckets[bucket]
 	if b == nil {
-		b = &memoryBucket{entries: map[string]memoryEntry{}, order: btree.NewOrderedG[string](treeDegree)}
+		b = &memoryBucket{entries: map[string]memoryEntry{}}
 		m.buckets[bucket] = b
 	}
 	m.last++
 	e.revision = m.last
 	b.entries[key] = e
-	b.order.ReplaceOrInsert(key)
+	b.order.Insert(key)
 	if !e.expires.IsZero() {
-		m.soon.ReplaceOrInsert(deadline{e.expires, bucket, key})
+		m.soon.Set(deadline{e.expires, bucket, key})
 	}
 	b.used += size
 	m.used += size
@@ -244,7 +243,7 @@ func (m *memory) List(_ context.Context, bucket, prefix, after string, limit int
 		return nil, false, nil
 	}
 	now := time.Now()
-	b.order.AscendGreaterOrEqual(from(prefix, after), func(key string) bool {
+	b.order.Ascend(from(prefix, after), func(key string) bool {
 		switch {
 		case !strings.HasPrefix(key, prefix):
 			return false

@@ -6,10 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 )
-
-const treeDegree = 32
 
 // name identifies a key or a blob.
 type name struct{ providerID, bucket, key string }
@@ -29,7 +27,7 @@ type change[T any] struct {
 
 func (c *changes[T]) treeLocked() *btree.BTreeG[change[T]] {
 	if c.tree == nil {
-		c.tree = btree.NewG(treeDegree, func(a, b change[T]) bool {
+		c.tree = btree.NewBTreeG(func(a, b change[T]) bool {
 			return slices.Compare([]string{a.providerID, a.bucket, a.key}, []string{b.providerID, b.bucket, b.key}) < 0
 		})
 	}
@@ -66,7 +64,7 @@ func (c *changes[T]) update(n name, below func() (T, error), next func(old T, ow
 	}
 	value, err := next(old, own)
 	if err == nil {
-		c.tree.ReplaceOrInsert(change[T]{n, value})
+		c.tree.Set(change[T]{n, value})
 	}
 	return err
 }
@@ -110,7 +108,7 @@ func (l listing[T, Item]) merge(c *changes[T], page []Item, last string) (merged
 	first, added := change[T]{name: l.after}, 0
 	first.key = max(l.prefix, l.after.key+"\x00")
 	c.mu.Lock()
-	c.treeLocked().AscendGreaterOrEqual(first, func(own change[T]) bool {
+	c.treeLocked().Ascend(first, func(own change[T]) bool {
 		if own.providerID != first.providerID || own.bucket != first.bucket || !strings.HasPrefix(own.key, l.prefix) ||
 			last != "" && own.key > last {
 			return false

@@ -24,7 +24,7 @@ func TestListsMergeChangesAcrossPages(t *testing.T) {
 		for key, exists := range rapid.MapOfN(key, rapid.SampledFrom([]bool{false, false, true}), 8, 25).Draw(t, "changes") {
 			merged[key] = exists
 			for _, bucket := range []string{"bucket", "other"} {
-				own.treeLocked().ReplaceOrInsert(change[bool]{name{"kv", bucket, key}, exists || bucket == "other"})
+				own.treeLocked().Set(change[bool]{name{"kv", bucket, key}, exists || bucket == "other"})
 			}
 		}
 		got, more, err := list(own, listing[bool, string]{
