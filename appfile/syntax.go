@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 var (
@@ -32,15 +34,10 @@ func Is(text []byte) bool {
 	return topKey.Match(text)
 }
 
-// lineEnds returns a text without a byte-order mark, and with LF at the end of lines.
-func lineEnds(raw []byte) string {
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(raw), "\ufeff"))
-}
-
 // load parses YAML. It also accepts indentation with tabs, or with the no-break spaces of web
 // pages. The node is nil for an empty file.
 func load(name string, raw []byte) (*yaml.Node, error) {
-	text := lineStart.ReplaceAllStringFunc(lineEnds(raw), func(s string) string { return strings.ReplaceAll(s, "\u00a0", " ") })
+	text := lineStart.ReplaceAllStringFunc(textfile.Lines(raw), func(s string) string { return strings.ReplaceAll(s, "\u00a0", " ") })
 	if err := checkEncoding(name, text); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // maxNesting limits how deeply defaults contain other variables.
@@ -100,7 +102,7 @@ var (
 // ParseEnv reads a file with lines of the form KEY=VALUE. Values often are passwords, so dollar
 // signs stay as they are, and errors don't quote the file. The error is of the type [Problems].
 func ParseEnv(name string, raw []byte) (map[string]string, error) {
-	variables, text := map[string]string{}, lineEnds(raw)
+	variables, text := map[string]string{}, textfile.Lines(raw)
 	if err := checkEncoding(name, text); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (j *joiner) run(ctx context.Context) error {
 func (j *joiner) pause(ctx context.Context, wait *retry.Backoff) bool {
 	for {
 		select {
-		case <-time.After(wait.NextBackOff()):
+		case <-time.After(wait.Next()):
 			return true
 		case <-j.roster.redial:
 			// All nodes notice the death together, but one that dials the returned node is enough.

@@ -118,7 +118,7 @@ func (r *registrations) tried(began time.Time, err error) (warn bool) {
 		r.failing, r.due = time.Time{}, now.Add(registerAgain/2+rand.N(registerAgain)) //nolint:gosec // not a secret
 		return false
 	}
-	r.due = now.Add(cmp.Or(rpc.RetryAfter(err), r.backoff.NextBackOff()))
+	r.due = now.Add(cmp.Or(rpc.RetryAfter(err), r.backoff.Next()))
 	if r.failing.IsZero() {
 		r.failing = began
 	}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -146,29 +145,22 @@ func connectWithin(limit time.Duration) grpc.DialOption {
 // ctx ends, Retry returns the last error of op, such as NO_LEADER. It returns a timeout only if
 // there is no other error.
 func Retry(ctx context.Context, op func(context.Context) error) error {
-	var (
-		last     error
-		attempts int
-	)
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		attempts++
+	var last error
+	wait, attempts := retry.Backoff{First: retryStart, Most: retryMax, Jitter: retryJitter}, 0
+	for again := true; again; attempts++ {
 		err := op(ctx)
-		switch {
-		case err == nil:
-			return struct{}{}, nil
-		case last == nil || !ranOut(ctx, err):
+		if err == nil {
+			return nil
+		}
+		if last == nil || !ranOut(ctx, err) {
 			last = err
 		}
-		switch after := RetryAfter(err); {
-		case !Retryable(err):
-			err = backoff.Permanent(err)
-		case after > 0:
-			err = &backoff.RetryAfterError{Duration: after}
+		delay := wait.Next()
+		if asked := RetryAfter(err); asked > 0 {
+			wait.Reset()
+			delay = asked
 		}
-		return struct{}{}, err
-	}, backoff.WithBackOff(&retry.Backoff{First: retryStart, Most: retryMax, Jitter: retryJitter}), backoff.WithMaxElapsedTime(0))
-	if err == nil {
-		return nil
+		again = Retryable(err) && retry.Pause(ctx, delay)
 	}
 	if attempts == 1 {
 		return FromError(last)

@@ -178,7 +178,7 @@ func (p *Port) Run(ctx context.Context) error {
 		if err != nil {
 			// Accept fails because of a single connection, or a lack of file descriptors or memory.
 			// Both are temporary.
-			backoff := again.NextBackOff()
+			backoff := again.Next()
 			p.log.WarnContext(ctx, "could not accept a connection on the rpc port; retrying",
 				"addr", p.Addr().String(), "err", err, "retry_in", backoff)
 			select {

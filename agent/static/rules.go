@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // The limits of _redirects and of _headers. Netlify and Cloudflare Pages allow fewer rules.
@@ -31,11 +31,11 @@ func (s *Site) readRules(name string, take func(line string) error) error {
 		s.unsupported = append(s.unsupported, fmt.Sprintf("%s is larger than %d MiB; remove some rules", name, maxRuleBytes>>20))
 		return nil
 	}
-	text, err := io.ReadAll(transform.NewReader(found.Content(), unicode.BOMOverride(unicode.UTF8.NewDecoder())))
+	text, err := io.ReadAll(found.Content())
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
-	for n, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+	for n, line := range strings.Split(strings.ToValidUTF8(textfile.Lines(text), "\uFFFD"), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

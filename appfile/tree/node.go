@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // Node is a value of a file. Its methods accept nil for a key that is missing.
@@ -110,7 +111,7 @@ type document struct {
 }
 
 func newDocument(name string, text []byte) (*document, error) {
-	d := &document{name: name, text: bytes.TrimPrefix(text, []byte("\ufeff")), lines: []int{0}}
+	d := &document{name: name, text: textfile.Decode(text), lines: []int{0}}
 	for n, c := range d.text {
 		if c == '\n' {
 			d.lines = append(d.lines, n+1)

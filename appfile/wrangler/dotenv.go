@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // variableStart matches a line up to its value.
@@ -15,7 +16,7 @@ var variableStart = regexp.MustCompile(`^\s*(?:export\s+)?([\w.-]+)(?:\s*=|:\s)\
 // for Go differ from that in escapes, comments and dollar signs. It also returns the places of the
 // lines that it has skipped, other than comments. The error is of the type [appfile.Problems].
 func ParseDotEnv(name string, raw []byte) (variables map[string]string, skipped []appfile.Place, err error) {
-	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(raw), "\ufeff"))
+	all := textfile.Lines(raw)
 	variables = map[string]string{}
 	for text, at := all, (appfile.Place{File: name, Line: 1, Column: 1}); text != ""; {
 		line, rest, _ := strings.Cut(text, "\n")

@@ -184,7 +184,7 @@ type manifest struct {
 
 func (t *tree) manifest(dir string) (m manifest, ok bool) {
 	text, err := t.read(path.Join(dir, "package.json"))
-	_ = json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &m) // the package manager reports mistakes
+	_ = json.Unmarshal([]byte(text), &m) // the package manager reports mistakes
 	return m, err == nil
 }
 

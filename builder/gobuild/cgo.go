@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // Programs guard plain Go with the tag cgo if it uses a package that needs C, such as mattn's
@@ -125,7 +127,7 @@ func setCgoTag(tool *toolchain, files overlay, pkg *listed) error {
 }
 
 func editConstraints(source string, edit func(line string) string) string {
-	lines := strings.Split(strings.TrimPrefix(source, "\ufeff"), "\n")
+	lines := strings.Split(string(textfile.Decode([]byte(source))), "\n")
 	for n, line := range lines {
 		if strings.HasPrefix(line, "package ") {
 			break

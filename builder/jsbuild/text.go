@@ -2,7 +2,6 @@ package jsbuild
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,10 +41,7 @@ func loadText(path string, loader api.Loader) (_ api.OnLoadResult, converted boo
 	if err != nil {
 		return api.OnLoadResult{}, false, err
 	}
-	text, err := textfile.ReadAll(bytes.NewReader(raw))
-	if err != nil {
-		return api.OnLoadResult{}, false, fmt.Errorf("decode %s: %w", path, err)
-	}
+	text := textfile.Decode(raw)
 	loaded := api.OnLoadResult{Contents: new(string(text)), Loader: loader, ResolveDir: filepath.Dir(path)}
 	number := 0
 	for line := range bytes.Lines(text) {

@@ -261,7 +261,7 @@ func (p *project) readJSON(name string, into any) error {
 	if err != nil {
 		return err
 	}
-	err = json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), into)
+	err = json.Unmarshal(text, into)
 	if _, skipped := errors.AsType[*json.UnmarshalTypeError](err); err != nil && !skipped {
 		return fmt.Errorf("read %s: %w", p.local(name), err)
 	}

@@ -15,13 +15,12 @@ import (
 	"strings"
 
 	"github.com/peterh/liner"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -42,12 +41,12 @@ func (s *shell) script(ctx context.Context, from io.Reader, split bufio.SplitFun
 	// Statements wait for more of them only while those are at hand: a program may wait for the
 	// answer.
 	var failed error
-	lines := bufio.NewScanner(transform.NewReader(readerFunc(func(p []byte) (int, error) {
+	lines := bufio.NewScanner(textfile.NewReader(readerFunc(func(p []byte) (int, error) {
 		if failed = s.flush(ctx); failed != nil {
 			return 0, failed
 		}
 		return from.Read(p)
-	}), unicode.BOMOverride(transform.Nop)))
+	})))
 	lines.Buffer(nil, maxScriptLine)
 	lines.Split(split)
 	for failed == nil && lines.Scan() && failed == nil && lines.Err() == nil { // after an error, the line may be incomplete

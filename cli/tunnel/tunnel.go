@@ -51,7 +51,8 @@ func (d *Dialer) Dial(ctx context.Context) (*tls.Conn, error) {
 	defer cancel()
 	errs, first := make([]error, len(d.Hosts)), int(d.last.Load())
 	// Firewalls ban clients that open many SSH connections, or repeat a refused login.
-	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
+	wait := retry.Backoff{First: time.Second, Most: 8 * time.Second}
+	for {
 		var failures []string
 		for n := range d.Hosts {
 			i := (first + n) % len(d.Hosts)
@@ -76,7 +77,7 @@ func (d *Dialer) Dial(ctx context.Context) (*tls.Conn, error) {
 		}
 		again := waiting.Err() == nil && errors.Is(errors.Join(errs...), errNoNode)
 		if again {
-			retry.Pause(waiting, pause) // the last attempt comes when the time is over
+			wait.Wait(waiting) // the last attempt comes when the time is over
 		}
 		if !again || ctx.Err() != nil {
 			return nil, rpc.Errorf(rpc.CommunicationFailure, "no node answers through SSH: %s", strings.Join(failures, "; "))

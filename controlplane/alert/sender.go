@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"golang.org/x/time/rate"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -53,15 +52,15 @@ func (l *lane) take(unlimited bool) bool {
 // release frees the lane after an attempt.
 func (l *lane) release(err error) {
 	l.busy, l.failing = false, err != nil
-	switch asked, hasAsked := errors.AsType[*backoff.RetryAfterError](err); {
+	switch asked, hasAsked := errors.AsType[*retry.LaterError](err); {
 	case err == nil:
 		l.again.Reset()
 	case hasAsked:
-		l.next = time.Now().Add(asked.Duration)
+		l.next = time.Now().Add(asked.Delay)
 	case errors.Is(err, errRecipient) && isPermanent(err):
 		l.next = time.Now().Add(refusedFor)
 	default:
-		l.next = time.Now().Add(l.again.NextBackOff())
+		l.next = time.Now().Add(l.again.Next())
 	}
 }
 

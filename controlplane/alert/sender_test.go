@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -48,7 +48,7 @@ func TestCriticalProblemOvertakesWarnings(t *testing.T) {
 			"that have used up the limit": {[]error{nil}, "+app+job"},
 			"that are in flight":          {nil, "+app"},
 			"that wait for a retry":       {[]error{errors.New("500")}, "+app"},
-			"that were told to wait":      {[]error{backoff.RetryAfter(300)}, "+app"},
+			"that were told to wait":      {[]error{&retry.LaterError{Delay: 5 * time.Minute}}, "+app"},
 		} {
 			s, to := newService(""), &pb.Alert{}
 			for range atOnce + 1 {

@@ -95,7 +95,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		next := lookEvery
 		if err := m.round(ctx); err != nil {
 			m.failed.Inc()
-			leadership, metadata, next = nil, nil, again.NextBackOff() // a change doesn't repair etcd
+			leadership, metadata, next = nil, nil, again.Next() // a change doesn't repair etcd
 		} else {
 			again.Reset()
 		}

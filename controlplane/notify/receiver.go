@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/controlplane"
@@ -89,18 +88,7 @@ func (r *receiver) tell(ctx context.Context, clusterID string, e *pb.Event) bool
 		r.drop(1, err)
 		return true
 	}
-	again := &retry.Backoff{First: r.pace.again, Most: r.pace.againAtMost, Jitter: 0.5}
-	_, err = backoff.Retry(ctx, func() (struct{}, error) {
-		err := r.deliver(ctx, delivery{e.GetType(), body})
-		if err != nil && ctx.Err() == nil {
-			r.failed.Inc()
-		}
-		if errors.Is(err, errRefused) {
-			return struct{}{}, backoff.Permanent(err)
-		}
-		return struct{}{}, err
-	}, backoff.WithBackOff(again), backoff.WithMaxElapsedTime(r.pace.giveUp), backoff.WithNotify(r.logFailure))
-	switch {
+	switch err := r.deliverPatiently(ctx, delivery{e.GetType(), body}); {
 	case err == nil:
 		r.delivered.Inc()
 		r.logRecovery(at)
@@ -110,6 +98,26 @@ func (r *receiver) tell(ctx context.Context, clusterID string, e *pb.Event) bool
 		r.drop(1, err)
 	}
 	return true
+}
+
+// deliverPatiently repeats a delivery until it succeeds, is refused, or has taken too long.
+func (r *receiver) deliverPatiently(ctx context.Context, d delivery) error {
+	wait, began := retry.Backoff{First: r.pace.again, Most: r.pace.againAtMost, Jitter: 0.5}, time.Now()
+	for {
+		err := r.deliver(ctx, d)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		r.failed.Inc()
+		delay := wait.NextAfter(err)
+		if errors.Is(err, errRefused) || time.Since(began)+delay > r.pace.giveUp {
+			return err
+		}
+		r.logFailure(err, delay)
+		if !retry.Pause(ctx, delay) {
+			return err
+		}
+	}
 }
 
 func (r *receiver) logFailure(err error, after time.Duration) {

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -88,7 +88,7 @@ func (w *webhook) deliver(ctx context.Context, d delivery) error {
 }
 
 // Send makes one request as to a webhook. Its error lacks the URL, and may wrap a
-// [backoff.RetryAfterError].
+// [*retry.LaterError].
 func Send(ctx context.Context, version, method, address string, header http.Header, body []byte) error {
 	w := newWebhook(Config{Version: version}.withDefaults(), address)
 	defer w.client.CloseIdleConnections()
@@ -128,7 +128,7 @@ func (w *webhook) judge(status int, retryAfter string, now time.Time) error {
 			return errors.New(answer)
 		}
 		after = min(max(after, w.pace.again), w.pace.retryAfterAtMost)
-		return fmt.Errorf("%s: %w", answer, &backoff.RetryAfterError{Duration: after})
+		return fmt.Errorf("%s: %w", answer, &retry.LaterError{Delay: after})
 	default:
 		return fmt.Errorf("%s (%w)", answer, errRefused)
 	}

@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -80,13 +79,14 @@ func (s store) write(ctx context.Context, key string, value any, revision *uint6
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	next, err := backoff.Retry(ctx, func() (uint64, error) {
-		next, err := s.keys.Set(ctx, s.bucket, key, text, capability.SetOptions{IfRevision: revision})
-		if err != nil && !hasStatus(err, capability.Unavailable) {
-			err = backoff.Permanent(err)
-		}
-		return next, err
-	}, backoff.WithBackOff(backoff.NewConstantBackOff(250*time.Millisecond)), backoff.WithMaxElapsedTime(storeTimeout-time.Second))
+	set := func() (uint64, error) {
+		return s.keys.Set(ctx, s.bucket, key, text, capability.SetOptions{IfRevision: revision})
+	}
+	lastAttempt := time.Now().Add(storeTimeout - time.Second)
+	next, err := set()
+	for hasStatus(err, capability.Unavailable) && time.Now().Before(lastAttempt) && retry.Pause(ctx, 250*time.Millisecond) {
+		next, err = set()
+	}
 	switch {
 	case hasStatus(err, capability.Conflict):
 		return errOutdated

@@ -2,6 +2,5 @@
 // exponential backoff of this project, the gate of a process, and a watch that gives up a call
 // early.
 //
-// The caller decides which errors to retry. A [Backoff] also fits the loop of
-// cenkalti/backoff.
+// The caller decides which errors to retry.
 package retry

@@ -2,6 +2,7 @@ package retry
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -53,14 +54,29 @@ func (b Backoff) Delay(earlier int) time.Duration {
 // After returns the delay that follows another one, or the first one after 0. It adds no jitter.
 func (b Backoff) After(d time.Duration) time.Duration { return min(max(2*d, b.First), b.Most) }
 
-// NextBackOff counts a failure, and returns the delay after it.
-func (b *Backoff) NextBackOff() time.Duration {
+// Next counts a failure, and returns the delay after it.
+func (b *Backoff) Next() time.Duration {
 	b.failures++
 	return b.Delay(b.failures - 1)
 }
 
+// NextAfter is like [Backoff.Next] for an error. If that wraps a [*LaterError], it forgets the
+// failures, and returns the delay that the other side has asked for.
+func (b *Backoff) NextAfter(err error) time.Duration {
+	if later, ok := errors.AsType[*LaterError](err); ok {
+		b.Reset()
+		return later.Delay
+	}
+	return b.Next()
+}
+
+// LaterError is returned when the other side says when to try again.
+type LaterError struct{ Delay time.Duration }
+
+func (e *LaterError) Error() string { return "retry after " + e.Delay.String() }
+
 // Wait counts a failure, and pauses after it. It reports whether ctx still lasts.
-func (b *Backoff) Wait(ctx context.Context) bool { return Pause(ctx, b.NextBackOff()) }
+func (b *Backoff) Wait(ctx context.Context) bool { return Pause(ctx, b.Next()) }
 
 // Reset forgets the failures.
 func (b *Backoff) Reset() { b.failures = 0 }

@@ -7,8 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -34,13 +34,27 @@ func Read(path string) ([]byte, error) {
 	if len(raw) > MaxBytes {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errTooLarge}
 	}
-	return ReadAll(bytes.NewReader(raw))
+	return Decode(raw), nil
 }
 
 // ReadAll is like [Read] for a stream.
-func ReadAll(r io.Reader) ([]byte, error) {
-	return io.ReadAll(transform.NewReader(r, unicode.BOMOverride(encoding.Nop.NewDecoder())))
+func ReadAll(r io.Reader) ([]byte, error) { return io.ReadAll(NewReader(r)) }
+
+// NewReader returns a reader that decodes as [Read] does.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
+
+// Decode is like [Read] for content in memory.
+func Decode(raw []byte) []byte {
+	text, _ := ReadAll(bytes.NewReader(raw)) // the decoders replace what is invalid
+	return text
+}
+
+// Lines is like [Decode], and also ends each line with a plain line feed.
+func Lines(raw []byte) string { return lineEnds.Replace(string(Decode(raw))) }
+
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // KeyPair reads a certificate and its key, both in PEM format.
 func KeyPair(certificate, key string) (tls.Certificate, error) {

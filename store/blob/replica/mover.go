@@ -81,7 +81,7 @@ func (m *mover) run(ctx context.Context) {
 			backoff.Reset()
 		} else {
 			m.again.Store(true)
-			m.rest(ctx, backoff.NextBackOff(), nil)
+			m.rest(ctx, backoff.Next(), nil)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func (l *link) interrupt(done <-chan struct{}) {
 		case <-done:
 			return
 		case <-canceling.Done():
-		case <-time.After(again.NextBackOff()):
+		case <-time.After(again.Next()):
 		}
 	}
 	terminating, stop := context.WithTimeout(context.Background(), grace)
