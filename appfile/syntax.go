@@ -37,7 +37,8 @@ func Is(text []byte) bool {
 // load parses YAML. It also accepts indentation with tabs, or with the no-break spaces of web
 // pages. The node is nil for an empty file.
 func load(name string, raw []byte) (*yaml.Node, error) {
-	text := lineStart.ReplaceAllStringFunc(textfile.Lines(raw), func(s string) string { return strings.ReplaceAll(s, "\u00a0", " ") })
+	plainSpaces := func(s string) string { return strings.ReplaceAll(s, "\u00a0", " ") }
+	text := lineStart.ReplaceAllStringFunc(textfile.Lines(raw), plainSpaces)
 	if err := checkEncoding(name, text); err != nil {
 		return nil, err
 	}

@@ -86,7 +86,9 @@ func clusterUpgradeCommand() *cli.Command {
 				Name: "snapshot", DefaultText: "on a host", Usage: "save the snapshot in this new `FILE` on this machine, unencrypted",
 			},
 			&cli.BoolFlag{Name: "no-snapshot", Usage: "save no snapshot, for a cluster with much data and a backup"},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "allow an outage or an older version, and stop instances that can't move"},
+			&cli.BoolFlag{
+				Name: "yes", Aliases: []string{"y"}, Usage: "allow an outage or an older version, and stop instances that can't move",
+			},
 		),
 		Action: func(c *cli.Context) error {
 			if c.IsSet("snapshot") && c.Bool("no-snapshot") {

@@ -22,9 +22,9 @@ import (
 // A node can report any record. So the leader signs what it orders, and only a record with that
 // proof gets secrets, data and requests. What follows from a record without a proof has none.
 //
-// Instances of data format 2 and before have no proofs, and those of format 4 none for their grants.
-// So a cluster begins with an adoption: the leader lists the instances that lack a proof, and asks
-// for proofs from then on. See docs/internals/decisions/021-proofs-for-secrets.md.
+// Instances of data format 2 and before have no proofs, and those of format 4 none for their
+// grants. So a cluster begins with an adoption: the leader lists the instances that lack a proof,
+// and asks for proofs from then on. See docs/internals/decisions/021-proofs-for-secrets.md.
 
 // adoptLook is how often the leader checks whether it can ask for proofs.
 const adoptLook = time.Second

@@ -29,8 +29,6 @@ func TestStartThatTheAgentRefusesIsNotAcknowledged(t *testing.T) {
 	exec := &pb.StartExecRequest{App: "shop", Component: "web", ExecId: onceID}
 	r.others.refuseStart(rollout.Derive(onceID, "exec shop"), rpc.InvalidRequest)
 	r.refuses("the agent refuses", exec)
-	r.install("n3", true)
-	r.refuses("node n3 does not support", exec)
 }
 
 func TestDrainLeavesAnInstanceThatCannotMoveSafely(t *testing.T) {

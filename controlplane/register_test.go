@@ -151,7 +151,8 @@ func TestForeignCopiedAndRemovedNodesCannotRegister(t *testing.T) {
 	r.raft.members = append(r.raft.members, cluster.Member{NodeID: onceID, Name: "n4", GossipAddr: "here", State: "alive"})
 	r.refuses("belongs to cluster other", &pb.RegisterNodeRequest{Node: node, ClusterId: "other"})
 	r.accepts(&pb.RegisterNodeRequest{Node: node})
-	r.refuses("here", &pb.RegisterNodeRequest{Node: &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "copy", Capabilities: feature.Names()}})
+	copied := &pb.Node{NodeId: onceID, Name: "n4", GossipAddr: "copy", Capabilities: feature.Names()}
+	r.refuses("here", &pb.RegisterNodeRequest{Node: copied})
 	write(t, r.fsm, raftfsm.PutSetting(raftfsm.SettingRemoved(onceID), raftfsm.Removed))
 	r.refuses("was removed", &pb.RegisterNodeRequest{Node: node})
 }

@@ -72,8 +72,8 @@ func stopAll(t *testing.T, c *rig.Cluster) {
 	}
 }
 
-// First one node is upgraded alone, as from the previous release. Then all are stopped, but one host
-// is forgotten.
+// First one node is upgraded alone, as from the previous release. Then all are stopped, but one
+// host is forgotten.
 //
 //test:long
 func TestNodesBeforeThePreviousReleaseAreRefusedByName(t *testing.T) {

@@ -21,8 +21,9 @@ func (f *FSM) Backup() *pb.Metadata {
 	return m
 }
 
-// KeepCurrent applies the rules of table.go to the settings of a saved state, before it is restored.
-// Merge can't do that, because a log must have the same result in each version that replays it.
+// KeepCurrent applies the rules of table.go to the settings of a saved state, before it is
+// restored. Merge can't do that, because a log must have the same result in each version that
+// replays it.
 func KeepCurrent(now, saved *pb.Metadata) {
 	settings := map[string]string{}
 	for key, value := range saved.GetSettings() {

@@ -27,7 +27,8 @@ var (
 	alerts = record[pb.Alerts]("alerts", inBackup, fill)
 	// The blobs of a backup may not fit on the disks.
 	blobStorage = record[pb.BlobStorageSettings]("blob.storage", inBackup, fill)
-	// A restored copy of a cluster must not change the original's DNS records, nor write to its backup.
+	// A restored copy of a cluster must not change the original's DNS records, nor write to its
+	// backup.
 	dns           = record[pb.DNSSettings]("dns", notInBackup, keep)
 	runningBackup = record[pb.BackupSettings]("backup.running", notInBackup, keep)
 	// See [SetBootstrap].

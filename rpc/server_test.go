@@ -101,7 +101,7 @@ func TestHandlersErrorsReachTheCallerWithACode(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	_, err = client.StopInstance(t.Context(), &pb.StopInstanceRequest{})
-	if got := FromError(err); got.Code != InvalidRequest || !strings.Contains(got.Message, "another version") {
+	if got := FromError(err); got.Code != InvalidRequest || !strings.Contains(got.Message, "an earlier version") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -25,8 +25,9 @@ const keepSnapshot = `file=$1 dir=${1%/*}; shift
 	(ulimit -f "$(df -Pk "$dir" | awk 'NR == 2 { printf "%.0f", $4 / 2 }')"; ` + ownCommand + `) >"$dir/partial"
 	sync "$dir/partial"; mv "$dir/partial" "$file"`
 
-// save saves a snapshot. The old version writes it, so that it can restore it, too. It has the cluster's
-// data and keys, so it stays on a host, unless the user wants it here or the host lacks room.
+// save saves a snapshot. The old version writes it, so that it can restore it, too. It has the
+// cluster's data and keys, so it stays on a host, unless the user wants it here or the host lacks
+// room.
 func (u *upgrade) save(ctx context.Context) error {
 	if u.c.Bool("no-snapshot") {
 		return nil

@@ -191,8 +191,8 @@ func (u *upgrade) checkNodes(ctx context.Context) error {
 	return nil
 }
 
-// checkVersions runs the new binary on each host, and chooses the way of the upgrade. It asks before
-// a downgrade, and refuses one to a lower data format.
+// checkVersions runs the new binary on each host, and chooses the way of the upgrade. It asks
+// before a downgrade, and refuses one to a lower data format.
 func (u *upgrade) checkVersions(ctx context.Context, pending []*host) error {
 	downgrade := ""
 	for _, h := range pending {

@@ -65,7 +65,8 @@ func packProject(c *client.Client, req *spec.Request) (packed []*File, err error
 		c.IO.Remark("databases aren't deployed: %s; `wasmatrix volume put` copies one to the process. "+
 			"If one is a part of the program, list it in `files`", someOf(left))
 	}
-	if names := slices.DeleteFunc(slices.Clone(p.withheld), func(name string) bool { return !projectfiles.HasVariables(name) }); len(names) > 0 {
+	isOther := func(name string) bool { return !projectfiles.HasVariables(name) }
+	if names := slices.DeleteFunc(slices.Clone(p.withheld), isOther); len(names) > 0 {
 		fmt.Fprintf(c.IO.Err, "these env files stay on your machine: %s\n", output.Clean(strings.Join(names, ", ")))
 	}
 	for n, part := range parts {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// DataFormat is the number of the format in which this version stores data. It opens all lower ones.
+// DataFormat is the number of the format in which this version stores data. It opens all lower
+// ones.
 const DataFormat = 8
 
 // Oldest is the oldest version whose nodes can work beside this one. It is the previous release.

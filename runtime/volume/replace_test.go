@@ -246,7 +246,8 @@ func TestEndlessCheckOfAFileIsStopped(t *testing.T) {
 	defer cancel()
 	_, err := run.rowsOf(ctx, capability.LoadFile.With(valueOf(0), valueOf(file)))
 	r.must(err)
-	if _, err = run.rowsOf(ctx, capability.LoadFile.With(valueOf(len(file)), valueOf(nil))); err == nil || !strings.Contains(err.Error(), "takes over") {
+	_, err = run.rowsOf(ctx, capability.LoadFile.With(valueOf(len(file)), valueOf(nil)))
+	if err == nil || !strings.Contains(err.Error(), "takes over") {
 		t.Errorf("got %v", err)
 	}
 }
