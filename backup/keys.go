@@ -99,7 +99,7 @@ const asideEnding = ".aside"
 // setAside is like clear, but keeps the keys for takeBack.
 func (f *keyFile) setAside() error { return cmp.Or(f.flush(), os.Rename(f.path, f.path+asideEnding)) }
 
-// takeBack puts the version of a key that was set aside, if there is one.
+// takeBack puts the version of a key that was held back, if there is one.
 func (f *keyFile) takeBack(k *pb.BackupKey) error {
 	earlier, aside := &pb.BackupKey{}, keyFile{path: f.path + asideEnding}
 	err := aside.with(func(b *bbolt.Bucket) error { return proto.Unmarshal(b.Get(sortKey(k)), earlier) })

@@ -56,7 +56,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	}
 	guard, err := raftcopy.New(raftcopy.Config{
 		NodeID: cfg.NodeID, Group: raftcopy.Metadata, MarkPath: filepath.Join(cfg.DataDir, "raft.mark"),
-		AsideDir: filepath.Join(cfg.DataDir, "damaged"), AskTimeout: cfg.timing().ask,
+		QuarantineDir: filepath.Join(cfg.DataDir, "damaged"), AskTimeout: cfg.timing().ask,
 		Log: cfg.Log.With("group", "the metadata"), Event: cfg.Event,
 	})
 	if err != nil {

@@ -77,11 +77,11 @@ func (s *seat) read(ctx context.Context, pace damage.Pace) error {
 // replaceable reports whether other nodes may have what this node's copy has.
 func (k *seatKeeper) replaceable() bool { return len(k.peers.addresses()) > 0 }
 
-// setAside moves the files of a quorum away. Its seat must be closed.
-func (k *seatKeeper) setAside(q Quorum, cause error) error {
+// quarantine moves the files of a quorum away. Its seat must be closed.
+func (k *seatKeeper) quarantine(q Quorum, cause error) error {
 	k.fsm.Reset()
 	dir := q.dir(k.cfg.DataDir)
-	return k.guard.SetAside(raftlink.Founding(q), cause, filepath.Join(dir, logFile), filepath.Join(dir, "snapshots"))
+	return k.guard.Quarantine(raftlink.Founding(q), cause, filepath.Join(dir, logFile), filepath.Join(dir, "snapshots"))
 }
 
 // replaceUnfit gives the node an empty seat whenever its copy is unfit. It returns an error if
@@ -114,7 +114,7 @@ func (k *seatKeeper) replace(old *seat, cause error) error {
 	if err := old.close(); err != nil {
 		k.cfg.Log.Warn("the damaged log was not closed cleanly", "err", err)
 	}
-	if err := k.setAside(old.quorum, cause); err != nil {
+	if err := k.quarantine(old.quorum, cause); err != nil {
 		return fmt.Errorf("%w; its cause: %w", err, cause)
 	}
 	return k.sit(old.quorum)

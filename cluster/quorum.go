@@ -137,7 +137,7 @@ func (k *seatKeeper) follow(q Quorum) error {
 func (k *seatKeeper) sit(q Quorum) error {
 	s, err := k.openSeat(q)
 	if damage.Is(err) && k.replaceable() {
-		if err = k.setAside(q, err); err == nil {
+		if err = k.quarantine(q, err); err == nil {
 			s, err = k.openSeat(q)
 		}
 	}

@@ -64,7 +64,7 @@ func TestNodeAbstainsAndKeepsItsOldCopyUntilItHasTheLeadersLog(t *testing.T) {
 	a, b := pair(t, stateless{})
 	g := guardIn(t, t.TempDir())
 	g.cfg.AskTimeout = time.Minute
-	must(t, g.SetAside(b.Founding, errors.New("it is damaged")))
+	must(t, g.Quarantine(b.Founding, errors.New("it is damaged")))
 	s := g.newSeat(b.Parts) // nothing else looks after this seat
 	s.Raft = b.Raft
 	once, cancel := context.WithCancel(t.Context())
@@ -72,7 +72,7 @@ func TestNodeAbstainsAndKeepsItsOldCopyUntilItHasTheLeadersLog(t *testing.T) {
 	check := func(when string, abstains bool) {
 		t.Helper()
 		s.catchUp(once)
-		if _, err := os.Stat(g.cfg.AsideDir); g.Abstains() != abstains || (err == nil) != abstains {
+		if _, err := os.Stat(g.cfg.QuarantineDir); g.Abstains() != abstains || (err == nil) != abstains {
 			t.Fatalf("%s, the mark is %+v, and the old copy gives %v", when, g.Mark(), err)
 		}
 	}

@@ -3,7 +3,7 @@
 //
 // Raft assumes that a voter never forgets an entry or a vote. A voter that did could elect a leader
 // that lacks acknowledged writes. So a [Guard] keeps a [Mark] outside of the copy, which says how
-// far the log has been. A node whose log is deleted, cut, stale or set aside as damaged abstains
+// far the log has been. A node whose log is deleted, cut, stale or quarantined as damaged abstains
 // from elections until a leader has sent it everything again.
 //
 // A [Seat] is the copy while Raft runs on it. It checks that the copy is current, hands leadership

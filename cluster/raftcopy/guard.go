@@ -36,10 +36,10 @@ const (
 
 // Config configures a Guard.
 type Config struct {
-	NodeID   string
-	Group    string // Metadata, Keys or Databases
-	MarkPath string // outside of the copy's directory, so that it isn't deleted with it
-	AsideDir string // holds a damaged copy until the node has a new one
+	NodeID        string
+	Group         string // Metadata, Keys or Databases
+	MarkPath      string // outside of the copy's directory, so that it isn't deleted with it
+	QuarantineDir string // holds a damaged copy until the node has a new one
 	// AskTimeout is how long another member may take to answer.
 	AskTimeout time.Duration
 	Log        *slog.Logger
@@ -176,46 +176,46 @@ func (g *Guard) Refuse(cause error) {
 	g.Damage.Lost(wholeCopy)
 }
 
-// SetAside moves the files of a damaged copy away, so that the node starts without any. They are
+// Quarantine moves the files of a damaged copy away, so that the node starts without any. They are
 // deleted when the node has a new copy. Raft must not be running.
-func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) error {
+func (g *Guard) Quarantine(f raftlink.Founding, cause error, paths ...string) error {
 	g.found(g.Mark().Voters, cause)
 	if err := g.change(f, func(m *Mark) { m.Abstains = true }); err != nil {
 		return err
 	}
-	if err := atomicfile.MkdirAll(g.cfg.AsideDir); err != nil {
+	if err := atomicfile.MkdirAll(g.cfg.QuarantineDir); err != nil {
 		return err
 	}
 	for _, path := range paths {
-		aside := filepath.Join(g.cfg.AsideDir, filepath.Base(path))
-		_, err := os.Lstat(aside)
+		target := filepath.Join(g.cfg.QuarantineDir, filepath.Base(path))
+		_, err := os.Lstat(target)
 		if err == nil { // the earlier copy has more than its unfinished replacement
 			err = os.RemoveAll(path)
-		} else if err = os.Rename(path, aside); errors.Is(err, fs.ErrNotExist) {
+		} else if err = os.Rename(path, target); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err = errors.Join(err, atomicfile.SyncPath(g.cfg.AsideDir), atomicfile.SyncPath(filepath.Dir(path))); err != nil {
-			return fmt.Errorf("set a damaged copy aside: %w", err)
+		if err = errors.Join(err, atomicfile.SyncPath(g.cfg.QuarantineDir), atomicfile.SyncPath(filepath.Dir(path))); err != nil {
+			return fmt.Errorf("quarantine a damaged copy: %w", err)
 		}
 	}
 	return nil
 }
 
-// Release records that the node is about to delete its copy, and deletes one that was set aside.
+// Release records that the node is about to delete its copy, and deletes one that is quarantined.
 // The node abstains until it has a new copy. Otherwise it could elect another former voter, whose
 // old log still names them both. Raft must not be running.
 func (g *Guard) Release(f raftlink.Founding, dir string) error {
 	if err := g.change(f, func(m *Mark) { m.Dir, m.Abstains, m.Released = dir, true, true }); err != nil {
 		return err
 	}
-	return os.RemoveAll(g.cfg.AsideDir)
+	return os.RemoveAll(g.cfg.QuarantineDir)
 }
 
 // caughtUp ends the abstention.
 func (g *Guard) caughtUp(f raftlink.Founding) error {
 	err := g.change(f, func(m *Mark) { m.Abstains, m.Released = false, false })
 	g.Damage.Healed(wholeCopy)
-	return errors.Join(err, os.RemoveAll(g.cfg.AsideDir))
+	return errors.Join(err, os.RemoveAll(g.cfg.QuarantineDir))
 }
 
 // verifyMark writes the mark again if its file has changed.

@@ -25,7 +25,7 @@ func must(t *testing.T, err error) {
 func guardIn(t *testing.T, dir string) *Guard {
 	t.Helper()
 	g, err := New(Config{
-		MarkPath: filepath.Join(dir, "mark"), AsideDir: filepath.Join(dir, "damaged"), Log: slog.New(slog.DiscardHandler),
+		MarkPath: filepath.Join(dir, "mark"), QuarantineDir: filepath.Join(dir, "damaged"), Log: slog.New(slog.DiscardHandler),
 	})
 	must(t, err)
 	return g
@@ -63,7 +63,7 @@ func TestCopyStaysAsideAfterAPowerFailure(t *testing.T) {
 	dir, left := t.TempDir(), t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "log"), nil, 0o600))
 	disk := disktest.New(t, dir)
-	must(t, guardIn(t, dir).SetAside(raftlink.Founding{}, errors.New("it is damaged"), filepath.Join(dir, "log")))
+	must(t, guardIn(t, dir).Quarantine(raftlink.Founding{}, errors.New("it is damaged"), filepath.Join(dir, "log")))
 	disk.AfterPowerFailure(left, 0)
 	_, old := os.Stat(filepath.Join(left, "log"))
 	_, aside := os.Stat(filepath.Join(left, "damaged", "log"))

@@ -123,7 +123,7 @@ func (g *Group[S]) sit(ctx context.Context, p place) error {
 			g.guard.Refuse(err)
 			return err
 		}
-		if err = g.guard.SetAside(p.Founding, err, filepath.Join(g.cfg.Dir, p.Dir)); err == nil {
+		if err = g.guard.Quarantine(p.Founding, err, filepath.Join(g.cfg.Dir, p.Dir)); err == nil {
 			s, err = g.openSeat(ctx, p)
 		}
 	}
@@ -168,7 +168,7 @@ func (g *Group[S]) reopen(ctx context.Context, s *Seat[S], cause error) error {
 	}
 	closed := g.leave(s)
 	if cause != nil && g.replaceable(s.place) {
-		if err := g.guard.SetAside(s.Founding, cause, filepath.Join(g.cfg.Dir, s.Dir)); err != nil {
+		if err := g.guard.Quarantine(s.Founding, cause, filepath.Join(g.cfg.Dir, s.Dir)); err != nil {
 			return errors.Join(closed, err)
 		}
 	}

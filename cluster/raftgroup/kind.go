@@ -26,7 +26,7 @@ type Kind[S State] struct {
 	// calls the group.
 	Metrics, Subject string
 	// Open returns the state of a seat, and the store for its snapshots. If it returns a
-	// [*damage.Error], the group sets the whole copy aside and gets a new one.
+	// [*damage.Error], the group quarantines the whole copy and gets a new one.
 	Open func(Opening) (S, raft.SnapshotStore, error)
 	// Durable is true if the state survives a restart, so that Raft doesn't restore it.
 	Durable bool

@@ -16,6 +16,7 @@ func TestChangeOfReceiversIsAcknowledgedOnlyIfItTakesEffect(t *testing.T) {
 		return nil
 	}
 	add := &pb.AddAlertRequest{Url: "https://chat.invalid"}
+	s.cfg.Control = troubled{}
 	_, removed := s.RemoveAlert(t.Context(), &pb.RemoveAlertRequest{Name: "typo"})
 	_, tested := s.TestAlerts(t.Context(), &pb.TestAlertsRequest{Name: "typo"})
 	if removed == nil || tested == nil || stored != 0 {

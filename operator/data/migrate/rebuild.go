@@ -73,7 +73,7 @@ func (s script) lostTriggers(run Run, before [][]string) (notes []string, err er
 }
 
 // replaceTable runs a statement that gives a table the name of a dropped one. SQLite refuses that
-// while views or triggers use the name, so these are set aside meanwhile.
+// while views or triggers use the name, so these are dropped meanwhile, and created again.
 func replaceTable(run Run, rename, from, to string) error {
 	if err := run.do(rename); !isRefusal(err) || !strings.Contains(err.Error(), "error in ") {
 		return err
