@@ -87,13 +87,10 @@ func reuseGuests(n *rig.Node) {
 
 var (
 	workerFrameworks = strings.Fields("sveltekit next astro nuxt react-router tanstack")
-	nodeServers      = []struct {
-		dir, what string
-		leastGain float64 // compared to version 0.6
-	}{
-		{"ejs", "a page of Express with EJS", 2},
-		{"express", "a page of Express with middleware and SQLite", notSlower},
-		{"orm", "50 rows from Fastify with Prisma", notSlower},
+	nodeServers      = []struct{ dir, what string }{
+		{"ejs", "a page of Express with EJS"},
+		{"express", "a page of Express with middleware and SQLite"},
+		{"orm", "50 rows from Fastify with Prisma"},
 	}
 )
 

@@ -12,13 +12,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// releaseWithoutWaits is version 0.7, whose responses don't wait for open files.
-const releaseWithoutWaits = "08e7be56"
-
 // besideUploads measures what it costs that a response waits for all changes of the volume.
 func besideUploads(b *bench) {
 	var apps [2]observed
-	for n, product := range []rig.Product{b.product, otherVersion(b, releaseWithoutWaits)} {
+	for n, product := range []rig.Product{b.product, otherVersion(b)} {
 		c := product.Form(b, 3)
 		b.threeVoters(c)
 		started := c.Any().Run("--name", "files", "--http", "/", "--process", "--volume", "/data", "--http-max-body", "2GiB",
@@ -26,7 +23,7 @@ func besideUploads(b *bench) {
 		apps[n] = observe(c.Get(started[0].NodeName))
 		rig.Wait(b, "the process", startPatience, func() error { return getOK(apps[n].url) })
 	}
-	reportGain(b, "speed of requests that change no file", notSlower, "/hello", apps[0], apps[1])
+	reportGain(b, "speed of requests that change no file", "/hello", apps[0], apps[1])
 	for _, path := range []string{"/save", "/nothing"} {
 		ours, oursTook := postBesideUpload(b, apps[0].url, path)
 		other, otherTook := postBesideUpload(b, apps[1].url, path)

@@ -18,8 +18,7 @@ import (
 )
 
 // The steps with which a process opens a connection for its requests; see
-// docs/reference/guest-abi.md. They aren't valid in HTTP, so older nodes refuse them, and the same
-// module still runs there.
+// docs/reference/guest-abi.md. They aren't valid in HTTP, so no request has them.
 const (
 	stepPlan, stepDial, stepHandshake = "(plan)", "(dial)", "(handshake)"
 	connField                         = "(connection)"

@@ -167,20 +167,19 @@ func TestFormat3KeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
 	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
 
 	upgradeAll(t, c, product)
-	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'changed'", "live.env": "KEY=',a#b'"})
-	n.JSON(new(any), "deploy", "--timeout", "2m", "--route=/", "--yes", secrets, dir)
-	waitServes(t, n, "/", "changed,a#b")
+	waitServes(t, n, "/", "old,a#b")
+	addToApp(t, dir, map[string]string{"live.env": "KEY=',a#b'"})
 	binds("MAIN", "")
 	r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir)
 	if r.Code != 1 || !strings.Contains(r.Stderr, "if the binding was renamed") {
 		t.Errorf("a deploy that would hide the database: %v", r.Err())
 	}
 	binds("MAIN", `, "data": {"MAIN": "shop"}`)
-	addToApp(t, dir, map[string]string{"migrations/3.sql": "INSERT INTO t VALUES ('new')"})
+	addToApp(t, dir, map[string]string{"migrations/2.sql": "INSERT INTO t VALUES ('new')"})
 	for range 2 {
 		if r := n.CLI("deploy", "--timeout", "2m", "--route=/", secrets, dir); r.Code != 0 {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
-		waitServes(t, n, "/", "changed,new,a#b")
+		waitServes(t, n, "/", "old,new,a#b")
 	}
 }

@@ -2,8 +2,7 @@ package runtime
 
 import "github.com/wasmatrix/wasmatrix/capability"
 
-// The flags of sql_run for the SQLite drivers of a process. They are no functions of their own, so
-// that such a guest still starts on a node of version 0.4, which refuses only the call.
+// The flags of sql_run for the SQLite drivers of a process.
 const (
 	// sqlAsDriver asks for [capability.Statement.InParts] and [capability.SQLState.Patient].
 	sqlAsDriver = 0x100

@@ -18,7 +18,7 @@ import (
 
 // Packages such as undici have WebAssembly in a string. A project's script imports the small ones
 // of those modules, and runtime/js/wasm finds them by the hash of their bytes. So no request waits
-// for their compiler, and they also work on nodes of version 0.5, where a process can't compile.
+// for their compiler.
 
 // The node compiles these modules even if the project never uses them.
 const mostEmbedded, mostEmbeddedBytes = 32, 1 << 20

@@ -96,7 +96,7 @@ func (s *saving) dumpBlob(ctx context.Context, info *pb.BlobInfo, scratch *os.Fi
 	return err
 }
 
-// saveBlobs writes the blobs that the voters store. A cluster of data format 3 has only the present
+// saveBlobs writes the blobs that the voters store. Without noted ones, it takes the present
 // ones. They come after the databases, because apps store a blob before the row that names it.
 func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 	providers := saved.GetMetadata().GetProviders()

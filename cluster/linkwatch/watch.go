@@ -19,8 +19,8 @@ const (
 	lostInARow = 2
 	// mostTold limits the nodes that one answer names.
 	mostTold = 4
-	// An answer has the time in milliseconds, the number of node ids, and those ids. Nodes after 0.6
-	// add the milliseconds that their disk takes.
+	// An answer has the time in milliseconds, the number of node ids, those ids, and the
+	// milliseconds that the node's disk takes.
 	answerHead, idSize, diskSize = 9, len(uuid.UUID{}), 4
 	// diskCountsFor is how long the time of another node's disk counts.
 	diskCountsFor = 5 * time.Second
@@ -87,7 +87,7 @@ func (w *Watch) unreachedLocked() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.losses)), func(id string) bool { return w.losses[id] < lostInARow })
 }
 
-// Heard takes the payload of an answer that has just arrived. Nodes of earlier versions send none.
+// Heard takes the payload of an answer that has just arrived.
 func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
 	w.timings.measured(nodeID, roundTrip)
 	w.mu.Lock()

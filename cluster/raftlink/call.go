@@ -16,8 +16,8 @@ import (
 // Handler answers the calls of other replicas. ctx ends when the caller or the gate has gone.
 type Handler func(ctx context.Context, request []byte) (response []byte)
 
-// ErrNoCalls is wrapped by the error of a call to a node that runs, but takes no calls. Nodes of
-// earlier versions never do, and others don't while they start or stop.
+// ErrNoCalls is wrapped by the error of a call to a node that runs, but takes no calls. That is so
+// while it starts or stops.
 var ErrNoCalls = errors.New("the node takes no calls")
 
 // A connection carries one call. The called node sends the byte accepted. Then the request and the

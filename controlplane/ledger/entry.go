@@ -135,7 +135,7 @@ func (e *entry) isOn(nodeID string) bool {
 
 // isReal reports whether a record comes from an agent. The others are made by voters, and have no
 // revision: reservations have a node, and instances that wait or are lost have none. Voters
-// exchange the latter, also with those of older versions.
+// exchange the latter.
 func isReal(i *pb.Instance) bool { return i.GetRevision() > 0 }
 
 func isOrphan(i *pb.Instance) bool { return i != nil && i.GetNodeId() == "" }

@@ -151,7 +151,7 @@ func (g *Ledger) Heard(instances ...*pb.Instance) {
 }
 
 func (g *Ledger) heard(i *pb.Instance) {
-	if !isReal(i) { // an older version lists orders without an answer as if the node had reported them
+	if !isReal(i) { // only agents make the records of nodes
 		return
 	}
 	// Another node's record is witnessed, since this node has it now. That is safe without a copy:

@@ -6,7 +6,7 @@
 //
 // [Run] takes a stored restore through its phases. Each step can be repeated, so the next leader
 // goes on from what the metadata says. Two ordinary releases stop and start the app: a pause and a
-// resume. A leader of version 0.4 knows only those, and so leaves the app stopped.
+// resume.
 //
 // Each attempt to change the data is stored first, and its calls name it. Nodes refuse the calls of
 // other attempts, and let those in flight end before they serve the new one. So no late write

@@ -53,7 +53,7 @@ func change(now, to *pb.InstanceSpec, fields []string) *pb.InstanceSpec {
 	if slices.Contains(fields, "http") && len(now.GetHttp()) == 0 { // the defaults are others then
 		next.RestartPolicy, next.OnPartition = nil, pb.OnPartition_ON_PARTITION_UNSPECIFIED
 	}
-	if slices.Contains(fields, "module_hash") { // leaders of earlier versions would reject a path of its own
+	if slices.Contains(fields, "module_hash") { // these fields describe the module
 		next.Origin, next.WasiProcess, next.HasDependencies = to.GetOrigin(), to.GetWasiProcess(), to.GetHasDependencies()
 	}
 	if slices.Contains(fields, "on_partition") {

@@ -10,7 +10,7 @@ import (
 )
 
 // OnlyPreviews follows the name of an app in a token that is only for its previews. Nothing is
-// named after an app with a slash, so such a token owns nothing on nodes of version 0.4.
+// named after an app with a slash.
 const OnlyPreviews = "/previews"
 
 // WithPreviews adds the previews of the apps. Only their records count, and not their names.

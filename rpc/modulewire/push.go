@@ -19,8 +19,7 @@ import (
 )
 
 const (
-	// Patience is how long a user's push may make no progress. It allows for a busy disk, and for a
-	// node of an earlier version, which doesn't say how far its copies are.
+	// Patience is how long a user's push may make no progress. It allows for a busy disk.
 	Patience = time.Minute
 	// copiesAsked is how often a push asks how far the copies to the voters are.
 	copiesAsked = 2 * time.Second

@@ -7,8 +7,7 @@ import (
 
 // A new row for the last page of a file changes many blocks of the database, and the history keeps
 // each difference. So the last page of a growing file gets zeros after its end, which later batches
-// patch. SQLite changes a row of the same length in place. Older versions read and replace such a
-// page like any other, because all bytes after the end of a file are zero to them, too.
+// patch. SQLite changes a row of the same length in place.
 
 // growth is what a chunk remembers of its batches, to store an append cheaply. Offsets count from
 // the start of the chunk.

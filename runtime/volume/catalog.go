@@ -70,7 +70,7 @@ type entry struct {
 	opened    bool // at this path, so its name is final
 }
 
-// catalogSchema is the stored format. Version 0.4 has only the first table, and ignores the others.
+// catalogSchema is the stored format. A catalog of version 0.4 has only the first table.
 // These name a database by what follows the app's name, so that they also fit a clone.
 //
 //   - states: the process that has last moved a database, whether that may delete it once it has no

@@ -8,7 +8,7 @@ import (
 )
 
 // SetMode implements [files.Volume]. Only links have a target, and they have no mode. So other
-// files keep their mode in that column, in octal. Version 0.4 ignores it there, and preserves it.
+// files keep their mode in that column, in octal.
 func (v *Volume) SetMode(number uint64, mode files.Mode) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -30,7 +30,7 @@ func withMode(s files.Stored) files.Stored {
 }
 
 // createdMark begins the time of creation, which a file without a mode keeps in the same column.
-// Only programs for Node.js see that time, and they set no modes. Versions 0.4 and 0.5 ignore it.
+// Only programs for Node.js see that time, and they set no modes.
 const createdMark = "@"
 
 // storedTarget returns the value for that column.

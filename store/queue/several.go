@@ -8,7 +8,7 @@ import (
 
 // insertSeveral returns a statement that adds a job and its next ones in their order, or none if
 // they exceed the quota. Each row has the id of the last one. So the answer to a repeated call says
-// how many were added, even on a leader of version 0.4, which returns the first remembered row.
+// how many were added, also if it has only the first row.
 func insertSeveral(q capability.QueueName, first capability.Job, quota Quota) capability.Statement {
 	all := append([]capability.Job{first}, first.Next...)
 	var fields []any

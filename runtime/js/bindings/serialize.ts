@@ -2,8 +2,7 @@
 // most numbers are themselves. Anything else is an array of its type's name and its content. An
 // object that has been seen is ["ref", N], where N counts the objects in the order of the text.
 //
-// The outermost array may have a list of additions as its third element. Nodes up to version 0.4
-// ignore that list. It comes last so that they still count the other objects correctly.
+// The outermost array may have a list of additions as its third element.
 
 import { bytesOf } from '../core/idl';
 

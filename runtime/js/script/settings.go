@@ -24,13 +24,12 @@ type Settings struct {
 	// Project says that the process loads its modules from files. Its source is an object that says
 	// where they are.
 	Project bool `json:"project,omitzero"`
-	// FollowsPWD says that the process starts in the directory that the variable PWD names. Nodes of
-	// version 0.6 would look for its data elsewhere, and must reject the script.
+	// FollowsPWD says that the process starts in the directory that the variable PWD names.
 	FollowsPWD bool `json:"followsPWD,omitzero"`
 	// NativeAwait says that the script needs an engine whose await carries an AsyncLocalStorage.
-	// Nodes of version 0.3 lack that, and must reject the script.
+	// Every engine does, but stored scripts have the field, and unknown fields are refused.
 	NativeAwait bool `json:"nativeAwait,omitzero"`
-	// NewKinds says the same for the kinds of its bindings, which those nodes would ignore.
+	// NewKinds says the same for the kinds of its bindings.
 	NewKinds bool `json:"newKinds,omitzero"`
 	// Bindings are the properties of env, besides variables and secrets. If Bindings is nil, env
 	// has DB, KV, BUCKET and QUEUE for the granted capabilities.

@@ -7,8 +7,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
-// A process asks for what WASI lacks with further kinds of advice. An older node answers those with
-// an error, whereas it would refuse a module that imports further functions.
+// A process asks for what WASI lacks with further kinds of advice.
 const (
 	requestExtensions = 256 + iota
 	requestMode

@@ -102,7 +102,7 @@ func (g *Group) keeper(s *seat) history.Keeper {
 		Fetch: func(ctx context.Context, peer string, hole history.Range) ([]byte, error) {
 			response, err := g.Call(ctx, s, peer, binary.AppendUvarint(binary.AppendUvarint([]byte{askHistory}, hole.After), hole.Last))
 			switch {
-			case err != nil || len(response) == 0: // an earlier version has no history
+			case err != nil || len(response) == 0:
 				return nil, err
 			case response[0] != askHistory:
 				return nil, errors.New(string(response[1:]))

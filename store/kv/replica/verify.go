@@ -111,8 +111,7 @@ const askTimeout = 3 * time.Second
 // askDigest begins the request for a digest. The index follows, and the response is a mark.
 const askDigest = 'd'
 
-// marksOf returns the result of [digests.at] for each node that has one. Nodes of earlier versions
-// don't answer.
+// marksOf returns the result of [digests.at] for each node that has one.
 func (g *Group) marksOf(ctx context.Context, s *seat, nodeIDs []string, index uint64) map[string]mark {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -32,8 +32,8 @@ const (
 // and their reach. The files change meanwhile. The receiver repairs that with the log, as it would
 // after a crash.
 //
-// A receiver of data format 2 checks no block. So the sender fails when it finds damage, and Raft
-// tries again. Only damage that can't be healed is sent, as zeros.
+// Damage must not spread, so the sender fails when it finds some, and Raft tries again. Only
+// damage that can't be healed is sent, as zeros.
 type sender struct {
 	store    *snapshots
 	manifest *pb.DatabaseManifest
