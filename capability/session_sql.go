@@ -154,6 +154,9 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	if s.caller.Process {
 		most = MaxProcessConnections
 	}
+	if st.Text == AskVolumeRoom.Text() { // the command line asks, too, and its API has only text
+		st.Operation = AskVolumeRoom
+	}
 	switch {
 	case st.Operation != OperationOf(st.Text): // a leader would take the text for the operation
 		return nil, Errorf(InvalidRequest, "only nodes use this statement; load a file with wasmatrix sql --load")

@@ -82,7 +82,7 @@ func (g *Group[S]) HandOver(ctx context.Context, nodeID string) error {
 	case err != nil:
 		return err
 	case g.cfg.Unfit(nodeID):
-		return fmt.Errorf("%w: it is draining, its host is sick, its clock is off, or its version is too old", raftcopy.ErrUnfit)
+		return fmt.Errorf("%w: it is draining, its host is sick, or its clock is off", raftcopy.ErrUnfit)
 	case g.cfg.Cramped(nodeID):
 		return fmt.Errorf("%w: its disk is nearly full", raftcopy.ErrUnfit)
 	}

@@ -181,6 +181,9 @@ func (s *Service) RestoreKeys(ctx context.Context, req *pb.RestoreKeysRequest) (
 		return nil, rpc.Errorf(rpc.InvalidRequest, "restore the keys of %q: %w", markOf(req.GetRange().GetBucket()), err)
 	}
 	resp = &pb.RestoreKeysResponse{}
+	if req.GetRange().GetBucket().GetProviderId() == capability.BlobCatalog { // it describes the objects of one cluster
+		return resp, nil
+	}
 	err := s.serve(ctx, s.keys, work{
 		here: func() (err error) {
 			resp.Expired, err = s.restoreKeys(ctx, req)
