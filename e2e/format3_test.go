@@ -44,6 +44,7 @@ func TestFormat3OpensWithScriptsBlobsJobsHistoryAndBackups(t *testing.T) {
 		return answerHas(via, fmt.Sprint("/api/store/", id), "200 stored")
 	})
 	posts.waitForMore(t, "posts before the upgrade")
+	waitGood(t, b.Any(), time.Now()) // so that the old version writes the increment that ends after backedUp
 	upgradeAll(t, b.Cluster, current)
 	posts.waitForMore(t, "posts after the upgrade")
 	hasPost(t, b.Any(), "old")
