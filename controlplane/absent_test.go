@@ -174,7 +174,7 @@ func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
 		s, l, c := leads(t)
 		c.members = []cluster.Member{c.members[0], c.members[1], c.members[3]}
 		surroundingsOf(s).Cluster = threeVoters{c, "me"}
-		delete(l.recovery.answered, "n2")
+		l.recovery.forget("n2")
 		l.recovery.noteCopiesOf("n1")
 		if l.recovery.knowsEnough() {
 			t.Error("the third host may be about to start, but the leader doesn't wait for it")

@@ -28,13 +28,13 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		return rpc.Errorf(rpc.InvalidRequest, "%s", pausedAdvice(h[0]))
 	}
 	// Earlier versions gave away the routes of stopped apps. The apps that took them may keep them.
-	claimed := a.server.apps.claims(func(r *pb.Release) bool { return r.GetApp() != next.GetApp() }, h.Claims())
-	own, routed := h.Components(next), append(a.server.ledger.Routed(), claimed...)
-	if err := a.server.apps.checkPreviewRelease(next); err != nil {
+	claimed := a.services.apps.claims(func(r *pb.Release) bool { return r.GetApp() != next.GetApp() }, h.Claims())
+	own, routed := h.Components(next), append(a.services.ledger.Routed(), claimed...)
+	if err := a.services.apps.checkPreviewRelease(next); err != nil {
 		return err
 	}
 	if previewOf(next) == "" { // the rules of a preview take the place of a token's
-		if err := scope.Of(ctx).CheckRealRelease(a.server.fsm, next, h.Current(), routed); err != nil {
+		if err := scope.Of(ctx).CheckRealRelease(a.services.fsm, next, h.Current(), routed); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	var specs []*pb.InstanceSpec
 	for _, c := range next.GetComponents() {
 		spec := fact.WithDefaults(c.GetSpec())
-		grants, err := a.server.registry.typed(spec.GetGrants())
+		grants, err := a.services.cfg.Registry.typed(spec.GetGrants())
 		if err != nil { // the details let the command line find the place in the app file
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err).
 				With("component", c.GetName()).With("setting", "capability")
@@ -56,12 +56,12 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		}
 		spec.Grants = grants
 		if next.GetRollbackTo() == 0 || spec.GetMemoryUnreserved() { // a rollback brings its reservations back
-			spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records)
+			spec.MemoryUnreserved = h.Unreserved(c, spec, a.services.apps.records)
 		}
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}
-	if err := checkSecrets(a.server.apps.secretsWith(given), specs...); err != nil {
+	if err := checkSecrets(a.services.apps.secretsWith(given), specs...); err != nil {
 		return err
 	}
 	next.Steps = release.Steps(next)
@@ -72,10 +72,10 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 
 // checkStored returns an error if the cluster has deleted a module or files of an old release.
 func (a *appService) checkStored(ctx context.Context, h release.History, old *pb.Release) error {
-	kept, held := h.Stored(), sync.OnceValue(func() holdings { return a.server.inventory.askHoldings(ctx, listModules) })
+	kept, held := h.Stored(), sync.OnceValue(func() map[string]*pb.Module { return a.services.cfg.Inventory.held(ctx) })
 	for _, c := range old.GetComponents() {
 		for _, hash := range fact.Stored(c.GetSpec()) {
-			if kept[hash] == 0 && held().modules[hash] == nil {
+			if kept[hash] == 0 && held()[hash] == nil {
 				return rpc.Errorf(rpc.ModuleNotFound, "component %s of release %d needs %s, but only the modules and files of the "+
 					"last %d releases are kept; deploy that version again", c.GetName(), old.GetNumber(), hash, release.KeptModules)
 			}
@@ -92,8 +92,7 @@ func (ro *rollouts) fit(r *pb.Release) error {
 
 // try returns the nodes as they would be after a release.
 func (ro *rollouts) try(r *pb.Release) (nodes []placement.Candidate, _ placement.Outcome, _ error) {
-	p := ro.starter.placer
-	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
-	outcome, err := placement.Fit(nodes, release.Goals(r), ro.apps.records, p.usages.gauge(ro.ledger.Get))
+	ro.ledger.Look(func(now ledger.Now) { nodes = ro.placer.candidates(now, nil) })
+	outcome, err := placement.Fit(nodes, release.Goals(r), ro.apps.records, ro.usages.gauge(ro.ledger.Get))
 	return nodes, outcome, err
 }

@@ -36,7 +36,7 @@ func TestReleasesOwnRoutesWithoutInstances(t *testing.T) {
 		}
 		write(t, s.fsm, cmd)
 		deploy := func(h release.History) error {
-			return (&appService{server: s}).complete(t.Context(), h, &pb.Release{App: "blog", Components: web("blog", "/")})
+			return (&appService{services: s.services}).complete(t.Context(), h, &pb.Release{App: "blog", Components: web("blog", "/")})
 		}
 		if err := deploy(nil); (err == nil) != (what == "failed") {
 			t.Errorf("%s: a deploy with its route returns %v", what, err)
@@ -49,7 +49,7 @@ func TestReleasesOwnRoutesWithoutInstances(t *testing.T) {
 		if (err == nil) != (what == "failed") {
 			t.Errorf("%s: a path on its host returns %v", what, err)
 		}
-		if err := s.apps.checkRoutes(nil, web("other", "/")[0].GetSpec()); (err != nil) != (what == "paused") {
+		if err := s.apps.CheckRoutes(nil, web("other", "/")[0].GetSpec()); (err != nil) != (what == "paused") {
 			t.Errorf("%s: a start with its route returns %v", what, err)
 		}
 	}
@@ -91,15 +91,17 @@ func TestChangesOfAnAppExcludeEachOther(t *testing.T) {
 	r.put(raftfsm.PutUpdate(&pb.Update{Name: "shop.web", State: pb.UpdateState_UPDATE_STATE_RUNNING}))
 	r.refuses("by somebody else", update)
 
-	delete(r.recovery.answered, "n1")
+	r.recovery.forget("n1")
 	r.began = time.Now()
 	r.refuses("still asking the nodes", deployOf(specOf("blog")))
 }
 
 func TestRepairsAndRestoresWaitForAnUpdate(t *testing.T) {
 	for what, begin := range map[string]func(served) error{
-		"a repair": func(r served) error { return r.rollouts.repairApp("shop", true) },
-		"a pause":  func(r served) error { return r.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0) },
+		"a repair": func(r served) error { return r.apps.rollouts.repairApp("shop", true) },
+		"a pause": func(r served) error {
+			return r.apps.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0)
+		},
 	} {
 		r := servesShop(t)
 		r.put(raftfsm.PutUpdate(&pb.Update{Name: "shop.web", State: pb.UpdateState_UPDATE_STATE_RUNNING}))

@@ -19,7 +19,7 @@ import (
 
 // EraseHistory implements the RPC of that name. Each voter finds the erasure in the metadata.
 func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryRequest) (*pb.EraseHistoryResponse, error) {
-	l, err := a.server.leading()
+	l, err := a.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
@@ -29,27 +29,27 @@ func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryReque
 	slices.Sort(req.GetDatabases())
 	resp := &pb.EraseHistoryResponse{}
 	return resp, l.rollouts.exclusively(ctx, func() error {
-		if err := a.server.apps.checkNotRestoring(req.GetApp()); err != nil {
+		if err := a.services.apps.checkNotRestoring(req.GetApp()); err != nil {
 			return err
 		}
-		now := a.server.cfg.HistoryTime()
-		erasure := &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now), Previews: previewsUntil(a.server.fsm, req.GetApp(), now)}
+		now := a.services.cfg.HistoryTime()
+		erasure := &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now), Previews: previewsUntil(a.services.fsm, req.GetApp(), now)}
 		resp.Previews = slices.Sorted(maps.Keys(erasure.GetPreviews()))
 		apps := []string{req.GetApp()}
-		for _, p := range (&previewService{server: a.server}).previewsOf(req.GetApp()) {
+		for _, p := range (&previewService{services: a.services}).previewsOf(req.GetApp()) {
 			apps = append(apps, p.GetApp())
 		}
-		if err := a.server.secrets.erase(l.ctx, apps...); err != nil {
+		if err := a.services.secrets.erase(l.ctx, apps...); err != nil {
 			return err
 		}
-		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
+		all := slices.DeleteFunc(a.services.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
 			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept
 		})
 		cmd, err := raftfsm.PutErasures(&pb.Erasures{All: append(all, erasure)})
 		if err != nil {
 			return err
 		}
-		return a.server.cluster.Apply(l.ctx, cmd)
+		return a.services.cluster.Apply(l.ctx, cmd)
 	})
 }
 

@@ -31,7 +31,7 @@ func execInstance(app, execID string) (string, error) {
 
 // StartExec implements the RPC of that name.
 func (a *appService) StartExec(ctx context.Context, req *pb.StartExecRequest) (*pb.StartExecResponse, error) {
-	s := a.server
+	s := a.services
 	id, err := execInstance(req.GetApp(), req.GetExecId())
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (a *appService) StartExec(ctx context.Context, req *pb.StartExecRequest) (*
 		return nil, err
 	}
 	if busy != "" {
-		_, err := s.StopInstance(ctx, &pb.StopInstanceRequest{Refs: []string{id}})
+		_, err := s.cfg.StopInstance(ctx, &pb.StopInstanceRequest{Refs: []string{id}})
 		return &pb.StartExecResponse{Busy: busy}, err
 	}
 	resp := &pb.StartExecResponse{InstanceId: id, NodeId: started.GetInstances()[0].GetNodeId()}
@@ -74,8 +74,8 @@ func (a *appService) StartExec(ctx context.Context, req *pb.StartExecRequest) (*
 }
 
 // planExec returns the spec of a run, or what the run must wait for.
-func (a *appService) planExec(l *lead, req *pb.StartExecRequest) (_ *pb.InstanceSpec, busy string, _ error) {
-	s, h := a.server, a.server.apps.history(req.GetApp())
+func (a *appService) planExec(l *Lead, req *pb.StartExecRequest) (_ *pb.InstanceSpec, busy string, _ error) {
+	s, h := a.services, a.services.apps.history(req.GetApp())
 	switch err := s.apps.checkNotRestoring(req.GetApp()); {
 	case err != nil:
 		return nil, "", err
@@ -117,7 +117,7 @@ func (x *appIndex) executing(r *pb.Release, matters func(*pb.Instance) bool) str
 
 // ContinueExec implements the RPC of that name.
 func (a *appService) ContinueExec(ctx context.Context, req *pb.ContinueExecRequest) (*pb.ContinueExecResponse, error) {
-	s := a.server
+	s := a.services
 	id, err := execInstance(req.GetApp(), req.GetExecId())
 	if err != nil {
 		return nil, err

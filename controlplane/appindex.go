@@ -21,9 +21,12 @@ type appIndex struct {
 	usage  *usageReader
 }
 
-// checkRoutes is like checkClaims, but lets a release pass a route from one component to another.
+// newAppIndex returns the index of a node.
+func newAppIndex(v *View) *appIndex { return &appIndex{fsm: v.fsm, ledger: v.ledger, usage: v.usage} }
+
+// CheckRoutes is like checkClaims, but lets a release pass a route from one component to another.
 // The old one serves it until it is stopped or replaced.
-func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
+func (x *appIndex) CheckRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
 	err := checkClaims(routed, spec)
 	if err == nil && spec.GetApp() == "" { // releases were checked when they began
 		return checkClaims(x.claims(release.Pauses, nil), spec)
@@ -67,16 +70,16 @@ func (x *appIndex) history(app string) release.History { return x.fsm.Releases(a
 
 func (x *appIndex) records(name string) []*pb.Instance { return x.ledger.List(name, "") }
 
-// owner returns the app that has a component with this name of instances, or "".
-func (x *appIndex) owner(name string) string {
+// Owner returns the app that has a component with this name of instances, or "".
+func (x *appIndex) Owner(name string) string {
 	if app, component, ok := strings.Cut(name, "."); ok && x.history(app).Has(component) {
 		return app
 	}
 	return ""
 }
 
-// releaseOf returns the number of the release to which a new instance belongs.
-func (x *appIndex) releaseOf(spec *pb.InstanceSpec) uint32 {
+// ReleaseOf returns the number of the release to which a new instance belongs.
+func (x *appIndex) ReleaseOf(spec *pb.InstanceSpec) uint32 {
 	if spec.GetApp() == "" {
 		return 0
 	}

@@ -2,9 +2,6 @@ package controlplane
 
 import (
 	"fmt"
-	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -41,25 +38,4 @@ func setCause(h release.History, req *pb.StartReleaseRequest, next *pb.Release) 
 func pausedAdvice(r *pb.Release) string {
 	return fmt.Sprintf("app %s is stopped while %s restores it; if that was interrupted, run `wasmatrix app restore %[1]s` again, "+
 		"or start it as it is with `wasmatrix app rollback %[1]s %[3]d`", r.GetApp(), r.GetDeployedBy(), r.GetNumber())
-}
-
-// withPausedRoutes keeps the routes of paused apps, so that their clients are told to come back,
-// and don't reach other apps.
-func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {
-	for _, r := range newest {
-		if !release.Pauses(r) && (r.GetCause() != release.Resume || !release.InProgress(r)) {
-			continue
-		}
-		for _, c := range r.GetChanges() {
-			for _, route := range c.GetSpecBefore().GetHttp() {
-				if !slices.ContainsFunc(all, func(other *pb.Route) bool { return proto.Equal(other.GetRoute(), route) }) {
-					all = append(all, &pb.Route{
-						Route: route, Name: c.GetSpecBefore().GetName(), App: r.GetApp(), Maintenance: true,
-						Secrets: len(c.GetSpecBefore().GetSecrets()) > 0, Preview: c.GetSpecBefore().GetPreviewOf() != "",
-					})
-				}
-			}
-		}
-	}
-	return all
 }

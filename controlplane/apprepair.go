@@ -64,13 +64,6 @@ func repairsProduction(r *pb.Release) bool {
 	return r.GetCause() == release.Repair && release.InProgress(r) && previewOf(r) == ""
 }
 
-// isForgotten reports whether a node is away, and nobody knows what ran there.
-func (r *recovery) isForgotten(n *pb.Node) bool {
-	m, seen := r.nodes.member(n.GetNodeId())
-	away := n.GetState() != pb.NodeState_NODE_STATE_LEFT && (!seen || !reachable(m))
-	return away && !r.hasAnswered(n.GetNodeId()) && r.ledger.Position(n.GetNodeId()).BootID == ""
-}
-
 func (ro *rollouts) repairApp(app string, forgotten bool) error {
 	h := ro.apps.history(app)
 	if h.Current() == nil || h.Active() != nil || h.Paused() || h[0].GetRemoval() || ro.fsm.ActiveRestore(app) != nil {
@@ -103,9 +96,8 @@ var errEvicting = errors.New("previews are being stopped to make room")
 // fitOrEvict is like fit, but begins to evict previews if the whole release fits without them.
 func (ro *rollouts) fitOrEvict(r *pb.Release) error {
 	var nodes []placement.Candidate
-	p := ro.starter.placer
-	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
-	gauge := p.usages.gauge(ro.ledger.Get)
+	ro.ledger.Look(func(now ledger.Now) { nodes = ro.placer.candidates(now, nil) })
+	gauge := ro.usages.gauge(ro.ledger.Get)
 	placement.VacatePreviews(nodes, ro.ledger.All(), gauge)
 	if _, err := placement.Fit(nodes, release.Goals(r), ro.apps.records, gauge); err != nil {
 		return ro.fit(r)

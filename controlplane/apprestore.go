@@ -24,7 +24,7 @@ const roomLook = 500 * time.Millisecond
 
 // RestoreApp implements the RPC of that name.
 func (a *appService) RestoreApp(ctx context.Context, req *pb.RestoreAppRequest) (*pb.RestoreAppResponse, error) {
-	s, saved := a.server, release.History(req.GetReleases()).Settled()
+	s, saved := a.services, release.History(req.GetReleases()).Settled()
 	if err := validateRestore(req); err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func validateRestore(req *pb.RestoreAppRequest) error {
 
 // restored returns the release that starts a saved app.
 func (a *appService) restored(
-	ctx context.Context, l *lead, saved release.History, req *pb.RestoreAppRequest,
+	ctx context.Context, l *Lead, saved release.History, req *pb.RestoreAppRequest,
 ) (*pb.Release, error) {
 	current := saved.Current()
 	next := &pb.Release{
@@ -105,8 +105,8 @@ func (a *appService) restored(
 	if err := a.complete(ctx, saved, next); err != nil {
 		return nil, err
 	}
-	saved.PlanProven(next, a.server.apps.records, l.notary.proven)
-	return next, a.server.apps.restorePreview(l, next, a.server.cfg.Clock.Latest())
+	saved.PlanProven(next, a.services.apps.records, l.notary.proven)
+	return next, a.services.apps.restorePreview(l, next, a.services.cfg.Clock.Latest())
 }
 
 // awaitRoom lets a restored app wait until the nodes can take its instances. After a loss of all
@@ -126,8 +126,8 @@ func (r *releaseRollout) awaitRoom() {
 }
 
 // displace cancels the release that waits for room, unless the next one doesn't fit either.
-func (a *appService) displace(l *lead, h release.History, next *pb.Release) error {
-	h.Plan(next, a.server.apps.records)
+func (a *appService) displace(l *Lead, h release.History, next *pb.Release) error {
+	h.Plan(next, a.services.apps.records)
 	if err := l.rollouts.fit(next); err != nil {
 		return l.placer.unplaced(err)
 	}
@@ -137,10 +137,19 @@ func (a *appService) displace(l *lead, h release.History, next *pb.Release) erro
 
 // open is like informed, but returns an error while a new cluster is still getting its data. The
 // migrations of a deploy would create a database in the place of the saved one.
-func (a *appService) open(ctx context.Context) (*lead, error) {
+func (a *appService) open(ctx context.Context) (*Lead, error) {
 	l, err := a.informed(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return l, a.server.cfg.Restoring()
+	return l, a.services.cfg.Restoring()
+}
+
+// holdSchedules holds the schedules of an app that is about to be restored. The cluster that it
+// comes from may still run them, and shares no claims with this one.
+func (s *Services) holdSchedules(ctx context.Context, r *pb.Release) error {
+	if !slices.ContainsFunc(fact.SpecsOf(r.GetComponents()), fact.HasSchedule) {
+		return nil
+	}
+	return putSetting(ctx, s.cluster, raftfsm.SettingHeld(r.GetApp()), "yes")
 }

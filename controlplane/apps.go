@@ -32,7 +32,7 @@ const (
 type appService struct {
 	pb.UnimplementedAppServiceServer
 
-	server *Server
+	services *Services
 }
 
 // PlanRelease implements the RPC of that name.
@@ -41,19 +41,19 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 	if err != nil {
 		return nil, err
 	}
-	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.server.apps.history(req.GetApp())
-	if err := cmp.Or(a.server.apps.checkNotRestoring(req.GetApp()), a.complete(ctx, h, next)); err != nil {
+	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.services.apps.history(req.GetApp())
+	if err := cmp.Or(a.services.apps.checkNotRestoring(req.GetApp()), a.complete(ctx, h, next)); err != nil {
 		return nil, err
 	}
 	resp := &pb.PlanReleaseResponse{}
 	next.Secrets = req.GetSecrets()
-	if h.Plan(next, a.server.apps.records) {
+	if h.Plan(next, a.services.apps.records) {
 		resp.Release = release.Shown(next)
 	}
 	if nodes, outcome, err := l.rollouts.try(next); err != nil {
 		resp.Misfit = err.Error()
 	} else {
-		records, gauge := outcome.Apply(a.server.ledger.All()), a.server.usages.gauge(a.server.ledger.Get)
+		records, gauge := outcome.Apply(a.services.ledger.All()), a.services.usages.gauge(a.services.ledger.Get)
 		resp.FailoverWarning = placement.CheckFailover(nodes, records, gauge, scope.Of(ctx).Own)
 	}
 	return resp, nil
@@ -61,7 +61,7 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 
 // StartRelease implements the RPC of that name.
 func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
-	s := a.server
+	s := a.services
 	l, err := a.open(ctx)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	h := a.server.apps.history(req.GetApp())
+	h := a.services.apps.history(req.GetApp())
 	known := h.Find(req.GetReleaseId())
 	if busy, err := s.apps.restoring(req.GetApp()); known == nil && (busy != "" || err != nil) {
 		if len(req.GetComponents()) > 0 { // the restore may undo the migrations that this deploy has run
@@ -113,14 +113,14 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		return a.restart(l, h, next, req.GetRestart())
 	}
 	if next.GetCause() != 0 {
-		h.Repeat(next, a.server.apps.records, l.notary.proven, false)
+		h.Repeat(next, a.services.apps.records, l.notary.proven, false)
 		return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
 	}
 	staged, kept, err := s.apps.secretsFor(h, next, req.GetSecrets())
 	if err != nil {
 		return nil, err
 	}
-	if !h.PlanProven(next, a.server.apps.records, l.notary.proven) {
+	if !h.PlanProven(next, a.services.apps.records, l.notary.proven) {
 		err := a.keepProvenance(l, h.Current(), req.GetProvenance())
 		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true, KeptSecrets: kept}, err
 	}
@@ -132,8 +132,8 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 }
 
 // restart stores the next release as a restart of a component, or of all for "".
-func (a *appService) restart(l *lead, h release.History, next *pb.Release, component string) (*pb.StartReleaseResponse, error) {
-	if err := h.PlanRestart(next, component, a.server.apps.records, l.notary.proven); err != nil {
+func (a *appService) restart(l *Lead, h release.History, next *pb.Release, component string) (*pb.StartReleaseResponse, error) {
+	if err := h.PlanRestart(next, component, a.services.apps.records, l.notary.proven); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	if err := l.rollouts.fit(next); err != nil {
@@ -143,7 +143,7 @@ func (a *appService) restart(l *lead, h release.History, next *pb.Release, compo
 }
 
 // keepProvenance records the provenance of a deploy that has changed nothing else.
-func (a *appService) keepProvenance(l *lead, current *pb.Release, provenance *pb.Provenance) error {
+func (a *appService) keepProvenance(l *Lead, current *pb.Release, provenance *pb.Provenance) error {
 	if current == nil || provenance == nil || proto.Equal(current.GetProvenance(), provenance) {
 		return nil
 	}
@@ -152,8 +152,8 @@ func (a *appService) keepProvenance(l *lead, current *pb.Release, provenance *pb
 }
 
 // informed returns the leadership once this leader knows all instances.
-func (a *appService) informed(ctx context.Context) (*lead, error) {
-	l, err := a.server.leading()
+func (a *appService) informed(ctx context.Context) (*Lead, error) {
+	l, err := a.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		DeployedBy: userOf(ctx, req.GetDeployedBy()), StartedAt: timestamppb.Now(), State: pb.UpdateState_UPDATE_STATE_RUNNING,
 		MigratedAfter: req.GetMigratedAfter(), RetriedAt: req.GetRetriedAt(), Provenance: req.GetProvenance(),
 		ModuleNodeIds: slices.DeleteFunc(uniqueStrings(req.GetModuleNodeIds()), func(id string) bool {
-			return !a.server.orderable(id)
+			return !a.services.orderable(id)
 		}),
 	}
 	switch rollback, deploy := req.RollbackTo != nil, len(req.GetComponents()) > 0; {
@@ -246,14 +246,14 @@ func activity(r *pb.Release) string {
 
 // WaitRelease implements the RPC of that name.
 func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest) (*pb.WaitReleaseResponse, error) {
-	s := a.server
-	l, err := s.leading()
+	s := a.services
+	l, err := s.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
 	for over := time.After(releaseWait); ; {
 		changed := s.fsm.Changed()
-		r := a.server.apps.history(req.GetApp()).Find(req.GetReleaseId())
+		r := a.services.apps.history(req.GetApp()).Find(req.GetReleaseId())
 		resp := &pb.WaitReleaseResponse{Release: release.Shown(r)}
 		if !release.InProgress(r) {
 			return resp, l.leadsStill(ctx)
@@ -276,13 +276,13 @@ func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest
 
 // ListApps implements the RPC of that name.
 func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb.ListAppsResponse, error) {
-	s := a.server
-	from, err := s.source(ctx)
+	s := a.services
+	from, l, err := s.cfg.Source(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if from.copy != nil && (!s.votes() || s.fsm.ClusterID() == "") {
-		return nil, rpc.Errorf(rpc.NoLeader, "there is no leader, and node %s has no copy of the apps", s.cfg.NodeName)
+		return nil, rpc.Errorf(rpc.NoLeader, "there is no leader, and node %s has no copy of the apps", s.selfName)
 	}
 	resp := &pb.ListAppsResponse{Copy: from.copy}
 	for _, newest := range s.fsm.NewestReleases() {
@@ -293,7 +293,7 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 			resp.Apps = append(resp.Apps, a.brief(newest))
 			continue
 		}
-		h := a.server.apps.history(newest.GetApp())
+		h := a.services.apps.history(newest.GetApp())
 		app := &pb.App{
 			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: inMaintenance(s.fsm, newest.GetApp()),
 			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(), Preview: s.fsm.Preview(newest.GetApp()),
@@ -311,7 +311,7 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		resp.Apps = append(resp.Apps, app)
 	}
 	if req.GetSafety() && !req.GetBrief() {
-		a.assess(ctx, from.lead, resp.GetApps())
+		a.assess(ctx, l, resp.GetApps())
 	}
 	return resp, nil
 }
@@ -321,15 +321,15 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 func (a *appService) brief(newest *pb.Release) *pb.App {
 	current := release.History{newest}.Current()
 	if current == nil {
-		current = a.server.apps.history(newest.GetApp()).Current()
+		current = a.services.apps.history(newest.GetApp()).Current()
 	}
 	r := release.Shown(cmp.Or(current, newest))
 	app := &pb.App{Name: r.GetApp(), Current: current.GetNumber(), Components: r.GetComponents(), Releases: []*pb.Release{r}}
-	r.Components, r.Changes, app.Preview = nil, nil, a.server.fsm.Preview(r.GetApp())
+	r.Components, r.Changes, app.Preview = nil, nil, a.services.fsm.Preview(r.GetApp())
 	return app
 }
 
-func countRunning(from *source, name string) (running uint32) {
+func countRunning(from *Source, name string) (running uint32) {
 	for _, i := range from.ledger.List(name, "") {
 		if fact.ShownStatus(from.shown(i)) == pb.InstanceStatus_INSTANCE_STATUS_RUNNING {
 			running++

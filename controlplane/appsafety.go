@@ -18,14 +18,14 @@ import (
 const reachWithin = 750 * time.Millisecond
 
 // assess sets the safety of some apps. It doesn't fail: what it can't find out is unknown.
-func (a *appService) assess(ctx context.Context, l *lead, apps []*pb.App) {
+func (a *appService) assess(ctx context.Context, l *Lead, apps []*pb.App) {
 	if l == nil || len(apps) == 0 {
 		for _, app := range apps {
 			app.Safety = safety.Unknown("the cluster has no leader")
 		}
 		return
 	}
-	s := a.server
+	s := a.services
 	ctx, cancel := context.WithTimeout(ctx, reachWithin)
 	defer cancel()
 	keys := make(chan safety.Reach)
@@ -43,10 +43,10 @@ func (a *appService) assess(ctx context.Context, l *lead, apps []*pb.App) {
 	}
 }
 
-func (s *Server) reachOf(ctx context.Context, group string) safety.Reach {
+func (s *Services) reachOf(ctx context.Context, group string) safety.Reach {
 	resp, err := s.dataClient().GetReach(ctx, &pb.GetReachRequest{Keys: group == raftcopy.Keys})
 	if err != nil {
-		s.cfg.Log.DebugContext(ctx, "can't tell how far back apps can be restored", "err", err)
+		s.log.DebugContext(ctx, "can't tell how far back apps can be restored", "err", err)
 		return safety.Reach{Unknown: "the " + group + " have no leader, or it isn't ready; see `wasmatrix status`"}
 	}
 	return safety.Reach{GetReachResponse: resp}
@@ -54,12 +54,12 @@ func (s *Server) reachOf(ctx context.Context, group string) safety.Reach {
 
 // safetyFacts returns the facts that this leader has in its memory. Nodes with the same IP address
 // count as one host.
-func (s *Server) safetyFacts(l *lead) safety.Facts {
+func (s *Services) safetyFacts(l *Lead) safety.Facts {
 	f := safety.Facts{
 		Now: s.cfg.HistoryTime(), Hosts: map[string]string{}, Providers: s.fsm.Providers(), Places: map[string][]string{},
 	}
 	hostsByID := map[string]string{}
-	for _, m := range s.members() {
+	for _, m := range s.cfg.Members() {
 		if m.GetState() != "alive" && m.GetState() != "draining" {
 			continue
 		}
@@ -82,7 +82,7 @@ func (s *Server) safetyFacts(l *lead) safety.Facts {
 	f.Stranded = placement.Stranded(nodes, hostsByID, s.ledger.All(), s.usages.gauge(s.ledger.Get))
 	f.Unprepared = l.modules.unprepared(nodes, hostsByID)
 	for _, p := range f.Providers {
-		for _, m := range s.registry.placesOf(p) {
+		for _, m := range s.cfg.Registry.placesOf(p) {
 			f.Places[p.GetProviderId()] = append(f.Places[p.GetProviderId()], m.Name)
 		}
 		slices.Sort(f.Places[p.GetProviderId()])

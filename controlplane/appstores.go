@@ -43,7 +43,7 @@ func (k *restoreKeeper) CopyStoreNames(ctx context.Context, r *pb.Restore) error
 	if k.term.fsm.Preview(r.GetApp()) != nil {
 		return nil
 	}
-	data, h := k.server.dataClient(), k.server.apps.history(r.GetSource())
+	data, h := k.services.dataClient(), k.services.apps.history(r.GetSource())
 	record := storenames.WithProject(storenames.At(h, r.GetAt().AsTime()), h)
 	if len(record) == 0 && h.Current() == nil {
 		kept, err := data.GetStoreNames(ctx, &pb.GetStoreNamesRequest{App: r.GetSource()})

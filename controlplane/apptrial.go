@@ -48,11 +48,11 @@ func (t *trialService) TryRelease(caller trialCaller) error {
 	}
 	ctx, cancel := l.whileLeading(caller.Context())
 	defer cancel()
-	trial, err := t.apps.server.running.begin(ctx, first)
+	trial, err := t.apps.services.running.begin(ctx, first)
 	if err != nil {
 		return err
 	}
-	end := sync.OnceFunc(func() { t.apps.server.running.end(trial) })
+	end := sync.OnceFunc(func() { t.apps.services.running.end(trial) })
 	defer end()
 	resp := &pb.TryReleaseResponse{}
 	resp.Result, err = t.apps.try(l, trial, caller)
@@ -68,7 +68,7 @@ func (t *trialService) TryRelease(caller trialCaller) error {
 		resp.Release, err = t.apps.recordFailedTrial(ctx, l, trial, failure)
 	}
 	if err != nil && l.ctx.Err() != nil {
-		return t.apps.server.notLeading()
+		return t.apps.services.notLeading()
 	} else if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (t *trialService) TryRelease(caller trialCaller) error {
 
 // CancelTrials implements the RPC of that name.
 func (t *trialService) CancelTrials(ctx context.Context, req *pb.CancelTrialsRequest) (*pb.CancelTrialsResponse, error) {
-	all := t.apps.server.running.of(req.GetApp())
+	all := t.apps.services.running.of(req.GetApp())
 	for _, trial := range all {
 		trial.cancel(&cancellation{by: userOf(ctx, req.GetCanceledBy())})
 	}
@@ -86,7 +86,7 @@ func (t *trialService) CancelTrials(ctx context.Context, req *pb.CancelTrialsReq
 }
 
 // try runs the trial that a release needs. The result is empty if it needs none.
-func (a *appService) try(l *lead, trial *runningTrial, caller trialCaller) (*pb.TrialResult, error) {
+func (a *appService) try(l *Lead, trial *runningTrial, caller trialCaller) (*pb.TrialResult, error) {
 	order, err := a.planTrial(trial.ctx, l, trial.request)
 	if err != nil {
 		return nil, err
@@ -98,8 +98,8 @@ func (a *appService) try(l *lead, trial *runningTrial, caller trialCaller) (*pb.
 }
 
 // planTrial returns the order for a node, or the error that StartRelease would return.
-func (a *appService) planTrial(ctx context.Context, l *lead, first *pb.TryReleaseRequest) (*pb.TrialOrder, error) {
-	s, req := a.server, first.GetRelease()
+func (a *appService) planTrial(ctx context.Context, l *Lead, first *pb.TryReleaseRequest) (*pb.TrialOrder, error) {
+	s, req := a.services, first.GetRelease()
 	h := s.apps.history(req.GetApp())
 	next, needed, err := a.planTried(ctx, l, h, req)
 	if err != nil {
@@ -119,7 +119,7 @@ func (a *appService) planTrial(ctx context.Context, l *lead, first *pb.TryReleas
 		return s.usesDatabases(run.GetNext().GetSpec()) || s.usesDatabases(run.GetRunning().GetSpec())
 	})
 	equip := func(v *pb.TrialVersion, find func(name string) *pb.Secret) {
-		v.Secrets, v.ModuleSources = map[string]*pb.Secret{}, l.starter.modules.moduleSources(v.GetSpec(), next.GetModuleNodeIds())
+		v.Secrets, v.ModuleSources = map[string]*pb.Secret{}, l.modules.moduleSources(v.GetSpec(), next.GetModuleNodeIds())
 		for _, name := range fact.SecretsOf(v.GetSpec()) {
 			if secret := find(name); secret != nil {
 				v.Secrets[name] = secret
@@ -127,7 +127,7 @@ func (a *appService) planTrial(ctx context.Context, l *lead, first *pb.TryReleas
 		}
 	}
 	for _, run := range order.GetRuns() {
-		if err := l.starter.providers.readyGrants(ctx, run.GetNext().GetSpec(), true); err != nil {
+		if err := l.providers.readyGrants(ctx, run.GetNext().GetSpec(), true); err != nil {
 			return nil, fmt.Errorf("component %s: %w", run.GetComponent(), err)
 		}
 		if equip(run.GetNext(), s.apps.secretsWith(req.GetSecrets())); run.GetRunning() != nil {
@@ -138,7 +138,7 @@ func (a *appService) planTrial(ctx context.Context, l *lead, first *pb.TryReleas
 }
 
 // usesDatabases reports whether the guests of a spec can reach the replicated databases.
-func (s *Server) usesDatabases(spec *pb.InstanceSpec) bool {
+func (s *Services) usesDatabases(spec *pb.InstanceSpec) bool {
 	return spec.GetVolume() != "" || slices.ContainsFunc(spec.GetGrants(), func(g *pb.Grant) bool {
 		p, known := s.fsm.Provider(g.GetCapabilityId())
 		return known && replicates(p) && capability.GroupOf(p.GetProviderType()) == capability.DatabasesGroup
@@ -147,9 +147,9 @@ func (s *Server) usesDatabases(spec *pb.InstanceSpec) bool {
 
 // planTried returns the release that is tried, with its changes, and whether it is needed.
 func (a *appService) planTried(
-	ctx context.Context, l *lead, h release.History, req *pb.StartReleaseRequest,
+	ctx context.Context, l *Lead, h release.History, req *pb.StartReleaseRequest,
 ) (next *pb.Release, needed bool, err error) {
-	s := a.server
+	s := a.services
 	if len(req.GetComponents()) == 0 || req.GetPause() || req.GetResume() != "" || req.Restart != nil {
 		return nil, false, rpc.Errorf(rpc.InvalidRequest, "only a deploy has a trial; begin with a release that has components")
 	}
@@ -169,12 +169,12 @@ func (a *appService) planTried(
 }
 
 // runTrial has the best node that takes the order run the trial.
-func (a *appService) runTrial(l *lead, trial *runningTrial, order *pb.TrialOrder, caller trialCaller) (*pb.TrialResult, error) {
+func (a *appService) runTrial(l *Lead, trial *runningTrial, order *pb.TrialOrder, caller trialCaller) (*pb.TrialResult, error) {
 	refusal := errors.New("no voter is available")
 	for _, node := range l.rollouts.trialNodes(order) {
-		m, _ := a.server.member(node.NodeID)
-		ctx, done := a.server.whileReachable(trial.ctx, m)
-		stream, err := orderTrial(ctx, a.server.trials(m), order)
+		m, _ := a.services.member(node.NodeID)
+		ctx, done := a.services.whileReachable(trial.ctx, m)
+		stream, err := orderTrial(ctx, a.services.trials(m), order)
 		if err != nil {
 			done()
 			refusal = fmt.Errorf("node %s: %s", node.Name, rpc.FromError(err).Message)
@@ -194,16 +194,15 @@ func (a *appService) runTrial(l *lead, trial *runningTrial, order *pb.TrialOrder
 func (ro *rollouts) trialNodes(order *pb.TrialOrder) []placement.Candidate {
 	var need uint64
 	var homes []string
-	p := ro.starter.placer
 	for _, run := range order.GetRuns() {
 		for _, i := range ro.apps.records(fact.DataName(run.GetNext().GetSpec())) {
 			if live(i) {
-				need, homes = max(need, p.usages.gauge(ro.ledger.Get).Peak(i)), append(homes, i.GetNodeId())
+				need, homes = max(need, ro.usages.gauge(ro.ledger.Get).Peak(i)), append(homes, i.GetNodeId())
 			}
 		}
 	}
 	var nodes []placement.Candidate
-	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
+	ro.ledger.Look(func(now ledger.Now) { nodes = ro.placer.candidates(now, nil) })
 	return placement.ForTrial(nodes, need, homes)
 }
 
@@ -256,9 +255,9 @@ func (t *runningTrial) relay(caller trialCaller, node trialNode) (*pb.TrialResul
 // recordFailedTrial stores a release that has failed before it changed anything. It returns nil if
 // there is no release to store, because only migrations were new or somebody else changes the app.
 func (a *appService) recordFailedTrial(
-	ctx context.Context, l *lead, trial *runningTrial, failure *pb.TrialFailure,
+	ctx context.Context, l *Lead, trial *runningTrial, failure *pb.TrialFailure,
 ) (recorded *pb.Release, err error) {
-	s, req := a.server, trial.request.GetRelease()
+	s, req := a.services, trial.request.GetRelease()
 	err = l.rollouts.exclusively(ctx, func() error {
 		h := s.apps.history(req.GetApp())
 		if recorded = h.Find(req.GetReleaseId()); recorded != nil || h.Active() != nil {

@@ -1,9 +1,7 @@
 package controlplane
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -33,35 +31,4 @@ func (k *providerKeeper) foundReplicasForAutoTLS() {
 		case <-k.term.ctx.Done():
 		}
 	}
-}
-
-// describeCertificates adds the certificates to routes.
-func (s *Server) describeCertificates(routes []*pb.RouteStatus) {
-	if s.cfg.Certificates == nil {
-		return
-	}
-	for _, r := range routes {
-		if !fact.IsInternal(r.GetRoute()) {
-			r.Certificates = s.cfg.Certificates(r.GetRoute().GetHost())
-		}
-	}
-}
-
-// autoTLSWarnings names the voters that can't order certificates, although other nodes need them.
-func (s *Server) autoTLSWarnings() []string {
-	if !slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
-		return nil
-	}
-	var names []string
-	for _, id := range s.cluster.Voters() {
-		if n, ok := s.fsm.Node(id); ok && !gone(n) && !hasAutoTLS(n) {
-			names = append(names, n.GetName())
-		}
-	}
-	if names == nil {
-		return nil
-	}
-	slices.Sort(names)
-	return []string{fmt.Sprintf("certificates for HTTPS may not be obtained or renewed, because voters run without --ingress-acme: "+
-		"set it on %s", strings.Join(names, ", "))}
 }

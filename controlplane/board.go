@@ -1,8 +1,6 @@
 package controlplane
 
 import (
-	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,10 +31,6 @@ func (b *board) node(nodeID string) *pb.NodeVitals {
 	defer b.mu.Unlock()
 	return b.kept.Node(nodeID, time.Now())
 }
-
-// Vitals returns the latest load figures of a node, or nil if this node isn't a voter or has no
-// recent report.
-func (s *Server) Vitals(nodeID string) *pb.NodeVitals { return s.board.node(nodeID) }
 
 // volume returns how many bytes the volume of an instance has, and reports whether that is known.
 func (b *board) volume(i *pb.Instance) (uint64, bool) {
@@ -78,40 +72,21 @@ func (b *board) describe(routes []*pb.RouteStatus) {
 	}
 }
 
-// keepBoard completes one time bin per [vitals.Period] until ctx ends. A node that isn't a voter
-// receives no reports, so it keeps nothing.
-func (s *Server) keepBoard(ctx context.Context) {
-	tick := time.Tick(vitals.Period)
-	var warned []string
-	for {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
-		voter, instances := slices.Contains(s.cluster.Voters(), s.cfg.NodeID), s.ledger.Counts()
-		s.board.mu.Lock()
-		if voter {
-			s.board.kept.Tick(time.Now(), instances)
-		} else {
-			s.board.kept.Restart(time.Now())
-		}
-		s.board.mu.Unlock()
-		s.forgetUsages(voter)
-		warned = s.logWarnings(ctx, warned)
+// tick completes a time bin, with the number of instances by status. Unless this node is a voter,
+// tick drops all figures instead.
+func (b *board) tick(voter bool, instances map[string]uint32) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if voter {
+		b.kept.Tick(time.Now(), instances)
+	} else {
+		b.kept.Restart(time.Now())
 	}
 }
 
-// GetHistory returns the cluster's recent load figures.
-func (s *Server) GetHistory(ctx context.Context, req *pb.GetHistoryRequest) (*pb.GetHistoryResponse, error) {
-	if _, err := s.source(ctx); err != nil {
-		return nil, err
-	}
-	var routes []string
-	for _, r := range req.GetRoutes() {
-		routes = append(routes, fact.RouteText(r))
-	}
-	s.board.mu.Lock()
-	defer s.board.mu.Unlock()
-	return s.board.kept.History(time.Now(), routes...), nil
+// history returns the recent load figures of the cluster and of some routes.
+func (b *board) history(routes []string) *pb.GetHistoryResponse {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.kept.History(time.Now(), routes...)
 }

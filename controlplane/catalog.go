@@ -25,23 +25,28 @@ const (
 type catalogService struct {
 	pb.UnimplementedCatalogServiceServer
 
-	server *Server
+	leading func() (*moduleKeeper, error)
+}
+
+// newCatalogService returns the gRPC service. leading returns the keeper of the current term, or an
+// error unless this node leads.
+func newCatalogService(leading func() (*moduleKeeper, error)) pb.CatalogServiceServer {
+	return &catalogService{leading: leading}
 }
 
 // ListCatalog lists the modules that a node holds or an instance references.
 func (c *catalogService) ListCatalog(ctx context.Context, _ *pb.ListCatalogRequest) (*pb.ListCatalogResponse, error) {
-	s := c.server
-	l, err := s.leading()
+	k, err := c.leading()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := l.whileLeading(ctx)
+	ctx, cancel := k.term.whileLeading(ctx)
 	defer cancel()
-	if err := l.recovery.waitRecovered(ctx); err != nil {
+	if err := k.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	held := s.inventory.askHoldings(ctx, listModules)
-	uses := s.inventory.moduleUses()
+	held := k.inventory.askHoldings(ctx, listModules)
+	uses := k.inventory.moduleUses()
 	resp := &pb.ListCatalogResponse{SilentNodes: held.silentNames()}
 	for _, hash := range knownModules(held, uses) {
 		m := &pb.CatalogModule{Module: held.modules[hash], NodeNames: namesOf(held.holders[hash])}
@@ -68,38 +73,28 @@ func knownModules(held holdings, uses map[string]*moduleUse) []string {
 	return slices.Compact(known)
 }
 
-func namesOf(members []cluster.Member) []string {
-	names := make([]string, 0, len(members))
-	for _, m := range members {
-		names = append(names, m.Name)
-	}
-	slices.Sort(names)
-	return names
-}
-
 // RemoveModule deletes a module from all nodes. If an instance of it starts at the same time, its
 // agent either keeps its copy, from which the voters fetch theirs again, or finds no module.
 func (c *catalogService) RemoveModule(ctx context.Context, req *pb.RemoveModuleRequest) (*pb.RemoveModuleResponse, error) {
-	s := c.server
-	l, err := s.leading()
+	k, err := c.leading()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := l.whileLeading(ctx)
+	ctx, cancel := k.term.whileLeading(ctx)
 	defer cancel()
-	if err := l.recovery.waitRecovered(ctx); err != nil {
+	if err := k.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	held := s.inventory.askHoldings(ctx, listModules)
-	uses := s.inventory.moduleUses()
+	held := k.inventory.askHoldings(ctx, listModules)
+	uses := k.inventory.moduleUses()
 	hash, err := resolveModule(req.GetRef(), knownModules(held, uses), held.silentNames())
 	if err != nil {
 		return nil, err
 	}
 	if uses[hash] != nil {
-		return nil, s.inventory.referenced(hash)
+		return nil, k.inventory.referenced(hash)
 	}
-	return l.modules.dropEverywhere(ctx, hash), nil
+	return k.dropEverywhere(ctx, hash), nil
 }
 
 // dropEverywhere makes every node delete a module.
@@ -131,7 +126,7 @@ func (iv *inventory) referenced(hash string) error {
 	runs := func(i *pb.Instance) bool { return slices.Contains(fact.Stored(i.GetSpec()), hash) }
 	live := func(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 	var reasons []string
-	if release := iv.apps.stored()[hash]; release != "" {
+	if release := iv.stored()[hash]; release != "" {
 		reasons = append(reasons, "it is kept for "+release)
 	}
 	for _, kind := range []struct {

@@ -32,42 +32,6 @@ const (
 	holdPatience = 2 * time.Second
 )
 
-// RenewContact renews a node's lease, if this node is verifiably the leader and knows which
-// instances the node runs.
-func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) (*pb.RenewContactResponse, error) {
-	l, err := s.leading()
-	if err == nil {
-		err = rpc.OnlyNode(ctx, req.GetNodeId())
-	}
-	if err != nil {
-		return nil, err
-	}
-	node, ok := s.fsm.Node(req.GetNodeId())
-	if !ok {
-		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s is not registered", req.GetNodeId())
-	}
-	if node.GetEpoch() > req.GetNodeEpoch() { // it was declared lost, and learns that from the fence
-		return &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId())}, nil
-	}
-	if !l.leases.grant(grant{req.GetNodeId(), req.GetNodeEpoch()}, func() bool {
-		now, _ := s.fsm.Node(req.GetNodeId())
-		return now.GetEpoch() == req.GetNodeEpoch()
-	}) {
-		return nil, rpc.Errorf(rpc.NoLeader,
-			"node %s has not reported its instances to the new leader yet, or they are being moved; try again", node.GetName())
-	}
-	// Check this after the lease was recorded and before answering. Any later leader is then
-	// elected after this point, and waits for leases from then on.
-	if err := l.leadsStill(ctx); err != nil {
-		return nil, err
-	}
-	resp := &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
-	if !l.recovery.recovering() && l.leases.allHeard() {
-		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req)
-	}
-	return resp, nil
-}
-
 // leases holds the leases that this leader has granted, and tells when they are over.
 type leases struct {
 	term      *term
@@ -83,6 +47,38 @@ type leases struct {
 	granted  map[grant]time.Time // when this leader last granted each lease
 	withheld map[string]int      // by node id: how many callers wait for the end of its lease
 	earlier  time.Duration       // how long before this term the last lease of an earlier leader began, at least
+}
+
+// renew renews a node's lease, if this node is verifiably the leader and knows which
+// instances the node runs.
+func (ls *leases) renew(ctx context.Context, req *pb.RenewContactRequest) (*pb.RenewContactResponse, error) {
+	if err := rpc.OnlyNode(ctx, req.GetNodeId()); err != nil {
+		return nil, err
+	}
+	node, ok := ls.fsm.Node(req.GetNodeId())
+	if !ok {
+		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s is not registered", req.GetNodeId())
+	}
+	if node.GetEpoch() > req.GetNodeEpoch() { // it was declared lost, and learns that from the fence
+		return &pb.RenewContactResponse{Fence: ls.term.fenceFor(req.GetNodeId())}, nil
+	}
+	if !ls.grant(grant{req.GetNodeId(), req.GetNodeEpoch()}, func() bool {
+		now, _ := ls.fsm.Node(req.GetNodeId())
+		return now.GetEpoch() == req.GetNodeEpoch()
+	}) {
+		return nil, rpc.Errorf(rpc.NoLeader,
+			"node %s has not reported its instances to the new leader yet, or they are being moved; try again", node.GetName())
+	}
+	// Check this after the lease was recorded and before answering. Any later leader is then
+	// elected after this point, and waits for leases from then on.
+	if err := ls.term.leadsStill(ctx); err != nil {
+		return nil, err
+	}
+	resp := &pb.RenewContactResponse{Fence: ls.term.fenceFor(req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
+	if !ls.recovery.recovering() && ls.allHeard() {
+		resp.Cleared, resp.Superseded = ls.judgeWaiting(req)
+	}
+	return resp, nil
 }
 
 // judgeWaiting decides about the instances that wait on a node for permission to run.

@@ -134,7 +134,7 @@ func TestEarlierLeasesCountFromTheLastMomentAtWhichOneMayHaveBegun(t *testing.T)
 
 func TestLostOrUnheardNodeGetsNoLease(t *testing.T) {
 	r := servesShop(t)
-	delete(r.recovery.answered, "n2")
+	r.recovery.forget("n2")
 	r.refuses("has not reported its instances", &pb.RenewContactRequest{NodeId: "n2"})
 	r.refuses("is not registered", &pb.RenewContactRequest{NodeId: "n4"})
 	lose(t, r.s, "n1")
@@ -175,7 +175,7 @@ func TestNodeThatIsSetAsideIsEvacuatedOnceItsRecordsAreKnown(t *testing.T) {
 			}
 		}
 		want("after its answer", true)
-		delete(l.recovery.answered, sick.NodeID)
+		l.recovery.forget(sick.NodeID)
 		want("without any records", false)
 		close(l.recovery.allCopied)
 		want("with the copies of the voters", true)

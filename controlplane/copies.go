@@ -145,19 +145,20 @@ func (k *copyKeeper) catchUp(ctx context.Context, req *pb.CheckNodeRequest) erro
 	return nil
 }
 
-// ListCopies sends this node's copies of nodes that can't be asked themselves.
-func (s *Server) ListCopies(req *pb.ListCopiesRequest, stream pb.ControlPlaneService_ListCopiesServer) error {
+// serve sends this node's copies of nodes that can't be asked themselves. settled reports whether
+// this node leads and has recovered.
+func (k *copyKeeper) serve(req *pb.ListCopiesRequest, stream pb.ControlPlaneService_ListCopiesServer, settled func() bool) error {
 	for _, id := range req.GetNodeIds() {
-		head, all := s.copies.copyOf(id)
+		head, all := k.copyOf(id)
 		if head == nil {
 			continue
 		}
-		if err := s.copies.sendCopies(stream, head, all); err != nil {
+		if err := k.sendCopies(stream, head, all); err != nil {
 			return err
 		}
 	}
-	head := &pb.ListCopiesResponse{Settled: s.settled(), SilentFor: s.copies.orphansAge.get()}
-	return s.copies.sendCopies(stream, head, s.ledger.Orphans())
+	head := &pb.ListCopiesResponse{Settled: settled(), SilentFor: k.orphansAge.get()}
+	return k.sendCopies(stream, head, k.ledger.Orphans())
 }
 
 // copyOf returns this node's copy of another one, or nil if it has none.

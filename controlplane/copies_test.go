@@ -49,7 +49,7 @@ func TestLeaderAsksVotersThatGossipSeesLate(t *testing.T) {
 	surroundingsOf(s).Cluster = late
 	surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return conn, nil }
 
-	delete(l.recovery.answered, "n3")
+	l.recovery.forget("n3")
 	if l.recovery.askVoters() || s.ledger.Get("i") != nil {
 		t.Fatal("n1 can't be reached yet, but counts as asked")
 	}

@@ -3,8 +3,14 @@ package controlplane
 import (
 	"context"
 	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -130,4 +136,58 @@ func unseen(n *pb.Node) cluster.Member {
 // gone reports whether a node has left or was declared lost.
 func gone(n *pb.Node) bool {
 	return n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST
+}
+
+// memberCheck is how often an open stream of output checks that its node is still there. TCP takes
+// longer to notice that a host has lost power.
+const memberCheck = 500 * time.Millisecond
+
+// whileReachable returns a context that ends when the cluster loses a node. done ends it, too.
+func (d *directory) whileReachable(ctx context.Context, m cluster.Member) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for retry.Pause(ctx, memberCheck) {
+			if now, ok := d.member(m.NodeID); !ok || !reachable(now) {
+				cancel(rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached any more", m.Name))
+				return
+			}
+		}
+	}()
+	return ctx, func() {
+		cancel(nil)
+		<-ended
+	}
+}
+
+// givenUp reports whether the operator has revoked a node, or founded a quorum without it.
+func givenUp(n *pb.Node, security *pb.Security) bool {
+	return n.GetGivenUp() || slices.Contains(security.GetRevokedNodeIds(), n.GetNodeId())
+}
+
+func namesOf(members []cluster.Member) []string {
+	names := make([]string, 0, len(members))
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+func uniqueStrings(all []string) []string {
+	seen := map[string]struct{}{}
+	return slices.DeleteFunc(all, func(s string) bool {
+		_, twice := seen[s]
+		seen[s] = struct{}{}
+		return twice
+	})
+}
+
+// refusedConnection reports whether a call failed because nothing listens at the address, so that
+// the process can't be running. gRPC passes on the cause only as text. Errors of agents have
+// details; they may be about a connection to a third node.
+func refusedConnection(err error) bool {
+	s := status.Convert(err)
+	return s.Code() == codes.Unavailable && len(s.Details()) == 0 && strings.Contains(s.Message(), "connection refused")
 }

@@ -36,15 +36,11 @@ const (
 	runsDelayed = 5 * time.Second
 )
 
-// DrainNode stops placing instances on a node, then moves each of its instances: it starts the
+// drain stops placing instances on a node, then moves each of its instances: it starts the
 // instance on another node and then stops it here. A schedule moves when its run has ended.
 // Instances with restart policy never are not moved. With resume, the node accepts instances again.
-func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	nodeID, err := s.nodeID(req.GetNode())
+func (b *balancer) drain(ctx context.Context, req *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error) {
+	nodeID, err := b.nodes.nodeID(req.GetNode())
 	if err == nil {
 		err = rpc.OnlyNode(ctx, nodeID)
 	}
@@ -54,34 +50,34 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	state, mark := pb.NodeState_NODE_STATE_DRAINING, raftfsm.SettingDrained(nodeID)
 	switch {
 	case req.GetResume():
-		state, err = pb.NodeState_NODE_STATE_ACTIVE, putSetting(ctx, s.cluster, mark, "")
+		state, err = pb.NodeState_NODE_STATE_ACTIVE, putSetting(ctx, b.cluster, mark, "")
 	case req.GetLeave():
 		state = pb.NodeState_NODE_STATE_LEFT
 	case req.GetUntilResumed():
-		err = putSetting(ctx, s.cluster, mark, "yes")
+		err = putSetting(ctx, b.cluster, mark, "yes")
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := s.cluster.Apply(ctx,
+	if err := b.cluster.Apply(ctx,
 		&pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{NodeId: nodeID, State: state}}}); err != nil {
 		return nil, err
 	}
 	if req.GetResume() {
 		return &pb.DrainNodeResponse{}, nil
 	}
-	ctx, cancel := l.whileLeading(ctx)
+	ctx, cancel := b.term.whileLeading(ctx)
 	defer cancel()
-	if s.cfg.FlushDNS != nil {
-		s.cfg.FlushDNS(ctx)
+	if b.flushDNS != nil {
+		b.flushDNS(ctx)
 	}
-	if err := l.recovery.waitRecovered(ctx); err != nil {
+	if err := b.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	defer l.balancer.endDrain()
-	resp := l.mover.moveAll(ctx, l.balancer.beginDrain(ctx, nodeID), "drain")
-	if len(resp.GetUnmoved()) > 0 && (l.ctx.Err() != nil || ctx.Err() == nil && !l.inItsTerm(ctx)) {
-		return nil, s.notLeading() // the caller asks the next leader to move the rest
+	defer b.endDrain()
+	resp := b.moveAll(ctx, b.beginDrain(ctx, nodeID), "drain")
+	if len(resp.GetUnmoved()) > 0 && (b.term.ctx.Err() != nil || ctx.Err() == nil && !b.term.inItsTerm(ctx)) {
+		return nil, b.nodes.notLeading() // the caller asks the next leader to move the rest
 	}
 	return resp, nil
 }

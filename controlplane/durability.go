@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -95,52 +93,4 @@ func (od *orders) vouchedFor(ctx context.Context, m cluster.Member,
 	return sure, nil
 }
 
-// leadsStill asks a majority of the voters whether they are in this leader's term, before anything
-// is acknowledged. A leader that was frozen or cut off may have been replaced, and the next leader
-// may have started elsewhere what this one just stopped, since voters accept reports no matter who
-// leads. Any leader elected after this check has a vote from a voter that knows the records.
-func (t *term) leadsStill(ctx context.Context) error {
-	if !t.inItsTerm(ctx) {
-		return rpc.Errorf(rpc.NoLeader,
-			"node %s may no longer be the leader: "+
-				"a majority of the voters does not answer it or follows a newer leader; try again", t.nodes.selfName)
-	}
-	return nil
-}
-
-// answeredInTerm reports whether the answers to the start orders already prove what leadsStill
-// would check.
-func (t *term) answeredInTerm(calls map[string]*ledger.Call) bool {
-	term := t.fence.GetTerm()
-	return mostAnsweredIn(term, t.nodes.selfID, t.cluster.Voters(), calls) && t.cluster.Term() == term
-}
-
-// mostAnsweredIn reports whether, for each instance, this node and the node that started it form a
-// majority of the voters, and that node was in the given term when both had the record.
-func mostAnsweredIn(term uint64, self string, voters []string, calls map[string]*ledger.Call) bool {
-	if len(voters) > 3 || !slices.Contains(voters, self) {
-		return false
-	}
-	for _, call := range calls {
-		if call.Failure != nil {
-			continue // nothing of it is acknowledged
-		}
-		if on := call.Instance.GetNodeId(); call.Term != term || on == self || !slices.Contains(voters, on) {
-			return false
-		}
-	}
-	return true
-}
-
 func (od *orders) durable(all []*pb.Instance) { durable(od.local, od.nodes.selfID, all) }
-
-// durable marks the records of this node's own instances that another voter has.
-func durable(local LocalAgent, selfID string, all []*pb.Instance) []*pb.Instance {
-	for n, i := range all {
-		if i.GetNodeId() == selfID && i.GetRevision() > 0 && local.Witnessed(i.GetInstanceId()) {
-			all[n] = proto.CloneOf(i)
-			all[n].Durability = pb.Durability_DURABILITY_WITNESSED
-		}
-	}
-	return all
-}

@@ -31,7 +31,7 @@ func (r *received) Send(m *pb.WatchEventsResponse) error {
 
 func TestEventsCanBeFilteredByInstanceAndNode(t *testing.T) {
 	s, _, _ := leads(t)
-	s.events.Add([]*pb.Event{
+	s.eventLog.Add([]*pb.Event{
 		{EventId: "1", NodeId: "a", InstanceId: "x"},
 		{EventId: "2", NodeId: "b", InstanceId: "y"},
 		{EventId: "3", NodeId: "b", InstanceId: "x"},

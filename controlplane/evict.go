@@ -24,6 +24,7 @@ const (
 // one eviction at a time, so that two instances don't count on the same room.
 type evictor struct {
 	stopper *stopper
+	notary  *notary
 	local   LocalAgent
 	log     *slog.Logger
 	next    chan *eviction // with room for the current one
@@ -94,14 +95,17 @@ func (e *evictor) victimsLocked(refusal *placement.Unplaceable) (victims []*pb.I
 	return victims
 }
 
+// Note records in the current releases of their apps what is done to live instances.
+type Note func(ctx context.Context, instances []*pb.Instance, what func(*pb.Release, *pb.Instance)) error
+
 // run carries out the evictions, while this node leads.
-func (e *evictor) run(ro *rollouts) {
-	for ctx := ro.term.ctx; ; {
+func (e *evictor) run(note Note) {
+	for ctx := e.stopper.term.ctx; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case current := <-e.next:
-			err := e.evict(ctx, ro, current)
+			err := e.evict(ctx, note, current)
 			e.mu.Lock()
 			if err != nil && ctx.Err() == nil {
 				e.log.WarnContext(ctx, "could not stop a preview to make room", "name", current.name, "err", err)
@@ -114,11 +118,11 @@ func (e *evictor) run(ro *rollouts) {
 	}
 }
 
-func (e *evictor) evict(ctx context.Context, ro *rollouts, current *eviction) error {
+func (e *evictor) evict(ctx context.Context, note Note, current *eviction) error {
 	ctx, cancel := context.WithTimeout(ctx, evictWithin)
 	defer cancel()
 	// No repair may start the victims again. A record without a proof can name any app, though.
-	if err := ro.note(ctx, ro.notary.onlyProven(slices.Clone(current.victims)), release.NoteStop); err != nil {
+	if err := note(ctx, e.notary.onlyProven(slices.Clone(current.victims)), release.NoteStop); err != nil {
 		return err
 	}
 	if err := e.stopper.stopStarted(ctx, current.victims); err != nil {

@@ -29,7 +29,7 @@ func TestEvictionPassesOverANodeThatStopsNothing(t *testing.T) {
 			full = append(full, placement.Candidate{NodeID: nodeID, Instances: 1, MaxInstances: 1})
 		}
 		r.others.down.Store(true)
-		go r.evictor.run(r.rollouts)
+		go r.evictor.run(r.apps.rollouts.note)
 		var failed []int
 		err := r.evictor.insist(t.Context(), "shop.web", func() error {
 			if failed = append(failed, len(r.evictor.failedAt)); len(failed) > 3 {
@@ -72,7 +72,7 @@ func TestEvictionOfAMadeUpPreviewIsNoStopInProduction(t *testing.T) {
 	i := instance(uuid.NewString(), "n1", 1, 1, running)
 	i.Spec = specOf("shop", previewOfShop, &pb.InstanceSpec{App: "shop"})
 	r.s.ledger.Heard(i)
-	err := r.evictor.evict(t.Context(), r.rollouts, &eviction{victims: []*pb.Instance{i}})
+	err := r.evictor.evict(t.Context(), r.apps.rollouts.note, &eviction{victims: []*pb.Instance{i}})
 	if stopped := r.s.apps.history("shop").Current().GetStopped(); len(stopped) > 0 || !hasKey(&r.others.called, "StopInstance") {
 		t.Errorf("the release of shop has the stops %v, or the node got no order: %v", stopped, err)
 	}
@@ -97,7 +97,7 @@ func TestRepairEvictsPreviewsOnlyIfItThenFitsAndBeginsOnlyWithRoom(t *testing.T)
 				r.s.ledger.Heard(i)
 			}
 		}
-		err := r.rollouts.repairApp("shop", true)
+		err := r.apps.rollouts.repairApp("shop", true)
 		began, evicts := len(r.fsm.Releases("shop")) > 1, len(r.evictor.next) > 0
 		if began != c.begins || (err == nil) != c.begins || evicts != c.evicts || errors.Is(err, errEvicting) != c.evicts {
 			t.Errorf("%+v: began: %t, evicts: %t, %v", c, began, evicts, err)

@@ -2,9 +2,7 @@ package controlplane
 
 import (
 	"context"
-	"sync"
 
-	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,11 +27,11 @@ func (s *Server) AssignCapability(ctx context.Context, req *pb.AssignCapabilityR
 	}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Assign: grants})
 	if err == nil {
-		err = l.rollouts.note(ctx, []*pb.Instance{i}, func(r *pb.Release, i *pb.Instance) {
-			release.NoteGiven(r, i, grants, l.rollouts.apps.records)
+		err = l.apps.Note(ctx, []*pb.Instance{i}, func(r *pb.Release, i *pb.Instance) {
+			release.NoteGiven(r, i, grants, s.apps.records)
 		})
 	}
-	if err == nil && l.rollouts.apps.history(i.GetSpec().GetApp()).Active().GetCause() == release.Restart {
+	if err == nil && s.apps.history(i.GetSpec().GetApp()).Active().GetCause() == release.Restart {
 		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has the permission, but a restart in progress may drop it; "+
 			"grant it again when the restart has ended", i.GetInstanceId())
 	}
@@ -52,76 +50,13 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 	take := &pb.Grant{CapabilityId: req.GetCapabilityId(), Permissions: req.GetPermissions()}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Revoke: []*pb.Grant{take}})
 	if err == nil {
-		err = l.rollouts.note(ctx, []*pb.Instance{i}, release.NoteTaken)
+		err = l.apps.Note(ctx, []*pb.Instance{i}, release.NoteTaken)
 	}
-	if err == nil && l.rollouts.apps.history(i.GetSpec().GetApp()).RestartRegrants(i) {
+	if err == nil && s.apps.history(i.GetSpec().GetApp()).RestartRegrants(i) {
 		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has lost the permission, but a restart in progress gives it to "+
 			"the next instance of %s; revoke it again when the restart has ended", i.GetInstanceId(), i.GetSpec().GetName())
 	}
 	return &pb.RevokeCapabilityResponse{Instance: i}, err
-}
-
-// readyGrants completes the grants of a spec that is about to start. For a first start it also
-// checks that their providers are running somewhere.
-func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec, first bool) error {
-	work, err := capability.WorkGrant(spec)
-	if err != nil {
-		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	if work != nil && first {
-		if err := k.readyWork(ctx, work); err != nil {
-			return err
-		}
-	}
-	if caller := capability.CallerOf("", spec); first && spec.GetVolume() != "" {
-		if err := k.foundReplicasFor(ctx, caller.DiskGrants()); err != nil {
-			return err
-		}
-	}
-	if first && len(spec.GetObjects()) > 0 {
-		databases := []*pb.Grant{{CapabilityId: capability.TypeSQL, ProviderType: capability.TypeSQL}}
-		if err := k.foundReplicasFor(ctx, databases); err != nil {
-			return err
-		}
-	}
-	if len(spec.GetGrants()) == 0 {
-		return nil
-	}
-	grants, err := k.registry.typed(spec.GetGrants())
-	if err != nil {
-		return err
-	}
-	spec.Grants = grants // no one else uses this copy of the spec
-	if !first {
-		return nil
-	}
-	for _, g := range grants {
-		p, ok := k.fsm.Provider(g.GetCapabilityId())
-		switch {
-		case !ok || p.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED:
-			return rpc.Errorf(rpc.ProviderUnavailable,
-				"provider %q is stopped; start it with wasmatrix provider start %s --id %s", g.GetCapabilityId(),
-				p.GetProviderType(), g.GetCapabilityId())
-		case len(k.registry.placesOf(p)) == 0:
-			return rpc.Errorf(rpc.ProviderUnavailable,
-				"provider %q runs on no live node; see wasmatrix provider inspect %s", g.GetCapabilityId(), g.GetCapabilityId())
-		}
-	}
-	return k.foundReplicasFor(ctx, grants)
-}
-
-// readyWork prepares the provider from which a worker takes its jobs or messages. The worker waits
-// while that is stopped.
-func (k *providerKeeper) readyWork(ctx context.Context, work *pb.Grant) error {
-	switch p, ok := k.fsm.Provider(work.GetCapabilityId()); {
-	case !ok:
-		return rpc.Errorf(rpc.CommunicationFailure, "the cluster has no provider %q yet; upgrade all nodes, or try again",
-			work.GetCapabilityId())
-	case p.GetProviderType() != work.GetProviderType():
-		return rpc.Errorf(rpc.InvalidRequest, "workers need the provider %q to be of type %s, but it has type %s",
-			work.GetCapabilityId(), work.GetProviderType(), p.GetProviderType())
-	}
-	return k.foundReplicasFor(ctx, []*pb.Grant{work})
 }
 
 // changeGrants tells the agent of an instance to change its grants. Meanwhile the instance is not
@@ -200,21 +135,4 @@ func (l *lead) takeGrantsTurn(ctx context.Context, id string) (done func(), _ er
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "another change of the grants of instance %s has not ended; try again", id)
 	}
 	return done, nil
-}
-
-// turns is a lock for each name.
-type turns struct{ held sync.Map }
-
-func (t *turns) take(ctx context.Context, name string) (done func(), _ error) {
-	for own := make(chan struct{}); ; {
-		other, taken := t.held.LoadOrStore(name, own)
-		if !taken {
-			return func() { t.held.Delete(name); close(own) }, nil
-		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
 }

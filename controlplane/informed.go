@@ -10,20 +10,13 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // When a node is dead, its agent can't be asked. A new leader may not have its latest records: it
 // may have been down at the time, or become a voter only recently. So it also asks the other voters
 // for their copies, and some decisions wait until it knows enough.
-
-const (
-	// copiesTimeout limits how long a voter may take to send its copies, since recovery waits for it.
-	copiesTimeout = time.Second
-	// unseenWithin is how long a new leader waits for nodes that don't answer, for example after a
-	// power failure of all hosts. Their instances would miss an update.
-	unseenWithin = 30 * time.Second
-)
 
 // collectCopies asks all other reachable voters for their copies of the nodes that have not
 // answered. It closes the channel when they have answered or run out of time.
@@ -207,6 +200,12 @@ func (r *recovery) hasMostCopies() bool {
 	return have > len(voters)/2
 }
 
-func anyUnknown(l *ledger.Ledger, ids []string) bool {
-	return slices.ContainsFunc(ids, func(id string) bool { return l.Get(id) == nil })
+// hasAllCopies reports whether all voters have sent their copies of silent nodes.
+func (r *recovery) hasAllCopies() bool { return wake.Closed(r.allCopied) }
+
+// isForgotten reports whether a node is away, and nobody knows what ran there.
+func (r *recovery) isForgotten(n *pb.Node) bool {
+	m, seen := r.nodes.member(n.GetNodeId())
+	away := n.GetState() != pb.NodeState_NODE_STATE_LEFT && (!seen || !reachable(m))
+	return away && !r.hasAnswered(n.GetNodeId()) && r.ledger.Position(n.GetNodeId()).BootID == ""
 }

@@ -21,7 +21,18 @@ type inventory struct {
 	cluster Cluster
 	peers   *rpc.Peers
 	ledger  *ledger.Ledger
-	apps    *appIndex
+	stored  func() map[string]string
+}
+
+// newInventory returns an inventory. stored returns the hashes that are kept for releases, each with
+// a description of one such release.
+func newInventory(v *View, stored func() map[string]string) *inventory {
+	return &inventory{cluster: v.cluster, peers: v.peers, ledger: v.ledger, stored: stored}
+}
+
+// held asks all nodes for their modules, and returns them by hash.
+func (iv *inventory) held(ctx context.Context) map[string]*pb.Module {
+	return iv.askHoldings(ctx, listModules).modules
 }
 
 // moduleUse describes which instances use a module.
@@ -57,7 +68,7 @@ func keepsModules(i *pb.Instance) bool {
 // release references.
 func (iv *inventory) moduleUses() map[string]*moduleUse {
 	uses := map[string]*moduleUse{}
-	for hash := range iv.apps.stored() {
+	for hash := range iv.stored() {
 		uses[hash] = &moduleUse{needed: true, nodes: map[string]struct{}{}}
 	}
 	for _, i := range iv.ledger.All() {

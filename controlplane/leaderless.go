@@ -5,16 +5,16 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // electionMost is how long an election takes at most, unless something is wrong. Until then,
@@ -131,21 +131,6 @@ func (v *vacancy) copyHolders() []cluster.Member {
 	return holders
 }
 
-// CopyHolder returns the node that answers queries while there is no leader: this one if it votes,
-// otherwise any voter. If no voter can be reached, this node asks the agents. ok is false while an
-// election may be in progress, and before this node has joined a cluster.
-func (s *Server) CopyHolder() (nodeID, addr string, self, ok bool) {
-	without, over := s.vacancy.leaderless()
-	if over == nil || s.cluster.ClusterID() == "" {
-		return "", "", false, false
-	}
-	if holders := s.vacancy.copyHolders(); len(holders) > 0 && !s.votes() {
-		m := holders[rand.IntN(len(holders))] //nolint:gosec // so that a retry may reach another one
-		return m.NodeID, m.RPCAddr, false, true
-	}
-	return s.cfg.NodeID, s.cfg.RPCAddr, true, without >= electionMost
-}
-
 // whyLeaderless says why there is no leader, and what an operator can do about it.
 func (v *vacancy) whyLeaderless() (reason, advice string) {
 	voters, hears := v.allVoters(), v.hears()
@@ -156,37 +141,6 @@ func (v *vacancy) whyLeaderless() (reason, advice string) {
 		}
 	}
 	return explainVacancy(len(voters), silent, v.nodes.selfName)
-}
-
-// NoLeader returns the error for a call that needs the leader while there is none.
-func (s *Server) NoLeader() error {
-	if without, _ := s.vacancy.leaderless(); without < electionMost || s.cluster.ClusterID() == "" {
-		return rpc.Errorf(rpc.NoLeader, "no leader is known; if that lasts, run wasmatrix operator raft ls")
-	}
-	reason, advice := s.vacancy.whyLeaderless()
-	return rpc.Errorf(rpc.NoLeader, "no leader is known, because %s; %s", reason, advice)
-}
-
-// Missing names the voters of a Raft group without a leader that can't be reached, and says what to
-// do. It returns "" if there are none.
-func (s *Server) Missing(voters []string) string {
-	var silent []string
-	for _, id := range voters {
-		if m, _ := s.member(id); !reachable(m) {
-			n, _ := s.fsm.Node(id)
-			silent = append(silent, cmp.Or(m.Name, n.GetName(), id))
-		}
-	}
-	slices.Sort(silent)
-	switch {
-	case len(silent) == 0:
-		return ""
-	case len(voters)-len(silent) > len(voters)/2:
-		return strings.Join(silent, " and ") + " can't be reached, and the other voters have not elected one; " +
-			"if that lasts, run wasmatrix status"
-	}
-	reason, advice := explainVacancy(len(voters), silent, s.cfg.NodeName)
-	return reason + "; " + advice
 }
 
 // allVoters returns the voters sorted by name, including those that can't be reached.
@@ -250,4 +204,23 @@ func explainVacancy(voters int, silent []string, node string) (reason, advice st
 	return fmt.Sprintf("%d of %d voters can't be reached (%s)", len(silent), voters, strings.Join(silent, ", ")),
 		fmt.Sprintf("start %s again, without deleting any data. Only if that is impossible, create a new quorum: "+
 			"`wasmatrix operator recover` on %s previews it. "+fewerVoters, start, node)
+}
+
+// unheard returns the nodes that can't be reached, and have neither left nor been declared lost.
+func (v *vacancy) unheard() map[string]*pb.SilentNode {
+	silent, hears := map[string]*pb.SilentNode{}, v.hears()
+	for id, m := range v.everyone() {
+		if n, _ := v.fsm.Node(id); m.State != "left" && !gone(n) && !hears(m) {
+			silent[id] = v.silence(m)
+		}
+	}
+	return silent
+}
+
+func (v *vacancy) silence(m cluster.Member) *pb.SilentNode {
+	n := &pb.SilentNode{Name: m.Name}
+	if silentFor, ever := v.reporters.silence(m.NodeID); ever {
+		n.SilentFor = durationpb.New(silentFor)
+	}
+	return n
 }

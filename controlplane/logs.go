@@ -14,7 +14,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
-	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -66,10 +65,6 @@ func checkLogReader(ctx context.Context, nodeID string) error {
 	return nil
 }
 
-// memberCheck is how often an open stream of output checks that its node is still there. TCP takes
-// longer to notice that a host has lost power.
-const memberCheck = 500 * time.Millisecond
-
 // passLogs passes on the output of an instance from a node, until the cluster loses that node.
 func (s *Server) passLogs(
 	m cluster.Member, i *pb.Instance, req *pb.FollowLogsRequest, stream pb.ControlPlaneService_FollowLogsServer,
@@ -97,25 +92,6 @@ func (s *Server) passLogs(
 		if err := stream.Send(&pb.FollowLogsResponse{Entries: some.GetEntries()}); err != nil {
 			return err
 		}
-	}
-}
-
-// whileReachable returns a context that ends when the cluster loses a node. done ends it, too.
-func (s *Server) whileReachable(ctx context.Context, m cluster.Member) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for retry.Pause(ctx, memberCheck) {
-			if now, ok := s.member(m.NodeID); !ok || !reachable(now) {
-				cancel(rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached any more", m.Name))
-				return
-			}
-		}
-	}()
-	return ctx, func() {
-		cancel(nil)
-		<-ended
 	}
 }
 

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
@@ -19,7 +17,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -27,19 +24,16 @@ const (
 	lossLook = 250 * time.Millisecond
 	// reachLook is how often live nodes are checked. Gossip doesn't announce that one is out of reach.
 	reachLook = 500 * time.Millisecond
-	// callTimeout limits how long such a node may take to answer a call, and a voter to report on
-	// it.
-	callTimeout = time.Second
-	// lateBy is how late this process must notice a timeout to blame itself for it.
-	lateBy = 250 * time.Millisecond
-	// largePacket is more bytes than fit into a packet of Ethernet.
-	largePacket = 2000
 	// judgeAtOnce limits how many nodes are checked in parallel.
 	judgeAtOnce = 32
 	// vanishWindow is the period within which several deaths count as one event: see
 	// tooManyVanished.
 	vanishWindow = 10 * time.Second
 )
+
+// cutOff is why the instances of a node that can't be reached stay there.
+const cutOff = "this node lost contact with most others at the same time, so it may be the one that is cut off. Nothing moves " +
+	"until half of the others can be reached: start some of them again, or add nodes"
 
 // lossWatch decides which nodes are lost.
 type lossWatch struct {
@@ -56,6 +50,15 @@ type lossWatch struct {
 	copies    *copyKeeper
 	modules   *moduleKeeper
 	recovery  *recovery
+}
+
+// newLossWatch returns the watch of a term. grace is how long a majority of the voters must miss a
+// node, as a [time.Duration].
+func newLossWatch(v *View, t *term, r *recovery, k *moduleKeeper, grace *atomic.Int64) *lossWatch {
+	return &lossWatch{
+		term: t, nodes: v.directory, cluster: v.cluster, fsm: v.fsm, local: v.local, lossGrace: grace, ledger: v.ledger,
+		reporters: v.reporters, metrics: v.metrics, log: v.log, copies: v.copies, modules: k, recovery: r,
+	}
 }
 
 // watchLosses declares nodes lost, while this node leads. A node is lost if gossip considers it
@@ -237,11 +240,6 @@ func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool 
 	return 2*vanished > others
 }
 
-// givenUp reports whether the operator has revoked a node, or founded a quorum without it.
-func givenUp(n *pb.Node, security *pb.Security) bool {
-	return n.GetGivenUp() || slices.Contains(security.GetRevokedNodeIds(), n.GetNodeId())
-}
-
 // missed reports whether a majority of the voters, including this node, has no report stream from a
 // node, gets no answer from it, and has the newest copy of its records on disk.
 //
@@ -296,59 +294,6 @@ func (w *lossWatch) missed(nodeID string) (bool, error) {
 	err := g.Wait()
 	// If one voter had a newer copy, the others get it the next time.
 	return votes >= len(voters)/2+1 && w.ledger.Position(nodeID) == positionOf(ours), err
-}
-
-func missing(seen *pb.CheckNodeResponse) bool {
-	return !seen.GetAlive() && !seen.GetReporting() && !seen.GetAnswered()
-}
-
-// CheckNode reports whether this node can reach another one.
-func (s *Server) CheckNode(ctx context.Context, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
-	if _, ok := s.lastKnown(req.GetNodeId()); !ok {
-		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", s.cfg.NodeName, req.GetNodeId())
-	}
-	if err := s.copies.catchUp(ctx, req); err != nil {
-		return nil, err
-	}
-	return s.copies.checkNode(ctx, req.GetNodeId()), nil
-}
-
-func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResponse {
-	m, _ := k.nodes.lastKnown(nodeID)
-	at := k.ledger.Position(nodeID)
-	seen := &pb.CheckNodeResponse{
-		Alive: k.nodes.inReach(m), Reporting: k.nodes.reportsFully(nodeID), BootId: at.BootID, Seq: at.Seq,
-	}
-	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
-	if silent, ever := k.reporters.silence(nodeID); ever {
-		seen.SilentFor = durationpb.New(silent)
-	}
-	if seen.GetAlive() || seen.GetReporting() {
-		return seen // no need to call the node
-	}
-	if seen.Answered = k.answers(ctx, m); !seen.GetAnswered() {
-		k.awaitStored(ctx, nodeID)
-	}
-	return seen
-}
-
-// answers reports whether a node's agent answers a call. An error from the agent itself counts as
-// an answer. So does a timeout that this process noticed late: then it lacked CPU itself, and the
-// agent may have answered in time.
-func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
-	if k.nodes.replaced(m) {
-		return false
-	}
-	deadline := time.Now().Add(callTimeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	req := &pb.NodeAgentServiceQueryInstanceRequest{}
-	if reachable(m) { // gossip shows that small packets arrive
-		req.InstanceId = strings.Repeat("0", largePacket)
-	}
-	_, err := k.nodes.agent(m).QueryInstance(ctx, req, rpc.OnLane(pb.Lane_LANE_LEASE))
-	code := rpc.CodeOf(err)
-	return err == nil || code == rpc.InstanceNotFound || code == rpc.InvalidRequest || time.Since(deadline) > lateBy
 }
 
 // declareLost records in the Raft log that a node is lost, which takes its instances from it. It

@@ -23,6 +23,13 @@ type memberWatch struct {
 	seen      map[string]string // by node id, the last state
 }
 
+// newMemberWatch returns the watch of a term. Call it before any node registers in that term.
+func newMemberWatch(v *View, t *term) *memberWatch {
+	return &memberWatch{
+		term: t, cluster: v.cluster, fsm: v.fsm, local: v.local, log: v.log, inherited: v.fsm.Nodes(), seen: map[string]string{},
+	}
+}
+
 // watchMembers records membership changes as events and metadata, while this node leads.
 func (w *memberWatch) watchMembers() {
 	first := true

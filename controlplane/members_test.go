@@ -77,7 +77,7 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	back.NodeID, back.State = id, "alive"
 	c.members = append(c.members, back)
 	surroundingsOf(s).Cluster = localLog{c, s.fsm}
-	l.recovery.answered[id] = struct{}{}
+	l.recovery.noteAnswer(id, nil)
 	if err := register(old.RPCAddr); err != nil {
 		t.Fatalf("the old node is dead: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -48,18 +49,18 @@ type moduleRepairs struct {
 
 // moduleKeeper makes sure that nodes hold and compile the modules that they may need.
 type moduleKeeper struct {
-	term      *term
-	nodes     *directory
-	cluster   Cluster
-	peers     *rpc.Peers
-	lossGrace *atomic.Int64
-	ledger    *ledger.Ledger
-	metrics   *metrics
-	log       *slog.Logger
-	interval  time.Duration // of its rounds
-	inventory *inventory
-	placer    *placer
-	recovery  *recovery
+	term       *term
+	nodes      *directory
+	cluster    Cluster
+	peers      *rpc.Peers
+	lossGrace  *atomic.Int64
+	ledger     *ledger.Ledger
+	metrics    *metrics
+	log        *slog.Logger
+	interval   time.Duration // of its rounds
+	inventory  *inventory
+	candidates func(ledger.Now, *pb.Instance) []placement.Candidate
+	recovery   *recovery
 	// soon has a token when nodes should compile something: a module is new, or they have fetched it.
 	soon chan struct{}
 
@@ -70,6 +71,25 @@ type moduleKeeper struct {
 	ready map[string][]cluster.Member
 	// How many needed modules no node had in the last round.
 	lostModules int
+}
+
+// moduleConfig configures a [moduleKeeper].
+type moduleConfig struct {
+	// Interval is the usual time between two rounds.
+	Interval time.Duration
+	// LossGrace is how long a node must be missed until it is lost, as a [time.Duration].
+	LossGrace *atomic.Int64
+	// Candidates describes the nodes that may be chosen for an instance, which may be nil.
+	Candidates func(ledger.Now, *pb.Instance) []placement.Candidate
+}
+
+// newModuleKeeper returns the keeper of a term.
+func newModuleKeeper(v *View, t *term, r *recovery, iv *inventory, cfg moduleConfig) *moduleKeeper {
+	return &moduleKeeper{
+		term: t, nodes: v.directory, cluster: v.cluster, peers: v.peers, ledger: v.ledger, metrics: v.metrics, log: v.log,
+		interval: cfg.Interval, lossGrace: cfg.LossGrace, candidates: cfg.Candidates, inventory: iv, recovery: r,
+		soon: make(chan struct{}, 1),
+	}
 }
 
 // maintainModules makes sure that voters, and nodes with live instances, have the modules that they
@@ -282,13 +302,4 @@ func (k *moduleKeeper) moduleSources(spec *pb.InstanceSpec, named []string) []*p
 		}
 	}
 	return append(sources, impaired...)
-}
-
-func uniqueStrings(all []string) []string {
-	seen := map[string]struct{}{}
-	return slices.DeleteFunc(all, func(s string) bool {
-		_, twice := seen[s]
-		seen[s] = struct{}{}
-		return twice
-	})
 }

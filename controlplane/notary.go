@@ -41,6 +41,14 @@ type notary struct {
 	rules atomic.Pointer[proofRules]
 }
 
+// newNotary returns the notary of a term, and has it sign and check the term's plans.
+func newNotary(v *View, t *term, r *recovery) *notary {
+	n := &notary{term: t, cluster: v.cluster, fsm: v.fsm, ledger: v.ledger, log: v.log, recovery: r}
+	n.follow()
+	t.plans.Sign, t.plans.CheckMove = n.sign, n.checkMove
+	return n
+}
+
 // proofKind is a part of a proof. Each came with another data format, so each has its own adoption.
 type proofKind struct {
 	setting string // exists while the leader asks for it
@@ -166,13 +174,8 @@ func (n *notary) run() {
 	for n.term.ctx.Err() == nil {
 		changed := n.fsm.Changed()
 		var again <-chan time.Time
-		for _, k := range proofKinds {
-			if err := n.adopt(k, began); err != nil && n.term.ctx.Err() == nil {
-				n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
-			}
-			if !n.asks(k) {
-				again = time.After(adoptLook)
-			}
+		if !n.adoptAll(began) {
+			again = time.After(adoptLook)
 		}
 		select {
 		case <-changed:
@@ -180,6 +183,21 @@ func (n *notary) run() {
 		case <-n.term.ctx.Done():
 		}
 	}
+}
+
+// adoptAll tries once to begin asking for each kind of proof, and reports whether the leader asks
+// for all of them. began is when this leader has first tried that.
+func (n *notary) adoptAll(began time.Time) (all bool) {
+	all = true
+	for _, k := range proofKinds {
+		if err := n.adopt(k, began); err != nil && n.term.ctx.Err() == nil {
+			n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
+		}
+		if !n.asks(k) {
+			all = false
+		}
+	}
+	return all
 }
 
 // adopt stores the list of the instances without a proof, if all of them are known. began is when
@@ -204,10 +222,4 @@ func (n *notary) adopt(k proofKind, began time.Time) error {
 func (n *notary) awaitsUpgrade(node *pb.Node) bool {
 	return feature.TooOld(node.GetCapabilities()) && !slices.Contains(n.fsm.Security().GetRevokedNodeIds(), node.GetNodeId()) &&
 		n.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) != raftfsm.Removed
-}
-
-// ownRecords drops the records that a node reports in the name of another node, or of none. With
-// them, it could have the leader use the proofs of others.
-func ownRecords(nodeID string, records []*pb.Instance) []*pb.Instance {
-	return slices.DeleteFunc(records, func(i *pb.Instance) bool { return i.GetNodeId() != nodeID })
 }

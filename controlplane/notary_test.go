@@ -86,14 +86,14 @@ func (n notarized) reports(nodeID string, signed bool) *pb.Instance {
 	i.Spec.Previous = proto.CloneOf(i.GetSpec())
 	i.Spec.Previous.Args, i.Spec.UpdateId = []string{"earlier"}, onceID
 	if signed {
-		i.Proof = n.notary.sign(i, nil)
+		i.Proof = n.plans.Sign(i, nil)
 	}
 	n.s.ledger.Heard(i)
 	return i
 }
 
 func (n notarized) fetch(id, nodeID string) error {
-	_, err := (&secretService{server: n.s}).FetchSecrets(n.t.Context(), &pb.FetchSecretsRequest{InstanceId: id, NodeId: nodeID})
+	_, err := (&secretService{services: n.s.services}).FetchSecrets(n.t.Context(), &pb.FetchSecretsRequest{InstanceId: id, NodeId: nodeID})
 	return err
 }
 
@@ -222,7 +222,7 @@ func TestAdoptionDoesNotWaitForARemovedNode(t *testing.T) {
 func TestAdoptionWaitsForSilentNodes(t *testing.T) {
 	n := leadsWithOlder(t, "n1")
 	n.install("n1", true)
-	delete(n.recovery.answered, "n2")
+	n.recovery.forget("n2")
 	if n.look(time.Time{}) {
 		t.Error("n2 may run instances without a proof, but the leader asks for proofs")
 	}
@@ -236,7 +236,7 @@ func keyGrant(permissions ...string) []*pb.Grant {
 func (n notarized) reportsGrants(assigned, reported []*pb.Grant) *pb.Instance {
 	i, order := once("n1", 1, 10), &pb.ChangeGrantsRequest{Assign: assigned}
 	i.Spec.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
-	i.Proof = n.notary.sign(i, nil)
+	i.Proof = n.plans.Sign(i, nil)
 	if err := n.notary.signChange(i, order); err != nil {
 		n.t.Fatal(err)
 	}

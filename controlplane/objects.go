@@ -103,10 +103,6 @@ func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 	return nil
 }
 
-// RefusesObjects reports whether the cluster has Durable Objects, and a node takes no instances for
-// them. It should not lead the databases then.
-func (s *Server) RefusesObjects(nodeID string) bool {
-	n, known := s.fsm.Node(nodeID)
-	refuses := known && (s.isDraining(n) || gone(n))
-	return refuses && slices.ContainsFunc(s.ledger.Routed(), func(i *pb.Instance) bool { return fact.RunsObjects(i.GetSpec()) })
+func updateEnded(u *pb.Update) bool {
+	return u.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED || u.GetState() == pb.UpdateState_UPDATE_STATE_FAILED
 }

@@ -35,9 +35,9 @@ func leads(t *testing.T) (*Server, *lead, simulatedCluster) {
 	}
 	s := surrounded(Config{NodeID: "me", NodeName: "me"}, c, fsm)
 	l := s.newLead(t.Context(), 1, time.Now())
-	close(l.recovery.recovered)
+	l.recovery.finish()
 	for _, m := range c.members {
-		l.recovery.answered[m.NodeID] = struct{}{}
+		l.recovery.noteAnswer(m.NodeID, nil)
 	}
 	s.setLead(l)
 	return s, l, c
@@ -187,7 +187,7 @@ func TestRetriedStartWaitsForTheNodeThatMayRunIt(t *testing.T) {
 			t.Fatal("the reservation is gone, but its node may run the instance")
 		}
 
-		delete(l.recovery.answered, "n1")
+		l.recovery.forget("n1")
 		lose(t, s, "n1")
 		if i := s.ledger.Get(onceID); i != nil {
 			t.Fatalf("an unanswered start should leave nothing behind, but there is %v", i)
@@ -255,7 +255,7 @@ func TestMoveWaitsForNodesThatHaveNotReported(t *testing.T) {
 		s, l, _ := leads(t)
 		i := once("n1", 1, 10)
 		s.ledger.Heard(i)
-		delete(l.recovery.answered, "n3")
+		l.recovery.forget("n3")
 		ctx, cancel := context.WithTimeout(t.Context(), contactFor)
 		defer cancel()
 		if moved, err := l.mover.move(ctx, i, "drain", l.mover.placer.choose(i), nil); rpc.CodeOf(err) != rpc.Timeout {

@@ -20,7 +20,7 @@ func (o *otherNodes) refuseStart(instanceID string, code rpc.Code) {
 func TestStartThatTheAgentRefusesIsNotAcknowledged(t *testing.T) {
 	r := servesShop(t)
 	r.others.refuseStart(onceID, rpc.InvalidRequest)
-	if r.rollouts.startOne(t.Context(), rollout.Start{ID: onceID, Spec: specOf("blog")}, nil) == nil {
+	if r.apps.rollouts.startOne(t.Context(), rollout.Start{ID: onceID, Spec: specOf("blog")}, nil) == nil {
 		t.Error("a rollout takes the instance for started")
 	}
 	r.others.refuseStart(onceID, rpc.CommunicationFailure)

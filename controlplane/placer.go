@@ -30,6 +30,22 @@ type placer struct {
 	dataLeader  func(capability.Group) (nodeID string)
 }
 
+// placerConfig tells a [placer] where the data of apps is.
+type placerConfig struct {
+	// ObjectHosts returns the nodes for Durable Objects, the present one first.
+	ObjectHosts func() (nodeIDs []string)
+	// DataLeader returns the leader of the keys or the databases, or "".
+	DataLeader func(capability.Group) (nodeID string)
+}
+
+// newPlacer returns the placer of a term.
+func newPlacer(v *View, r *recovery, n *notary, cfg placerConfig) *placer {
+	return &placer{
+		nodes: v.directory, cluster: v.cluster, fsm: v.fsm, board: v.board, metrics: v.metrics, usages: v.usages,
+		objectHosts: cfg.ObjectHosts, dataLeader: cfg.DataLeader, notary: n, recovery: r,
+	}
+}
+
 // choose returns a function that places instances like i on any nodes except the given ones.
 func (p *placer) choose(i *pb.Instance, except ...string) ledger.Choose {
 	return func(now ledger.Now, count int) ([]ledger.Node, error) {

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
-	"github.com/wasmatrix/wasmatrix/controlplane/placement"
-	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -48,15 +46,4 @@ func (u *usages) planned(now ledger.Now, n *pb.Node) uint64 {
 		cache.byNode[of] = memorySum{of.Changes, of.Planned(u.gauge(now.Get))}
 	}
 	return cache.byNode[of].bytes
-}
-
-// problemsOfFailover warns if the other nodes lack room for the instances of one.
-func (s *Server) problemsOfFailover(l *lead) (all problem.List) {
-	var nodes []placement.Candidate
-	s.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, nil) })
-	warning := placement.CheckFailover(nodes, s.ledger.All(), s.usages.gauge(s.ledger.Get), func(string) bool { return true })
-	if warning != "" {
-		all.Add(problem.Warning, problem.Cluster, "failover", "/nodes", "The cluster is too full: %s", warning)
-	}
-	return all
 }

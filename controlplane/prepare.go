@@ -79,7 +79,7 @@ func turn(module, nodeID string) uint32 {
 func (k *moduleKeeper) prepare(voters []string, uses map[string]*moduleUse) map[string][]string {
 	live := slices.DeleteFunc(k.ledger.All(), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	var nodes []placement.Candidate
-	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
+	k.ledger.Look(func(now ledger.Now) { nodes = k.candidates(now, nil) })
 	on := preparations(live, nodes, voters)
 	for _, i := range live {
 		for _, hash := range fact.Stored(i.GetSpec()) {
@@ -146,7 +146,7 @@ func byNode(on map[string][]string) map[string][]string {
 func (k *moduleKeeper) expectLoss(nodeID string) {
 	live := slices.DeleteFunc(k.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	var nodes []placement.Candidate
-	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
+	k.ledger.Look(func(now ledger.Now) { nodes = k.candidates(now, nil) })
 	ctx, cancel := context.WithTimeout(k.term.ctx, time.Duration(k.lossGrace.Load()))
 	defer cancel()
 	var calls sync.WaitGroup

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,7 +12,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -102,22 +100,13 @@ func (x *appIndex) ifPreview(spec *pb.InstanceSpec, check func(preview.Limits) e
 }
 
 // restorePreview stores the record of a preview that returns from a snapshot.
-func (x *appIndex) restorePreview(l *lead, next *pb.Release, now time.Time) error {
+func (x *appIndex) restorePreview(l *Lead, next *pb.Release, now time.Time) error {
 	p := &pb.Preview{PreviewId: uuid.NewString(), App: next.GetApp(), Of: previewOf(next), State: pb.Preview_STATE_READY}
 	if p.GetOf() == "" || x.fsm.Preview(p.GetApp()) != nil {
 		return nil
 	}
 	p.ExpiresAt = timestamppb.New(now.Add(preview.TTL(x.limitsOf(p).Rules)))
 	return l.putNewPreview(p)
-}
-
-// previewHosts returns the field of that name for a table of routes.
-func previewHosts(fsm *raftfsm.FSM) (all []string) {
-	for app, rules := range fsm.PreviewRules() {
-		all = append(all, preview.Hosts(app, rules))
-	}
-	slices.Sort(all)
-	return all
 }
 
 // hideFormerApp limits a search to the time of a preview's releases, unless a user owns its name.

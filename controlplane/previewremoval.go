@@ -27,7 +27,7 @@ const (
 )
 
 // removePreviews removes the previews that have expired or are unwanted, while this node leads.
-func (s *Server) removePreviews(l *lead) {
+func (s *Services) removePreviews(l *Lead) {
 	if l.recovery.waitRecovered(l.ctx) != nil {
 		return
 	}
@@ -35,7 +35,7 @@ func (s *Server) removePreviews(l *lead) {
 		changed, failed := s.fsm.Changed(), false
 		for _, p := range s.fsm.Previews() {
 			if err := s.removeIfDue(l, p); err != nil && l.ctx.Err() == nil {
-				s.cfg.Log.Warn("could not remove a preview yet; retrying", "name", p.GetApp(), "err", err)
+				s.log.Warn("could not remove a preview yet; retrying", "name", p.GetApp(), "err", err)
 				failed = true
 			}
 		}
@@ -53,10 +53,10 @@ func (s *Server) removePreviews(l *lead) {
 }
 
 // removeIfDue takes the next step. A change of the metadata says when another one is possible.
-func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
+func (s *Services) removeIfDue(l *Lead, p *pb.Preview) error {
 	ctx, cancel := context.WithTimeout(l.ctx, removalWithin)
 	defer cancel()
-	app, apps := p.GetApp(), &appService{server: s}
+	app, apps := p.GetApp(), &appService{services: s}
 	if p.GetState() != pb.Preview_STATE_REMOVING {
 		now := s.cfg.Clock.Limit(time.Now())
 		return s.beginRemoval(ctx, l, app, func(p *pb.Preview) bool { return now.After(p.GetExpiresAt().AsTime()) })
@@ -67,7 +67,7 @@ func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
 	const by = "the end of the preview"
 	switch h := s.apps.history(app); {
 	case slices.ContainsFunc(h, func(r *pb.Release) bool { return len(r.GetComponents()) > 0 && previewOf(r) == "" }):
-		s.cfg.Log.Warn("a leader of an earlier version has deployed a real app over a preview; it stays", "name", app)
+		s.log.Warn("a leader of an earlier version has deployed a real app over a preview; it stays", "name", app)
 		return s.cluster.Apply(ctx, raftfsm.DropPreview(app))
 	case s.fsm.ActiveRestore(app) != nil || h.Active().GetRemoval():
 		return nil
@@ -102,7 +102,7 @@ func (s *Server) removeIfDue(l *lead, p *pb.Preview) error {
 
 // rememberPreview stores whose data a preview leaves in the histories. It forgets the previews that
 // have left them.
-func (s *Server) rememberPreview(l *lead, p *pb.Preview) error {
+func (s *Services) rememberPreview(l *Lead, p *pb.Preview) error {
 	now := s.cfg.HistoryTime()
 	for _, old := range s.fsm.RemovedPreviews() {
 		if now.Sub(old.GetRemovedAt().AsTime()) <= 2*history.Kept {
@@ -116,7 +116,7 @@ func (s *Server) rememberPreview(l *lead, p *pb.Preview) error {
 }
 
 // beginRemoval stores that a preview is to be removed, if it is still due after other changes.
-func (s *Server) beginRemoval(ctx context.Context, l *lead, app string, due func(*pb.Preview) bool) error {
+func (s *Services) beginRemoval(ctx context.Context, l *Lead, app string, due func(*pb.Preview) bool) error {
 	begins := func(p *pb.Preview) bool { return p != nil && p.GetState() != pb.Preview_STATE_REMOVING && due(p) }
 	if !begins(s.fsm.Preview(app)) {
 		return nil
@@ -131,7 +131,7 @@ func (s *Server) beginRemoval(ctx context.Context, l *lead, app string, due func
 		if !begins(p) {
 			return nil
 		}
-		s.cfg.Log.InfoContext(ctx, "removing a preview with its data", "name", app)
+		s.log.InfoContext(ctx, "removing a preview with its data", "name", app)
 		p.State = pb.Preview_STATE_REMOVING
 		return l.apply(raftfsm.PutPreview(p))
 	})
@@ -139,7 +139,7 @@ func (s *Server) beginRemoval(ctx context.Context, l *lead, app string, due func
 
 // deletePreviewData deletes only what is named after a preview. It verifies the leadership before
 // each step: after a stall, another leader may have freed the name for a real app.
-func (s *Server) deletePreviewData(ctx context.Context, p *pb.Preview) error {
+func (s *Services) deletePreviewData(ctx context.Context, p *pb.Preview) error {
 	c := s.dataChange(p.GetApp())
 	if err := c.Survey(ctx); err != nil || c.Empty() {
 		return err

@@ -28,12 +28,12 @@ import (
 type previewService struct {
 	pb.UnimplementedPreviewServiceServer
 
-	server *Server
+	services *Services
 }
 
 // OpenPreview implements the RPC of that name.
 func (v *previewService) OpenPreview(ctx context.Context, req *pb.OpenPreviewRequest) (*pb.OpenPreviewResponse, error) {
-	s, of, app := v.server, req.GetApp(), preview.AppName(req.GetApp(), req.GetName())
+	s, of, app := v.services, req.GetApp(), preview.AppName(req.GetApp(), req.GetName())
 	l, err := v.lead(ctx, of)
 	if err != nil {
 		return nil, err
@@ -63,26 +63,18 @@ func (v *previewService) OpenPreview(ctx context.Context, req *pb.OpenPreviewReq
 }
 
 // lead returns the leadership, or an error if an app can't have previews.
-func (v *previewService) lead(ctx context.Context, of string) (*lead, error) {
-	l, err := (&appService{server: v.server}).open(ctx)
+func (v *previewService) lead(ctx context.Context, of string) (*Lead, error) {
+	l, err := (&appService{services: v.services}).open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if fact.ValidateAppName(of) != nil || len(v.server.apps.history(of)) == 0 {
+	if fact.ValidateAppName(of) != nil || len(v.services.apps.history(of)) == 0 {
 		return nil, rpc.Errorf(rpc.AppNotFound, "no app has the name %.80q; deploy it before its previews", of)
 	}
-	if p := v.server.fsm.Preview(of); p != nil {
+	if p := v.services.fsm.Preview(of); p != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a preview itself; name the app %s", of, p.GetOf())
 	}
 	return l, nil
-}
-
-// orDeposed makes the caller try the next leader if this leadership has ended.
-func (l *lead) orDeposed(err error) error {
-	if l.ctx.Err() != nil {
-		return rpc.Errorf(rpc.NoLeader, "the leader has changed; try again")
-	}
-	return err
 }
 
 // checkNew returns an error if a new preview would get, and later delete, what is somebody else's.
@@ -90,7 +82,7 @@ func (v *previewService) checkNew(ctx context.Context, p *pb.Preview) error {
 	if err := v.checkMetadata(p); err != nil {
 		return err
 	}
-	data := v.server.dataChange(p.GetApp())
+	data := v.services.dataChange(p.GetApp())
 	err := data.Survey(ctx)
 	if err == nil && !data.Empty() {
 		return nameInUse(p, "data")
@@ -104,7 +96,7 @@ func nameInUse(p *pb.Preview, by string) error {
 }
 
 func (v *previewService) checkMetadata(p *pb.Preview) error {
-	s, app := v.server, p.GetApp()
+	s, app := v.services, p.GetApp()
 	named := func(name string) bool { return fact.NamedAfter(app, name) }
 	granted := func(g *pb.Grant) bool { // a permission for all names claims none of them
 		return slices.ContainsFunc(g.GetPermissions(), func(permission string) bool {
@@ -129,8 +121,8 @@ func (v *previewService) checkMetadata(p *pb.Preview) error {
 }
 
 // advance takes a preview towards being ready, and then postpones its expiry.
-func (v *previewService) advance(ctx context.Context, l *lead, p *pb.Preview) error {
-	s := v.server
+func (v *previewService) advance(ctx context.Context, l *Lead, p *pb.Preview) error {
+	s := v.services
 	p.ExpiresAt = timestamppb.New(s.cfg.Clock.Latest().Add(preview.TTL(s.apps.limitsOf(p).Rules)))
 	if p.GetState() == pb.Preview_STATE_UNSPECIFIED {
 		p.PreviewId, p.State = uuid.NewString(), pb.Preview_STATE_CLONING
@@ -152,9 +144,9 @@ func (v *previewService) advance(ctx context.Context, l *lead, p *pb.Preview) er
 	return l.apply(raftfsm.PutPreview(p))
 }
 
-func (v *previewService) create(l *lead, p *pb.Preview) error {
+func (v *previewService) create(l *Lead, p *pb.Preview) error {
 	err := v.checkMetadata(p)
-	if err == nil && v.server.apps.limitsOf(p).Rules == nil { // rules keep the hosts of removed previews from production
+	if err == nil && v.services.apps.limitsOf(p).Rules == nil { // rules keep the hosts of removed previews from production
 		err = l.apply(raftfsm.PutPreviewRules(p.GetOf(), &pb.PreviewRules{Domain: preview.DefaultDomain}))
 	}
 	if err != nil {
@@ -164,7 +156,7 @@ func (v *previewService) create(l *lead, p *pb.Preview) error {
 }
 
 // putNewPreview stores a preview. The caller has the token for updates.
-func (l *lead) putNewPreview(p *pb.Preview) error {
+func (l *Lead) putNewPreview(p *pb.Preview) error {
 	if l.fsm.Setting(raftfsm.SettingPreviewKey) == "" {
 		if err := l.cluster.Apply(l.ctx, raftfsm.PutSetting(raftfsm.SettingPreviewKey, rand.Text())); err != nil {
 			return err
@@ -179,19 +171,11 @@ func previewSalt(fsm *raftfsm.FSM, app string) *pb.Secret {
 	return &pb.Secret{Value: hex.EncodeToString(sum[:])}
 }
 
-// apply tries once to store the result of a function of package raftfsm.
-func (l *lead) apply(cmd *pb.Command, err error) error {
-	if err != nil {
-		return err
-	}
-	return l.cluster.Apply(l.ctx, cmd)
-}
-
 // clone begins to copy the data of production, or waits a moment for that. It makes the preview
 // ready when the copy is complete.
-func (v *previewService) clone(ctx context.Context, l *lead, p *pb.Preview) error {
-	s := v.server
-	restores := pb.NewRestoreServiceClient(s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)) // with the rights of this node
+func (v *previewService) clone(ctx context.Context, l *Lead, p *pb.Preview) error {
+	s := v.services
+	restores := pb.NewRestoreServiceClient(s.peers.Conn(s.selfID, s.cfg.RPCAddr)) // with the rights of this node
 	resp, err := restores.WaitRestore(ctx, &pb.WaitRestoreRequest{App: p.GetApp(), RestoreId: p.GetPreviewId()})
 	switch r := resp.GetRestore(); {
 	case err != nil:
@@ -214,7 +198,7 @@ func (v *previewService) clone(ctx context.Context, l *lead, p *pb.Preview) erro
 }
 
 func (v *previewService) startClone(ctx context.Context, restores pb.RestoreServiceClient, p *pb.Preview) error {
-	s, rules := v.server, v.server.apps.limitsOf(p).Rules
+	s, rules := v.services, v.services.apps.limitsOf(p).Rules
 	if err := s.deletePreviewData(ctx, p); err != nil { // the result of a clone is forgotten if nobody asks for an hour
 		return err
 	}
@@ -226,7 +210,7 @@ func (v *previewService) startClone(ctx context.Context, restores pb.RestoreServ
 }
 
 func (v *previewService) describe(p *pb.Preview) *pb.OpenPreviewResponse {
-	s, limits := v.server, v.server.apps.limitsOf(p)
+	s, limits := v.services, v.services.apps.limitsOf(p)
 	resp := &pb.OpenPreviewResponse{Preview: p, Rules: limits.Rules, Outside: limits.Outside}
 	if secret := s.fsm.Secret(preview.PasswordOf(p.GetApp())); secret.GetVersion() == p.GetPreviewId() { // no user has set it
 		resp.Password = strings.TrimPrefix(secret.GetValue(), preview.User+":")
@@ -241,18 +225,18 @@ func (v *previewService) describe(p *pb.Preview) *pb.OpenPreviewResponse {
 
 // RemovePreview implements the RPC of that name.
 func (v *previewService) RemovePreview(ctx context.Context, req *pb.RemovePreviewRequest) (*pb.RemovePreviewResponse, error) {
-	l, err := v.server.leading()
+	l, err := v.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
 	meant := func(p *pb.Preview) bool { return p.GetOf() == req.GetApp() && p.GetPreviewId() == req.GetPreviewId() }
 	for over := time.After(releaseWait); ; {
-		changed, all := v.server.fsm.Changed(), v.server.fsm.Previews()
+		changed, all := v.services.fsm.Changed(), v.services.fsm.Previews()
 		n := slices.IndexFunc(all, meant)
 		if n < 0 {
 			return &pb.RemovePreviewResponse{Gone: true}, l.leadsStill(ctx)
 		}
-		if err := v.server.beginRemoval(ctx, l, all[n].GetApp(), meant); err != nil {
+		if err := v.services.beginRemoval(ctx, l, all[n].GetApp(), meant); err != nil {
 			return nil, err
 		}
 		select {
@@ -265,23 +249,23 @@ func (v *previewService) RemovePreview(ctx context.Context, req *pb.RemovePrevie
 
 // ListPreviews implements the RPC of that name.
 func (v *previewService) ListPreviews(ctx context.Context, req *pb.ListPreviewsRequest) (*pb.ListPreviewsResponse, error) {
-	l, err := v.server.leading()
+	l, err := v.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListPreviewsResponse{Previews: v.previewsOf(req.GetApp()), Rules: v.server.fsm.PreviewRules()[req.GetApp()]}
+	resp := &pb.ListPreviewsResponse{Previews: v.previewsOf(req.GetApp()), Rules: v.services.fsm.PreviewRules()[req.GetApp()]}
 	return resp, l.leadsStill(ctx)
 }
 
 func (v *previewService) previewsOf(app string) []*pb.Preview {
-	return slices.DeleteFunc(v.server.fsm.Previews(), func(p *pb.Preview) bool { return app != "" && p.GetOf() != app })
+	return slices.DeleteFunc(v.services.fsm.Previews(), func(p *pb.Preview) bool { return app != "" && p.GetOf() != app })
 }
 
 // SetPreviewRules implements the RPC of that name.
 func (v *previewService) SetPreviewRules(
 	ctx context.Context, req *pb.SetPreviewRulesRequest,
 ) (*pb.SetPreviewRulesResponse, error) {
-	s, of, rules := v.server, req.GetApp(), cmp.Or(req.GetRules(), &pb.PreviewRules{})
+	s, of, rules := v.services, req.GetApp(), cmp.Or(req.GetRules(), &pb.PreviewRules{})
 	if proto.Size(rules) == 0 && fact.ValidateAppName(of) == nil && v.isGone(of) {
 		return &pb.SetPreviewRulesResponse{}, v.dropRules(ctx, of)
 	}
@@ -304,12 +288,12 @@ func (v *previewService) SetPreviewRules(
 }
 
 func (v *previewService) isGone(app string) bool {
-	return len(v.server.apps.history(app)) == 0 && len(v.previewsOf(app)) == 0
+	return len(v.services.apps.history(app)) == 0 && len(v.previewsOf(app)) == 0
 }
 
 // dropRules frees the hosts that the previews of a removed app had.
 func (v *previewService) dropRules(ctx context.Context, of string) error {
-	l, err := (&appService{server: v.server}).open(ctx)
+	l, err := (&appService{services: v.services}).open(ctx)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func TestExpiryRemovesOnlyPreviews(t *testing.T) {
 		{"a real app that an earlier version has deployed over one", "", -time.Hour, 0, false, false},
 	} {
 		n := leadsWithOlder(t)
-		n.s.cfg.Clock = clocktest.Ahead(c.ahead)
+		n.s.services.cfg.Clock = clocktest.Ahead(c.ahead)
 		p := &pb.Preview{App: "shop-1", Of: "shop", State: pb.Preview_STATE_READY, ExpiresAt: timestamppb.New(time.Now().Add(c.left))}
 		for _, err := range []error{
 			n.apply(raftfsm.PutPreview(p)),
@@ -33,8 +33,8 @@ func TestExpiryRemovesOnlyPreviews(t *testing.T) {
 				App: "shop-1", Number: 1, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED,
 				Components: []*pb.Component{{Name: "web", Spec: &pb.InstanceSpec{Name: "shop-1.web", PreviewOf: c.of}}},
 			})),
-			n.s.removeIfDue(n.lead, p),
-			n.s.removeIfDue(n.lead, n.fsm.Preview("shop-1")),
+			n.s.services.removeIfDue(n.apps, p),
+			n.s.services.removeIfDue(n.apps, n.fsm.Preview("shop-1")),
 		} {
 			if err != nil {
 				t.Fatal(err)
@@ -54,7 +54,7 @@ func TestPreviewGivesATokenNothingElseWithItsName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(n.putNewPreview(&pb.Preview{App: "shop-1", Of: "shop"}))
+	must(n.apps.putNewPreview(&pb.Preview{App: "shop-1", Of: "shop"}))
 	must(n.apply(raftfsm.PutRelease(&pb.Release{App: "shop-1", Number: 1, StartedAt: began})))
 	for id, backend := range map[string]string{"kv": "redis://127.0.0.1", "blob": "s3://bucket"} {
 		p := &pb.Provider{ProviderId: id, ProviderType: id, Config: map[string]string{"backend": backend}}
@@ -90,7 +90,7 @@ func TestPreviewGivesATokenNothingElseWithItsName(t *testing.T) {
 
 func TestTokenOwnsOnlyThePreviewsOfItsApp(t *testing.T) {
 	n := leadsWithOlder(t)
-	if err := n.putNewPreview(&pb.Preview{App: "shop-1", Of: "shop"}); err != nil {
+	if err := n.apps.putNewPreview(&pb.Preview{App: "shop-1", Of: "shop"}); err != nil {
 		t.Fatal(err)
 	}
 	for token, want := range map[string]bool{"shop": true, "shop/previews": true, "blog": false, "blog/previews": false} {
@@ -102,7 +102,7 @@ func TestTokenOwnsOnlyThePreviewsOfItsApp(t *testing.T) {
 
 func TestPreviewKeepsASaltOfItsOwn(t *testing.T) {
 	saltAfter := func(n notarized, app, id string) string {
-		if err := n.putNewPreview(&pb.Preview{App: app, PreviewId: id}); err != nil {
+		if err := n.apps.putNewPreview(&pb.Preview{App: app, PreviewId: id}); err != nil {
 			t.Fatal(err)
 		}
 		return previewSalt(n.fsm, "shop-1").GetValue()
@@ -163,7 +163,7 @@ func TestNewPreviewNeedsAnUnusedName(t *testing.T) {
 		r.refuses("in use for "+use, &pb.OpenPreviewRequest{App: "shop", Name: name, DryRun: true})
 		r.refuses("in use for "+use, &pb.OpenPreviewRequest{App: "shop", Name: name})
 	}
-	if (&previewService{server: r.s}).advance(t.Context(), r.lead, &pb.Preview{App: "shop-a", Of: "shop"}) == nil {
+	if (&previewService{services: r.s.services}).advance(t.Context(), r.apps, &pb.Preview{App: "shop-a", Of: "shop"}) == nil {
 		t.Error("a preview has taken the name of an app that was deployed after the first check")
 	}
 	r.accepts(&pb.OpenPreviewRequest{App: "shop", Name: "f"})
@@ -179,7 +179,7 @@ func TestOnlyRealAppsHavePreviewsAndRules(t *testing.T) {
 	for app, kept := range map[string]bool{"shop": true, "blog": false} {
 		r.put(raftfsm.PutPreviewRules(app, &pb.PreviewRules{Domain: "preview.test"}))
 		r.accepts(&pb.SetPreviewRulesRequest{App: app})
-		err := (&previewService{server: r.s}).dropRules(t.Context(), app)
+		err := (&previewService{services: r.s.services}).dropRules(t.Context(), app)
 		if rules := r.fsm.PreviewRules()[app]; (rules != nil) != kept || (err != nil) != kept {
 			t.Errorf("after a reset, %s has the rules %v: %v", app, rules, err)
 		}
@@ -195,7 +195,7 @@ func TestRemovalOfAPreviewDeletesOnlyWhatIsItsOwn(t *testing.T) {
 	r.put(raftfsm.PutSecret(&pb.Secret{Name: "shop-1.lent", Value: "value"}))
 	r.runs(specOf("blog", usingSecret("shop-1.lent")))
 	r.putPreview(pb.Preview_STATE_REMOVING)
-	if err := r.s.removeIfDue(r.lead, r.fsm.Preview("shop-1")); err != nil || r.fsm.Preview("shop-1") != nil {
+	if err := r.s.services.removeIfDue(r.apps, r.fsm.Preview("shop-1")); err != nil || r.fsm.Preview("shop-1") != nil {
 		t.Fatalf("the preview stays: %v", err)
 	}
 	for name, want := range kept {
@@ -212,17 +212,17 @@ func TestDataOfAPreviewStaysWhileOthersMayUseIt(t *testing.T) {
 	r.putPreview(pb.Preview_STATE_REMOVING)
 	p, deploy := r.fsm.Preview("shop-1"), releaseOf(specOf("shop-1", previewOfShop))
 	writeRestore(t, r.s, &pb.Restore{App: "shop-1", Phase: pb.Restore_PHASE_CHANGING})
-	if err := r.s.removeIfDue(r.lead, p); err != nil || !hasKey(&r.others.databases, "shop-1") {
+	if err := r.s.services.removeIfDue(r.apps, p); err != nil || !hasKey(&r.others.databases, "shop-1") {
 		t.Fatalf("the removal doesn't wait for the clone: %v", err)
 	}
 	writeRestore(t, r.s, &pb.Restore{App: "shop-1", Phase: pb.Restore_PHASE_ENDED})
 	deploy.State = pb.UpdateState_UPDATE_STATE_RUNNING
 	r.put(raftfsm.PutRelease(deploy))
-	if err := r.s.removeIfDue(r.lead, p); err != nil || r.rollouts.controlOf(deploy).canceled() == nil {
+	if err := r.s.services.removeIfDue(r.apps, p); err != nil || r.apps.rollouts.controlOf(deploy).canceled() == nil {
 		t.Fatalf("the removal doesn't cancel the deploy: %v", err)
 	}
 	r.raft.deposed.Store(true)
-	if err := r.s.deletePreviewData(t.Context(), p); err == nil || !hasKey(&r.others.databases, "shop-1") {
+	if err := r.s.services.deletePreviewData(t.Context(), p); err == nil || !hasKey(&r.others.databases, "shop-1") {
 		t.Errorf("a deposed leader deletes the data: %v", err)
 	}
 }
@@ -241,7 +241,7 @@ func TestPreviewIsReadyOnlyIfItsCloneHasSucceeded(t *testing.T) {
 func TestOnlyARealCloneKeepsTheNamesOfStores(t *testing.T) {
 	for app, want := range map[string]bool{"shop-1": false, "copy": true} {
 		r := servesShop(t)
-		err := r.restores.CopyStoreNames(t.Context(), &pb.Restore{App: app, Source: "shop"})
+		err := r.apps.restores.CopyStoreNames(t.Context(), &pb.Restore{App: app, Source: "shop"})
 		if kept := hasKey(&r.others.called, "SetStoreNames"); err != nil || kept != want {
 			t.Errorf("%s: kept is %t: %v", app, kept, err)
 		}

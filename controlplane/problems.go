@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -112,20 +114,20 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 }
 
 func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier, reported problem.List) (problem.List, error) {
-	providers, providersErr := (&providerService{server: s}).ListProviders(ctx, &pb.ListProvidersRequest{})
+	providers, providersErr := s.providerService().ListProviders(ctx, &pb.ListProvidersRequest{})
 	routed, routesErr := s.ListRoutes(ctx, &pb.ListRoutesRequest{})
-	listed, appsErr := (&appService{server: s}).ListApps(ctx, &pb.ListAppsRequest{})
+	listed, appsErr := s.services.list(ctx)
 	var apps []api.App
 	for _, a := range listed.GetApps() {
 		apps = append(apps, api.FromApp(a))
 	}
 	routes, records := api.FromRoutes(routed.GetRoutes()), s.ledger.List("", "")
-	events, _, _ := s.events.after(0)
-	now := time.Now()
+	events, _, _ := s.eventLog.after(0)
+	now, held := time.Now(), func(spec *pb.InstanceSpec) bool { return isHeld(s.fsm, spec) }
 	all := slices.Concat(
 		problem.OfProviders(api.FromProviders(providers.GetProviders())), problem.OfCertificates(routes),
 		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
-		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now), problem.OfHeld(records, s.isHeld),
+		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now), problem.OfHeld(records, held),
 		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
 		problem.OfProcesses(records, s.board.stuck), s.problemsOfData(ctx, records, apps),
 	)
@@ -155,6 +157,17 @@ func (s *Server) problemsOfData(ctx context.Context, records []*pb.Instance, app
 	if err != nil {
 		all.Add(problem.Warning, problem.Unchecked, "", "/databases", "The quotas and queues can't be checked: %s",
 			rpc.FromError(err).Message)
+	}
+	return all
+}
+
+// problemsOfFailover warns if the other nodes lack room for the instances of one.
+func (s *Server) problemsOfFailover(l *lead) (all problem.List) {
+	var nodes []placement.Candidate
+	s.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, nil) })
+	warning := placement.CheckFailover(nodes, s.ledger.All(), s.usages.gauge(s.ledger.Get), func(string) bool { return true })
+	if warning != "" {
+		all.Add(problem.Warning, problem.Cluster, "failover", "/nodes", "The cluster is too full: %s", warning)
 	}
 	return all
 }

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -26,151 +25,7 @@ const (
 	providerRound = 10 * time.Second
 	// providerAgain is the delay before nodes that did not answer are sent the table again.
 	providerAgain = time.Second
-	// sendAtOnce limits how many nodes are sent the table in parallel, and sendTimeout how long
-	// each may take.
-	sendAtOnce  = 32
-	sendTimeout = 3 * time.Second
 )
-
-// providerService manages providers.
-type providerService struct {
-	pb.UnimplementedProviderServiceServer
-
-	server *Server
-}
-
-// StartProvider creates a provider, or starts a stopped one again.
-func (p *providerService) StartProvider(ctx context.Context, req *pb.StartProviderRequest) (*pb.StartProviderResponse, error) {
-	s := p.server
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	asked := req.GetProvider()
-	if !fact.ValidName(asked.GetProviderId()) {
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"provider id %q: want 1 to 64 letters, digits, dots, dashes or underscores", asked.GetProviderId())
-	}
-	known, ok := s.fsm.Provider(asked.GetProviderId())
-	if ok && known.GetProviderType() != asked.GetProviderType() {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "provider %q already exists with type %s; choose another --id",
-			asked.GetProviderId(), known.GetProviderType())
-	}
-	now := &pb.Provider{
-		ProviderId: asked.GetProviderId(), ProviderType: asked.GetProviderType(), Config: asked.GetConfig(),
-		Constraints: asked.GetConstraints(),
-	}
-	if ok {
-		now.Revision, now.NodeId = known.GetRevision(), known.GetNodeId()
-		if len(asked.GetConfig()) == 0 && len(asked.GetConstraints()) == 0 {
-			// started again without changes
-			now.Config, now.Constraints = known.GetConfig(), known.GetConstraints()
-		}
-		const folders = capability.ConfigVolumeFolders // without it, a restored cluster deletes the original's files
-		if kept := known.GetConfig()[folders]; kept != "" && now.GetConfig()[folders] == "" {
-			now = proto.CloneOf(now)
-			proto.Merge(now, &pb.Provider{Config: map[string]string{folders: kept}})
-		}
-		if known.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING {
-			if maps.Equal(now.GetConfig(), known.GetConfig()) && maps.Equal(now.GetConstraints(), known.GetConstraints()) {
-				return &pb.StartProviderResponse{Provider: l.providers.providerStatus(known)}, nil // a retry
-			}
-			return nil, rpc.Errorf(rpc.InvalidRequest,
-				"provider %q is already running with another configuration; change it with wasmatrix provider update %s",
-				asked.GetProviderId(), asked.GetProviderId())
-		}
-	}
-	now.State = pb.ProviderState_PROVIDER_STATE_RUNNING
-	status, err := l.providers.putProvider(ctx, now)
-	if err != nil {
-		return nil, err
-	}
-	clusterEvent(ctx, s.local, "provider.started", s.cfg.NodeID, now.GetProviderId(),
-		map[string]string{"provider_type": now.GetProviderType()})
-	return &pb.StartProviderResponse{Provider: status}, nil
-}
-
-// StopProvider stops a provider on all nodes. Its configuration and the grants for it remain.
-func (p *providerService) StopProvider(ctx context.Context, req *pb.StopProviderRequest) (*pb.StopProviderResponse, error) {
-	s := p.server
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	known, err := s.registry.provider(req.GetProviderId())
-	if err != nil {
-		return nil, err
-	}
-	if known.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED {
-		return &pb.StopProviderResponse{Provider: l.providers.providerStatus(known)}, nil
-	}
-	now := proto.CloneOf(known)
-	now.State = pb.ProviderState_PROVIDER_STATE_STOPPED
-	status, err := l.providers.putProvider(ctx, now)
-	if err != nil {
-		return nil, err
-	}
-	clusterEvent(ctx, s.local, "provider.stopped", s.cfg.NodeID, now.GetProviderId(),
-		map[string]string{"provider_type": now.GetProviderType()})
-	return &pb.StopProviderResponse{Provider: status}, nil
-}
-
-// UpdateProvider changes the configuration of a provider.
-func (p *providerService) UpdateProvider(ctx context.Context, req *pb.UpdateProviderRequest) (*pb.UpdateProviderResponse, error) {
-	s := p.server
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	known, err := s.registry.provider(req.GetProviderId())
-	if err != nil {
-		return nil, err
-	}
-	if len(req.GetConfig()) == 0 && req.GetOn() == nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "nothing to change: give --backend, --set or --on")
-	}
-	now := proto.CloneOf(known)
-	if now.Config == nil {
-		now.Config = map[string]string{}
-	}
-	for key, value := range req.GetConfig() {
-		if value == "" {
-			delete(now.Config, key)
-		} else {
-			now.Config[key] = value
-		}
-	}
-	if req.GetOn() != nil {
-		now.Constraints = req.GetOn().GetConstraints()
-	}
-	status, err := l.providers.putProvider(ctx, now)
-	if err != nil {
-		return nil, err
-	}
-	return &pb.UpdateProviderResponse{Provider: status}, nil
-}
-
-// ListProviders returns one provider or all.
-func (p *providerService) ListProviders(_ context.Context, req *pb.ListProvidersRequest) (*pb.ListProvidersResponse, error) {
-	s := p.server
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	resp := &pb.ListProvidersResponse{}
-	if id := req.GetProviderId(); id != "" {
-		one, err := s.registry.provider(id)
-		if err != nil {
-			return nil, err
-		}
-		resp.Providers = append(resp.Providers, l.providers.providerStatus(one))
-		return resp, nil
-	}
-	for _, one := range s.fsm.Providers() {
-		resp.Providers = append(resp.Providers, l.providers.providerStatus(one))
-	}
-	return resp, nil
-}
 
 // providerKeeper changes providers, and keeps the provider table of all nodes up to date.
 type providerKeeper struct {
@@ -191,6 +46,14 @@ type providerKeeper struct {
 	mu sync.Mutex // guards failures
 	// Node id → provider id → the error that the node reported for the provider.
 	failures map[string]map[string]string
+}
+
+// newProviderKeeper returns the keeper of a term. version is that of this node.
+func newProviderKeeper(v *View, t *term, registry *providerRegistry, version string) *providerKeeper {
+	return &providerKeeper{
+		term: t, nodes: v.directory, cluster: v.cluster, fsm: v.fsm, board: v.board, log: v.log, version: version,
+		registry: registry, moreProviders: make(chan struct{}, 1), failures: map[string]map[string]string{},
+	}
 }
 
 // putProvider validates a provider, writes it into the metadata and sends it to the nodes. It

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -214,10 +213,39 @@ func role(m cluster.Member, leader string) string {
 	return "agent"
 }
 
-// describe names a few instances for an error message.
-func describe(instances []*pb.Instance) string {
-	if len(instances) == 1 {
-		return fmt.Sprintf("instance %s (%s)", instances[0].GetInstanceId(), instances[0].GetSpec().GetName())
+// ListRoutes returns the HTTP routes of all running instances.
+func (s *Server) ListRoutes(ctx context.Context, _ *pb.ListRoutesRequest) (*pb.ListRoutesResponse, error) {
+	from, err := s.source(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return fmt.Sprintf("%d instances (%s …)", len(instances), instances[0].GetInstanceId())
+	resp := &pb.ListRoutesResponse{Copy: from.copy}
+	routed := from.ledger.Routed()
+	if from.lead != nil {
+		routed = from.lead.notary.onlyProven(routed)
+	}
+	for _, r := range routeTable(s.directory, routed) {
+		running := 0
+		for _, target := range r.GetTargets() {
+			if from.silent[target.GetNodeId()] == nil {
+				running++
+			}
+		}
+		resp.Routes = append(resp.Routes, &pb.RouteStatus{Route: r.GetRoute(), Name: r.GetName(), Instances: uint32(running)})
+	}
+	s.board.describe(resp.GetRoutes())
+	s.describeCertificates(resp.GetRoutes())
+	return resp, nil
+}
+
+// describeCertificates adds the certificates to routes.
+func (s *Server) describeCertificates(routes []*pb.RouteStatus) {
+	if s.cfg.Certificates == nil {
+		return
+	}
+	for _, r := range routes {
+		if !fact.IsInternal(r.GetRoute()) {
+			r.Certificates = s.cfg.Certificates(r.GetRoute().GetHost())
+		}
+	}
 }

@@ -34,29 +34,12 @@ const (
 	listTurn = "list" // while the list of displaced instances changes
 )
 
-// Rebalance moves instances so that they are spread over the nodes, and near their data. It stores
-// nothing: if the call is repeated, it plans anew.
-func (s *Server) Rebalance(ctx context.Context, req *pb.RebalanceRequest) (*pb.RebalanceResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.cfg.Restoring(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := l.whileLeading(ctx)
-	defer cancel()
-	resp, err := l.balancer.rebalance(ctx, req.GetPlan())
-	if l.ctx.Err() != nil {
-		return nil, s.notLeading()
-	}
-	return resp, err
-}
-
 // balancer makes the optional moves, one at a time: those of a rebalance, and the returns after a
 // drain.
 type balancer struct {
 	*mover
+
+	flushDNS func(context.Context) // may be nil
 
 	turns turns
 

@@ -3,13 +3,10 @@ package controlplane
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
@@ -52,11 +49,20 @@ type recovery struct {
 	asking   map[string]struct{} // ids of nodes that are being asked now
 }
 
+// newRecovery returns the recovery of a term, which waits for silent agents for at most window.
+func newRecovery(v *View, t *term, window time.Duration) *recovery {
+	return &recovery{
+		term: t, nodes: v.directory, cluster: v.cluster, fsm: v.fsm, started: v.started, ledger: v.ledger, log: v.log,
+		recoveryWindow: window, copies: v.copies, recovered: make(chan struct{}), allCopied: make(chan struct{}),
+		answered: map[string]struct{}{}, copied: map[string]struct{}{}, gone: map[string]struct{}{}, asking: map[string]struct{}{},
+	}
+}
+
 // collect raises the term at every agent and asks for its instances, until the leadership ends. It
 // starts with all reachable members, then asks those that join, return or failed to answer.
 //
 // Recovery ends once all live nodes have answered or refused the connection, or the recovery window
-// has passed. Before it closes l.recovered, collect asks the other voters for their copies of the
+// has passed. Before it ends recovery, collect asks the other voters for their copies of the
 // nodes that have not answered.
 func (r *recovery) collect() {
 	window := time.After(r.recoveryWindow)
@@ -64,7 +70,7 @@ func (r *recovery) collect() {
 	g.SetLimit(collectAtOnce)
 	defer func() { _ = g.Wait() }() // they return no errors: failures are retried
 
-	recovered := sync.OnceFunc(func() { close(r.recovered) })
+	recovered := sync.OnceFunc(r.finish)
 	var copied <-chan struct{} // closed when the other voters have sent their copies of silent nodes
 	asked := false             // whether the other voters were asked; they are asked once
 	defer func() {
@@ -143,8 +149,7 @@ func (r *recovery) toAsk() []cluster.Member {
 		if !reachable(m) {
 			// A member that comes back must answer again: it may have followed another leader
 			// meanwhile.
-			delete(r.answered, m.NodeID)
-			delete(r.gone, m.NodeID)
+			r.forgetLocked(m.NodeID)
 			continue
 		}
 		_, answered := r.answered[m.NodeID]
@@ -205,16 +210,26 @@ func (r *recovery) noteAnswer(nodeID string, err error) {
 	}
 }
 
-// refusedConnection reports whether a call failed because nothing listens at the address, so that
-// the process can't be running. gRPC passes on the cause only as text. Errors of agents have
-// details; they may be about a connection to a third node.
-func refusedConnection(err error) bool {
-	s := status.Convert(err)
-	return s.Code() == codes.Unavailable && len(s.Details()) == 0 && strings.Contains(s.Message(), "connection refused")
+// forget makes a node count as one that has not answered.
+func (r *recovery) forget(nodeID string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forgetLocked(nodeID)
 }
+
+func (r *recovery) forgetLocked(nodeID string) {
+	delete(r.answered, nodeID)
+	delete(r.gone, nodeID)
+}
+
+// finish ends recovery. It must be called only once.
+func (r *recovery) finish() { close(r.recovered) }
 
 // recovering reports whether the ledger is still being rebuilt.
 func (r *recovery) recovering() bool { return !wake.Closed(r.recovered) }
+
+// done returns a channel that is closed when recovery is over.
+func (r *recovery) done() <-chan struct{} { return r.recovered }
 
 // waitRecovered waits until recovery is over.
 func (r *recovery) waitRecovered(ctx context.Context) error {

@@ -24,12 +24,42 @@ import (
 // ErrRemoved is the end of the error for a node that returns after `node remove`.
 var ErrRemoved = errors.New("was removed from the cluster; to add the host again, empty its data directory")
 
-// RegisterNode adds a node to the metadata, or returns why it can't.
-func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) (*pb.RegisterNodeResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
+// registrar writes nodes into the metadata, and decides what a returning node keeps.
+type registrar struct {
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	ledger   *ledger.Ledger
+	log      *slog.Logger
+	copies   *copyKeeper
+	losses   *lossWatch
+	recovery *recovery
+	router   *router
+
+	madeUpFor func(names map[string]string) (ids []string)
+
+	admission admission
+	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
+
+	mu      sync.Mutex           // guards doubted
+	doubted map[string]time.Time // by node id, since when its journal waits for a voter's answer
+}
+
+// newRegistrar returns the registrar of a term. madeUpFor gets the names of a returning node's
+// instances by id, and returns those that a repair of their app has replaced.
+func newRegistrar(
+	v *View, t *term, r *recovery, losses *lossWatch, rt *router, madeUpFor func(names map[string]string) (ids []string),
+) *registrar {
+	return &registrar{
+		term: t, nodes: v.directory, cluster: v.cluster, fsm: v.fsm, ledger: v.ledger, log: v.log,
+		copies: v.copies, losses: losses, recovery: r, router: rt, madeUpFor: madeUpFor,
+		doubted: map[string]time.Time{},
 	}
+}
+
+// register adds a node to the metadata, or returns why it can't.
+func (rg *registrar) register(ctx context.Context, req *pb.RegisterNodeRequest) (*pb.RegisterNodeResponse, error) {
 	node := req.GetNode()
 	if !fact.ValidID(node.GetNodeId()) || !fact.ValidName(node.GetName()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest,
@@ -46,58 +76,58 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 	if feature.TooOld(node.GetCapabilities()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &feature.TooOldError{Names: []string{node.GetName()}})
 	}
-	ours := s.cluster.ClusterID()
+	ours := rg.cluster.ClusterID()
 	if theirs := req.GetClusterId(); theirs != "" && theirs != ours {
 		return nil, rpc.Errorf(rpc.InvalidRequest,
 			"node %q belongs to cluster %s, but this is cluster %s; "+
 				"to let it join this one, start it with an empty data directory", node.GetName(), theirs, ours)
 	}
-	if s.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed {
+	if rg.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "node %q %w", node.GetName(), ErrRemoved)
 	}
-	known, _ := s.fsm.Node(node.GetNodeId())
-	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.NameAt(ctx, node.GetNodeId(), at) != "" {
+	known, _ := rg.fsm.Node(node.GetNodeId())
+	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && rg.cluster.NameAt(ctx, node.GetNodeId(), at) != "" {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &cluster.CopiedError{NodeID: node.GetNodeId(), Addr: at})
 	}
-	if err := l.registrar.replaceOutdated(ctx, node.GetNodeId(), req.GetJournal()); err != nil {
+	if err := rg.replaceOutdated(ctx, node.GetNodeId(), req.GetJournal()); err != nil {
 		return nil, err
 	}
-	known, ok := s.fsm.Node(node.GetNodeId())
+	known, ok := rg.fsm.Node(node.GetNodeId())
 	if !ok || !sameRegistration(known, node) {
-		done, busy := l.registrar.admission.enter()
+		done, busy := rg.admission.enter()
 		if busy > 0 {
 			err := rpc.Errorf(rpc.ResourceExhausted, "many nodes are registering; node %q has to wait %s",
 				node.GetName(), busy.Round(time.Millisecond))
 			err.RetryAfter = busy
 			return nil, err
 		}
-		err := l.registrar.putNode(ctx, node)
+		err := rg.putNode(ctx, node)
 		done()
 		if err != nil {
 			return nil, err
 		}
-		if known, ok = s.fsm.Node(node.GetNodeId()); !ok {
+		if known, ok = rg.fsm.Node(node.GetNodeId()); !ok {
 			return nil, rpc.Errorf(rpc.Internal, "node %q was registered, but is missing from the metadata", node.GetName())
 		}
 	}
-	if known.GetState() == pb.NodeState_NODE_STATE_ACTIVE && s.isDraining(known) { // the mirror in etcd shows only the state
-		if err := s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{
+	if known.GetState() == pb.NodeState_NODE_STATE_ACTIVE && rg.nodes.isDraining(known) { // the mirror in etcd shows only the state
+		if err := rg.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{
 			NodeId: node.GetNodeId(), State: pb.NodeState_NODE_STATE_DRAINING}}}); err != nil {
 			return nil, fmt.Errorf("drain node %q again: %w", node.GetName(), err)
 		}
 	}
-	l.router.forget(node.GetNodeId()) // it may have restarted
-	superseded, err := l.registrar.superseded(ctx, node.GetNodeId(), req.GetResuming())
+	rg.router.forget(node.GetNodeId()) // it may have restarted
+	superseded, err := rg.superseded(ctx, node.GetNodeId(), req.GetResuming())
 	if err != nil {
 		return nil, err
 	}
-	superseded = append(superseded, s.apps.madeUpFor(req.GetResumingNames())...)
-	if err := l.registrar.learnUnknown(ctx, known, req.GetResuming()); err != nil {
+	superseded = append(superseded, rg.madeUpFor(req.GetResumingNames())...)
+	if err := rg.learnUnknown(ctx, known, req.GetResuming()); err != nil {
 		return nil, err
 	}
-	return &pb.RegisterNodeResponse{ClusterId: ours, Epoch: known.GetEpoch(), Term: l.fence.GetTerm(),
-		Superseded: superseded, JournalVersion: s.ledger.JournalVersion(node.GetNodeId()),
-		Ended: s.copies.endedSince(node.GetNodeId(), req.GetJournal())}, nil
+	return &pb.RegisterNodeResponse{ClusterId: ours, Epoch: known.GetEpoch(), Term: rg.term.fence.GetTerm(),
+		Superseded: superseded, JournalVersion: rg.ledger.JournalVersion(node.GetNodeId()),
+		Ended: rg.copies.endedSince(node.GetNodeId(), req.GetJournal())}, nil
 }
 
 const (
@@ -147,25 +177,6 @@ func (a *admission) enter() (done func(), wait time.Duration) {
 		a.busy--
 		a.took += (time.Since(began) - a.took) / 4
 	}, 0
-}
-
-// registrar writes nodes into the metadata, and decides what a returning node keeps.
-type registrar struct {
-	term     *term
-	nodes    *directory
-	cluster  Cluster
-	fsm      *raftfsm.FSM
-	ledger   *ledger.Ledger
-	log      *slog.Logger
-	copies   *copyKeeper
-	losses   *lossWatch
-	recovery *recovery
-
-	admission admission
-	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
-
-	mu      sync.Mutex           // guards doubted
-	doubted map[string]time.Time // by node id, since when its journal waits for a voter's answer
 }
 
 // superseded returns which of the instances that a returning node is about to resume were stopped

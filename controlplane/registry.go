@@ -19,6 +19,12 @@ type providerRegistry struct {
 	standbys func() []string
 }
 
+// newProviderRegistry returns a registry. standbys returns the ids of the nodes that keep a copy of
+// the data without a vote.
+func newProviderRegistry(nodes *directory, standbys func() []string) *providerRegistry {
+	return &providerRegistry{nodes: nodes, cluster: nodes.cluster, fsm: nodes.fsm, standbys: standbys}
+}
+
 // typed returns the grants with the types of their providers, or an error if one is invalid.
 func (pr *providerRegistry) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
 	typed := make([]*pb.Grant, 0, len(grants))

@@ -95,11 +95,11 @@ func (ro *rollouts) supersede(ctx context.Context, active, next *pb.Release) {
 
 // CancelRelease implements the RPC of that name.
 func (a *appService) CancelRelease(ctx context.Context, req *pb.CancelReleaseRequest) (*pb.CancelReleaseResponse, error) {
-	l, err := a.server.leading()
+	l, err := a.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
-	switch r := a.server.apps.history(req.GetApp()).Find(req.GetReleaseId()); {
+	switch r := a.services.apps.history(req.GetApp()).Find(req.GetReleaseId()); {
 	case r.GetRemoval() && release.InProgress(r):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s, which can't be undone; deploy it again afterwards", activity(r))
 	case release.InProgress(r):
@@ -111,7 +111,7 @@ func (a *appService) CancelRelease(ctx context.Context, req *pb.CancelReleaseReq
 
 // SetMaintenance implements the RPC of that name.
 func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceRequest) (*pb.SetMaintenanceResponse, error) {
-	s, app := a.server, req.GetApp()
+	s, app := a.services, req.GetApp()
 	l, err := a.informed(ctx)
 	if err != nil {
 		return nil, err
@@ -127,14 +127,10 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 		if err := s.cluster.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingMaintenance(app), value)); err != nil {
 			return nil, err
 		}
-		clusterEvent(ctx, s.local, event, s.cfg.NodeID, app, nil)
+		clusterEvent(ctx, s.local, event, s.selfID, app, nil)
 	}
 	if l.router.again(); l.router.sendRoutes(ctx) > 0 {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "the change is stored, but some nodes have not confirmed it; try again")
 	}
 	return &pb.SetMaintenanceResponse{}, nil
-}
-
-func inMaintenance(fsm *raftfsm.FSM, app string) bool {
-	return fsm.Setting(raftfsm.SettingMaintenance(app)) != ""
 }

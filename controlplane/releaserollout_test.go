@@ -33,10 +33,10 @@ func TestLeaderAnnouncesOnlyWhatItHasStored(t *testing.T) {
 				r.put(raftfsm.PutStagedSecrets(&pb.StagedSecrets{
 					App: "shop", ReleaseId: rel.GetReleaseId(), Secrets: []*pb.Secret{{Name: "shop.KEY", Value: "next"}},
 				}))
-				r.rollouts.local = events
+				r.apps.rollouts.local = events
 				r.raft.full.Store(full)
 				time.AfterFunc(time.Minute, r.shortTerm())
-				done := store(&releaseRollout{rollouts: r.rollouts, release: rel, log: r.log})
+				done := store(&releaseRollout{rollouts: r.apps.rollouts, release: rel, log: r.log})
 				if done == full || (events.count == 0) != full {
 					t.Errorf("%s: the disk is full: %t, done: %t, events: %d", what, full, done, events.count)
 				}
@@ -51,7 +51,7 @@ func TestReleaseDoesNotCountAProcessOnADeadNodeAsStopped(t *testing.T) {
 		id := r.runs(spec)
 		r.raft.members[1].State = "dead"
 		r.others.answer(&pb.NodeAgentServiceStartInstanceResponse{Instances: []*pb.Instance{instance(id, "me", 2, 1, stopped)}})
-		err := (&releaseRollout{rollouts: r.rollouts}).stop(r.s.ledger.All())
+		err := (&releaseRollout{rollouts: r.apps.rollouts}).stop(r.s.ledger.All())
 		if stays := fact.StopsOnPartition(spec); (err != nil) != stays || live(r.s.ledger.Get(id)) != stays {
 			t.Errorf("the stop returns %v, and leaves %v", err, r.s.ledger.Get(id))
 		}

@@ -33,29 +33,6 @@ const (
 	relocateTimeout = 45 * time.Second
 )
 
-// Moving reports whether instances of a node that is gone still wait for another one, or may do so:
-// a new leader doesn't know that before it has asked the other voters.
-func (s *Server) Moving() bool {
-	l, err := s.leading()
-	if err != nil {
-		return true
-	}
-	select {
-	case <-l.recovery.allCopied:
-	default:
-		return true
-	}
-	if waiting, _ := s.ledger.Waiting(); len(waiting) > 0 {
-		return true
-	}
-	revoked := s.fsm.Security().GetRevokedNodeIds()
-	return slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool {
-		m, _ := s.lastKnown(n.GetNodeId())
-		return !gone(n) && (m.State == "dead" || slices.Contains(revoked, n.GetNodeId())) &&
-			s.ledger.Usage(n.GetNodeId()).Instances > 0
-	})
-}
-
 // mover moves instances off lost and drained nodes, and stops the copies that are left over.
 type mover struct {
 	term     *term

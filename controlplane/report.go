@@ -11,12 +11,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// ReportStatus receives an agent's reports. Every voter gets them, so that each has a warm copy.
+// receiveReports receives an agent's reports. Every voter gets them, so that each has a warm copy.
 //
 // The first message is a hello. The answer tells the agent up to which change this node has its
 // records. The agent continues from there, or sends everything if it has restarted since. If a
 // change is missing, the stream ends, and the agent's next hello resynchronizes them.
-func (s *Server) ReportStatus(stream pb.ControlPlaneService_ReportStatusServer) error {
+func (v *View) receiveReports(stream pb.ControlPlaneService_ReportStatusServer) error {
 	hello, err := stream.Recv()
 	if err != nil {
 		return endOfReport(err)
@@ -28,14 +28,14 @@ func (s *Server) ReportStatus(stream pb.ControlPlaneService_ReportStatusServer) 
 	if err := rpc.OnlyNode(stream.Context(), nodeID); err != nil {
 		return err
 	}
-	if s.ledger.JournalHeard(nodeID, hello.GetJournal()) {
+	if v.ledger.JournalHeard(nodeID, hello.GetJournal()) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than before, and must register first", nodeID)
 	}
-	life := s.reporters.begin(nodeID)
-	defer s.copies.copiesFile.wake()
-	defer s.reporters.end(nodeID)
-	s.board.hear(nodeID, bootID, hello.GetLoad())
-	known := s.ledger.Position(nodeID)
+	life := v.reporters.begin(nodeID)
+	defer v.copies.copiesFile.wake()
+	defer v.reporters.end(nodeID)
+	v.board.hear(nodeID, bootID, hello.GetLoad())
+	known := v.ledger.Position(nodeID)
 	if err := stream.Send(&pb.ReportStatusResponse{BootId: known.BootID, Seq: known.Seq}); err != nil {
 		return fmt.Errorf("answer the hello of node %s: %w", nodeID, err)
 	}
@@ -50,11 +50,11 @@ func (s *Server) ReportStatus(stream pb.ControlPlaneService_ReportStatusServer) 
 		if m.GetNodeId() != nodeID || m.GetBootId() != bootID {
 			return rpc.Errorf(rpc.InvalidRequest, "the report of node %s contains a message of node %s", nodeID, m.GetNodeId())
 		}
-		if !s.reporters.hear(nodeID, life) {
+		if !v.reporters.hear(nodeID, life) {
 			return rpc.Errorf(rpc.CommunicationFailure, "node %s has opened a newer report stream", nodeID)
 		}
-		s.board.hear(nodeID, bootID, m.GetLoad())
-		s.ledger.JournalHeard(nodeID, m.GetJournal())
+		v.board.hear(nodeID, bootID, m.GetLoad())
+		v.ledger.JournalHeard(nodeID, m.GetJournal())
 		m.Instances = ownRecords(nodeID, m.GetInstances())
 		if m.GetFull() {
 			full, collecting = nil, true
@@ -65,19 +65,19 @@ func (s *Server) ReportStatus(stream pb.ControlPlaneService_ReportStatusServer) 
 			if m.GetSeq() == 0 { // more follows
 				continue
 			}
-			s.ledger.NodeListed(nodeID, ledger.Position{BootID: bootID, Seq: m.GetSeq()}, full)
+			v.ledger.NodeListed(nodeID, ledger.Position{BootID: bootID, Seq: m.GetSeq()}, full)
 			full, collecting = nil, false
-		case !s.ledger.NodeChanged(nodeID, m.GetAfterSeq(), ledger.Position{BootID: bootID, Seq: m.GetSeq()},
+		case !v.ledger.NodeChanged(nodeID, m.GetAfterSeq(), ledger.Position{BootID: bootID, Seq: m.GetSeq()},
 			m.GetInstances(), m.GetRemovedInstanceIds()):
-			s.metrics.gaps.Inc()
+			v.metrics.gaps.Inc()
 			return rpc.Errorf(rpc.CommunicationFailure,
-				"the report of node %s skips changes after %d; open a new stream", nodeID, s.ledger.Position(nodeID).Seq)
+				"the report of node %s skips changes after %d; open a new stream", nodeID, v.ledger.Position(nodeID).Seq)
 		}
-		s.usages.hear(m.GetUsages(), time.Now())
+		v.usages.hear(m.GetUsages(), time.Now())
 		// Add the events after the records: a client that queries an instance after an event must
 		// see the change. If there was a gap, the agent sends the events again.
-		s.events.Add(m.GetEvents())
-		at := s.ledger.Position(nodeID)
+		v.eventLog.Add(m.GetEvents())
+		at := v.ledger.Position(nodeID)
 		if err := stream.Send(&pb.ReportStatusResponse{BootId: at.BootID, Seq: at.Seq}); err != nil {
 			return fmt.Errorf("acknowledge a report of node %s: %w", nodeID, err)
 		}

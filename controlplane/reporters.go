@@ -88,16 +88,3 @@ func (r *reporters) reporting(nodeID string) bool {
 	defer r.mu.Unlock()
 	return r.open[nodeID] > 0 && time.Since(r.heard[nodeID]) < reportsEvery
 }
-
-// NotReporting returns the ids of the live nodes whose reports don't reach this voter.
-func (s *Server) NotReporting() (nodeIDs []string) {
-	if !s.votes() {
-		return nil
-	}
-	for _, m := range s.cluster.Members() {
-		if reachable(m) && !m.Self && !s.reporters.reporting(m.NodeID) {
-			nodeIDs = append(nodeIDs, m.NodeID)
-		}
-	}
-	return nodeIDs
-}

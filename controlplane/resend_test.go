@@ -47,7 +47,7 @@ func TestSlowNodeCausesNoCallsToOtherNodes(t *testing.T) {
 			storing := storingCluster{c, func(cmd *pb.Command) { write(t, known.fsm, cmd) }}
 			s := New(Config{NodeID: "me", NodeName: "me"}, storing, known.fsm, peers, discardEvents{})
 			l := s.newLead(ctx, 1, time.Now())
-			close(l.recovery.recovered)
+			l.recovery.finish()
 			keep(l)
 			if got := calls.Load(); got < 4 || got > 7 {
 				t.Errorf("a healthy node has got the %s %d times in a minute", table, got)

@@ -18,7 +18,7 @@ import (
 
 // restoreKeeper is the [restorer.Leader].
 type restoreKeeper struct {
-	server   *Server
+	services *Services
 	term     *term
 	rollouts *rollouts
 
@@ -55,12 +55,12 @@ func (k *restoreKeeper) run() {
 
 func (k *restoreKeeper) Find(app, id string) (*pb.Restore, release.History, <-chan struct{}) {
 	changed := k.term.fsm.Changed()
-	return k.server.findRestore(app, id), k.server.apps.history(app), changed
+	return k.services.findRestore(app, id), k.services.apps.history(app), changed
 }
 
 func (k *restoreKeeper) Swap(old, next *pb.Restore) error {
 	return k.rollouts.exclusively(k.term.ctx, func() error {
-		if !proto.Equal(old, k.server.findRestore(old.GetApp(), old.GetRestoreId())) {
+		if !proto.Equal(old, k.services.findRestore(old.GetApp(), old.GetRestoreId())) {
 			return restorer.ErrChanged
 		}
 		return k.put(next)
@@ -111,10 +111,10 @@ func (k *restoreKeeper) Release(next *pb.Release, with uint32) error {
 	})
 }
 
-func (k *restoreKeeper) Change(app string) *restorer.Change { return k.server.dataChange(app) }
+func (k *restoreKeeper) Change(app string) *restorer.Change { return k.services.dataChange(app) }
 
 func (k *restoreKeeper) Adapt(ctx context.Context, r *pb.Restore, providerID, database string) error {
-	return k.server.cfg.AdaptClone(ctx, k.server.dataClient(), r, providerID, database)
+	return k.services.cfg.AdaptClone(ctx, k.services.dataClient(), r, providerID, database)
 }
 
 func (k *restoreKeeper) Heard(id string) bool {
@@ -136,18 +136,18 @@ func (k *restoreKeeper) FenceAll(ctx context.Context) error {
 	return calls.Wait()
 }
 
-func (k *restoreKeeper) Now() time.Time { return k.server.cfg.HistoryTime() }
+func (k *restoreKeeper) Now() time.Time { return k.services.cfg.HistoryTime() }
 
 // dataClient reaches the leaders of the data through this node, with its rights.
-func (s *Server) dataClient() pb.DataServiceClient {
-	return pb.NewDataServiceClient(s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr))
+func (s *Services) dataClient() pb.DataServiceClient {
+	return pb.NewDataServiceClient(s.peers.Conn(s.selfID, s.cfg.RPCAddr))
 }
 
 // dataChange returns the change that deletes the data of an app.
-func (s *Server) dataChange(app string) *restorer.Change {
+func (s *Services) dataChange(app string) *restorer.Change {
 	c := &restorer.Change{Data: s.dataClient(), App: app}
 	for _, newest := range s.fsm.NewestReleases() {
-		c.Apps = append(c.Apps, (&appService{server: s}).brief(newest))
+		c.Apps = append(c.Apps, (&appService{services: s}).brief(newest))
 	}
 	return c
 }

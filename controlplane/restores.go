@@ -22,14 +22,14 @@ import (
 type restoreService struct {
 	pb.UnimplementedRestoreServiceServer
 
-	server *Server
+	services *Services
 }
 
-func (rs *restoreService) apps() *appService { return &appService{server: rs.server} }
+func (rs *restoreService) apps() *appService { return &appService{services: rs.services} }
 
 // StartRestore implements the RPC of that name.
 func (rs *restoreService) StartRestore(ctx context.Context, req *pb.StartRestoreRequest) (*pb.StartRestoreResponse, error) {
-	s := rs.server
+	s := rs.services
 	if err := checkRestoreRequest(ctx, req); err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func mayUpload(ctx context.Context) bool {
 
 // knownOrBusy answers a request that is a retry, or that has to wait. It returns nil for others.
 func (rs *restoreService) knownOrBusy(req *pb.StartRestoreRequest) (*pb.StartRestoreResponse, error) {
-	s, h := rs.server, rs.server.apps.history(req.GetApp())
+	s, h := rs.services, rs.services.apps.history(req.GetApp())
 	if known := s.findRestore(req.GetApp(), req.GetRestoreId()); known != nil {
 		return &pb.StartRestoreResponse{Restore: known}, nil
 	}
@@ -114,9 +114,9 @@ func (rs *restoreService) knownOrBusy(req *pb.StartRestoreRequest) (*pb.StartRes
 
 // plan reads the history while the app still runs. It returns an error if the restore can't work.
 func (rs *restoreService) plan(
-	ctx context.Context, l *lead, h release.History, req *pb.StartRestoreRequest,
+	ctx context.Context, l *Lead, h release.History, req *pb.StartRestoreRequest,
 ) (*pb.RestorePlan, error) {
-	c := rs.server.dataChange(req.GetApp())
+	c := rs.services.dataChange(req.GetApp())
 	c.Limited = len(scope.Of(ctx)) > 0
 	if req.GetSource() != "" {
 		if err := c.Survey(ctx); err != nil {
@@ -126,7 +126,7 @@ func (rs *restoreService) plan(
 				"%s exists, or has data; choose another name, or delete it with `wasmatrix app rm %[1]s --data`", c.App)
 		}
 	}
-	at, err := rs.moment(ctx, req, cmp.Or(c.Now, rs.server.cfg.HistoryTime()))
+	at, err := rs.moment(ctx, req, cmp.Or(c.Now, rs.services.cfg.HistoryTime()))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (rs *restoreService) plan(
 		return nil, fmt.Errorf("%s can't return to the release of that moment: %w", c.App, err)
 	}
 	if then, err := h.Target(plan.GetRelease()); plan.GetRelease() != 0 && err == nil {
-		returning, kept := h.SecretsAt(then, rs.server.fsm.Secrets())
+		returning, kept := h.SecretsAt(then, rs.services.fsm.Secrets())
 		for _, s := range returning {
 			plan.Secrets = append(plan.Secrets, s.GetName())
 		}
@@ -149,7 +149,7 @@ func (rs *restoreService) plan(
 		err = c.NeedData()
 	}
 	plan.Databases, plan.Buckets, plan.UndoneMigrations = c.Databases, c.Buckets, c.UndoneMigrations()
-	plan.LeftOut = c.LeftOut(rs.server.fsm.Providers())
+	plan.LeftOut = c.LeftOut(rs.services.fsm.Providers())
 	return plan, err
 }
 
@@ -167,9 +167,9 @@ func (rs *restoreService) moment(ctx context.Context, req *pb.StartRestoreReques
 	case !scope.Of(ctx).Own(of):
 		return at, scope.Of(ctx).Check("the app", of)
 	default:
-		at, err = rs.server.apps.history(of).Before(of, to.Release)
+		at, err = rs.services.apps.history(of).Before(of, to.Release)
 	}
-	switch pause := rs.server.apps.history(app).PauseAt(at); {
+	switch pause := rs.services.apps.history(app).PauseAt(at); {
 	case err != nil:
 		return at, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	case at.Unix() <= 0: // a change without a time deletes the data
@@ -183,7 +183,7 @@ func (rs *restoreService) moment(ctx context.Context, req *pb.StartRestoreReques
 
 // releaseAt returns the number of the release that ran at a time, or 0 if the app has that code. It
 // returns an error if the caller couldn't roll back to that release.
-func (rs *restoreService) releaseAt(ctx context.Context, l *lead, h release.History, at time.Time) (uint32, error) {
+func (rs *restoreService) releaseAt(ctx context.Context, l *Lead, h release.History, at time.Time) (uint32, error) {
 	if r := h.StepsAt(at); r != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest,
 			`the steps of release %d may not have ended by then; choose "before release %[1]d", or a time after %s`,
@@ -193,14 +193,14 @@ func (rs *restoreService) releaseAt(ctx context.Context, l *lead, h release.Hist
 	if err != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest, "%w; restore only the data, and deploy that version again", err)
 	}
-	if then = cmp.Or(then, h.Disrupted(rs.server.apps.records)); then == nil {
+	if then = cmp.Or(then, h.Disrupted(rs.services.apps.records)); then == nil {
 		return 0, nil
 	}
 	next := &pb.Release{App: then.GetApp(), Components: then.GetComponents(), RollbackTo: then.GetNumber()}
 	if err := cmp.Or(rs.apps().checkStored(ctx, h, then), rs.apps().complete(ctx, h, next)); err != nil {
 		return 0, err
 	}
-	h.Plan(next, rs.server.apps.records)
+	h.Plan(next, rs.services.apps.records)
 	if err := l.rollouts.fit(next); err != nil {
 		return 0, rpc.Errorf(rpc.ResourceExhausted, "%w", err)
 	}
@@ -209,8 +209,8 @@ func (rs *restoreService) releaseAt(ctx context.Context, l *lead, h release.Hist
 
 // WaitRestore implements the RPC of that name.
 func (rs *restoreService) WaitRestore(ctx context.Context, req *pb.WaitRestoreRequest) (*pb.WaitRestoreResponse, error) {
-	s := rs.server
-	l, err := s.leading()
+	s := rs.services
+	l, err := s.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
@@ -252,12 +252,12 @@ func (rs *restoreService) FinishUpload(ctx context.Context, req *pb.FinishUpload
 
 // edit changes a restore, unless it has ended.
 func (rs *restoreService) edit(ctx context.Context, app, id string, change func(*pb.Restore)) error {
-	l, err := rs.server.leading()
+	l, err := rs.services.cfg.Leading()
 	if err != nil {
 		return err
 	}
 	return l.rollouts.exclusively(ctx, func() error {
-		r := rs.server.fsm.ActiveRestore(app)
+		r := rs.services.fsm.ActiveRestore(app)
 		if r == nil || r.GetRestoreId() != id {
 			return l.leadsStill(ctx)
 		}
@@ -267,7 +267,7 @@ func (rs *restoreService) edit(ctx context.Context, app, id string, change func(
 }
 
 // findRestore returns the restore of an app with an id, or nil. For "", it returns the newest one.
-func (s *Server) findRestore(app, id string) *pb.Restore {
+func (s *Services) findRestore(app, id string) *pb.Restore {
 	if id == "" { // clocks may differ between leaders
 		id = s.fsm.ActiveRestore(app).GetRestoreId()
 	}
@@ -306,7 +306,7 @@ func (x *appIndex) checkNotRestoring(app string) error {
 
 // checkMigrationsKept returns an error if the app's last restore has undone a deploy's migrations.
 // A restore to a later moment doesn't count: every new try of a failed deploy names the same time.
-func (s *Server) checkMigrationsKept(req *pb.StartReleaseRequest) error {
+func (s *Services) checkMigrationsKept(req *pb.StartReleaseRequest) error {
 	r, began := s.findRestore(req.GetApp(), ""), req.GetMigratedAfter().AsTime()
 	if r.GetOutcome() != pb.Restore_OUTCOME_RESTORED || r.GetSource() != "" ||
 		began.Before(r.GetAt().AsTime()) || !began.Before(r.GetUndoAt().AsTime()) {

@@ -32,7 +32,7 @@ func TestDeployIsRefusedIfARestoreHasUndoneItsMigrations(t *testing.T) {
 		App: "shop", Phase: pb.Restore_PHASE_ENDED, Outcome: pb.Restore_OUTCOME_RESTORED, At: at(10), UndoAt: at(20),
 	})
 	for began, refused := range map[*timestamppb.Timestamp]bool{nil: false, at(5): false, at(10): true, at(25): false} {
-		if err := s.checkMigrationsKept(&pb.StartReleaseRequest{App: "shop", MigratedAfter: began}); (err != nil) != refused {
+		if err := s.services.checkMigrationsKept(&pb.StartReleaseRequest{App: "shop", MigratedAfter: began}); (err != nil) != refused {
 			t.Errorf("migrations after %v: %v", began, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestStepOfARestoreDoesNotOverwriteItsCancellation(t *testing.T) {
 	r, old := servesShop(t), &pb.Restore{App: "shop", RestoreId: onceID, Phase: pb.Restore_PHASE_CHANGING}
 	writeRestore(t, r.s, old)
 	r.accepts(&pb.CancelRestoreRequest{App: "shop", RestoreId: onceID})
-	if err := r.restores.Swap(old, old); !errors.Is(err, restorer.ErrChanged) || r.fsm.AppRestores()[0].GetFailure() == nil {
+	if err := r.apps.restores.Swap(old, old); !errors.Is(err, restorer.ErrChanged) || r.fsm.AppRestores()[0].GetFailure() == nil {
 		t.Errorf("the restore is %v: %v", r.fsm.AppRestores(), err)
 	}
 }
@@ -130,8 +130,8 @@ func TestOnlyOldResultsAreDeleted(t *testing.T) {
 			writeRestore(t, r.s, &pb.Restore{App: app, Phase: pb.Restore_PHASE_ENDED, EndedAt: ended})
 			r.put(raftfsm.PutUpdate(&pb.Update{Name: app, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED, EndedAt: ended}))
 		}
-		go r.restores.run()
-		r.rollouts.InProgress()
+		go r.apps.restores.run()
+		r.apps.rollouts.InProgress()
 		synctest.Wait()
 		if restores, updates := r.fsm.AppRestores(), r.fsm.Updates(); len(restores) != 1 || len(updates) != 1 ||
 			restores[0].GetApp() != "recent" || updates[0].GetName() != "recent" {
@@ -154,7 +154,7 @@ func TestErasureIncludesTheAppsPreviewsWhileTheyHadTheirNames(t *testing.T) {
 	r := servesShop(t)
 	r.put(raftfsm.PutRemovedPreview(&pb.Preview{App: "shop-old", Of: "shop", RemovedAt: &timestamppb.Timestamp{Seconds: 1}}))
 	for app, of := range map[string]string{"shop-1": "shop", "shop-2": "shop", "blog-1": "blog"} {
-		if err := r.s.rememberPreview(r.lead, &pb.Preview{App: app, Of: of}); err != nil {
+		if err := r.s.services.rememberPreview(r.apps, &pb.Preview{App: app, Of: of}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -205,7 +205,7 @@ func TestDeposedLeaderStopsNoAppForARestore(t *testing.T) {
 	r := servesShop(t)
 	r.shortTerm()()
 	for range 30 { // the token for updates is free too, and select chooses at random
-		if r.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0) == nil || r.s.apps.history("shop").Paused() {
+		if r.apps.restores.Release(&pb.Release{App: "shop", Cause: release.Pause}, 0) == nil || r.s.apps.history("shop").Paused() {
 			t.Fatal("the app is stopped")
 		}
 	}

@@ -40,11 +40,13 @@ type rollouts struct {
 	ledger   *ledger.Ledger
 	plans    *ledger.Term
 	usage    *usageReader
+	usages   *usages
 	updating chan struct{}
 	log      *slog.Logger
 	apps     *appIndex
 	secrets  *secretService
 	notary   *notary
+	placer   *placer
 	recovery *recovery
 	router   *router
 	starter  *starter
@@ -214,7 +216,3 @@ func endedEarly(i *pb.Instance) *pb.StartFailure {
 }
 
 func lacksRoom(f *pb.StartFailure) bool { return f.GetErrorCode() == string(rpc.ResourceExhausted) }
-
-func retryable(f *pb.StartFailure) bool {
-	return rpc.Retryable(rpc.Errorf(rpc.Code(f.GetErrorCode()), ""))
-}

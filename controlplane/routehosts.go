@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/preview"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -75,7 +76,7 @@ func recordHosts(record string, routes []*pb.Route) (next string, former []*pb.F
 func (rt *router) formerHostsLocked(routes []*pb.Route) (former []*pb.FormerHost) {
 	stored := rt.nodes.fsm.Setting(raftfsm.SettingRoutedHosts)
 	if rt.version == 1 { // an app may have been stopped under a version that kept no record
-		released, _ := recordHosts("", rt.nodes.withReleasedRoutes(nil))
+		released, _ := recordHosts("", withReleasedRoutes(rt.nodes, nil))
 		rt.hosts, _ = recordHosts(released+stored, nil)
 	}
 	rt.hosts, former = recordHosts(stored+rt.hosts, routes) // a restore may have added some
@@ -103,4 +104,13 @@ func (rt *router) keepHosts() {
 			rt.log.WarnContext(rt.term.ctx, "could not store the hosts of routes; the next round tries again", "err", err)
 		}
 	}
+}
+
+// previewHosts returns the field of that name for a table of routes.
+func previewHosts(fsm *raftfsm.FSM) (all []string) {
+	for app, rules := range fsm.PreviewRules() {
+		all = append(all, preview.Hosts(app, rules))
+	}
+	slices.Sort(all)
+	return all
 }

@@ -74,7 +74,7 @@ func TestRoutesOfAppsStayWhileANodeHasNotAnswered(t *testing.T) {
 	r.runs(at("blog"))
 	at("shop")
 	want("/blog 1 true")
-	delete(l.recovery.answered, "me")
+	l.recovery.forget("me")
 	want("/blog 1 true", "/shop 0 true")
 }
 

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/claims"
-	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -24,35 +22,38 @@ const claimTimeout = 3 * time.Second
 type scheduleService struct {
 	pb.UnimplementedScheduleServiceServer
 
-	server *Server
-	book   *claims.Book
+	view    *View
+	leading func() (*Parts, error)
+	book    *claims.Book
 }
 
-func newScheduleService(s *Server) *scheduleService {
-	book := claims.New(s.cfg.ClaimsPath)
+// newScheduleService returns the gRPC service, which keeps its claims in the file at path, if any.
+// leading returns the parts of the current term, or an error unless this node leads.
+func newScheduleService(v *View, path string, leading func() (*Parts, error)) pb.ScheduleServiceServer {
+	book := claims.New(path)
 	if err := book.Read(); err != nil {
-		s.cfg.Log.Warn("can't read which scheduled runs have started; relying on the other voters", "err", err)
+		v.log.Warn("can't read which scheduled runs have started; relying on the other voters", "err", err)
 	}
-	return &scheduleService{server: s, book: book}
+	return &scheduleService{view: v, leading: leading, book: book}
 }
 
 // ClaimRun implements the RPC of that name.
 func (c *scheduleService) ClaimRun(ctx context.Context, req *pb.ClaimRunRequest) (*pb.ClaimRunResponse, error) {
-	s := c.server
-	if _, err := s.leading(); err != nil {
+	v := c.view
+	if _, err := c.leading(); err != nil {
 		return nil, err
 	}
-	i := s.ledger.Get(req.GetInstanceId())
+	i := v.ledger.Get(req.GetInstanceId())
 	if !fact.Live(i.GetStatus()) || fact.ScheduleID(i) != req.GetClaim().GetScheduleId() {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "no live instance %q has this schedule", req.GetInstanceId())
 	}
 	if err := rpc.OnlyNode(ctx, i.GetNodeId()); err != nil {
 		return nil, err
 	}
-	if s.isHeld(i.GetSpec()) {
+	if isHeld(v.fsm, i.GetSpec()) {
 		return &pb.ClaimRunResponse{Earlier: req.GetClaim(), Held: true}, nil
 	}
-	if old := s.ledger.ReplacedBy(i, false, time.Now()); len(old) > 0 { // their runs would overlap
+	if old := v.ledger.ReplacedBy(i, false, time.Now()); len(old) > 0 { // their runs would overlap
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%s, which this one replaces, has not ended yet; try again", describe(old))
 	}
 	// This voter comes first, so that two claims at the same time don't get half of the votes each.
@@ -68,11 +69,11 @@ func (c *scheduleService) ClaimRun(ctx context.Context, req *pb.ClaimRunRequest)
 func (c *scheduleService) askOthers(ctx context.Context, claim *pb.Claim) (*pb.ClaimRunResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	voters := c.server.cluster.Voters()
+	voters := c.view.cluster.Voters()
 	earlier, errs := make([]*pb.Claim, len(voters)), make([]error, len(voters))
 	var work sync.WaitGroup
 	for n, id := range voters {
-		if id != c.server.cfg.NodeID {
+		if id != c.view.selfID {
 			work.Go(func() { earlier[n], errs[n] = c.ask(ctx, id, claim) })
 		}
 	}
@@ -94,11 +95,11 @@ func (c *scheduleService) askOthers(ctx context.Context, claim *pb.Claim) (*pb.C
 }
 
 func (c *scheduleService) ask(ctx context.Context, voterID string, claim *pb.Claim) (earlier *pb.Claim, err error) {
-	m, _ := c.server.lastKnown(voterID)
+	m, _ := c.view.lastKnown(voterID)
 	if !reachable(m) {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", m.Name)
 	}
-	conn := c.server.peers.Conn(m.NodeID, m.RPCAddr)
+	conn := c.view.peers.Conn(m.NodeID, m.RPCAddr)
 	resp, err := pb.NewScheduleServiceClient(conn).KeepClaim(ctx, &pb.KeepClaimRequest{Claim: claim})
 	return resp.GetEarlier(), err
 }
@@ -111,53 +112,30 @@ func (c *scheduleService) KeepClaim(ctx context.Context, req *pb.KeepClaimReques
 	}
 	earlier, err := c.book.Keep(ctx, claim)
 	if err != nil {
-		return nil, rpc.Errorf(rpc.ResourceExhausted, "node %s can't store a claim: %w", c.server.cfg.NodeName, err)
+		return nil, rpc.Errorf(rpc.ResourceExhausted, "node %s can't store a claim: %w", c.view.selfName, err)
 	}
 	return &pb.KeepClaimResponse{Earlier: earlier}, nil
 }
 
-// holdSchedules holds the schedules of an app that is about to be restored. The cluster that it
-// comes from may still run them, and shares no claims with this one.
-func (s *Server) holdSchedules(ctx context.Context, r *pb.Release) error {
-	if !slices.ContainsFunc(fact.SpecsOf(r.GetComponents()), fact.HasSchedule) {
-		return nil
-	}
-	return putSetting(ctx, s.cluster, raftfsm.SettingHeld(r.GetApp()), "yes")
-}
-
 // isHeld reports whether the runs of a spec are skipped until somebody releases them. Those that
 // may happen twice need no claim, and are never held.
-func (s *Server) isHeld(spec *pb.InstanceSpec) bool {
-	return fact.HasSchedule(spec) && fact.StopsOnPartition(spec) && s.fsm.Setting(raftfsm.SettingHeld(spec.GetApp())) != ""
+func isHeld(fsm *raftfsm.FSM, spec *pb.InstanceSpec) bool {
+	return fact.HasSchedule(spec) && fact.StopsOnPartition(spec) && fsm.Setting(raftfsm.SettingHeld(spec.GetApp())) != ""
 }
 
 // ReleaseSchedules implements the RPC of that name.
 func (c *scheduleService) ReleaseSchedules(
 	ctx context.Context, req *pb.ReleaseSchedulesRequest,
 ) (*pb.ReleaseSchedulesResponse, error) {
-	s, mark := c.server, raftfsm.SettingHeld(req.GetApp())
-	if _, err := s.leading(); err != nil {
+	v, mark := c.view, raftfsm.SettingHeld(req.GetApp())
+	if _, err := c.leading(); err != nil {
 		return nil, err
 	}
-	if s.fsm.Setting(mark) == "" {
+	if v.fsm.Setting(mark) == "" {
 		return &pb.ReleaseSchedulesResponse{}, nil
 	}
-	if err := putSetting(ctx, s.cluster, mark, ""); err != nil {
+	if err := putSetting(ctx, v.cluster, mark, ""); err != nil {
 		return nil, err
 	}
 	return &pb.ReleaseSchedulesResponse{Released: true}, nil
-}
-
-// checkOneSchedule returns an error if an update would make several instances follow a schedule:
-// each of them would run at each time. next is the spec of an instance that it starts.
-func checkOneSchedule(u *pb.Update, next *pb.InstanceSpec, named []*pb.Instance) error {
-	if !fact.HasSchedule(next) || fact.HasSchedule(next.GetPrevious()) {
-		return nil
-	}
-	newest, _ := rollout.Newest(named)
-	if count := cmp.Or(int(u.GetCount()), len(newest)); count > 1 {
-		return rpc.Errorf(rpc.InvalidRequest, "%q would have %d instances, but a schedule runs one guest at a time; use --count 1",
-			u.GetName(), count)
-	}
-	return nil
 }

@@ -40,14 +40,14 @@ const (
 type secretService struct {
 	pb.UnimplementedSecretServiceServer
 
-	server *Server
+	services *Services
 
 	changing chan struct{} // has a token from checking a change until it is stored
 }
 
 // SetSecret implements the RPC of that name.
 func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest) (*pb.SetSecretResponse, error) {
-	s, name := c.server, req.GetName()
+	s, name := c.services, req.GetName()
 	done, err := c.beginChange(ctx)
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (c *secretService) guard(ctx context.Context, s *pb.Secret) error {
 func (c *secretService) replaced(all map[string]*pb.Secret, next *pb.Secret) *pb.Secret {
 	next = secrethistory.Replace(all, next)
 	next.ChangedAt = timestamppb.Now()
-	if feature.EarlierSecrets.Require(c.server.fsm.Nodes()...) != nil { // an older leader would send them to the nodes
+	if feature.EarlierSecrets.Require(c.services.fsm.Nodes()...) != nil { // an older leader would send them to the nodes
 		next.Earlier = nil
 	}
 	return next
@@ -117,7 +117,7 @@ func (c *secretService) put(ctx context.Context, s *pb.Secret) error {
 	if err != nil {
 		return err
 	}
-	return c.server.cluster.Apply(ctx, cmd)
+	return c.services.cluster.Apply(ctx, cmd)
 }
 
 // forget stores what shorten returns for each secret with earlier values, unless that is nil.
@@ -127,7 +127,7 @@ func (c *secretService) forget(ctx context.Context, shorten func(*pb.Secret) *pb
 		return err
 	}
 	defer done()
-	for _, s := range c.server.fsm.Secrets() {
+	for _, s := range c.services.fsm.Secrets() {
 		if len(s.GetEarlier()) == 0 {
 			continue
 		}
@@ -152,13 +152,13 @@ func (c *secretService) erase(ctx context.Context, apps ...string) error {
 
 // expire deletes the values that were replaced before the history of the data begins.
 func (c *secretService) expire(ctx context.Context) error {
-	before := c.server.cfg.Clock.Limit(time.Now()).Add(-history.Kept)
+	before := c.services.cfg.Clock.Limit(time.Now()).Add(-history.Kept)
 	return c.forget(ctx, func(s *pb.Secret) *pb.Secret { return secrethistory.Expire(s, before) })
 }
 
 // takeBack returns secrets to their earlier values if a guest has failed with the new ones. seen is
 // a recent view.
-func (c *secretService) takeBack(ctx context.Context, l *lead, seen *renewal.View) error {
+func (c *secretService) takeBack(ctx context.Context, l *Lead, seen *renewal.View) error {
 	if len(seen.TakenBack()) == 0 {
 		return nil
 	}
@@ -167,11 +167,11 @@ func (c *secretService) takeBack(ctx context.Context, l *lead, seen *renewal.Vie
 		return err
 	}
 	defer done()
-	for name, then := range c.view(l, c.server.ledger.All()).TakenBack() {
+	for name, then := range c.view(l, c.services.ledger.All()).TakenBack() {
 		if err := c.put(ctx, then); err != nil {
 			return fmt.Errorf("store the secret %s: %w", name, err)
 		}
-		clusterEvent(ctx, c.server.local, "secret.set", "", name, map[string]string{"taken_back": "true"})
+		clusterEvent(ctx, c.services.local, "secret.set", "", name, map[string]string{"taken_back": "true"})
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (c *secretService) CompareSecret(ctx context.Context, req *pb.CompareSecret
 	if _, err := c.current(ctx); err != nil {
 		return nil, err
 	}
-	s := c.server.fsm.Secret(req.GetName())
+	s := c.services.fsm.Secret(req.GetName())
 	return &pb.CompareSecretResponse{Differs: s.GetValue() != req.GetValue(), Guarded: secrethistory.Guards(s, req.GetValue())}, nil
 }
 
@@ -251,10 +251,10 @@ func (c *secretService) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRe
 		return nil, rpc.Errorf(rpc.InvalidRequest, "secret %s is used by %s, which could not start again without it: "+
 			"stop or update these instances first", req.GetName(), strings.Join(users, ", "))
 	}
-	if err := c.server.cluster.Apply(ctx, raftfsm.DropSecret(req.GetName())); err != nil {
+	if err := c.services.cluster.Apply(ctx, raftfsm.DropSecret(req.GetName())); err != nil {
 		return nil, err
 	}
-	clusterEvent(ctx, c.server.local, "secret.removed", "", req.GetName(), nil)
+	clusterEvent(ctx, c.services.local, "secret.removed", "", req.GetName(), nil)
 	return &pb.RemoveSecretResponse{}, nil
 }
 
@@ -266,7 +266,7 @@ func (c *secretService) FetchSecrets(ctx context.Context, req *pb.FetchSecretsRe
 	}
 	secrets, err := c.secretsOf(i.GetSpec())
 	if len(secrets) > 0 && i.GetSpec().GetPreviewOf() != "" {
-		secrets[rpc.PreviewSalt] = previewSalt(c.server.fsm, fact.AppOf(i.GetSpec().GetName()))
+		secrets[rpc.PreviewSalt] = previewSalt(c.services.fsm, fact.AppOf(i.GetSpec().GetName()))
 	}
 	return &pb.FetchSecretsResponse{Secrets: secrets}, err
 }
@@ -281,7 +281,7 @@ func (c *secretService) provenOn(ctx context.Context, nodeID, instanceID string)
 	if err != nil {
 		return nil, err
 	}
-	i := c.server.ledger.Get(instanceID)
+	i := c.services.ledger.Get(instanceID)
 	if !fact.Live(i.GetStatus()) || i.GetNodeId() != nodeID {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "the leader knows of no instance %s on this node", instanceID)
 	}
@@ -292,8 +292,8 @@ func (c *secretService) provenOn(ctx context.Context, nodeID, instanceID string)
 }
 
 // current returns the leadership if this node leads, and knows the instances.
-func (c *secretService) current(ctx context.Context) (*lead, error) {
-	l, err := c.server.leading()
+func (c *secretService) current(ctx context.Context) (*Lead, error) {
+	l, err := c.services.cfg.Leading()
 	if err != nil {
 		return nil, err
 	}
@@ -308,18 +308,18 @@ func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStat
 	if err != nil {
 		return nil, err
 	}
-	return c.view(l, c.server.ledger.All()).Statuses(), nil
+	return c.view(l, c.services.ledger.All()).Statuses(), nil
 }
 
-func (c *secretService) view(l *lead, records []*pb.Instance) *renewal.View {
-	return renewal.NewView(c.server.fsm.Secrets(), records, l.notary.proven, time.Now())
+func (c *secretService) view(l *Lead, records []*pb.Instance) *renewal.View {
+	return renewal.NewView(c.services.fsm.Secrets(), records, l.notary.proven, time.Now())
 }
 
 // secretsOf returns the secrets that a spec names, by name.
 func (c *secretService) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
-	all, staged := map[string]*pb.Secret{}, c.server.apps.stagedFor(spec)
+	all, staged := map[string]*pb.Secret{}, c.services.apps.stagedFor(spec)
 	for _, name := range fact.SecretsOf(spec) {
-		all[name] = secrethistory.Current(c.server.fsm.Secret(name))
+		all[name] = secrethistory.Current(c.services.fsm.Secret(name))
 	}
 	for _, s := range staged {
 		if all[s.GetName()] != nil {
@@ -335,13 +335,13 @@ func (c *secretService) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret,
 // renewer has instances take the new values of their secrets during one leadership, and deletes
 // expired values.
 type renewer struct {
-	server *Server
-	lead   *lead
+	services *Services
+	lead     *Lead
 }
 
 // run returns when the leadership has ended.
 func (r renewer) run() {
-	s, ctx := r.server, r.lead.ctx
+	s, ctx := r.services, r.lead.ctx
 	if r.lead.recovery.waitRecovered(ctx) != nil {
 		return
 	}
@@ -358,10 +358,10 @@ func (r renewer) run() {
 			}
 			again = time.After(look)
 			if err := s.secrets.expire(ctx); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Warn("could not delete expired values of secrets; retrying", "err", err)
+				s.log.Warn("could not delete expired values of secrets; retrying", "err", err)
 			}
 			if err := s.secrets.takeBack(ctx, r.lead, view); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Warn("could not take back the value of a secret with which a guest has failed; retrying", "err", err)
+				s.log.Warn("could not take back the value of a secret with which a guest has failed; retrying", "err", err)
 			}
 			for name := range view.Next(s.orderable) {
 				if _, taken := busy.LoadOrStore(name, true); !taken {
@@ -380,38 +380,24 @@ func (r renewer) run() {
 
 // renewAll renews the instances of a name, one after the other.
 func (r renewer) renewAll(name string) {
-	s, ctx := r.server, r.lead.ctx
+	s, ctx := r.services, r.lead.ctx
 	for ; ctx.Err() == nil; retry.Pause(ctx, firstLook) { // the changed record is on its way
 		i := s.secrets.view(r.lead, s.ledger.List(name, "")).Next(s.orderable)[name]
 		if i == nil || s.apps.hasStaged(i.GetSpec()) { // it is ahead of the stored values, or about to be undone
 			return
 		}
 		if err := r.renew(i); err != nil && ctx.Err() == nil {
-			s.cfg.Log.Warn("an instance has not taken a changed secret yet; retrying", "instance_id", i.GetInstanceId(), "err", err)
+			s.log.Warn("an instance has not taken a changed secret yet; retrying", "instance_id", i.GetInstanceId(), "err", err)
 			retry.Pause(ctx, renewalLook)
 		}
 	}
 }
 
 func (r renewer) renew(i *pb.Instance) error {
-	m, _ := r.server.member(i.GetNodeId())
-	agent := r.server.agent(m)
+	m, _ := r.services.member(i.GetNodeId())
+	agent := r.services.agent(m)
 	ctx, cancel := context.WithTimeout(r.lead.ctx, renewalWithin)
 	defer cancel()
 	_, err := agent.RenewSecrets(ctx, &pb.RenewSecretsRequest{Fence: r.lead.fence, InstanceId: i.GetInstanceId()})
 	return err
-}
-
-// checkSecrets returns an error for the user if specs name secrets that don't exist or don't fit.
-func checkSecrets(find func(name string) *pb.Secret, specs ...*pb.InstanceSpec) error {
-	err := fact.MissingSecrets(specs, func(name string) bool { return find(name) != nil })
-	for _, spec := range specs {
-		if name := spec.GetBasicAuth(); name != "" && err == nil {
-			err = fact.ValidateLogins(name, find(name).GetValue())
-		}
-	}
-	if err != nil {
-		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	return nil
 }

@@ -74,7 +74,7 @@ func TestSecretThatIsSetDuringAReleaseWins(t *testing.T) {
 	key.ReplaceGuarded, deploy.Secrets = true, []*pb.SetSecretRequest{key}
 	r.accepts(deploy)
 	r.accepts(setKey("fresh"))
-	rollout := &releaseRollout{rollouts: r.rollouts, release: r.s.apps.history("shop")[0], log: r.rollouts.log}
+	rollout := &releaseRollout{rollouts: r.apps.rollouts, release: r.s.apps.history("shop")[0], log: r.apps.rollouts.log}
 	if !rollout.endSecrets(pb.UpdateState_UPDATE_STATE_SUCCEEDED) {
 		t.Fatal("the term has ended")
 	}
@@ -87,7 +87,7 @@ func TestSecretThatIsGuardedDuringAReleaseStays(t *testing.T) {
 	deploy.Secrets = []*pb.SetSecretRequest{setKey("stale")}
 	r.accepts(deploy)
 	r.accepts(setKey("value"))
-	rollout := &releaseRollout{rollouts: r.rollouts, release: r.s.apps.history("shop")[0], log: r.rollouts.log}
+	rollout := &releaseRollout{rollouts: r.apps.rollouts, release: r.s.apps.history("shop")[0], log: r.apps.rollouts.log}
 	if !rollout.endSecrets(pb.UpdateState_UPDATE_STATE_SUCCEEDED) {
 		t.Fatal("the term has ended")
 	}
@@ -102,14 +102,14 @@ func TestEarlierValuesReachNoNodeAndExpire(t *testing.T) {
 	r.accepts(undo)
 	r.accepts(undo) // a retry
 	r.hasKey("value", 2)
-	sent, err := r.s.secrets.secretsOf(&pb.InstanceSpec{Secrets: map[string]string{"KEY": "shop.KEY"}})
+	sent, err := r.s.services.secrets.secretsOf(&pb.InstanceSpec{Secrets: map[string]string{"KEY": "shop.KEY"}})
 	if err != nil || len(sent["shop.KEY"].GetEarlier()) > 0 {
 		t.Errorf("a node gets %v, %v", sent, err)
 	}
 	s := r.fsm.Secret("shop.KEY")
 	s.Earlier[0].ChangedAt = timestamppb.New(time.Now().Add(-history.Kept - time.Hour))
 	r.put(raftfsm.PutSecret(s))
-	if err := r.s.secrets.expire(t.Context()); err != nil {
+	if err := r.s.services.secrets.expire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	r.hasKey("value", 1)

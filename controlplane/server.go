@@ -3,7 +3,6 @@ package controlplane
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -14,21 +13,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// burst is the shortest time between two rounds that look at all nodes, so that several nodes that
-// register together are handled together.
-const burst = 250 * time.Millisecond
 
 // Config configures a [Server].
 type Config struct {
@@ -134,69 +126,21 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Cluster is the part of [cluster.Cluster] that the control plane uses.
-type Cluster interface {
-	Leadership() cluster.Leadership
-	Members() []cluster.Member
-	Member(nodeID string) (cluster.Member, bool)
-	Voters() []string
-	// LastKnown returns the nodes in the metadata on this node's disk, committed or not.
-	LastKnown() ([]*pb.Node, error)
-	ClusterID() string
-	// NameAt asks the node at a gossip address for its name. It returns "" if the node isn't there.
-	NameAt(ctx context.Context, nodeID, addr string) string
-	// Changed returns a channel that is closed when any of the above may have changed.
-	Changed() <-chan struct{}
-	Apply(ctx context.Context, cmd *pb.Command) error
-	Barrier(ctx context.Context) error
-	VerifyLeader(ctx context.Context) error
-	// Term returns this node's Raft term. It has not voted in a later one.
-	Term() uint64
-	// Quorum returns which quorum this node belongs to. operator recover founds a new one.
-	Quorum() cluster.Quorum
-	TransferLeadership(ctx context.Context) error
-}
-
-var _ Cluster = (*cluster.Cluster)(nil)
-
-// LocalAgent is the part of this node's agent that the control plane uses.
-type LocalAgent interface {
-	// RecordEvent adds an event to this node's reports, so that all voters receive it.
-	RecordEvent(e *pb.Event)
-	// Witnessed reports whether a voter on another node has the newest record of an instance of
-	// this node.
-	Witnessed(instanceID string) bool
-}
-
 // Server is one node's part of the control plane. It collects reports while the node is a voter,
 // and acts on them while it leads.
 type Server struct {
 	pb.UnimplementedControlPlaneServiceServer
-	*directory
+	*View
 
-	cfg   Config
-	local LocalAgent
+	cfg Config
 
-	started   time.Time
 	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
-	ledger    *ledger.Ledger
-	events    *EventLog
-	reporters *reporters
 	checks    *termChecks
-	board     *board
-	usages    *usages
-	metrics   *metrics
 
-	updating chan struct{} // has a token while an update or a release begins
-	running  runningTrials
-
-	usage     *usageReader
 	apps      *appIndex
 	registry  *providerRegistry
 	inventory *inventory
-	copies    *copyKeeper
-	vacancy   *vacancy
-	secrets   *secretService
+	services  *Services
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
@@ -206,25 +150,19 @@ type Server struct {
 
 // New returns a control plane. It does nothing before Run.
 func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalAgent) *Server {
-	s := &Server{
-		cfg: cfg.withDefaults(), local: local, started: time.Now(),
-		ledger: ledger.New(cfg.NodeID), events: NewEventLog(), reporters: &reporters{}, board: newBoard(), usages: newUsages(),
-		checks: newTermChecks(), metrics: newMetrics(), updating: make(chan struct{}, 1),
-	}
-	s.directory = &directory{cfg.NodeID, cfg.NodeName, c, fsm, peers, cfg.ProbeFailed, s.reporters.reporting}
-	s.usage = &usageReader{nodes: s.directory, reporters: s.reporters, usages: s.usages, log: s.cfg.Log}
-	s.apps = &appIndex{fsm: s.fsm, ledger: s.ledger, usage: s.usage}
-	s.registry = &providerRegistry{nodes: s.directory, cluster: s.cluster, fsm: s.fsm, standbys: s.cfg.Standbys}
-	s.vacancy = &vacancy{
-		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, local: s.local, events: s.events, reporters: s.reporters, log: s.cfg.Log,
-	}
-	s.secrets = &secretService{server: s, changing: make(chan struct{}, 1)}
-	s.inventory = &inventory{cluster: s.cluster, peers: s.peers, ledger: s.ledger, apps: s.apps}
-	s.copies = &copyKeeper{
-		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, peers: s.peers, started: s.started, ledger: s.ledger,
-		reporters: s.reporters, usages: s.usages, log: s.cfg.Log, copiesPath: s.cfg.CopiesPath,
-		copiesFile: newCopiesFile(),
-	}
+	s := &Server{cfg: cfg.withDefaults(), checks: newTermChecks()}
+	s.View = newView(viewConfig{
+		NodeID: cfg.NodeID, NodeName: cfg.NodeName, CopiesPath: cfg.CopiesPath, ProbeFailed: cfg.ProbeFailed, Log: s.cfg.Log,
+	}, c, fsm, peers, local)
+	s.apps = newAppIndex(s.View)
+	s.registry = newProviderRegistry(s.directory, s.cfg.Standbys)
+	s.inventory = newInventory(s.View, s.apps.stored)
+	s.services = newServices(s.View, s.apps, appsConfig{
+		Registry: s.registry, Inventory: s.inventory, Leading: current(s, func(l *lead) *Lead { return l.apps }),
+		Source: s.sourceOfApps, Members: s.members, StopInstance: s.StopInstance,
+		RPCAddr: cfg.RPCAddr, Clock: cfg.Clock, HistoryTime: s.cfg.HistoryTime, Restoring: s.cfg.Restoring,
+		AdaptClone: cfg.AdaptClone, DataCopies: s.cfg.DataCopies, Backup: cfg.Backup, BlobStorage: cfg.BlobStorage,
+	})
 	s.SetNodeLossGrace(s.cfg.NodeLossGrace)
 	return s
 }
@@ -235,15 +173,15 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 // Register adds the control plane's services to a gRPC server.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
-	pb.RegisterRestoreServiceServer(g, &restoreService{server: s})
 	pb.RegisterLogServiceServer(g, &logService{server: s})
-	pb.RegisterAppServiceServer(g, &appService{server: s})
-	pb.RegisterSecretServiceServer(g, s.secrets)
-	pb.RegisterPreviewServiceServer(g, &previewService{server: s})
-	pb.RegisterTrialServiceServer(g, &trialService{apps: &appService{server: s}})
-	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
-	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
-	pb.RegisterProviderServiceServer(g, &providerService{server: s})
+	pb.RegisterScheduleServiceServer(g, newScheduleService(s.View, s.cfg.ClaimsPath, current(s, func(l *lead) *Parts { return l.Parts })))
+	pb.RegisterCatalogServiceServer(g, newCatalogService(current(s, func(l *lead) *moduleKeeper { return l.modules })))
+	pb.RegisterProviderServiceServer(g, s.providerService())
+	s.services.Register(g)
+}
+
+func (s *Server) providerService() pb.ProviderServiceServer {
+	return newProviderService(s.local, current(s, func(l *lead) *providerKeeper { return l.providers }))
 }
 
 // leading returns the current leadership, or a NO_LEADER error if this node is not the leader or
@@ -257,19 +195,19 @@ func (s *Server) leading() (*lead, error) {
 	return s.lead, nil
 }
 
+// current returns a function like [Server.leading] for one part of the leadership.
+func current[P any](s *Server, part func(*lead) *P) func() (*P, error) {
+	return func() (*P, error) {
+		l, err := s.leading()
+		if err != nil {
+			return nil, err
+		}
+		return part(l), nil
+	}
+}
+
 // settled reports whether this node leads and has recovered.
 func (s *Server) settled() bool {
 	l, err := s.leading()
 	return err == nil && !l.recovery.recovering()
-}
-
-// refError maps the errors of an instance reference to the error codes of the API.
-func refError(err error) error {
-	if missing, ok := errors.AsType[*fact.NotFoundError](err); ok {
-		return rpc.Errorf(rpc.InstanceNotFound, "%w", missing)
-	}
-	if ambiguous, ok := errors.AsType[*fact.AmbiguousError](err); ok {
-		return rpc.Errorf(rpc.InvalidRequest, "%w", ambiguous)
-	}
-	return err
 }

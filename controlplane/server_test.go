@@ -78,7 +78,7 @@ func (r served) runs(spec *pb.InstanceSpec, grants ...*pb.Grant) string {
 	i := instance(uuid.NewString(), "n1", 1, 1, running)
 	i.Spec, i.Grants = fact.WithDefaults(spec), grants
 	i.Spec.App = fact.AppOf(spec.GetName())
-	i.Proof = r.notary.sign(i, nil)
+	i.Proof = r.plans.Sign(i, nil)
 	r.s.ledger.Heard(i)
 	return i.GetInstanceId()
 }
@@ -351,7 +351,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := servesShop(t)
-		if !r.rollouts.MayDecide() {
+		if !r.apps.rollouts.MayDecide() {
 			t.Fatal("the leader may not decide")
 		}
 		r.raft.deposed.Store(true)
@@ -365,11 +365,11 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 		if l.losses.declareLost(r.raft.members[1]) {
 			t.Error("it has declared a node lost")
 		}
-		err := l.restores.Release(&pb.Release{ReleaseId: onceID, App: "shop", Cause: release.Pause}, 0)
+		err := l.apps.restores.Release(&pb.Release{ReleaseId: onceID, App: "shop", Cause: release.Pause}, 0)
 		if err == nil || !proto.Equal(before, r.fsm.Metadata()) {
 			t.Errorf("it has stopped an app or changed the metadata: %v", err)
 		}
-		ended := &releaseRollout{rollouts: l.rollouts, log: l.log}
+		ended := &releaseRollout{rollouts: l.apps.rollouts, log: l.log}
 		if ended.drop(r.fsm.Releases("shop")) {
 			t.Error("after its term, it reports that it has deleted a release")
 		}

@@ -18,18 +18,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// StartInstance places the instances, all or none, and orders their agents to start them.
-func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest) (*pb.StartInstanceResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.apps.checkPreviewStart(req.GetSpec()); err != nil {
-		return nil, err
-	}
-	return l.starter.start(ctx, req)
-}
-
 // starter starts instances for the first time.
 type starter struct {
 	term      *term
@@ -38,7 +26,7 @@ type starter struct {
 	ledger    *ledger.Ledger
 	plans     *ledger.Term
 	log       *slog.Logger
-	apps      *appIndex
+	apps      Apps
 	leases    *leases
 	modules   *moduleKeeper
 	notary    *notary
@@ -47,6 +35,16 @@ type starter struct {
 	providers *providerKeeper
 	recovery  *recovery
 	router    *router
+}
+
+// Apps tells a start how its instances relate to the releases of apps.
+type Apps interface {
+	// Owner returns the app that has a component with this name of instances, or "".
+	Owner(name string) string
+	// ReleaseOf returns the number of the release to which a new instance belongs.
+	ReleaseOf(spec *pb.InstanceSpec) uint32
+	// CheckRoutes returns an error if a route of a spec belongs to other instances or to an app.
+	CheckRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error
 }
 
 // start starts instances. sources are the records from which their spec is derived, if any.
@@ -58,8 +56,8 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 	if err := validateStart(req, most); err != nil {
 		return nil, err
 	}
-	req.Spec.App, req.Spec.EarlierFiles = st.apps.owner(fact.DataName(req.GetSpec())), nil
-	req.Spec.Release = st.apps.releaseOf(req.GetSpec())
+	req.Spec.App, req.Spec.EarlierFiles = st.apps.Owner(fact.DataName(req.GetSpec())), nil
+	req.Spec.Release = st.apps.ReleaseOf(req.GetSpec())
 	if fact.TraitsOf(req.GetSpec()).Files {
 		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.notary.onlyProven(st.ledger.Routed()))
 	}
@@ -184,7 +182,7 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 			}
 		}
 		if fact.ServesHTTP(spec) {
-			if err := st.apps.checkRoutes(now.Routed(), spec); err != nil {
+			if err := st.apps.CheckRoutes(now.Routed(), spec); err != nil {
 				return nil, err
 			}
 		}
@@ -251,4 +249,22 @@ func startOrders(calls ...*ledger.Call) []*pb.StartOrder {
 		orders = append(orders, &pb.StartOrder{InstanceId: i.GetInstanceId(), Generation: i.GetGeneration(), Proof: i.GetProof()})
 	}
 	return orders
+}
+
+// checkSecrets returns an error for the user if specs name secrets that don't exist or don't fit.
+func checkSecrets(find func(name string) *pb.Secret, specs ...*pb.InstanceSpec) error {
+	err := fact.MissingSecrets(specs, func(name string) bool { return find(name) != nil })
+	for _, spec := range specs {
+		if name := spec.GetBasicAuth(); name != "" && err == nil {
+			err = fact.ValidateLogins(name, find(name).GetValue())
+		}
+	}
+	if err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return nil
+}
+
+func retryable(f *pb.StartFailure) bool {
+	return rpc.Retryable(rpc.Errorf(rpc.Code(f.GetErrorCode()), ""))
 }

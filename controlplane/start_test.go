@@ -20,8 +20,8 @@ func leadsAfterDeath(t *testing.T) (*Server, *pb.StartInstanceRequest) {
 	t.Cleanup(func() { _ = s.peers.Close() })
 	a := newModuleAgent(t, "n2", s.peers)
 	c.members[1].RPCAddr, c.members[2].RPCAddr = "127.0.0.1:1", a.addr // a port that was just freed can be reused
-	delete(l.recovery.answered, "me")
-	delete(l.recovery.answered, "n3")
+	l.recovery.forget("me")
+	l.recovery.forget("n3")
 	return s, &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: &pb.InstanceSpec{
 		Name: "web", ModuleHash: a.put(actor(t)), Args: []string{"forever"}, MemoryLimitBytes: 4 << 20,
 	}}
@@ -42,7 +42,7 @@ func TestStartMovesOnFromANodeThatJustDied(t *testing.T) {
 func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 	s, l, c := leads(t)
 	t.Cleanup(func() { _ = s.peers.Close() })
-	delete(l.recovery.answered, "me")
+	l.recovery.forget("me")
 	agents := map[string]*moduleAgent{}
 	for n, m := range c.members[1:] {
 		agents[m.NodeID] = newModuleAgent(t, m.NodeID, s.peers)
@@ -64,7 +64,7 @@ func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 		t.Errorf("want it to run on n3, got %v", i)
 	}
 	req.InstanceIds = []string{"0190a000-0000-7000-8000-000000000002"}
-	delete(l.recovery.answered, "n3")
+	l.recovery.forget("n3")
 	resp, err = s.StartInstance(t.Context(), req)
 	if err != nil || len(resp.GetFailures()) != 1 ||
 		!strings.Contains(resp.GetFailures()[0].GetMessage(), "node n2 can't use its disk") {

@@ -9,31 +9,11 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
-	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// StopInstance stops the instances that the references stand for. Instances that have ended already
-// are returned unchanged, except crashed ones while a node has not answered this leader. If a node
-// can't be reached, its instances count as stopped immediately, and the node stops them when it
-// returns. The response has a note about that.
-func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) (*pb.StopInstanceResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	wanted, err := l.stopper.resolveRefs(ctx, req.GetRefs())
-	if err == nil {
-		err = l.rollouts.note(ctx, wanted, release.NoteStop)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return l.stopper.stop(ctx, req)
-}
 
 // stopper stops instances, wherever they are.
 type stopper struct {
@@ -132,8 +112,6 @@ func (sp *stopper) resolveRefs(ctx context.Context, refs []string) ([]*pb.Instan
 	}
 	return found, nil
 }
-
-func live(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 
 // stopOnNodes stops live instances on all nodes in parallel. It returns their new records, and a
 // note for each node that can't be reached. HTTP requests may take this long to finish; 0 means the

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,15 @@ type term struct {
 	fence *pb.Fence
 	plans *ledger.Term // what this leader starts, moves and stops
 	began time.Time
+}
+
+// newTerm begins the plans of a term that has this fence, and ends with ctx. began is when this node
+// learned of its election.
+func newTerm(ctx context.Context, v *View, checks *termChecks, fence *pb.Fence, began time.Time) *term {
+	return &term{
+		nodes: v.directory, cluster: v.cluster, fsm: v.fsm, peers: v.peers, log: v.log, checks: checks,
+		ctx: ctx, fence: fence, plans: v.ledger.Lead(), began: began,
+	}
 }
 
 // whileLeading returns a context that ends with the call or with the leadership, whichever is
@@ -129,9 +139,65 @@ func (t *term) termOf(ctx context.Context, voterID string) (*pb.CheckTermRespons
 	return pb.NewControlPlaneServiceClient(conn).CheckTerm(ctx, &pb.CheckTermRequest{})
 }
 
-// CheckTerm returns this node's Raft term.
-func (s *Server) CheckTerm(context.Context, *pb.CheckTermRequest) (*pb.CheckTermResponse, error) {
-	return s.checks.answer(s.cluster), nil
+// leadsStill asks a majority of the voters whether they are in this leader's term, before anything
+// is acknowledged. A leader that was frozen or cut off may have been replaced, and the next leader
+// may have started elsewhere what this one just stopped, since voters accept reports no matter who
+// leads. Any leader elected after this check has a vote from a voter that knows the records.
+func (t *term) leadsStill(ctx context.Context) error {
+	if !t.inItsTerm(ctx) {
+		return rpc.Errorf(rpc.NoLeader,
+			"node %s may no longer be the leader: "+
+				"a majority of the voters does not answer it or follows a newer leader; try again", t.nodes.selfName)
+	}
+	return nil
+}
+
+// answeredInTerm reports whether the answers to the start orders already prove what leadsStill
+// would check.
+func (t *term) answeredInTerm(calls map[string]*ledger.Call) bool {
+	term := t.fence.GetTerm()
+	return mostAnsweredIn(term, t.nodes.selfID, t.cluster.Voters(), calls) && t.cluster.Term() == term
+}
+
+// mostAnsweredIn reports whether, for each instance, this node and the node that started it form a
+// majority of the voters, and that node was in the given term when both had the record.
+func mostAnsweredIn(term uint64, self string, voters []string, calls map[string]*ledger.Call) bool {
+	if len(voters) > 3 || !slices.Contains(voters, self) {
+		return false
+	}
+	for _, call := range calls {
+		if call.Failure != nil {
+			continue // nothing of it is acknowledged
+		}
+		if on := call.Instance.GetNodeId(); call.Term != term || on == self || !slices.Contains(voters, on) {
+			return false
+		}
+	}
+	return true
+}
+
+// stillUpdating returns the error for a caller who stops waiting, or whose leader was replaced.
+func (t *term) stillUpdating(name string) error {
+	if t.ctx.Err() != nil {
+		return t.nodes.notLeading() // with the same id, the next leader finds the update
+	}
+	return rpc.Errorf(rpc.Timeout, "%q is still being updated; the cluster goes on with that", name)
+}
+
+// apply tries once to store the result of a function of package raftfsm.
+func (t *term) apply(cmd *pb.Command, err error) error {
+	if err != nil {
+		return err
+	}
+	return t.cluster.Apply(t.ctx, cmd)
+}
+
+// orDeposed makes the caller try the next leader if this leadership has ended.
+func (t *term) orDeposed(err error) error {
+	if t.ctx.Err() != nil {
+		return rpc.Errorf(rpc.NoLeader, "the leader has changed; try again")
+	}
+	return err
 }
 
 // termChecks remembers when this node has told its term to a leader, which may be itself.
@@ -153,8 +219,4 @@ func (c *termChecks) answer(from Cluster) *pb.CheckTermResponse {
 	}
 	c.last = time.Now()
 	return &pb.CheckTermResponse{Term: c.term, SinceEarlierTerm: durationpb.New(c.last.Sub(c.earlier))}
-}
-
-func putSetting(ctx context.Context, c Cluster, key, value string) error {
-	return c.Apply(ctx, raftfsm.PutSetting(key, value))
 }

@@ -12,15 +12,15 @@ import (
 
 // TriggerRun implements the RPC of that name.
 func (c *scheduleService) TriggerRun(ctx context.Context, req *pb.TriggerRunRequest) (*pb.TriggerRunResponse, error) {
-	s := c.server
+	v := c.view
 	if !fact.ValidID(req.GetTriggerId()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "trigger id %q is invalid: want a UUID in lower case", req.GetTriggerId())
 	}
-	l, err := s.leading()
+	p, err := c.leading()
 	if err != nil {
 		return nil, err
 	}
-	found, err := l.stopper.resolveRefs(ctx, []string{req.GetRef()})
+	found, err := p.stopper.resolveRefs(ctx, []string{req.GetRef()})
 	if err != nil {
 		return nil, err
 	}
@@ -39,12 +39,12 @@ func (c *scheduleService) TriggerRun(ctx context.Context, req *pb.TriggerRunRequ
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%s is being replaced; try again", name)
 	case len(found) > 1:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%d instances have the name %s; give an id from `wasmatrix ps`", len(found), name)
-	case !s.orderable(i.GetNodeId()):
+	case !v.orderable(i.GetNodeId()):
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "the node of %s can't be reached; try again", name)
 	}
-	m, _ := s.member(i.GetNodeId())
-	agent := s.agent(m)
+	m, _ := v.member(i.GetNodeId())
+	agent := v.agent(m)
 	resp, err := agent.StartRun(ctx,
-		&pb.StartRunRequest{Fence: l.fenceFor(m.NodeID), InstanceId: i.GetInstanceId(), TriggerId: req.GetTriggerId()})
+		&pb.StartRunRequest{Fence: p.stopper.term.fenceFor(m.NodeID), InstanceId: i.GetInstanceId(), TriggerId: req.GetTriggerId()})
 	return &pb.TriggerRunResponse{Instance: resp.GetInstance()}, err
 }

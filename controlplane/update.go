@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -18,18 +19,15 @@ import (
 )
 
 const (
-	// The shortest and the longest pause before a caller looks at the instances again.
-	firstLook, updateLook = 10 * time.Millisecond, 250 * time.Millisecond
+	// updateLook is the longest pause before a caller looks at the instances again.
+	updateLook = 250 * time.Millisecond
 	// answerBefore is how long before the end of a call its answer is sent.
 	answerBefore = 500 * time.Millisecond
 )
 
-// UpdateInstances replaces the instances with a name.
-func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesRequest) (*pb.UpdateInstancesResponse, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
+// update replaces the instances with a name.
+func (l *Lead) update(ctx context.Context, req *pb.UpdateInstancesRequest) (*pb.UpdateInstancesResponse, error) {
+	s := l.services
 	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
 	if err := l.recovery.waitRecovered(ctx); err != nil {
@@ -146,10 +144,6 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 	return u, up.cluster.Apply(ctx, cmd)
 }
 
-func updateEnded(u *pb.Update) bool {
-	return u.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED || u.GetState() == pb.UpdateState_UPDATE_STATE_FAILED
-}
-
 // awaitUpdate waits until an update has ended.
 func (up *updater) awaitUpdate(ctx context.Context, u *pb.Update) (*pb.Update, error) {
 	for {
@@ -170,10 +164,16 @@ func (up *updater) awaitUpdate(ctx context.Context, u *pb.Update) (*pb.Update, e
 	}
 }
 
-// stillUpdating returns the error for a caller who stops waiting, or whose leader was replaced.
-func (t *term) stillUpdating(name string) error {
-	if t.ctx.Err() != nil {
-		return t.nodes.notLeading() // with the same id, the next leader finds the update
+// checkOneSchedule returns an error if an update would make several instances follow a schedule:
+// each of them would run at each time. next is the spec of an instance that it starts.
+func checkOneSchedule(u *pb.Update, next *pb.InstanceSpec, named []*pb.Instance) error {
+	if !fact.HasSchedule(next) || fact.HasSchedule(next.GetPrevious()) {
+		return nil
 	}
-	return rpc.Errorf(rpc.Timeout, "%q is still being updated; the cluster goes on with that", name)
+	newest, _ := rollout.Newest(named)
+	if count := cmp.Or(int(u.GetCount()), len(newest)); count > 1 {
+		return rpc.Errorf(rpc.InvalidRequest, "%q would have %d instances, but a schedule runs one guest at a time; use --count 1",
+			u.GetName(), count)
+	}
+	return nil
 }

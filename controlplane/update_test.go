@@ -26,7 +26,7 @@ func TestUpdateIsAcknowledgedOnlyWithItsOwnResult(t *testing.T) {
 	later := &pb.Update{UpdateId: uuid.NewString(), Name: "blog.web", State: pb.UpdateState_UPDATE_STATE_SUCCEEDED}
 	r.put(raftfsm.PutUpdate(later))
 	for _, u := range []*pb.Update{scalingOf("blog.web").GetUpdate(), later} {
-		if result, err := r.updater.awaitUpdate(t.Context(), u); (err == nil) != (u == later) {
+		if result, err := r.apps.updater.awaitUpdate(t.Context(), u); (err == nil) != (u == later) {
 			t.Errorf("%v has the result %v, %v", u, result, err)
 		}
 	}

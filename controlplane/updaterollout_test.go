@@ -15,7 +15,7 @@ func TestUndoStopsANewInstanceOnlyWhileTheOldOneStays(t *testing.T) {
 		oldID := r.runs(specOf("blog"))
 		old := r.s.ledger.Get(oldID)
 		r.runs(specOf("blog", &pb.InstanceSpec{UpdateId: onceID, Replaces: []string{oldID}, Previous: old.GetSpec()}))
-		undo := updateUndo{&updateRollout{r.rollouts, &pb.Update{UpdateId: onceID, Name: "blog.web"}, r.rollouts.log}}
+		undo := updateUndo{&updateRollout{r.apps.rollouts, &pb.Update{UpdateId: onceID, Name: "blog.web"}, r.apps.rollouts.log}}
 		var part rollout.Part
 		undo.Look(&part)
 		switch meanwhile {

@@ -14,7 +14,7 @@ func (c *secretService) FetchURLKey(ctx context.Context, req *pb.FetchURLKeyRequ
 	if err != nil {
 		return nil, err
 	}
-	fsm := c.server.fsm
+	fsm := c.services.fsm
 	return &pb.FetchURLKeyResponse{Key: urlKey(fsm.Security().GetAuthorityKey(), fsm.ClusterID(), i.GetSpec())}, nil
 }
 

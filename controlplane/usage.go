@@ -8,9 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
@@ -187,10 +186,4 @@ func (u *usageReader) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *p
 		i.ScheduledRuns = now.GetScheduledRuns()
 	}
 	return fact.WithUsage(i, now.GetUsage()), resp.GetPreparation()
-}
-
-// forgetUsages forgets the usage of unknown instances. On a node that is not a voter, and so
-// receives no reports, it forgets all.
-func (s *Server) forgetUsages(voter bool) {
-	s.usages.keep(func(id string) bool { return voter && s.ledger.Get(id) != nil })
 }

@@ -26,7 +26,7 @@ func TestUsageDoesNotChangeRecords(t *testing.T) {
 	_, changed := s.ledger.Waiting()
 	copied := proto.CloneOf(before)
 	s.usages.hear([]*pb.InstanceUsage{told("i", 1, time.Second, 64)}, time.Now())
-	page, _ := s.list(&source{ledger: s.ledger}, &pb.ListInstancesRequest{}, "")
+	page, _ := s.list(&source{Source: Source{ledger: s.ledger}}, &pb.ListInstancesRequest{}, "")
 	if page[0].GetUsage().GetFuel() != uint64(time.Second) || page[0].GetRevision() != 1 {
 		t.Errorf("listed is %v", page[0])
 	}
@@ -52,7 +52,7 @@ func TestSortByUsageIncludesTheLatestReports(t *testing.T) {
 	}
 	for sort, want := range map[pb.InstanceSort]string{pb.InstanceSort_INSTANCE_SORT_CPU: "b",
 		pb.InstanceSort_INSTANCE_SORT_MEMORY: "c"} {
-		page, total := s.list(&source{ledger: s.ledger}, &pb.ListInstancesRequest{Sort: sort, Descending: true, Limit: 1}, "")
+		page, total := s.list(&source{Source: Source{ledger: s.ledger}}, &pb.ListInstancesRequest{Sort: sort, Descending: true, Limit: 1}, "")
 		if total != 3 || len(page) != 1 || page[0].GetInstanceId() != want {
 			t.Errorf("first by %s: %v", sort, page)
 		}

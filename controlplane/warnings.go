@@ -19,13 +19,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// mostNamed limits how many nodes or instances are named.
-const mostNamed = 3
-
-// cutOff is why the instances of a node that can't be reached stay there.
-const cutOff = "this node lost contact with most others at the same time, so it may be the one that is cut off. Nothing moves " +
-	"until half of the others can be reached: start some of them again, or add nodes"
-
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
 	all := append(s.cfg.Warnings(), sickHosts(s.cluster.Members())...)
@@ -239,4 +232,23 @@ func (s *Server) logWarnings(ctx context.Context, logged []string) []string {
 		}
 	}
 	return now
+}
+
+// autoTLSWarnings names the voters that can't order certificates, although other nodes need them.
+func (s *Server) autoTLSWarnings() []string {
+	if !slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
+		return nil
+	}
+	var names []string
+	for _, id := range s.cluster.Voters() {
+		if n, ok := s.fsm.Node(id); ok && !gone(n) && !hasAutoTLS(n) {
+			names = append(names, n.GetName())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []string{fmt.Sprintf("certificates for HTTPS may not be obtained or renewed, because voters run without --ingress-acme: "+
+		"set it on %s", strings.Join(names, ", "))}
 }
