@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -17,10 +19,10 @@ import (
 
 // keepsBoard returns a server that follows a cluster, and a function that makes all nodes report
 // for a while.
-func keepsBoard(t *testing.T, c Cluster) (s *Server, reportFor func(time.Duration)) {
+func keepsBoard(t *testing.T, c view.Cluster) (s *Server, reportFor func(time.Duration)) {
 	t.Helper()
 	s, _, _ = leads(t)
-	surroundingsOf(s).Cluster = c
+	rig.SurroundingsOf(s.View).Cluster = c
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -36,7 +38,7 @@ func keepsBoard(t *testing.T, c Cluster) (s *Server, reportFor func(time.Duratio
 		for end := time.Now().Add(long); time.Now().Before(end); time.Sleep(vitals.Period) {
 			for n := range 3 {
 				up := time.Since(began)
-				s.board.hear(fmt.Sprintf("n%d", n), "boot", &pb.NodeLoad{
+				s.Board.Hear(fmt.Sprintf("n%d", n), "boot", &pb.NodeLoad{
 					UpFor: durationpb.New(up), CpuCores: 4, CpuTime: durationpb.New(up / 10), Starts: uint64(up.Seconds()),
 					Calls: []*pb.ProviderCalls{{ProviderId: "kv", Latency: []uint64{uint64(10 * up.Seconds())}}},
 				})
@@ -47,8 +49,8 @@ func keepsBoard(t *testing.T, c Cluster) (s *Server, reportFor func(time.Duratio
 
 func TestVoterKeepsFifteenMinutesOfLoadHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, reportFor := keepsBoard(t, simulatedCluster{})
-		s.ledger.Heard(instance("i", "n1", 1, 1, running))
+		s, reportFor := keepsBoard(t, rig.Cluster{})
+		s.Ledger.Heard(rig.Instance("i", "n1", 1, 1, rig.Running))
 		reportFor(20 * time.Minute)
 		h, err := s.GetHistory(t.Context(), &pb.GetHistoryRequest{})
 		if err != nil {
@@ -64,7 +66,7 @@ func TestVoterKeepsFifteenMinutesOfLoadHistory(t *testing.T) {
 				t.Fatalf("a sample is %v", sample)
 			}
 		}
-		if calls := s.board.provider("kv"); calls.GetCallsPerSecond() < 29 || calls.GetCallsPerSecond() > 31 {
+		if calls := s.Board.Provider("kv"); calls.GetCallsPerSecond() < 29 || calls.GetCallsPerSecond() > 31 {
 			t.Errorf("the provider has %v", calls)
 		}
 		for _, m := range s.members() {
@@ -105,7 +107,7 @@ func TestOnlyLeaderReturnsHistoryFromItsTimeAsVoter(t *testing.T) {
 
 // elective is a cluster in which this node can gain and lose its vote.
 type elective struct {
-	simulatedCluster
+	rig.Cluster
 
 	voter atomic.Bool
 }

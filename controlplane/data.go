@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/controlplane/providers"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -11,7 +12,7 @@ import (
 // error unless this node leads.
 func (s *Server) HasReplicas(providerType string) (bool, error) {
 	_, err := s.leading()
-	return s.registry.group(groupSettings[capability.GroupOf(providerType)]) != nil, err
+	return s.registry.Group(providers.GroupSettings[capability.GroupOf(providerType)]) != nil, err
 }
 
 // FoundReplicas founds the Raft group for a type of provider, unless it exists. It returns an error
@@ -21,7 +22,7 @@ func (s *Server) FoundReplicas(ctx context.Context, providerType string) error {
 	if err != nil {
 		return err
 	}
-	return l.providers.foundGroup(ctx, groupSettings[capability.GroupOf(providerType)])
+	return l.providers.FoundGroup(ctx, providers.GroupSettings[capability.GroupOf(providerType)])
 }
 
 // ProviderSettings returns the settings of a provider, which must have this type. It returns an
@@ -30,7 +31,7 @@ func (s *Server) ProviderSettings(id, providerType string) (none capability.Sett
 	if _, err := s.leading(); err != nil {
 		return none, err
 	}
-	p, err := s.registry.provider(id)
+	p, err := s.registry.Provider(id)
 	if err != nil {
 		return none, err
 	}

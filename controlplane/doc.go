@@ -10,7 +10,11 @@
 // The ledger is a cache of what agents reported, and voters store only their copies of silent
 // nodes. The metadata, such as which nodes exist, is in the Raft log; instances never are.
 //
-// Server passes its work on to parts, which DESIGN.md lists. lead.go creates those of a leader.
+// Server passes each call on to a part of the current term. lead.go begins and ends terms, and
+// parts.go creates their parts. The parts are in packages by subject, and each imports only those
+// before it: view, leadership, routing, providers, modules, instances, nodes and apps. Queries
+// about the whole cluster, such as its status, problems and logs, stay in this package. DESIGN.md
+// has the map.
 //
 //test:core
 package controlplane

@@ -3,18 +3,19 @@ package controlplane
 import (
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestRetryIsAcknowledgedOnlyIfTheAgentConfirmsTheRecord(t *testing.T) {
 	r := servesShop(t)
-	id := r.runs(specOf("blog"))
-	start := &pb.StartInstanceRequest{InstanceIds: []string{id}, Spec: specOf("blog")}
-	r.accepts(start)
-	r.others.dropped.Store(id, true)
-	r.refuses("was just given up", start)
+	id := r.Runs(rig.SpecOf("blog"))
+	start := &pb.StartInstanceRequest{InstanceIds: []string{id}, Spec: rig.SpecOf("blog")}
+	r.Accepts(start)
+	r.Others.Dropped.Store(id, true)
+	r.Refuses("was just given up", start)
 
-	r.s.ledger.Heard(instance(onceID, "n1", 1, 1, pb.InstanceStatus_INSTANCE_STATUS_STOPPED))
-	r.others.down.Store(true)
-	r.refuses("it is down", &pb.StopInstanceRequest{Refs: []string{onceID}})
+	r.s.Ledger.Heard(rig.Instance(rig.OnceID, "n1", 1, 1, pb.InstanceStatus_INSTANCE_STATUS_STOPPED))
+	r.Others.Down.Store(true)
+	r.Refuses("it is down", &pb.StopInstanceRequest{Refs: []string{rig.OnceID}})
 }

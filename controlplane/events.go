@@ -1,94 +1,64 @@
 package controlplane
 
 import (
-	"context"
 	"slices"
-	"sync"
+	"time"
 
-	"github.com/wasmatrix/wasmatrix/logging/tracing"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// keepEvents is how many events a voter keeps; the oldest are dropped first.
-const keepEvents = 10_000
+// Events returns the events that this node has received. Only voters receive those of other nodes.
+func (s *Server) Events() *view.EventLog { return s.EventLog }
 
-// EventLog keeps the latest events of all agents in order of arrival, without duplicates.
-type EventLog struct {
-	mu sync.Mutex // guards all below
-
-	kept    []*pb.Event
-	dropped int // number of events dropped before kept[0]
-	seen    map[string]struct{}
-	changed chan struct{} // closed and replaced when events are added
+// asked reports whether an event matches the instance and node that a request names.
+func asked(req *pb.WatchEventsRequest, e *pb.Event) bool {
+	return (req.GetInstanceId() == "" || req.GetInstanceId() == e.GetInstanceId()) &&
+		(req.GetNodeId() == "" || req.GetNodeId() == e.GetNodeId())
 }
 
-// NewEventLog returns an empty log.
-func NewEventLog() *EventLog {
-	return &EventLog{seen: map[string]struct{}{}, changed: make(chan struct{})}
-}
-
-// Add appends the events that the log has not seen before.
-func (l *EventLog) Add(events []*pb.Event) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	before := len(l.kept)
-	for _, e := range events {
-		if _, twice := l.seen[e.GetEventId()]; twice {
-			continue
+// WatchEvents streams past events sorted by time and, with follow, new ones as they arrive.
+func (s *Server) WatchEvents(req *pb.WatchEventsRequest, stream pb.ControlPlaneService_WatchEventsServer) error {
+	from, err := s.source(stream.Context())
+	if err != nil {
+		return err
+	}
+	if from.Copy != nil {
+		if err := stream.Send(&pb.WatchEventsResponse{Copy: from.Copy}); err != nil {
+			return err
 		}
-		l.seen[e.GetEventId()] = struct{}{}
-		l.kept = append(l.kept, e)
 	}
-	if len(l.kept) == before {
-		return
+	since := time.Time{}
+	if req.GetSince() != nil {
+		since = req.GetSince().AsTime()
 	}
-	// Drop events in blocks, so that most calls don't copy the log.
-	if extra := len(l.kept) - keepEvents; extra > keepEvents/10 {
-		for _, e := range l.kept[:extra] {
-			delete(l.seen, e.GetEventId())
+	position := 0
+	for first := true; ; first = false {
+		events, next, changed := s.EventLog.After(position)
+		position = next
+		events = slices.DeleteFunc(events, func(e *pb.Event) bool { return !asked(req, e) || !e.GetTime().AsTime().After(since) })
+		if first { // events of different agents arrive interleaved
+			slices.SortStableFunc(events, func(a, b *pb.Event) int { return a.GetTime().AsTime().Compare(b.GetTime().AsTime()) })
+			since = time.Time{} // late events are new to the caller, whatever their time
 		}
-		l.kept = slices.Clone(l.kept[extra:])
-		l.dropped += extra
+		for _, part := range rpc.Parts(events) {
+			if len(part) == 0 {
+				break
+			}
+			if err := stream.Send(&pb.WatchEventsResponse{Events: part}); err != nil {
+				return err
+			}
+		}
+		if !req.GetFollow() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-stream.Context().Done():
+			return stream.Context().Err()
+		case <-from.Over:
+			return s.NotLeading()
+		}
 	}
-	close(l.changed)
-	l.changed = make(chan struct{})
-}
-
-// after returns the events from a position on, the position after them, and a channel that is
-// closed when there are more. Position 0 is the oldest event kept.
-func (l *EventLog) after(position int) ([]*pb.Event, int, <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	from := max(position-l.dropped, 0)
-	return slices.Clone(l.kept[min(from, len(l.kept)):]), l.dropped + len(l.kept), l.changed
-}
-
-// Reading is the result of reading the log at a position.
-type Reading struct {
-	Event    *pb.Event       // nil if there is no event yet
-	Position int             // the next position to read
-	Missed   int             // how many events after the requested position were dropped already
-	More     <-chan struct{} // closed when newer events arrive
-}
-
-// Read returns the event at a position, or the oldest one after it if that was dropped. Position 0
-// is the oldest event kept.
-func (l *EventLog) Read(position int) Reading {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r := Reading{Position: max(position, l.dropped), More: l.changed}
-	if position > 0 {
-		r.Missed = r.Position - position
-	}
-	if n := r.Position - l.dropped; n < len(l.kept) {
-		r.Event = l.kept[n]
-		r.Position++
-	}
-	return r
-}
-
-// clusterEvent records an event of the cluster, with the trace of the request that caused it, if
-// any.
-func clusterEvent(ctx context.Context, local LocalAgent, kind, nodeID, name string, details map[string]string) {
-	local.RecordEvent(&pb.Event{Type: kind, NodeId: nodeID, Name: name, Details: tracing.Details(ctx, details)})
 }

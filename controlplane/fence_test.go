@@ -6,12 +6,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
+	"github.com/wasmatrix/wasmatrix/controlplane/leadership"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // changingCluster is a cluster whose voters change.
 type changingCluster struct {
-	simulatedCluster
+	rig.Cluster
 
 	mu      sync.Mutex // guards the fields below
 	voters  []string
@@ -41,10 +43,10 @@ func (c *changingCluster) change(voters ...string) {
 // one voter meanwhile, and the agent waited for two of the old ones.
 func TestOrderIsConfirmedByTheVotersOfNow(t *testing.T) {
 	s, l, members := leads(t)
-	c := &changingCluster{simulatedCluster: members, voters: []string{"me", "n1", "n2"}, changed: make(chan struct{})}
-	surroundingsOf(s).Cluster = c
+	c := &changingCluster{Cluster: members, voters: []string{"me", "n1", "n2"}, changed: make(chan struct{})}
+	rig.SurroundingsOf(s.View).Cluster = c
 	var asked [][]string
-	answer, err := witnessed(t.Context(), l.term, "n1", func(ctx context.Context, fence *pb.Fence) (string, error) {
+	answer, err := leadership.Witnessed(t.Context(), l.Term, "n1", func(ctx context.Context, fence *pb.Fence) (string, error) {
 		asked = append(asked, fence.GetVoterIds())
 		if len(fence.GetVoterIds()) > 1 {
 			c.change("me")

@@ -3,7 +3,9 @@ package controlplane
 import (
 	"context"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/leadership"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -18,20 +20,20 @@ func (s *Server) AssignCapability(ctx context.Context, req *pb.AssignCapabilityR
 	if len(req.GetGrants()) == 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "no grants given: give at least one ID=PERMISSION")
 	}
-	grants, err := s.registry.typed(req.GetGrants())
+	grants, err := s.registry.Typed(req.GetGrants())
 	if err != nil {
 		return nil, err
 	}
-	if err := l.providers.foundReplicasFor(ctx, grants); err != nil {
+	if err := l.providers.FoundReplicasFor(ctx, grants); err != nil {
 		return nil, err
 	}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Assign: grants})
 	if err == nil {
 		err = l.apps.Note(ctx, []*pb.Instance{i}, func(r *pb.Release, i *pb.Instance) {
-			release.NoteGiven(r, i, grants, s.apps.records)
+			release.NoteGiven(r, i, grants, s.apps.Records)
 		})
 	}
-	if err == nil && s.apps.history(i.GetSpec().GetApp()).Active().GetCause() == release.Restart {
+	if err == nil && s.apps.History(i.GetSpec().GetApp()).Active().GetCause() == release.Restart {
 		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has the permission, but a restart in progress may drop it; "+
 			"grant it again when the restart has ended", i.GetInstanceId())
 	}
@@ -52,7 +54,7 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 	if err == nil {
 		err = l.apps.Note(ctx, []*pb.Instance{i}, release.NoteTaken)
 	}
-	if err == nil && s.apps.history(i.GetSpec().GetApp()).RestartRegrants(i) {
+	if err == nil && s.apps.History(i.GetSpec().GetApp()).RestartRegrants(i) {
 		err = rpc.Errorf(rpc.InvalidRequest, "instance %s has lost the permission, but a restart in progress gives it to "+
 			"the next instance of %s; revoke it again when the restart has ended", i.GetInstanceId(), i.GetSpec().GetName())
 	}
@@ -63,7 +65,7 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 // moved. If a move has already begun, changeGrants waits for it, since the move copies the present
 // grants.
 func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *pb.ChangeGrantsRequest) (*pb.Instance, error) {
-	ctx, cancel := l.whileLeading(ctx)
+	ctx, cancel := l.WhileLeading(ctx)
 	defer cancel()
 	found, err := s.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: ref})
 	if err != nil {
@@ -76,21 +78,21 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 		return nil, err
 	}
 	defer done()
-	l.plans.StopsBegan(one)
-	defer l.plans.StopsEnded(one)
-	if err := l.waitStarted(ctx, id); err != nil {
+	l.Plans.StopsBegan(one)
+	defer l.Plans.StopsEnded(one)
+	if err := l.WaitStarted(ctx, id); err != nil {
 		return nil, err
 	}
-	i := s.ledger.Get(id)
-	m, known := s.member(i.GetNodeId())
-	_, underWay := l.plans.OrderedLater(i)
+	i := s.Ledger.Get(id)
+	m, known := s.Member(i.GetNodeId())
+	_, underWay := l.Plans.OrderedLater(i)
 	switch {
 	case i == nil || !fact.Live(i.GetStatus()):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "instance %s has ended, so its grants can't be changed", id)
 	case i.GetNodeId() == "":
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"instance %s lost its node and waits for another one; try again when it runs, or stop it", id)
-	case !known || !reachable(m):
+	case !known || !view.Reachable(m):
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"node %s, which runs instance %s, can't be reached, so the grants can't be changed; "+
 				"try again when it is back, or stop the instance", i.GetNodeName(), id)
@@ -99,38 +101,39 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 			"instance %s may still be moved with its previous grants, because the new node did not answer; "+
 				"stop the instance, or transfer the leadership (wasmatrix operator raft transfer --metadata-only) and try again", id)
 	}
-	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
+	if err := s.registry.CheckRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err
 	}
-	if err := s.apps.checkPreviewGrants(i, order.GetAssign()); err != nil {
+	if err := s.apps.CheckPreviewGrants(i, order.GetAssign()); err != nil {
 		return nil, err
 	}
-	if err := l.notary.signChange(i, order); err != nil {
+	if err := l.notary.SignChange(i, order); err != nil {
 		return nil, err
 	}
-	agent := s.agent(m)
+	agent := s.Agent(m)
 	order.InstanceId, order.Generation = id, i.GetGeneration()
-	resp, err := witnessed(ctx, l.term, m.NodeID, func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
-		order.Fence = fence
-		return agent.ChangeGrants(ctx, order)
-	})
+	resp, err := leadership.Witnessed(ctx, l.Term, m.NodeID,
+		func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
+			order.Fence = fence
+			return agent.ChangeGrants(ctx, order)
+		})
 	if err != nil {
-		if l.ctx.Err() != nil {
-			return nil, s.notLeading()
+		if l.Ctx.Err() != nil {
+			return nil, s.NotLeading()
 		}
 		return nil, err
 	}
-	s.ledger.Heard(ownRecords(m.NodeID, []*pb.Instance{resp.GetInstance()})...)
-	if err := l.leadsStill(ctx); err != nil {
+	s.Ledger.Heard(view.OwnRecords(m.NodeID, []*pb.Instance{resp.GetInstance()})...)
+	if err := l.LeadsStill(ctx); err != nil {
 		return nil, err
 	}
-	return durable(s.local, s.selfID, []*pb.Instance{resp.GetInstance()})[0], nil
+	return view.Durable(s.Local, s.SelfID, []*pb.Instance{resp.GetInstance()})[0], nil
 }
 
 // takeGrantsTurn waits for other changes of an instance's grants, because the proof of a change
 // covers the results of the earlier ones.
 func (l *lead) takeGrantsTurn(ctx context.Context, id string) (done func(), _ error) {
-	done, err := l.regranting.take(ctx, id)
+	done, err := l.regranting.Take(ctx, id)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "another change of the grants of instance %s has not ended; try again", id)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -15,19 +16,19 @@ import (
 func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "copies")
-		s, _, c := leads(t)
-		s.copies.copiesPath = path
+		s, _, c := leadsWithCopies(t, path)
 		for id, node := range map[string]string{"waits": "n1", "silent": "n2", "answers": "n3"} {
-			s.reporters.begin(node)
-			s.ledger.NodeListed(node, ledger.Position{BootID: "boot", Seq: 7}, []*pb.Instance{instance(id, node, 1, 1, running)})
+			s.Reporters.Begin(node)
+			s.Ledger.NodeListed(node, ledger.Position{BootID: "boot", Seq: 7},
+				[]*pb.Instance{rig.Instance(id, node, 1, 1, rig.Running)})
 		}
-		s.reporters.end("n1")
-		s.reporters.end("n2")
-		lose(t, s, "n1")
+		s.Reporters.End("n1")
+		s.Reporters.End("n2")
+		rig.Lose(t, s.View, "n1")
 		kept := func(s *Server) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan struct{})
-			go func() { defer close(done); s.copies.keepCopies(ctx) }()
+			go func() { defer close(done); s.Copies.KeepFile(ctx) }()
 			synctest.Wait()
 			cancel()
 			<-done
@@ -35,20 +36,20 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 		kept(s)
 
 		restarted := New(Config{NodeID: "me", NodeName: "me", CopiesPath: path, Log: slog.New(slog.DiscardHandler)},
-			c, s.fsm, s.peers, discardEvents{})
-		restarted.copies.readCopies()
-		if waiting, _ := restarted.ledger.Waiting(); len(waiting) != 1 || waiting[0].GetInstanceId() != "waits" {
+			c, s.FSM, s.Peers, rig.DiscardEvents{})
+		restarted.Copies.ReadFile()
+		if waiting, _ := restarted.Ledger.Waiting(); len(waiting) != 1 || waiting[0].GetInstanceId() != "waits" {
 			t.Errorf("wait for another node: %v", waiting)
 		}
-		if i := restarted.ledger.Get("silent"); i.GetNodeId() != "n2" || restarted.ledger.Position("n2").Seq != 7 {
+		if i := restarted.Ledger.Get("silent"); i.GetNodeId() != "n2" || restarted.Ledger.Position("n2").Seq != 7 {
 			t.Errorf("of the silent node, it knows %v", i)
 		}
-		if i := restarted.ledger.Get("answers"); i != nil {
+		if i := restarted.Ledger.Get("answers"); i != nil {
 			t.Errorf("%v may have changed since, and its node can be asked", i)
 		}
 
-		restarted.ledger.NodeListed("n2", ledger.Position{BootID: "boot", Seq: 8}, nil)
-		restarted.ledger.Heard(instance("waits", "n3", 2, 1, running))
+		restarted.Ledger.NodeListed("n2", ledger.Position{BootID: "boot", Seq: 8}, nil)
+		restarted.Ledger.Heard(rig.Instance("waits", "n3", 2, 1, rig.Running))
 		kept(restarted)
 		if _, err := os.Stat(path); !os.IsNotExist(err) {
 			t.Errorf("nothing is left to remember, but the file is there: %v", err)
@@ -57,13 +58,13 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 }
 
 func TestDamagedCopiesAreIgnored(t *testing.T) {
-	s, _, _ := leads(t)
-	s.copies.copiesPath = filepath.Join(t.TempDir(), "copies")
-	if err := os.WriteFile(s.copies.copiesPath, []byte("no message"), 0o600); err != nil {
+	path := filepath.Join(t.TempDir(), "copies")
+	s, _, _ := leadsWithCopies(t, path)
+	if err := os.WriteFile(path, []byte("no message"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.copies.readCopies()
-	if all := s.ledger.Orphans(); len(all) > 0 {
+	s.Copies.ReadFile()
+	if all := s.Ledger.Orphans(); len(all) > 0 {
 		t.Errorf("read %v", all)
 	}
 }

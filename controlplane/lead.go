@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 )
 
 // Run leads the cluster whenever this node is elected, until ctx ends.
@@ -11,20 +13,20 @@ func (s *Server) Run(ctx context.Context) error {
 	if err := s.registerMetrics(); err != nil {
 		return err
 	}
-	s.copies.readCopies()
+	s.Copies.ReadFile()
 	var term uint64
 	stop := func() {}
 	defer func() { stop() }()
 	var g sync.WaitGroup
 	defer g.Wait()
-	g.Go(func() { s.copies.followEpochs(ctx) })
-	g.Go(func() { s.copies.keepOrphans(ctx, s.settled) })
-	g.Go(func() { s.copies.keepCopies(ctx) })
+	g.Go(func() { s.Copies.FollowEpochs(ctx) })
+	g.Go(func() { s.Copies.KeepOrphans(ctx, s.settled) })
+	g.Go(func() { s.Copies.KeepFile(ctx) })
 	g.Go(func() { s.keepBoard(ctx) })
-	g.Go(func() { s.vacancy.watchLeader(ctx) })
+	g.Go(func() { s.Vacancy.Run(ctx) })
 	for {
-		changed := s.cluster.Changed()
-		now := s.cluster.Leadership()
+		changed := s.Cluster.Changed()
+		now := s.Cluster.Leadership()
 		switch {
 		case !now.Self && term != 0:
 			stop()
@@ -55,12 +57,12 @@ func (s *Server) startLeading(ctx context.Context, term uint64) (stop func()) {
 func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	began := time.Now()
 	log := s.cfg.Log.With("term", term)
-	if err := s.cluster.Barrier(ctx); err != nil {
+	if err := s.Cluster.Barrier(ctx); err != nil {
 		if ctx.Err() != nil {
 			return
 		}
 		log.WarnContext(ctx, "could not take over the leadership; transferring it to another voter", "err", err)
-		if err := s.cluster.TransferLeadership(ctx); err != nil {
+		if err := s.Cluster.TransferLeadership(ctx); err != nil {
 			log.ErrorContext(ctx, "could not transfer the leadership", "err", err)
 		}
 		return
@@ -68,37 +70,37 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	if !s.waitFounded(ctx) {
 		return
 	}
-	// followEpochs may lag a little behind the log
-	s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now())
+	// FollowEpochs may lag a little behind the log
+	s.Ledger.EpochsRaised(s.FSM.Nodes(), s.Reporters.Reporting, time.Now())
 	l := s.newLead(ctx, term, began)
-	defer l.plans.End()
+	defer l.Plans.End()
 	s.setLead(l)
 	defer s.setLead(nil)
-	clusterEvent(l.ctx, s.local, "leader.elected", s.cfg.NodeID, s.cfg.NodeName, nil)
+	view.ClusterEvent(l.Ctx, s.Local, "leader.elected", s.cfg.NodeID, s.cfg.NodeName, nil)
 
 	var g sync.WaitGroup
-	g.Go(l.recovery.collect)
-	g.Go(l.recovery.collectLateCopies)
-	g.Go(l.mover.stopDuplicates)
-	g.Go(l.members.watchMembers)
-	g.Go(l.losses.watchLosses)
-	g.Go(l.mover.relocate)
-	g.Go(func() { l.evictor.run(l.apps.Note) })
-	g.Go(l.mover.followVoters)
-	g.Go(l.balancer.keepReturning)
-	g.Go(l.balancer.keepEvacuating)
-	g.Go(func() { l.leases.dateEarlier(s.cfg.ConfiguredAt) })
-	g.Go(l.modules.maintainModules)
-	g.Go(l.starter.giveUpUnanswered)
-	g.Go(l.notary.run)
+	g.Go(l.recovery.Collect)
+	g.Go(l.recovery.CollectLateCopies)
+	g.Go(l.Mover.StopDuplicates)
+	g.Go(l.members.Run)
+	g.Go(l.losses.Run)
+	g.Go(l.Mover.Relocate)
+	g.Go(func() { l.Evictor.Run(l.apps.Note) })
+	g.Go(l.Mover.FollowVoters)
+	g.Go(l.Balancer.KeepReturning)
+	g.Go(l.Balancer.KeepEvacuating)
+	g.Go(func() { l.Leases.DateEarlier(s.cfg.ConfiguredAt) })
+	g.Go(l.modules.Run)
+	g.Go(l.Starter.GiveUpUnanswered)
+	g.Go(l.notary.Run)
 	g.Go(l.apps.Run)
-	g.Go(l.providers.keepProviders)
-	g.Go(func() { l.router.keepRoutes(l.replacer.finishUpdates) })
-	g.Go(l.providers.foundReplicasForAutoTLS)
+	g.Go(l.providers.Run)
+	g.Go(func() { l.router.Run(l.Replacer.FinishUpdates) })
+	g.Go(l.providers.FoundReplicasForAutoTLS)
 	select {
-	case <-l.recovery.done():
-		s.metrics.recovery.Observe(time.Since(began).Seconds())
-		log.InfoContext(ctx, "leading", "duration", time.Since(began), "missing", l.recovery.missing())
+	case <-l.recovery.Done():
+		s.Metrics.Recovery.Observe(time.Since(began).Seconds())
+		log.InfoContext(ctx, "leading", "duration", time.Since(began), "missing", l.recovery.Missing())
 	case <-ctx.Done():
 	}
 	g.Wait() // they end with ctx
@@ -109,8 +111,8 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 // the first election.
 func (s *Server) waitFounded(ctx context.Context) bool {
 	for {
-		changed, edited := s.cluster.Changed(), s.fsm.Changed()
-		if s.cluster.ClusterID() != "" && (!s.cfg.Authenticated || s.fsm.Security() != nil) {
+		changed, edited := s.Cluster.Changed(), s.FSM.Changed()
+		if s.Cluster.ClusterID() != "" && (!s.cfg.Authenticated || s.FSM.Security() != nil) {
 			return true
 		}
 		select {

@@ -10,13 +10,15 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // leaderlessCluster is a cluster that has lost its leader.
-type leaderlessCluster struct{ simulatedCluster }
+type leaderlessCluster struct{ rig.Cluster }
 
 func (leaderlessCluster) Leadership() cluster.Leadership { return cluster.Leadership{} }
 func (leaderlessCluster) Voters() []string               { return []string{"me", "n1", "n2"} }
@@ -32,18 +34,19 @@ func TestVoterAnswersFromItsCopyAfterAnElectionWouldBeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := leaderlessCluster{}
 		for _, id := range []string{"me", "n1", "n2"} {
-			c.members = append(c.members, cluster.Member{NodeID: id, Name: id, State: "alive", Voter: true})
+			c.Nodes = append(c.Nodes, cluster.Member{NodeID: id, Name: id, State: "alive", Voter: true})
 		}
 		s := New(Config{NodeID: "me", NodeName: "me", Log: slog.New(slog.DiscardHandler)}, c, raftfsm.New(), rpc.NewPeers(nil),
-			discardEvents{})
-		s.ledger.Heard(instance("a", "me", 1, 1, running), instance("b", "n1", 1, 1, running), instance("c", "n2", 1, 1, crashed))
-		s.reporters.begin("n1")
-		s.reporters.end("n1")
+			rig.DiscardEvents{})
+		s.Ledger.Heard(rig.Instance("a", "me", 1, 1, rig.Running),
+			rig.Instance("b", "n1", 1, 1, rig.Running), rig.Instance("c", "n2", 1, 1, rig.Crashed))
+		s.Reporters.Begin("n1")
+		s.Reporters.End("n1")
 		ask := &pb.GetClusterStatusRequest{}
 		if _, err := s.GetClusterStatus(accepted(t.Context()), ask); rpc.CodeOf(err) != rpc.NoLeader {
 			t.Fatalf("during an election: %v", err)
 		}
-		time.Sleep(electionMost)
+		time.Sleep(view.ElectionMost)
 		if _, err := s.GetClusterStatus(t.Context(), ask); rpc.CodeOf(err) != rpc.NoLeader {
 			t.Errorf("a caller that accepts no copy: %v", err)
 		}
@@ -55,11 +58,11 @@ func TestVoterAnswersFromItsCopyAfterAnElectionWouldBeOver(t *testing.T) {
 		if counts["running"] != 1 || counts["unknown"] != 1 || counts["crashed"] != 1 {
 			t.Errorf("the instances are %v", counts)
 		}
-		if len(silent) != 2 || silent[0].GetSilentFor().AsDuration() != electionMost || silent[1].GetSilentFor() != nil {
+		if len(silent) != 2 || silent[0].GetSilentFor().AsDuration() != view.ElectionMost || silent[1].GetSilentFor() != nil {
 			t.Errorf("the silent nodes are %v", silent)
 		}
 		b, err := s.QueryInstance(accepted(t.Context()), &pb.QueryInstanceRequest{Ref: "b"})
-		if err != nil || b.GetInstance().GetSilentFor().AsDuration() != electionMost {
+		if err != nil || b.GetInstance().GetSilentFor().AsDuration() != view.ElectionMost {
 			t.Errorf("the instance of a silent node is %v, %v", b, err)
 		}
 		// it may be on n2, of which nothing is known
@@ -69,43 +72,22 @@ func TestVoterAnswersFromItsCopyAfterAnElectionWouldBeOver(t *testing.T) {
 	})
 }
 
-func TestExplanationOfAMissingLeaderSaysHowManyVotersMustReturn(t *testing.T) {
-	const otherwise = ", without deleting any data. Only if that is impossible, create a new quorum: " +
-		"`wasmatrix operator recover` on here previews it. " + fewerVoters
-	for _, test := range []struct {
-		voters         int
-		silent         []string
-		reason, advice string
-	}{
-		{1, []string{"a"}, "1 of 1 voters can't be reached (a)", "start a again" + otherwise},
-		{3, []string{"a", "b"}, "2 of 3 voters can't be reached (a, b)", "start 1 of them again" + otherwise},
-		{4, []string{"a", "b"}, "2 of 4 voters can't be reached (a, b)", "start 1 of them again" + otherwise},
-		{5, []string{"a", "b", "c", "d"}, "4 of 5 voters can't be reached (a, b, c, d)", "start 2 of them again" + otherwise},
-		{3, []string{"a"}, "the voters have not agreed on one",
-			"if that lasts, run `wasmatrix operator raft ls` on each voter to see which others it can reach"},
-	} {
-		if reason, advice := explainVacancy(test.voters, test.silent, "here"); reason != test.reason || advice != test.advice {
-			t.Errorf("%d voters without %v: %q, %q", test.voters, test.silent, reason, advice)
-		}
-	}
-}
-
 // Each node asked all others every five seconds. With a hundred nodes, their handshakes alone kept
 // the cluster overloaded.
 func TestOnlyTheStandbyAsksAllAgentsToSendAlerts(t *testing.T) {
 	for _, id := range []string{"agent", "standby"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := leaderlessCluster{}
-			c.members = []cluster.Member{{NodeID: id, State: "alive"}, {NodeID: "other", State: "alive"}}
+			c.Nodes = []cluster.Member{{NodeID: id, State: "alive"}, {NodeID: "other", State: "alive"}}
 			asked := false
 			peers := rpc.NewPeersOver(func(string, string) (rpc.Conn, error) {
 				asked = true
-				return &otherNodes{}, nil
+				return &rig.OtherNodes{}, nil
 			})
 			cfg := Config{NodeID: id, Log: slog.New(slog.DiscardHandler), Standbys: func() []string { return []string{"standby"} }}
-			s := New(cfg, c, raftfsm.New(), peers, discardEvents{})
-			s.vacancy.leaderless()
-			time.Sleep(tellAfter)
+			s := New(cfg, c, raftfsm.New(), peers, rig.DiscardEvents{})
+			s.Vacancy.Leaderless()
+			time.Sleep(view.TellAfter)
 			if _, err := s.Problems(t.Context()); asked != (id == "standby") || asked != (err == nil) {
 				t.Errorf("the %s has asked the agents: %t, %v", id, asked, err)
 			}

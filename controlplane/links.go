@@ -59,6 +59,6 @@ const deathNoticedWithin = 20 * time.Second
 
 // mayHaveDied reports whether a node's reports have ended so recently that its links may be fine.
 func (s *Server) mayHaveDied(nodeID string) bool {
-	silent, ever := s.reporters.silence(nodeID)
-	return ever && silent < deathNoticedWithin && !s.reporters.reporting(nodeID)
+	silent, ever := s.Reporters.Silence(nodeID)
+	return ever && silent < deathNoticedWithin && !s.Reporters.Reporting(nodeID)
 }

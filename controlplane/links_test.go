@@ -44,8 +44,8 @@ func TestNodeThatHasJustFallenSilentHasNoBrokenLink(t *testing.T) {
 		s.cfg.Links = func([]string) linkwatch.Findings {
 			return linkwatch.Findings{Broken: map[string][]string{"me": {"n1"}}}
 		}
-		s.reporters.begin("n1")
-		s.reporters.end("n1")
+		s.Reporters.Begin("n1")
+		s.Reporters.End("n1")
 		for _, want := range []bool{false, true} {
 			if got := strings.Join(s.warnings(s.members()).Texts(), "; "); strings.Contains(got, "is broken") != want {
 				t.Errorf("a broken link must be named: %t; the warnings are %q", want, got)
@@ -61,7 +61,7 @@ func TestBrokenLinkOfASlowHostIsNoFurtherProblem(t *testing.T) {
 		return linkwatch.Findings{Broken: map[string][]string{"me": {"n1"}, "n1": {"n2"}}}
 	}
 	for symptom, want := range map[health.Symptom]bool{health.SlowLink: false, health.SlowDisk: true} {
-		c.members[1].Aside = &health.Finding{Symptom: symptom}
+		c.Nodes[1].Aside = &health.Finding{Symptom: symptom}
 		if got := strings.Join(s.warnings(s.members()).Texts(), "; "); strings.Contains(got, "is broken") != want {
 			t.Errorf("with %v, the warnings are %q", symptom, got)
 		}

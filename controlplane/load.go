@@ -12,7 +12,7 @@ import (
 
 // Vitals returns the latest load figures of a node, or nil if this node isn't a voter or has no
 // recent report.
-func (s *Server) Vitals(nodeID string) *pb.NodeVitals { return s.board.node(nodeID) }
+func (s *Server) Vitals(nodeID string) *pb.NodeVitals { return s.Board.Node(nodeID) }
 
 // keepBoard completes one time bin per [vitals.Period] until ctx ends. A node that isn't a voter
 // receives no reports, so it keeps nothing.
@@ -25,8 +25,8 @@ func (s *Server) keepBoard(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		voter, instances := slices.Contains(s.cluster.Voters(), s.cfg.NodeID), s.ledger.Counts()
-		s.board.tick(voter, instances)
+		voter, instances := slices.Contains(s.Cluster.Voters(), s.cfg.NodeID), s.Ledger.Counts()
+		s.Board.Tick(voter, instances)
 		s.forgetUsages(voter)
 		warned = s.logWarnings(ctx, warned)
 	}
@@ -41,11 +41,11 @@ func (s *Server) GetHistory(ctx context.Context, req *pb.GetHistoryRequest) (*pb
 	for _, r := range req.GetRoutes() {
 		routes = append(routes, fact.RouteText(r))
 	}
-	return s.board.history(routes), nil
+	return s.Board.History(routes), nil
 }
 
 // forgetUsages forgets the usage of unknown instances. On a node that is not a voter, and so
 // receives no reports, it forgets all.
 func (s *Server) forgetUsages(voter bool) {
-	s.usages.keep(func(id string) bool { return voter && s.ledger.Get(id) != nil })
+	s.Usages.Keep(func(id string) bool { return voter && s.Ledger.Get(id) != nil })
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -24,7 +25,7 @@ import (
 func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneService_FollowLogsServer) error {
 	ctx := stream.Context()
 	// through this node's own server, which forwards to the leader
-	self := s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)
+	self := s.Peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)
 	asked := &pb.QueryInstanceRequest{Ref: req.GetRef()}
 	found, err := pb.NewControlPlaneServiceClient(self).QueryInstance(rpc.AcceptCopy(ctx), asked)
 	if err != nil {
@@ -48,8 +49,8 @@ func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneSer
 		}
 		return s.passLogs(m, i, req, stream)
 	}
-	m, ok := s.member(i.GetNodeId())
-	if !ok || !reachable(m) || i.GetSilentFor() != nil {
+	m, ok := s.Member(i.GetNodeId())
+	if !ok || !view.Reachable(m) || i.GetSilentFor() != nil {
 		return rpc.Errorf(rpc.CommunicationFailure,
 			"the output of instance %s is on node %s, which can't be reached; try again when the node is back",
 			i.GetInstanceId(), i.GetNodeName())
@@ -69,8 +70,8 @@ func checkLogReader(ctx context.Context, nodeID string) error {
 func (s *Server) passLogs(
 	m cluster.Member, i *pb.Instance, req *pb.FollowLogsRequest, stream pb.ControlPlaneService_FollowLogsServer,
 ) error {
-	agent := s.agent(m)
-	ctx, done := s.whileReachable(stream.Context(), m)
+	agent := s.Agent(m)
+	ctx, done := s.WhileReachable(stream.Context(), m)
 	defer done()
 	logs, err := agent.StreamLogs(ctx, &pb.StreamLogsRequest{
 		InstanceId: i.GetInstanceId(), Follow: req.GetFollow(), Tail: req.GetTail(), Search: req.GetSearch(),
@@ -97,16 +98,16 @@ func (s *Server) passLogs(
 
 // keeperOf returns the node with the latest output of an instance that no node runs.
 func (s *Server) keeperOf(ctx context.Context, instanceID string) (keeper cluster.Member, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	ctx, cancel := context.WithTimeout(ctx, view.SendTimeout)
 	defer cancel()
 	var (
 		g      errgroup.Group
 		mu     sync.Mutex // guards latest and the results
 		latest time.Time
 	)
-	g.SetLimit(sendAtOnce)
-	for _, m := range s.cluster.Members() {
-		if !reachable(m) {
+	g.SetLimit(view.SendAtOnce)
+	for _, m := range s.Cluster.Members() {
+		if !view.Reachable(m) {
 			continue
 		}
 		g.Go(func() error {
@@ -131,7 +132,7 @@ func (s *Server) keeperOf(ctx context.Context, instanceID string) (keeper cluste
 
 // lastOutput returns when an instance has written the last line that a node has, or a zero time.
 func (s *Server) lastOutput(ctx context.Context, m cluster.Member, instanceID string) (at time.Time, err error) {
-	agent := s.agent(m)
+	agent := s.Agent(m)
 	for some, err := range rpc.Messages(agent.StreamLogs(ctx, &pb.StreamLogsRequest{InstanceId: instanceID, Tail: 1})) {
 		if err != nil {
 			return at, err

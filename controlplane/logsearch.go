@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -32,7 +33,7 @@ func (l *logService) SearchLogs(ctx context.Context, req *pb.SearchLogsRequest) 
 	if err := logbook.Validate(req); err != nil {
 		return nil, err
 	}
-	l.server.apps.hideFormerApp(scope.Of(ctx), req)
+	l.server.apps.HideFormerApp(scope.Of(ctx), req)
 	within := searchTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		within = time.Until(deadline) * 4 / 5
@@ -44,8 +45,8 @@ func (l *logService) SearchLogs(ctx context.Context, req *pb.SearchLogsRequest) 
 		mu     sync.Mutex // guards found and silent
 	)
 	found, silent := &pb.SearchLogsResponse{}, map[string]string{}
-	asking.SetLimit(sendAtOnce)
-	for _, m := range l.server.vacancy.everyone() {
+	asking.SetLimit(view.SendAtOnce)
+	for _, m := range l.server.Vacancy.Everyone() {
 		asking.Go(func() error {
 			some, err := l.ask(ctx, m, req)
 			mu.Lock()
@@ -64,9 +65,9 @@ func (l *logService) SearchLogs(ctx context.Context, req *pb.SearchLogsRequest) 
 func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLogsRequest) (*pb.SearchLogsResponse, error) {
 	s := l.server
 	switch {
-	case !reachable(m) && s.isPast(m):
+	case !view.Reachable(m) && s.isPast(m):
 		return &pb.SearchLogsResponse{}, nil
-	case !reachable(m):
+	case !view.Reachable(m):
 		return nil, errors.New("it is down")
 	}
 	if err := checkLogReader(ctx, m.NodeID); err != nil {
@@ -74,12 +75,12 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 	}
 	if m.BadDisk { // the search of the other nodes must not wait for it
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		ctx, cancel = context.WithTimeout(ctx, view.CallTimeout)
 		defer cancel()
 	}
-	ctx, done := s.whileReachable(ctx, m)
+	ctx, done := s.WhileReachable(ctx, m)
 	defer done()
-	resp, err := pb.NewLogServiceClient(s.peers.Conn(m.NodeID, m.RPCAddr)).ReadLogbook(ctx, &pb.ReadLogbookRequest{Search: req})
+	resp, err := pb.NewLogServiceClient(s.Peers.Conn(m.NodeID, m.RPCAddr)).ReadLogbook(ctx, &pb.ReadLogbookRequest{Search: req})
 	for _, r := range resp.GetFound().GetRecords() {
 		r.NodeName = m.Name
 	}
@@ -117,9 +118,10 @@ func lostLately(n *pb.Node) bool {
 // isPast reports whether nobody misses a node that is down: it was removed or replaced, or has been
 // gone for long.
 func (s *Server) isPast(m cluster.Member) bool {
-	n, _ := s.fsm.Node(m.NodeID)
-	_, remembered := s.cluster.Member(m.NodeID)
-	return !remembered && gone(n) && !lostLately(n) && !slices.Contains(s.cluster.Voters(), m.NodeID) ||
-		s.fsm.Setting(raftfsm.SettingRemoved(m.NodeID)) != "" ||
-		slices.ContainsFunc(s.cluster.Members(), func(other cluster.Member) bool { return other.Name == m.Name && reachable(other) })
+	n, _ := s.FSM.Node(m.NodeID)
+	_, remembered := s.Cluster.Member(m.NodeID)
+	return !remembered && view.Gone(n) && !lostLately(n) && !slices.Contains(s.Cluster.Voters(), m.NodeID) ||
+		s.FSM.Setting(raftfsm.SettingRemoved(m.NodeID)) != "" ||
+		slices.ContainsFunc(s.Cluster.Members(),
+			func(other cluster.Member) bool { return other.Name == m.Name && view.Reachable(other) })
 }

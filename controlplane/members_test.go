@@ -1,62 +1,29 @@
 package controlplane
 
 import (
-	"context"
 	"testing"
 
 	"github.com/google/uuid"
-	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// localLog applies commands at once.
-type localLog struct {
-	simulatedCluster
-
-	fsm *raftfsm.FSM
-}
-
-func (c localLog) Apply(_ context.Context, cmd *pb.Command) error {
-	raw, err := proto.Marshal(cmd)
-	if err != nil {
-		return err
-	}
-	err, _ = c.fsm.Apply(&raft.Log{Data: raw}).(error)
-	return err
-}
-
-// Otherwise it would get no instances until it registers again, which takes up to 45 s.
-func TestNodeThatRegistersBeforeGossipAnnouncesItIsActive(t *testing.T) {
-	s, l, c := leads(t)
-	surroundingsOf(s).Cluster = localLog{c, s.fsm}
-	m := c.members[1]
-	m.State = "left" // gossip is late: the node has registered again
-	l.members.memberChanged(m, true, false)
-	m.State = "alive"
-	l.members.memberChanged(m, false, false)
-	if n, _ := s.fsm.Node(m.NodeID); n.GetState() != pb.NodeState_NODE_STATE_ACTIVE {
-		t.Errorf("the node is %s", n.GetState())
-	}
-}
 
 // Its old node's instances were lost: the metadata forgot the node before anybody declared it lost.
 func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	s, l, c := leads(t)
-	surroundingsOf(s).Cluster = localLog{c, s.fsm}
-	old := &c.members[1]
-	old.Name, old.RPCAddr = "b3", newModuleAgent(t, "b3", s.peers).addr
-	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{
+	rig.SurroundingsOf(s.View).Cluster = rig.LocalLog{Cluster: c, FSM: s.FSM}
+	old := &c.Nodes[1]
+	old.Name, old.RPCAddr = "b3", newModuleAgent(t, "b3", s.Peers).addr
+	rig.Write(t, s.FSM, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{
 		Node: &pb.Node{NodeId: old.NodeID, Name: "b3", RpcAddr: old.RPCAddr},
 	}}})
-	ran := withPolicy(instance("i", old.NodeID, 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
-	s.ledger.NodeListed(old.NodeID, ledger.Position{BootID: "boot", Seq: 2}, []*pb.Instance{ran})
-	if !s.copies.answers(t.Context(), *old) {
+	ran := rig.WithPolicy(rig.Instance("i", old.NodeID, 1, 2, rig.Running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	s.Ledger.NodeListed(old.NodeID, ledger.Position{BootID: "boot", Seq: 2}, []*pb.Instance{ran})
+	if !s.Copies.Answers(t.Context(), *old) {
 		t.Fatal("nobody answers at the address of the old node")
 	}
 	id := uuid.NewString()
@@ -75,19 +42,19 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	old.State = "dead"
 	back := *old
 	back.NodeID, back.State = id, "alive"
-	c.members = append(c.members, back)
-	surroundingsOf(s).Cluster = localLog{c, s.fsm}
-	l.recovery.noteAnswer(id, nil)
+	c.Nodes = append(c.Nodes, back)
+	rig.SurroundingsOf(s.View).Cluster = rig.LocalLog{Cluster: c, FSM: s.FSM}
+	l.recovery.NoteAnswer(id, nil)
 	if err := register(old.RPCAddr); err != nil {
 		t.Fatalf("the old node is dead: %v", err)
 	}
-	if waiting, _ := s.ledger.Waiting(); len(waiting) != 1 || waiting[0].GetGeneration() != 2 {
+	if waiting, _ := s.Ledger.Waiting(); len(waiting) != 1 || waiting[0].GetGeneration() != 2 {
 		t.Errorf("these instances are started elsewhere: %v", waiting)
 	}
-	if missing := l.recovery.missing(); len(missing) > 0 {
+	if missing := l.recovery.Missing(); len(missing) > 0 {
 		t.Errorf("the instances of %v are unknown", missing)
 	}
-	if found, err := s.nodeID("b3"); found != id || err != nil {
+	if found, err := s.NodeID("b3"); found != id || err != nil {
 		t.Errorf("the name stands for node %s, %v", found, err)
 	}
 	for _, m := range s.members() {

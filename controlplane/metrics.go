@@ -13,10 +13,10 @@ func (s *Server) registerMetrics() error {
 	if s.cfg.Registerer == nil {
 		return nil
 	}
-	for _, c := range append(s.metrics.collectors(),
+	for _, c := range append(s.Metrics.Collectors(),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "wasmatrix_reporting_agents", Help: "Agents that report to this node. On a voter, these are all agents.",
-		}, func() float64 { return float64(s.reporters.count()) }),
+		}, func() float64 { return float64(s.Reporters.Count()) }),
 		newLeaderCollector(s),
 	) {
 		if err := s.cfg.Registerer.Register(c); err != nil {
@@ -73,11 +73,11 @@ func (c *leaderCollector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	recovering := 0.0
-	if l.recovery.recovering() {
+	if l.recovery.Recovering() {
 		recovering = 1
 	}
 	send(c.recovering, recovering)
-	send(c.missing, float64(len(l.recovery.missing())))
+	send(c.missing, float64(len(l.recovery.Missing())))
 	states := map[string]int{"alive": 0, "suspect": 0, "draining": 0, "dead": 0, "left": 0}
 	for _, m := range s.members() {
 		states[m.GetState()]++
@@ -85,13 +85,13 @@ func (c *leaderCollector) Collect(to chan<- prometheus.Metric) {
 	for state, n := range states {
 		send(c.nodes, float64(n), state)
 	}
-	counts := s.ledger.Counts()
+	counts := s.Ledger.Counts()
 	for n := range pb.InstanceStatus_name {
 		if status := pb.InstanceStatus(n); status != pb.InstanceStatus_INSTANCE_STATUS_UNSPECIFIED {
 			send(c.instances, float64(counts[fact.StatusName(status)]), fact.StatusName(status))
 		}
 	}
-	waiting, _ := s.ledger.Waiting()
+	waiting, _ := s.Ledger.Waiting()
 	send(c.waiting, float64(len(waiting)))
-	send(c.modules, float64(l.modules.countLost()))
+	send(c.modules, float64(l.modules.CountLost()))
 }

@@ -3,17 +3,15 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -54,31 +52,6 @@ func newPeers(t *testing.T) *rpc.Peers {
 	return peers
 }
 
-// dialServed runs the server until the test ends, and returns a connection to it.
-func dialServed(t *testing.T, server *grpc.Server) *grpc.ClientConn {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	conn, err := rpc.Dial(l.Addr().String(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) { // a test may end before Serve begins
-			t.Error(err)
-		}
-		if err := conn.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return conn
-}
-
 func newModuleAgent(t *testing.T, name string, peers *rpc.Peers) *moduleAgent {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -109,7 +82,7 @@ func newModuleAgent(t *testing.T, name string, peers *rpc.Peers) *moduleAgent {
 	})
 	server := rpc.NewServer(rpc.ServerConfig{})
 	a.Register(server)
-	conn := dialServed(t, server)
+	conn := rig.DialServed(t, server)
 	addr, _ := strings.CutPrefix(conn.Target(), "passthrough:///")
 	return &moduleAgent{Agent: a, t: t, id: name, dir: dir, addr: addr, client: pb.NewNodeAgentServiceClient(conn)}
 }

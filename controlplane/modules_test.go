@@ -19,6 +19,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -28,7 +29,7 @@ import (
 // moduleCluster is a set of real agents, all of them voters. This node leads them without being one
 // of them.
 type moduleCluster struct {
-	simulatedCluster
+	rig.Cluster
 
 	t       *testing.T
 	agents  []*moduleAgent
@@ -69,7 +70,7 @@ func newModuleCluster(t *testing.T, names ...string) *moduleCluster {
 	for _, name := range names {
 		a := newModuleAgent(t, name, peers)
 		c.agents = append(c.agents, a)
-		c.members = append(c.members, cluster.Member{NodeID: name, Name: name, RPCAddr: a.addr, State: "alive"})
+		c.Nodes = append(c.Nodes, cluster.Member{NodeID: name, Name: name, RPCAddr: a.addr, State: "alive"})
 	}
 	return c
 }
@@ -80,13 +81,13 @@ func (c *moduleCluster) lead() *Server {
 	s := New(Config{
 		NodeID: "me", NodeName: "me", ModuleRound: cmp.Or(c.round, keepModules/40), RecoveryWindow: cmp.Or(c.window, time.Minute),
 		Log: slog.New(slog.NewTextHandler(c.log, nil)),
-	}, c, raftfsm.New(), newPeers(c.t), discardEvents{})
+	}, c, raftfsm.New(), newPeers(c.t), rig.DiscardEvents{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
 	server := rpc.NewServer(rpc.ServerConfig{})
 	s.Register(server)
-	c.catalog = pb.NewCatalogServiceClient(dialServed(c.t, server))
+	c.catalog = pb.NewCatalogServiceClient(rig.DialServed(c.t, server))
 	c.t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -97,7 +98,7 @@ func (c *moduleCluster) lead() *Server {
 }
 
 func (a *moduleAgent) path(hash string) string {
-	return filepath.Join(a.dir, strings.TrimPrefix(hash, hashPrefix)+".wasm")
+	return filepath.Join(a.dir, strings.TrimPrefix(hash, "sha256:")+".wasm")
 }
 
 func (a *moduleAgent) put(module []byte) (hash string) {
@@ -224,7 +225,7 @@ func TestModuleIsFetchedFromANodeThatIsNoVoter(t *testing.T) {
 	s := c.lead()
 	eventually(t, "the leader to know which nodes have the module", func() bool {
 		l, err := s.leading()
-		return err == nil && slices.ContainsFunc(l.modules.moduleSources(&pb.InstanceSpec{ModuleHash: hash}, nil),
+		return err == nil && slices.ContainsFunc(l.modules.Sources(&pb.InstanceSpec{ModuleHash: hash}, nil),
 			func(from *pb.ModuleSource) bool {
 				return from.GetNodeId() == "n2"
 			})
@@ -276,8 +277,8 @@ func TestNothingIsDeletedWhileANodeHasNotListedItsInstances(t *testing.T) {
 	hash := c.agents[0].put([]byte("anything"))
 	server := rpc.NewServer(rpc.ServerConfig{})
 	pb.RegisterModuleServiceServer(server, secretive{})
-	addr, _ := strings.CutPrefix(dialServed(t, server).Target(), "passthrough:///")
-	c.members = append(c.members, cluster.Member{NodeID: "n3", Name: "n3", RPCAddr: addr, State: "alive"})
+	addr, _ := strings.CutPrefix(rig.DialServed(t, server).Target(), "passthrough:///")
+	c.Nodes = append(c.Nodes, cluster.Member{NodeID: "n3", Name: "n3", RPCAddr: addr, State: "alive"})
 	c.window = 10 * time.Millisecond
 	c.lead()
 	always(t, "the module is held", 3*keepModules, func() bool { return c.agents[0].holds(hash) })
@@ -307,7 +308,7 @@ func TestModuleIsRemovedUnlessItIsReferenced(t *testing.T) {
 	c.agents[1].waitEnded(c.agents[1].start(ended, "exit", "0"))
 	unused := c.agents[0].put([]byte("anything"))
 	c.agents[1].put([]byte("anything"))
-	c.members = append(c.members, cluster.Member{NodeID: "n3", Name: "n3", RPCAddr: "127.0.0.1:1", State: "dead"})
+	c.Nodes = append(c.Nodes, cluster.Member{NodeID: "n3", Name: "n3", RPCAddr: "127.0.0.1:1", State: "dead"})
 	c.lead()
 	remove := func(ref string) (*pb.RemoveModuleResponse, error) {
 		return c.catalog.RemoveModule(t.Context(), &pb.RemoveModuleRequest{Ref: ref})
@@ -315,7 +316,7 @@ func TestModuleIsRemovedUnlessItIsReferenced(t *testing.T) {
 	var resp *pb.RemoveModuleResponse
 	eventually(t, "a leader", func() (led bool) {
 		var err error
-		resp, err = remove(unused[:len(hashPrefix)+8])
+		resp, err = remove(unused[:len("sha256:")+8])
 		return err == nil
 	})
 	if resp.GetModuleHash() != unused || strings.Join(resp.GetNodeNames(), " ") != "n1 n2" ||
@@ -336,7 +337,7 @@ func TestModuleIsRemovedUnlessItIsReferenced(t *testing.T) {
 		{"", rpc.ModuleNotFound, ""},
 		{"web", rpc.InvalidRequest, "not a module hash"},
 		{live, rpc.InvalidRequest, "used by 1 live instances: web (" + id + "); stop them first"},
-		{ended[len(hashPrefix):], rpc.InvalidRequest, "1 ended instances: web ("},
+		{ended[len("sha256:"):], rpc.InvalidRequest, "1 ended instances: web ("},
 	} {
 		if _, err := remove(test.ref); rpc.CodeOf(err) != test.code || !strings.Contains(rpc.FromError(err).Message, test.says) {
 			t.Errorf("remove %q: %v", test.ref, err)
@@ -354,30 +355,6 @@ func TestModuleIsRemovedUnlessItIsReferenced(t *testing.T) {
 		if m.GetInstances() != 1 || m.GetLiveInstances() != want || len(m.GetNodeNames()) == 0 ||
 			m.GetModule().GetSizeBytes() == 0 {
 			t.Errorf("listed: %v", m)
-		}
-	}
-}
-
-func TestHashCanBeAbbreviated(t *testing.T) {
-	a, b := hashPrefix+"abcd1"+strings.Repeat("0", 59), hashPrefix+"abcd2"+strings.Repeat("0", 59)
-	known := []string{a, b}
-	for _, test := range []struct {
-		ref, want string
-		code      rpc.Code
-	}{
-		{a, a, ""},
-		{"abcd1", a, ""},
-		{hashPrefix + "abcd2", b, ""},
-		{"abcd", "", rpc.InvalidRequest},
-		{"abc", "", rpc.ModuleNotFound},
-		{hashPrefix, "", rpc.ModuleNotFound},
-		{"abcd3", "", rpc.ModuleNotFound},
-		{"ABCD1", "", rpc.InvalidRequest},
-		{a + "0", "", rpc.InvalidRequest},
-	} {
-		got, err := resolveModule(test.ref, known, nil)
-		if got != test.want || rpc.CodeOf(err) != test.code {
-			t.Errorf("%s is %q, %v", test.ref, got, err)
 		}
 	}
 }

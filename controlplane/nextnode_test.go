@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -38,14 +39,14 @@ func (refusingConn) Close() error { return nil }
 func TestStartEndsIfAgentsRefuseEveryGeneration(t *testing.T) {
 	s, _, c := leads(t)
 	var orders atomic.Int64
-	surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return refusingConn{orders: &orders}, nil }
-	for n := range c.members {
-		c.members[n].RPCAddr = "10.0.0.1:7401"
+	rig.SurroundingsOf(s.View).Dial = func(string, string) (rpc.Conn, error) { return refusingConn{orders: &orders}, nil }
+	for n := range c.Nodes {
+		c.Nodes[n].RPCAddr = "10.0.0.1:7401"
 	}
-	resp, err := s.StartInstance(t.Context(), &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: &pb.InstanceSpec{
+	resp, err := s.StartInstance(t.Context(), &pb.StartInstanceRequest{InstanceIds: []string{rig.OnceID}, Spec: &pb.InstanceSpec{
 		Name: "web", ModuleHash: "sha256:" + fmt.Sprintf("%064d", 1), MemoryLimitBytes: 4 << 20,
 	}})
-	if n := orders.Load(); err != nil || len(resp.GetFailures()) != 1 || n > int64(len(c.members))+1 {
-		t.Errorf("%d nodes got %d orders, and the start returned %v, %v", len(c.members), n, resp, err)
+	if n := orders.Load(); err != nil || len(resp.GetFailures()) != 1 || n > int64(len(c.Nodes))+1 {
+		t.Errorf("%d nodes got %d orders, and the start returned %v, %v", len(c.Nodes), n, resp, err)
 	}
 }

@@ -17,6 +17,6 @@ func TestRoundComesEarlyAfterAFetch(t *testing.T) {
 	s := c.lead()
 	eventually(t, "a round after the fetch", func() bool {
 		l, err := s.leading()
-		return err == nil && slices.Contains(l.modules.keepsModule(hash), "n2")
+		return err == nil && slices.Contains(l.modules.Holders(hash), "n2")
 	})
 }

@@ -12,9 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/instances"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -52,8 +54,8 @@ func (o *openProblems) recent() problem.List {
 // A node without a vote checks only if it speaks, because it must ask every agent. If all nodes did
 // that, their connections would keep an overloaded cluster from electing a leader.
 func (s *Server) Problems(ctx context.Context) (problem.List, error) {
-	if !s.votes() && !s.Speaks() {
-		return nil, s.notLeading()
+	if !s.Votes() && !s.Speaks() {
+		return nil, s.NotLeading()
 	}
 	resp, err := s.GetClusterStatus(rpc.WithCopyAccepted(ctx), &pb.GetClusterStatusRequest{Check: true})
 	return resp.GetProblems().GetAll(), err
@@ -62,10 +64,10 @@ func (s *Server) Problems(ctx context.Context) (problem.List, error) {
 // Speaks reports whether this node tells the outside what happens. That is the leader, or else one
 // of the voters that are in contact, or else the standby of the only voter.
 func (s *Server) Speaks() bool {
-	if without, _ := s.vacancy.leaderless(); without < tellAfter {
-		return s.cluster.Leadership().Self
+	if without, _ := s.Vacancy.Leaderless(); without < view.TellAfter {
+		return s.Cluster.Leadership().Self
 	}
-	if holders := s.vacancy.copyHolders(); len(holders) > 0 {
+	if holders := s.Vacancy.CopyHolders(); len(holders) > 0 {
 		return holders[0].NodeID == s.cfg.NodeID
 	}
 	return slices.Contains(s.cfg.Standbys(), s.cfg.NodeID)
@@ -74,10 +76,10 @@ func (s *Server) Speaks() bool {
 func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetClusterStatusResponse, members []*pb.Member) error {
 	status := api.FromStatus(resp)
 	expected := slices.DeleteFunc(api.FromMembers(members), func(m api.Member) bool {
-		return m.State == "dead" && s.fsm.Setting(raftfsm.SettingRemoved(m.NodeID)) != ""
+		return m.State == "dead" && s.FSM.Setting(raftfsm.SettingRemoved(m.NodeID)) != ""
 	})
-	for _, n := range s.fsm.Nodes() {
-		if _, remembered := s.cluster.Member(n.GetNodeId()); !remembered && lostLately(n) && !s.isPast(unseen(n)) {
+	for _, n := range s.FSM.Nodes() {
+		if _, remembered := s.Cluster.Member(n.GetNodeId()); !remembered && lostLately(n) && !s.isPast(view.Unseen(n)) {
 			expected = append(expected, api.Member{Name: n.GetName(), Role: "agent", State: "dead"})
 		}
 	}
@@ -93,7 +95,7 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 			return err
 		}
 		all = slices.Concat(all, ofApps, s.problemsOfFailover(from.lead), problem.OfHistories(members, earlier))
-		if s.fsm.Setting(raftfsm.SettingBackupMissed) != "" && resp.GetBackup().GetHasData() && resp.GetBackup().GetUrl() == "" {
+		if s.FSM.Setting(raftfsm.SettingBackupMissed) != "" && resp.GetBackup().GetHasData() && resp.GetBackup().GetUrl() == "" {
 			all.Add(problem.Warning, problem.Backup, "restored", "", "The cluster was restored, and has no backup of its own: "+
 				"run `wasmatrix backup start URL`, or `wasmatrix backup stop` to do without one").Grace = durationpb.New(backupWithin)
 		}
@@ -101,12 +103,12 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 	if err := ctx.Err(); err != nil { // the list may be incomplete
 		return err
 	}
-	all.MutePreviews(func(app string) bool { return s.fsm.Preview(app) != nil })
+	all.MutePreviews(func(app string) bool { return s.FSM.Preview(app) != nil })
 	all.AwaitRestarts(slices.DeleteFunc(slices.Clone(members), func(m *pb.Member) bool {
-		return s.fsm.Setting(raftfsm.SettingRemoved(m.GetNodeId())) == raftfsm.Removed
+		return s.FSM.Setting(raftfsm.SettingRemoved(m.GetNodeId())) == raftfsm.Removed
 	}))
 	all = all.After(s.problems.recent(), time.Now())
-	all.NoteCauses(expected, s.ledger.All(), from.lead != nil, s.problems.recent(), time.Now())
+	all.NoteCauses(expected, s.Ledger.All(), from.lead != nil, s.problems.recent(), time.Now())
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
 	s.problems.all, s.problems.at = all, time.Now()
@@ -116,20 +118,20 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 func (s *Server) problemsOfApps(ctx context.Context, status api.Status, earlier, reported problem.List) (problem.List, error) {
 	providers, providersErr := s.providerService().ListProviders(ctx, &pb.ListProvidersRequest{})
 	routed, routesErr := s.ListRoutes(ctx, &pb.ListRoutesRequest{})
-	listed, appsErr := s.services.list(ctx)
+	listed, appsErr := s.services.List(ctx)
 	var apps []api.App
 	for _, a := range listed.GetApps() {
 		apps = append(apps, api.FromApp(a))
 	}
-	routes, records := api.FromRoutes(routed.GetRoutes()), s.ledger.List("", "")
-	events, _, _ := s.eventLog.after(0)
-	now, held := time.Now(), func(spec *pb.InstanceSpec) bool { return isHeld(s.fsm, spec) }
+	routes, records := api.FromRoutes(routed.GetRoutes()), s.Ledger.List("", "")
+	events, _, _ := s.EventLog.After(0)
+	now, held := time.Now(), func(spec *pb.InstanceSpec) bool { return instances.IsHeld(s.FSM, spec) }
 	all := slices.Concat(
 		problem.OfProviders(api.FromProviders(providers.GetProviders())), problem.OfCertificates(routes),
 		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
-		problem.OfRestores(s.fsm.AppRestores(), now), problem.OfSchedules(records, earlier, now), problem.OfHeld(records, held),
-		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.board.volume, earlier),
-		problem.OfProcesses(records, s.board.stuck), s.problemsOfData(ctx, records, apps),
+		problem.OfRestores(s.FSM.AppRestores(), now), problem.OfSchedules(records, earlier, now), problem.OfHeld(records, held),
+		problem.OfAlarms(events, records, earlier, now), problem.OfVolumes(records, s.Board.Volume, earlier),
+		problem.OfProcesses(records, s.Board.Stuck), s.problemsOfData(ctx, records, apps),
 	)
 	all.MutePaused(records, reported, now)
 	return all, cmp.Or(providersErr, routesErr, appsErr)
@@ -144,7 +146,7 @@ func (s *Server) problemsOfData(ctx context.Context, records []*pb.Instance, app
 	}
 	select {
 	case listed := <-s.problems.data.DoChan("", func() (any, error) {
-		ctx, cancel := context.WithTimeout(l.ctx, problemsLast)
+		ctx, cancel := context.WithTimeout(l.Ctx, problemsLast)
 		defer cancel()
 		return s.cfg.Data(ctx)
 	}):
@@ -164,8 +166,8 @@ func (s *Server) problemsOfData(ctx context.Context, records []*pb.Instance, app
 // problemsOfFailover warns if the other nodes lack room for the instances of one.
 func (s *Server) problemsOfFailover(l *lead) (all problem.List) {
 	var nodes []placement.Candidate
-	s.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, nil) })
-	warning := placement.CheckFailover(nodes, s.ledger.All(), s.usages.gauge(s.ledger.Get), func(string) bool { return true })
+	s.Ledger.Look(func(now ledger.Now) { nodes = l.placer.Candidates(now, nil) })
+	warning := placement.CheckFailover(nodes, s.Ledger.All(), s.Usages.Gauge(s.Ledger.Get), func(string) bool { return true })
 	if warning != "" {
 		all.Add(problem.Warning, problem.Cluster, "failover", "/nodes", "The cluster is too full: %s", warning)
 	}

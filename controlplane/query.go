@@ -10,6 +10,8 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/routing"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -24,21 +26,21 @@ func (s *Server) QueryInstance(ctx context.Context, req *pb.QueryInstanceRequest
 	if err != nil {
 		return nil, err
 	}
-	i, err := from.ledger.Resolve(req.GetRef())
+	i, err := from.Ledger.Resolve(req.GetRef())
 	if err != nil && from.recovering() {
-		if err := from.lead.recovery.waitRecovered(ctx); err != nil {
+		if err := from.lead.recovery.WaitRecovered(ctx); err != nil {
 			return nil, err
 		}
-		i, err = from.ledger.Resolve(req.GetRef())
+		i, err = from.Ledger.Resolve(req.GetRef())
 	}
 	if err != nil {
-		return nil, from.refError(err)
+		return nil, from.RefError(err)
 	}
-	now, preparation := s.usage.now(ctx, durable(s.local, s.selfID, []*pb.Instance{i})[0])
-	now = proto.CloneOf(from.shown(now))
-	resp := &pb.QueryInstanceResponse{Instance: now, Preparation: preparation, Copy: from.copy}
+	now, preparation := s.Usage.Now(ctx, view.Durable(s.Local, s.SelfID, []*pb.Instance{i})[0])
+	now = proto.CloneOf(from.Shown(now))
+	resp := &pb.QueryInstanceResponse{Instance: now, Preparation: preparation, Copy: from.Copy}
 	if from.lead != nil {
-		now.ReadyNodes, resp.Unproven = from.lead.modules.readyFor(now), !from.lead.notary.proven(i)
+		now.ReadyNodes, resp.Unproven = from.lead.modules.ReadyFor(now), !from.lead.notary.Proven(i)
 	}
 	return resp, nil
 }
@@ -57,7 +59,7 @@ func (s *Server) ListInstances(req *pb.ListInstancesRequest, stream pb.ControlPl
 	}
 	found, total := s.list(from, req, nodeID)
 	message := &pb.ListInstancesResponse{
-		Recovering: from.recovering(), MissingNodes: s.missingFrom(from), Total: uint32(total), Copy: from.copy,
+		Recovering: from.recovering(), MissingNodes: s.missingFrom(from), Total: uint32(total), Copy: from.Copy,
 	}
 	for _, part := range rpc.Parts(found) {
 		message.Instances = part
@@ -69,22 +71,22 @@ func (s *Server) ListInstances(req *pb.ListInstancesRequest, stream pb.ControlPl
 	return nil
 }
 
-// list returns the requested page of instances, and the total number on all pages. nodeID is the id
+// list returns the requested page of instances, and the total number on all pages. NodeID is the id
 // of the node that the request names, if it names one.
 func (s *Server) list(from *source, req *pb.ListInstancesRequest, nodeID string) (page []*pb.Instance, total int) {
-	found := from.ledger.List(req.GetName(), nodeID)
+	found := from.Ledger.List(req.GetName(), nodeID)
 	for n, i := range found {
-		found[n] = from.shown(i)
+		found[n] = from.Shown(i)
 	}
 	switch req.GetSort() {
 	case pb.InstanceSort_INSTANCE_SORT_CPU, pb.InstanceSort_INSTANCE_SORT_MEMORY:
-		s.usages.joinAll(found)
+		s.Usages.JoinAll(found)
 		page, total = fact.Select(found, req)
 	default:
 		page, total = fact.Select(found, req)
-		s.usages.joinAll(page)
+		s.Usages.JoinAll(page)
 	}
-	return durable(s.local, s.selfID, page), total
+	return view.Durable(s.Local, s.SelfID, page), total
 }
 
 // GetClusterStatus returns an overview of the cluster.
@@ -95,14 +97,14 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 	}
 	members := s.members()
 	resp := &pb.GetClusterStatusResponse{
-		ClusterId: s.cluster.ClusterID(), ClusterName: s.fsm.ClusterName(), Term: s.cluster.Term(),
+		ClusterId: s.Cluster.ClusterID(), ClusterName: s.FSM.ClusterName(), Term: s.Cluster.Term(),
 		Recovering: from.recovering(), MissingNodes: s.missingFrom(from),
-		Members: map[string]uint32{}, Instances: from.counts(), Version: s.cfg.Version,
-		Warnings: s.warnings(members).Texts(), Copy: from.copy, Disks: map[string]*pb.DiskBudget{},
+		Members: map[string]uint32{}, Instances: from.Counts(), Version: s.cfg.Version,
+		Warnings: s.warnings(members).Texts(), Copy: from.Copy, Disks: map[string]*pb.DiskBudget{},
 		MemoryBudgets: map[string]*pb.MemoryBudget{},
 	}
 	if from.lead != nil {
-		resp.LeaderId, resp.LeaderName, resp.Term = s.cfg.NodeID, s.cfg.NodeName, from.lead.fence.GetTerm()
+		resp.LeaderId, resp.LeaderName, resp.Term = s.cfg.NodeID, s.cfg.NodeName, from.lead.Fence.GetTerm()
 	}
 	for _, m := range members {
 		resp.Members[m.GetState()]++
@@ -113,7 +115,7 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 			resp.MemoryBudgets[m.GetName()] = memory
 		}
 	}
-	for _, m := range s.vacancy.allVoters() {
+	for _, m := range s.Vacancy.AllVoters() {
 		resp.Voters = append(resp.Voters, m.Name)
 	}
 	if s.cfg.Backup != nil {
@@ -123,7 +125,7 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 		resp.BlobStorage = s.cfg.BlobStorage()
 	}
 	resp.Copies, _ = s.cfg.DataCopies()
-	if req.GetCheck() || from.copy != nil && !s.votes() { // such a node has no recent check
+	if req.GetCheck() || from.Copy != nil && !s.Votes() { // such a node has no recent check
 		if err := s.checkProblems(ctx, from, resp, members); err != nil {
 			return nil, err
 		}
@@ -135,10 +137,10 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 // ListMembers returns the nodes as the leader knows them. Without a leader, it returns what this
 // node knows.
 func (s *Server) ListMembers(ctx context.Context, req *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
-	if leader := s.cluster.Leadership(); !req.GetLocal() && !leader.Self && leader.Addr != "" {
+	if leader := s.Cluster.Leadership(); !req.GetLocal() && !leader.Self && leader.Addr != "" {
 		ctx, cancel := context.WithTimeout(ctx, askLeaderTimeout)
 		defer cancel()
-		conn := s.peers.Conn(leader.NodeID, leader.Addr)
+		conn := s.Peers.Conn(leader.NodeID, leader.Addr)
 		resp, err := pb.NewControlPlaneServiceClient(conn).ListMembers(ctx, &pb.ListMembersRequest{Local: true})
 		if err == nil {
 			return resp, nil
@@ -154,13 +156,13 @@ func (s *Server) ListMembers(ctx context.Context, req *pb.ListMembersRequest) (*
 // omits dead nodes that another one has replaced: a host that lost its data returns with a new id.
 func (s *Server) members() []*pb.Member {
 	leader := ""
-	if s.vacancy.led() {
-		leader = s.cluster.Leadership().NodeID
+	if s.Vacancy.Led() {
+		leader = s.Cluster.Leadership().NodeID
 	}
-	hears := s.vacancy.hears()
+	hears := s.Vacancy.Hears()
 	// on other nodes, the metadata may be outdated
-	follows := slices.Contains(s.cluster.Voters(), s.cfg.NodeID)
-	known := s.cluster.Members()
+	follows := slices.Contains(s.Cluster.Voters(), s.cfg.NodeID)
+	known := s.Cluster.Members()
 	alive := map[string]bool{} // by name
 	for _, m := range known {
 		alive[m.Name] = alive[m.Name] || m.State == "alive"
@@ -170,23 +172,23 @@ func (s *Server) members() []*pb.Member {
 		if m.State != "alive" && alive[m.Name] {
 			continue
 		}
-		usage := s.ledger.Usage(m.NodeID)
+		usage := s.Ledger.Usage(m.NodeID)
 		member := &pb.Member{
 			NodeId: m.NodeID, Name: m.Name, GossipAddr: m.GossipAddr, RpcAddr: m.RPCAddr, HttpAddr: m.HTTPAddr,
 			Role: role(m, leader), State: m.State, Version: m.Version,
 			Instances: uint32(usage.Instances), CommittedMemoryBytes: usage.Memory,
-			CommittedCpuMillicores: uint32(usage.CPU), Vitals: s.board.node(m.NodeID),
+			CommittedCpuMillicores: uint32(usage.CPU), Vitals: s.Board.Node(m.NodeID),
 		}
-		if n, ok := s.fsm.Node(m.NodeID); ok {
+		if n, ok := s.FSM.Node(m.NodeID); ok {
 			member.Labels, member.Limits, member.IngressUrl = n.GetLabels(), n.GetLimits(), n.GetIngressUrl()
 			member.PlainUrl = n.GetPlainUrl()
 			member.Capabilities = n.GetCapabilities()
-			s.ledger.Look(func(now ledger.Now) { member.CommittedMemoryBytes = s.usages.planned(now, n) })
+			s.Ledger.Look(func(now ledger.Now) { member.CommittedMemoryBytes = s.Usages.Planned(now, n) })
 			switch {
 			case m.State != "alive":
 			case s.suspected(m.NodeID) || !hears(m):
 				member.State = "suspect"
-			case follows && s.isDraining(n):
+			case follows && s.IsDraining(n):
 				member.State = "draining"
 			}
 		}
@@ -200,12 +202,12 @@ func (s *Server) members() []*pb.Member {
 // longer than an agent is ever silent.
 func (s *Server) suspected(nodeID string) bool {
 	l, err := s.leading()
-	return err == nil && time.Since(l.began) > 2*reportsEvery && !s.reporters.reporting(nodeID)
+	return err == nil && time.Since(l.Began) > 2*view.ReportsEvery && !s.Reporters.Reporting(nodeID)
 }
 
 func role(m cluster.Member, leader string) string {
 	switch {
-	case m.NodeID == leader && reachable(m):
+	case m.NodeID == leader && view.Reachable(m):
 		return "leader"
 	case m.Voter:
 		return "voter"
@@ -219,21 +221,21 @@ func (s *Server) ListRoutes(ctx context.Context, _ *pb.ListRoutesRequest) (*pb.L
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListRoutesResponse{Copy: from.copy}
-	routed := from.ledger.Routed()
+	resp := &pb.ListRoutesResponse{Copy: from.Copy}
+	routed := from.Ledger.Routed()
 	if from.lead != nil {
-		routed = from.lead.notary.onlyProven(routed)
+		routed = from.lead.notary.OnlyProven(routed)
 	}
-	for _, r := range routeTable(s.directory, routed) {
+	for _, r := range routing.Table(s.Directory, routed) {
 		running := 0
 		for _, target := range r.GetTargets() {
-			if from.silent[target.GetNodeId()] == nil {
+			if from.Silent[target.GetNodeId()] == nil {
 				running++
 			}
 		}
 		resp.Routes = append(resp.Routes, &pb.RouteStatus{Route: r.GetRoute(), Name: r.GetName(), Instances: uint32(running)})
 	}
-	s.board.describe(resp.GetRoutes())
+	s.Board.Describe(resp.GetRoutes())
 	s.describeCertificates(resp.GetRoutes())
 	return resp, nil
 }

@@ -2,42 +2,22 @@ package controlplane
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-const (
-	running = pb.InstanceStatus_INSTANCE_STATUS_RUNNING
-	stopped = pb.InstanceStatus_INSTANCE_STATUS_STOPPED
-	crashed = pb.InstanceStatus_INSTANCE_STATUS_CRASHED
-)
-
-func instance(id, node string, generation, revision uint64, status pb.InstanceStatus) *pb.Instance {
-	return &pb.Instance{
-		InstanceId: id, NodeId: node, NodeName: node, Generation: generation, Revision: revision, Status: status,
-		Spec: &pb.InstanceSpec{Name: "web", MemoryLimitBytes: 1}, PlacedAt: &timestamppb.Timestamp{Seconds: 1},
-	}
-}
-
-func withPolicy(i *pb.Instance, p pb.PolicyType) *pb.Instance {
-	i.Spec.RestartPolicy = &pb.RestartPolicy{PolicyType: p}
-	return i
-}
 
 // simulatedAgent serves a list of instances over a real socket, like an agent that runs that many.
 type simulatedAgent struct {
@@ -60,67 +40,14 @@ func (a *simulatedAgent) ListInstances(req *pb.NodeAgentServiceListInstancesRequ
 	return nil
 }
 
-// simulatedCluster is a cluster with fixed members that this node leads.
-type simulatedCluster struct {
-	members []cluster.Member
-	deposed *atomic.Bool // if set, this node has lost the leadership without knowing it; nil for never
-}
-
-func (c simulatedCluster) Leadership() cluster.Leadership {
-	return cluster.Leadership{NodeID: "me", Term: 1, Self: true}
-}
-func (c simulatedCluster) Members() []cluster.Member          { return c.members }
-func (c simulatedCluster) Voters() []string                   { return []string{"me"} }
-func (c simulatedCluster) LastKnown() ([]*pb.Node, error)     { return nil, nil }
-func (c simulatedCluster) ClusterID() string                  { return "simulated" }
-func (c simulatedCluster) Changed() <-chan struct{}           { return make(chan struct{}) }
-func (c simulatedCluster) Barrier(context.Context) error      { return nil }
-func (c simulatedCluster) VerifyLeader(context.Context) error { return nil }
-func (c simulatedCluster) Quorum() cluster.Quorum             { return cluster.Quorum{} }
-
-func (c simulatedCluster) Member(nodeID string) (cluster.Member, bool) {
-	n := slices.IndexFunc(c.members, func(m cluster.Member) bool { return m.NodeID == nodeID })
-	if n < 0 {
-		return cluster.Member{}, false
-	}
-	return c.members[n], true
-}
-
-func (c simulatedCluster) NameAt(_ context.Context, nodeID, addr string) string {
-	if m, ok := c.Member(nodeID); ok && reachable(m) && m.GossipAddr == addr {
-		return m.Name
-	}
-	return ""
-}
-
-func (c simulatedCluster) Term() uint64 {
-	if c.deposed != nil && c.deposed.Load() {
-		return 2
-	}
-	return 1
-}
-
-func (c simulatedCluster) Apply(context.Context, *pb.Command) error {
-	return errors.New("a simulated cluster has no log")
-}
-
-func (c simulatedCluster) TransferLeadership(context.Context) error {
-	return errors.New("a simulated cluster has one leader")
-}
-
-type discardEvents struct{}
-
-func (discardEvents) RecordEvent(*pb.Event) {}
-func (discardEvents) Witnessed(string) bool { return false }
-
-func serveAgents(tb testing.TB, nodes, each int) simulatedCluster {
+func serveAgents(tb testing.TB, nodes, each int) rig.Cluster {
 	tb.Helper()
-	var c simulatedCluster
+	var c rig.Cluster
 	for n := range nodes {
 		nodeID := fmt.Sprint("node", n)
 		a := &simulatedAgent{bootID: uuid.NewString()}
 		for range each {
-			i := instance(uuid.NewString(), nodeID, 1, 3, running)
+			i := rig.Instance(uuid.NewString(), nodeID, 1, 3, rig.Running)
 			i.Spec = &pb.InstanceSpec{
 				Name: "web", ModuleHash: "sha256:" + fmt.Sprintf("%064d", 0), MemoryLimitBytes: 64 << 20,
 				RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS},
@@ -141,17 +68,17 @@ func serveAgents(tb testing.TB, nodes, each int) simulatedCluster {
 				tb.Error(err)
 			}
 		})
-		c.members = append(c.members, cluster.Member{NodeID: nodeID, Name: nodeID, RPCAddr: ln.Addr().String(), State: "alive"})
+		c.Nodes = append(c.Nodes, cluster.Member{NodeID: nodeID, Name: nodeID, RPCAddr: ln.Addr().String(), State: "alive"})
 	}
 	return c
 }
 
 // rebuild runs a new leader until its ledger is rebuilt. It returns the server and how long that
 // took.
-func rebuild(tb testing.TB, c simulatedCluster, peers *rpc.Peers) (*Server, time.Duration) {
+func rebuild(tb testing.TB, c rig.Cluster, peers *rpc.Peers) (*Server, time.Duration) {
 	tb.Helper()
 	s := New(Config{NodeID: "me", NodeName: "me", RecoveryWindow: time.Minute, Log: slog.New(slog.DiscardHandler)},
-		c, raftfsm.New(), peers, discardEvents{})
+		c, raftfsm.New(), peers, rig.DiscardEvents{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	began := time.Now()
@@ -164,7 +91,7 @@ func rebuild(tb testing.TB, c simulatedCluster, peers *rpc.Peers) (*Server, time
 	}()
 	for {
 		if l, err := s.leading(); err == nil {
-			if err := l.recovery.waitRecovered(ctx); err != nil {
+			if err := l.recovery.WaitRecovered(ctx); err != nil {
 				tb.Fatal(err)
 			}
 			return s, time.Since(began)
@@ -182,7 +109,7 @@ func TestNewLeaderLearnsAllInstances(t *testing.T) {
 		}
 	}()
 	s, _ := rebuild(t, c, peers)
-	if n := s.ledger.Counts()["running"]; n != 5*2500 {
+	if n := s.Ledger.Counts()["running"]; n != 5*2500 {
 		t.Fatalf("the new leader knows %d instances, want %d", n, 5*2500)
 	}
 }
@@ -198,7 +125,7 @@ func BenchmarkRebuild100kFactsFrom10Agents(b *testing.B) {
 	}()
 	for b.Loop() {
 		s, took := rebuild(b, c, peers)
-		if n := s.ledger.Counts()["running"]; n != 100_000 {
+		if n := s.Ledger.Counts()["running"]; n != 100_000 {
 			b.Fatalf("%d facts", n)
 		}
 		b.ReportMetric(float64(took.Milliseconds()), "ms/rebuild")

@@ -14,10 +14,10 @@ func (s *Server) CheckRestoreFence(ctx context.Context, f *pb.RestoreFence) erro
 	if err != nil {
 		return err
 	}
-	if err := l.leadsStill(ctx); err != nil {
+	if err := l.LeadsStill(ctx); err != nil {
 		return err
 	}
-	if r := s.fsm.ActiveRestore(f.GetApp()); r == nil || r.GetRestoreId() != f.GetRestoreId() || r.GetAttempt() != f.GetTerm() {
+	if r := s.FSM.ActiveRestore(f.GetApp()); r == nil || r.GetRestoreId() != f.GetRestoreId() || r.GetAttempt() != f.GetTerm() {
 		return rpc.Errorf(rpc.InvalidRequest, "this attempt to restore %s has ended; see `wasmatrix app releases %[1]s`", f.GetApp())
 	}
 	return nil

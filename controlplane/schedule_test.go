@@ -1,71 +1,52 @@
 package controlplane
 
 import (
-	"context"
-	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestRunIsClaimedOnlyByItsInstanceAndWithMostVoters(t *testing.T) {
 	r := servesShop(t)
 	claim := func(instanceID, scheduleID string) *pb.ClaimRunRequest {
-		return &pb.ClaimRunRequest{InstanceId: instanceID, Claim: &pb.Claim{ScheduleId: scheduleID, Holder: onceID}}
+		return &pb.ClaimRunRequest{InstanceId: instanceID, Claim: &pb.Claim{ScheduleId: scheduleID, Holder: rig.OnceID}}
 	}
-	old := r.runs(specOf("shop"))
-	next := r.runs(specOf("shop", &pb.InstanceSpec{Replaces: []string{old}}))
-	r.refuses("has this schedule", claim(old, onceID))
-	r.refuses("has not ended yet", claim(next, next))
-	r.raft.voters = []string{"me", "dead", "gone"}
-	r.refuses("only 1 of 3 voters", claim(old, old))
-	r.raft.voters[1] = "n1"
-	r.accepts(claim(old, old))
+	old := r.Runs(rig.SpecOf("shop"))
+	next := r.Runs(rig.SpecOf("shop", &pb.InstanceSpec{Replaces: []string{old}}))
+	r.Refuses("has this schedule", claim(old, rig.OnceID))
+	r.Refuses("has not ended yet", claim(next, next))
+	r.Raft.VoterIDs = []string{"me", "dead", "gone"}
+	r.Refuses("only 1 of 3 voters", claim(old, old))
+	r.Raft.VoterIDs[1] = "n1"
+	r.Accepts(claim(old, old))
 }
 
 func TestUpdateGivesAScheduleToOneInstanceOnly(t *testing.T) {
-	r, req := servesShop(t), scalingOf("blog.web")
-	r.runs(specOf("blog"))
-	req.Update.Spec, req.Update.Fields = hourly, &fieldmaskpb.FieldMask{Paths: []string{"schedule"}}
-	r.refuses("one guest at a time", req)
+	r, req := servesShop(t), rig.ScalingOf("blog.web")
+	r.Runs(rig.SpecOf("blog"))
+	req.Update.Spec, req.Update.Fields = rig.Hourly, &fieldmaskpb.FieldMask{Paths: []string{"schedule"}}
+	r.Refuses("one guest at a time", req)
 }
 
 func TestTriggerReachesOnlyTheOneLiveInstanceOfASchedule(t *testing.T) {
-	trigger := &pb.TriggerRunRequest{Ref: "web", TriggerId: onceID}
+	trigger := &pb.TriggerRunRequest{Ref: "web", TriggerId: rig.OnceID}
 	for reason, records := range map[string][]*pb.Instance{
-		"is stopped":        {web("a", "n1", stopped)},
-		"is being replaced": {web("a", "n1", running), web("b", "n1", running, "a")},
-		"2 instances":       {web("a", "n1", running), web("b", "n1", running)},
-		"can't be reached":  {web("a", "dead", running)},
+		"is stopped":        {rig.Web("a", "n1", rig.Stopped)},
+		"is being replaced": {rig.Web("a", "n1", rig.Running), rig.Web("b", "n1", rig.Running, "a")},
+		"2 instances":       {rig.Web("a", "n1", rig.Running), rig.Web("b", "n1", rig.Running)},
+		"can't be reached":  {rig.Web("a", "dead", rig.Running)},
 	} {
 		r := servesShop(t)
 		for _, i := range records {
-			proto.Merge(i.GetSpec(), hourly)
+			proto.Merge(i.GetSpec(), rig.Hourly)
 		}
-		r.s.ledger.Heard(records...)
-		r.refuses(reason, trigger)
-		r.hasNotCalled("StartRun")
-		r.accepts(&pb.TriggerRunRequest{Ref: r.runs(specOf("blog", hourly)), TriggerId: onceID})
+		r.s.Ledger.Heard(records...)
+		r.Refuses(reason, trigger)
+		r.HasNotCalled("StartRun")
+		r.Accepts(&pb.TriggerRunRequest{Ref: r.Runs(rig.SpecOf("blog", rig.Hourly)), TriggerId: rig.OnceID})
 	}
-}
-
-func TestMoveFailsIfItsCallerLeavesDuringARun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, job := servesShop(t), web("a", "n1", running)
-		defer r.shortTerm()()
-		proto.Merge(job.GetSpec(), hourly)
-		job.ScheduledRuns = &pb.ScheduledRuns{LastResult: pb.RunResult_RUN_RESULT_RUNNING}
-		r.s.ledger.Heard(job)
-		r.others.down.Store(true)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-		defer cancel()
-		if err := r.mover.awaitRun(ctx, job); err == nil || !strings.Contains(err.Error(), "is still in progress") {
-			t.Errorf("got %v", err)
-		}
-	})
 }

@@ -14,7 +14,13 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/controlplane/apps"
+	"github.com/wasmatrix/wasmatrix/controlplane/instances"
+	"github.com/wasmatrix/wasmatrix/controlplane/leadership"
+	"github.com/wasmatrix/wasmatrix/controlplane/modules"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/controlplane/providers"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -130,17 +136,17 @@ func (c Config) withDefaults() Config {
 // and acts on them while it leads.
 type Server struct {
 	pb.UnimplementedControlPlaneServiceServer
-	*View
+	*view.View
 
 	cfg Config
 
 	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
-	checks    *termChecks
+	checks    *leadership.TermChecks
 
-	apps      *appIndex
-	registry  *providerRegistry
-	inventory *inventory
-	services  *Services
+	apps      *apps.Index
+	registry  *providers.Registry
+	inventory *modules.Inventory
+	services  *apps.Services
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
@@ -149,16 +155,16 @@ type Server struct {
 }
 
 // New returns a control plane. It does nothing before Run.
-func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalAgent) *Server {
-	s := &Server{cfg: cfg.withDefaults(), checks: newTermChecks()}
-	s.View = newView(viewConfig{
+func New(cfg Config, c view.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local view.LocalAgent) *Server {
+	s := &Server{cfg: cfg.withDefaults(), checks: leadership.NewTermChecks()}
+	s.View = view.New(view.Config{
 		NodeID: cfg.NodeID, NodeName: cfg.NodeName, CopiesPath: cfg.CopiesPath, ProbeFailed: cfg.ProbeFailed, Log: s.cfg.Log,
 	}, c, fsm, peers, local)
-	s.apps = newAppIndex(s.View)
-	s.registry = newProviderRegistry(s.directory, s.cfg.Standbys)
-	s.inventory = newInventory(s.View, s.apps.stored)
-	s.services = newServices(s.View, s.apps, appsConfig{
-		Registry: s.registry, Inventory: s.inventory, Leading: current(s, func(l *lead) *Lead { return l.apps }),
+	s.apps = apps.NewIndex(s.View)
+	s.registry = providers.NewRegistry(s.Directory, s.cfg.Standbys)
+	s.inventory = modules.NewInventory(s.View, s.apps.Stored)
+	s.services = apps.New(s.View, s.apps, apps.Config{
+		Registry: s.registry, Inventory: s.inventory, Leading: current(s, func(l *lead) *apps.Lead { return l.apps }),
 		Source: s.sourceOfApps, Members: s.members, StopInstance: s.StopInstance,
 		RPCAddr: cfg.RPCAddr, Clock: cfg.Clock, HistoryTime: s.cfg.HistoryTime, Restoring: s.cfg.Restoring,
 		AdaptClone: cfg.AdaptClone, DataCopies: s.cfg.DataCopies, Backup: cfg.Backup, BlobStorage: cfg.BlobStorage,
@@ -174,14 +180,15 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
 	pb.RegisterLogServiceServer(g, &logService{server: s})
-	pb.RegisterScheduleServiceServer(g, newScheduleService(s.View, s.cfg.ClaimsPath, current(s, func(l *lead) *Parts { return l.Parts })))
-	pb.RegisterCatalogServiceServer(g, newCatalogService(current(s, func(l *lead) *moduleKeeper { return l.modules })))
+	parts := current(s, func(l *lead) *instances.Parts { return l.Parts })
+	pb.RegisterScheduleServiceServer(g, instances.NewScheduleService(s.View, s.cfg.ClaimsPath, parts))
+	pb.RegisterCatalogServiceServer(g, modules.NewCatalog(current(s, func(l *lead) *modules.Keeper { return l.modules })))
 	pb.RegisterProviderServiceServer(g, s.providerService())
 	s.services.Register(g)
 }
 
 func (s *Server) providerService() pb.ProviderServiceServer {
-	return newProviderService(s.local, current(s, func(l *lead) *providerKeeper { return l.providers }))
+	return providers.NewService(s.Local, current(s, func(l *lead) *providers.Keeper { return l.providers }))
 }
 
 // leading returns the current leadership, or a NO_LEADER error if this node is not the leader or
@@ -190,7 +197,7 @@ func (s *Server) leading() (*lead, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lead == nil {
-		return nil, s.notLeading()
+		return nil, s.NotLeading()
 	}
 	return s.lead, nil
 }
@@ -209,5 +216,5 @@ func current[P any](s *Server, part func(*lead) *P) func() (*P, error) {
 // settled reports whether this node leads and has recovered.
 func (s *Server) settled() bool {
 	l, err := s.leading()
-	return err == nil && !l.recovery.recovering()
+	return err == nil && !l.recovery.Recovering()
 }

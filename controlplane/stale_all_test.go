@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -21,7 +22,7 @@ func TestDeposedLeaderAcknowledgesNoStartOrStop(t *testing.T) {
 	if _, err := s.StartInstance(t.Context(), req); err != nil {
 		t.Fatal(err)
 	}
-	s.cluster.(simulatedCluster).deposed.Store(true)
+	s.Cluster.(rig.Cluster).Deposed.Store(true)
 	if resp, err := s.StartInstance(t.Context(), req); rpc.CodeOf(err) != rpc.NoLeader {
 		t.Errorf("a start was acknowledged with %v, %v", resp, err)
 	}
@@ -49,7 +50,7 @@ func TestStopUsesALaterGenerationThanAnUnansweredMove(t *testing.T) {
 	if err != nil || len(resp.GetInstances()) != 1 {
 		t.Fatalf("the stop returned %v, %v", resp, err)
 	}
-	if i := resp.GetInstances()[0]; i.GetStatus() != stopped || i.GetGeneration() != 3 {
+	if i := resp.GetInstances()[0]; i.GetStatus() != rig.Stopped || i.GetGeneration() != 3 {
 		t.Errorf("the record is %v in generation %d; the move had generation 2", i.GetStatus(), i.GetGeneration())
 	}
 }

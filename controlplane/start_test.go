@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -17,12 +19,12 @@ import (
 func leadsAfterDeath(t *testing.T) (*Server, *pb.StartInstanceRequest) {
 	t.Helper()
 	s, l, c := leads(t)
-	t.Cleanup(func() { _ = s.peers.Close() })
-	a := newModuleAgent(t, "n2", s.peers)
-	c.members[1].RPCAddr, c.members[2].RPCAddr = "127.0.0.1:1", a.addr // a port that was just freed can be reused
-	l.recovery.forget("me")
-	l.recovery.forget("n3")
-	return s, &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: &pb.InstanceSpec{
+	t.Cleanup(func() { _ = s.Peers.Close() })
+	a := newModuleAgent(t, "n2", s.Peers)
+	c.Nodes[1].RPCAddr, c.Nodes[2].RPCAddr = "127.0.0.1:1", a.addr // a port that was just freed can be reused
+	l.recovery.Forget("me")
+	l.recovery.Forget("n3")
+	return s, &pb.StartInstanceRequest{InstanceIds: []string{rig.OnceID}, Spec: &pb.InstanceSpec{
 		Name: "web", ModuleHash: a.put(actor(t)), Args: []string{"forever"}, MemoryLimitBytes: 4 << 20,
 	}}
 }
@@ -33,7 +35,7 @@ func TestStartMovesOnFromANodeThatJustDied(t *testing.T) {
 	if err != nil || len(resp.GetInstances()) != 1 {
 		t.Fatalf("the start returned %v, %v", resp, err)
 	}
-	if i := resp.GetInstances()[0]; i.GetNodeId() != "n2" || i.GetStatus() != running {
+	if i := resp.GetInstances()[0]; i.GetNodeId() != "n2" || i.GetStatus() != rig.Running {
 		t.Errorf("want it to run on n2, got %v", i)
 	}
 }
@@ -41,30 +43,30 @@ func TestStartMovesOnFromANodeThatJustDied(t *testing.T) {
 // The first nodes with the fewest instances are those that can't start any.
 func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 	s, l, c := leads(t)
-	t.Cleanup(func() { _ = s.peers.Close() })
-	l.recovery.forget("me")
+	t.Cleanup(func() { _ = s.Peers.Close() })
+	l.recovery.Forget("me")
 	agents := map[string]*moduleAgent{}
-	for n, m := range c.members[1:] {
-		agents[m.NodeID] = newModuleAgent(t, m.NodeID, s.peers)
-		c.members[n+1].RPCAddr = agents[m.NodeID].addr
+	for n, m := range c.Nodes[1:] {
+		agents[m.NodeID] = newModuleAgent(t, m.NodeID, s.Peers)
+		c.Nodes[n+1].RPCAddr = agents[m.NodeID].addr
 	}
 	for _, id := range []string{"n1", "n2"} { // they can't store the module
 		if err := errors.Join(os.Remove(agents[id].dir), os.WriteFile(agents[id].dir, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	req := &pb.StartInstanceRequest{InstanceIds: []string{onceID}, ModuleNodeIds: []string{"n3"}, Spec: &pb.InstanceSpec{
+	req := &pb.StartInstanceRequest{InstanceIds: []string{rig.OnceID}, ModuleNodeIds: []string{"n3"}, Spec: &pb.InstanceSpec{
 		Name: "web", ModuleHash: agents["n3"].put(actor(t)), Args: []string{"forever"}, MemoryLimitBytes: 4 << 20,
 	}}
 	resp, err := s.StartInstance(t.Context(), req)
 	if err != nil || len(resp.GetInstances()) != 1 {
 		t.Fatalf("the start returned %v, %v", resp, err)
 	}
-	if i := resp.GetInstances()[0]; i.GetNodeId() != "n3" || i.GetStatus() != running {
+	if i := resp.GetInstances()[0]; i.GetNodeId() != "n3" || i.GetStatus() != rig.Running {
 		t.Errorf("want it to run on n3, got %v", i)
 	}
 	req.InstanceIds = []string{"0190a000-0000-7000-8000-000000000002"}
-	l.recovery.forget("n3")
+	l.recovery.Forget("n3")
 	resp, err = s.StartInstance(t.Context(), req)
 	if err != nil || len(resp.GetFailures()) != 1 ||
 		!strings.Contains(resp.GetFailures()[0].GetMessage(), "node n2 can't use its disk") {
@@ -79,12 +81,12 @@ func TestRepeatedStartStaysOnANodeThatJustDied(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	startWithoutAnswer(t, l, req.GetSpec(), "n1")
+	rig.StartWithoutAnswer(t, l.Term, req.GetSpec(), "n1")
 	for range 2 {
 		if resp, err := s.StartInstance(t.Context(), req); rpc.CodeOf(err) != rpc.CommunicationFailure {
 			t.Fatalf("the start returned %v, %v", resp, err)
 		}
-		if i := s.ledger.Get(onceID); i.GetNodeId() != "n1" {
+		if i := s.Ledger.Get(rig.OnceID); i.GetNodeId() != "n1" {
 			t.Fatalf("it may run on n1, but the record is %v", i)
 		}
 	}
@@ -94,21 +96,21 @@ func TestRepeatedStartStaysOnANodeThatJustDied(t *testing.T) {
 func TestUnreceivedStartIsForgotten(t *testing.T) {
 	s, req := leadsAfterDeath(t)
 	req.Spec.Constraints = map[string]string{"only": "n1"}
-	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
+	rig.Write(t, s.FSM, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
 		NodeId: "n1", Name: "n1", State: pb.NodeState_NODE_STATE_ACTIVE, Labels: req.GetSpec().GetConstraints(),
 		Limits: &pb.NodeLimits{MaxInstances: 10, MaxMemoryBytes: 1 << 30},
 	}}}})
 	if resp, err := s.StartInstance(t.Context(), req); rpc.CodeOf(err) != rpc.CommunicationFailure {
 		t.Fatalf("the start returned %v, %v", resp, err)
 	}
-	if i := s.ledger.Get(onceID); i != nil {
+	if i := s.Ledger.Get(rig.OnceID); i != nil {
 		t.Errorf("n1 never received the order, but the record is %v", i)
 	}
 }
 
 // An agent's answer about another node is no proof that the order did not arrive.
 func TestOnlyCallsThatFoundNobodyAreRefused(t *testing.T) {
-	if refusedConnection(rpc.Errorf(rpc.CommunicationFailure, "fetch the module from n3: connection refused")) {
+	if view.RefusedConnection(rpc.Errorf(rpc.CommunicationFailure, "fetch the module from n3: connection refused")) {
 		t.Error("the node answered, but counts as gone")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -23,9 +24,9 @@ func (s *Server) survey(ctx context.Context, silent map[string]*pb.SilentNode) *
 		g  errgroup.Group
 		mu sync.Mutex // guards silent
 	)
-	g.SetLimit(sendAtOnce)
-	for _, m := range s.cluster.Members() {
-		if !reachable(m) {
+	g.SetLimit(view.SendAtOnce)
+	for _, m := range s.Cluster.Members() {
+		if !view.Reachable(m) {
 			continue
 		}
 		g.Go(func() error {
@@ -34,7 +35,7 @@ func (s *Server) survey(ctx context.Context, silent map[string]*pb.SilentNode) *
 				s.cfg.Log.DebugContext(ctx, "an agent did not list its instances; answering without them", "peer", m.Name, "err", err)
 				mu.Lock()
 				defer mu.Unlock()
-				silent[m.NodeID] = s.vacancy.silence(m)
+				silent[m.NodeID] = s.Vacancy.Silence(m)
 				return nil
 			}
 			seen.Heard(all...)
@@ -47,7 +48,7 @@ func (s *Server) survey(ctx context.Context, silent map[string]*pb.SilentNode) *
 
 // instancesOf returns the records of an agent.
 func (s *Server) instancesOf(ctx context.Context, m cluster.Member) (all []*pb.Instance, err error) {
-	agent := s.agent(m)
+	agent := s.Agent(m)
 	for page, err := range rpc.Messages(agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})) {
 		if err != nil {
 			return nil, err

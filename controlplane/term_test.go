@@ -1,35 +1,17 @@
 package controlplane
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/instances"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// votingCluster has voters and a term.
-type votingCluster struct {
-	simulatedCluster
-	voters  []string
-	term    *atomic.Uint64
-	deposed bool // according to Raft's own check
-}
-
-func (c votingCluster) Voters() []string { return c.voters }
-func (c votingCluster) Term() uint64     { return c.term.Load() }
-
-func (c votingCluster) VerifyLeader(context.Context) error {
-	if c.deposed {
-		return errors.New("node is not the leader")
-	}
-	return nil
-}
 
 func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 	for _, test := range []struct {
@@ -48,23 +30,25 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 		{terms: [3]uint64{2, 1, 1}, granted: true},
 	} {
 		s, _, c := leads(t)
-		t.Cleanup(func() { _ = s.peers.Close() })
+		t.Cleanup(func() { _ = s.Peers.Close() })
 		voters := []string{"me", "n1", "n2"}
 		for n, in := range test.terms {
 			term := &atomic.Uint64{}
 			term.Store(in)
 			if n == 0 {
-				surroundingsOf(s).Cluster = votingCluster{c, voters, term, test.deposed}
+				rig.SurroundingsOf(s.View).Cluster = rig.VotingCluster{
+					Cluster: c, VoterIDs: voters, Current: term, Outvoted: test.deposed,
+				}
 				continue
 			}
 			g := rpc.NewServer(rpc.ServerConfig{})
 			pb.RegisterControlPlaneServiceServer(g,
 				New(Config{NodeID: voters[n], Log: slog.New(slog.DiscardHandler)},
-					votingCluster{c, nil, term, false}, s.fsm, s.peers, discardEvents{}))
-			c.members[n].RPCAddr = dialServed(t, g).Target()[len("passthrough:///"):]
+					rig.VotingCluster{Cluster: c, Current: term}, s.FSM, s.Peers, rig.DiscardEvents{}))
+			c.Nodes[n].RPCAddr = rig.DialServed(t, g).Target()[len("passthrough:///"):]
 		}
 		resp, err := s.RenewContact(t.Context(), &pb.RenewContactRequest{NodeId: "n3"})
-		if granted := resp.GetValidFor().AsDuration() == contactFor; granted != test.granted ||
+		if granted := resp.GetValidFor().AsDuration() == instances.LeaseLength; granted != test.granted ||
 			(!granted && rpc.CodeOf(err) != rpc.NoLeader) {
 			t.Errorf("in terms %v, deposed %t, granted is %t: %v", test.terms, test.deposed, granted, err)
 		}
@@ -73,54 +57,64 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 
 func TestNodeAtTheAddressOfADeadVoterDoesNotConfirmTheTerm(t *testing.T) {
 	r, renew := servesShop(t), &pb.RenewContactRequest{NodeId: "n3"}
-	r.others.answer(&pb.CheckTermResponse{Term: 1})
-	r.raft.voters = []string{"me", "n1", "unknown"}
-	r.raft.members[1].State, r.raft.members[1].RPCAddr = "dead", "here"
-	r.accepts(renew)
-	r.raft.members[2].RPCAddr = "here"
-	r.refuses("may no longer be the leader", renew)
+	r.Others.Answer(&pb.CheckTermResponse{Term: 1})
+	r.Raft.VoterIDs = []string{"me", "n1", "unknown"}
+	r.Raft.Nodes[1].State, r.Raft.Nodes[1].RPCAddr = "dead", "here"
+	r.Accepts(renew)
+	r.Raft.Nodes[2].RPCAddr = "here"
+	r.Refuses("may no longer be the leader", renew)
 }
 
 func TestCallerIsSentToTheNextLeaderIfTheTermEndsDuringAnOrder(t *testing.T) {
 	for _, req := range []proto.Message{
-		startOf(specOf("blog")), scalingOf("blog.web"), &pb.RevokeCapabilityRequest{Ref: "blog.web", CapabilityId: "kv"},
+		startOf(rig.SpecOf("blog")), rig.ScalingOf("blog.web"), &pb.RevokeCapabilityRequest{Ref: "blog.web", CapabilityId: "kv"},
 		&pb.StopInstanceRequest{Refs: []string{"live"}}, &pb.StopInstanceRequest{Refs: []string{"ended"}},
 		&pb.StopInstanceRequest{Refs: []string{"silent"}},
 	} {
 		r := servesShop(t)
-		withProviders(t, r.s, nil, aProvider("kv", "kv", "memory"))
-		r.runs(specOf("blog"))
-		r.s.ledger.Heard(web("live", "n1", running), web("ended", "n1", stopped), web("silent", "dead", running))
-		end := r.shortTerm()
-		r.others.down.Store(true)
-		r.others.onCall, r.raft.apply = end, func(cmd *pb.Command) { write(t, r.fsm, cmd); end() }
-		r.fails("is not the leader", req)
+		rig.WithProviders(t, r.s.View, nil, rig.Provider("kv", "kv", "memory"))
+		r.Runs(rig.SpecOf("blog"))
+		r.s.Ledger.Heard(rig.Web("live", "n1", rig.Running),
+			rig.Web("ended", "n1", rig.Stopped), rig.Web("silent", "dead", rig.Running))
+		end := r.ShortTerm()
+		r.Others.Down.Store(true)
+		r.Others.OnCall, r.Raft.OnApply = end, func(cmd *pb.Command) { rig.Write(t, r.FSM, cmd); end() }
+		r.Fails("is not the leader", req)
 	}
 }
 
 // A list of unmoved instances is final, so a node that shut down during an election stopped them.
 func TestDrainThatOutlastsTheTermIsLeftToTheNextLeader(t *testing.T) {
 	r := servesShop(t)
-	r.runs(specOf("blog", restarted))
-	r.others.down.Store(true)
-	r.accepts(&pb.DrainNodeRequest{Node: "n1"})
-	r.runs(specOf("wiki", restarted))
-	r.others.onCall = r.shortTerm()
-	if err := r.call(&pb.DrainNodeRequest{Node: "n1"}); rpc.CodeOf(err) != rpc.NoLeader {
+	r.Runs(rig.SpecOf("blog", rig.Restarted))
+	r.Others.Down.Store(true)
+	r.Accepts(&pb.DrainNodeRequest{Node: "n1"})
+	r.Runs(rig.SpecOf("wiki", rig.Restarted))
+	r.Others.OnCall = r.ShortTerm()
+	if err := r.Call(&pb.DrainNodeRequest{Node: "n1"}); rpc.CodeOf(err) != rpc.NoLeader {
 		t.Errorf("got %v, want an error that callers retry", err)
 	}
 }
 
 func TestLeaderOrdersNothingAfterItsTerm(t *testing.T) {
 	r := servesShop(t)
-	i := r.s.ledger.Get(r.runs(specOf("blog", restarted)))
-	r.plans.End()
-	r.refuses("is not the leader", startOf(specOf("wiki")))
-	if _, err := r.mover.move(t.Context(), i, "drain", onNode("n2"), nil); rpc.CodeOf(err) != rpc.NoLeader {
-		t.Errorf("a move returns %v", err)
+	r.Runs(rig.SpecOf("blog", rig.Restarted))
+	r.Plans.End()
+	r.Refuses("is not the leader", startOf(rig.SpecOf("wiki")))
+	r.ShortTerm()()
+	r.Refuses("is not the leader", &pb.RebalanceRequest{})
+	r.Refuses("is not the leader", &pb.WatchEventsRequest{Follow: true})
+	r.HasNotCalled("StartInstance")
+}
+
+func TestLostOrUnheardNodeGetsNoLease(t *testing.T) {
+	r := servesShop(t)
+	r.recovery.Forget("n2")
+	r.Refuses("has not reported its instances", &pb.RenewContactRequest{NodeId: "n2"})
+	r.Refuses("is not registered", &pb.RenewContactRequest{NodeId: "n4"})
+	rig.Lose(t, r.s.View, "n1")
+	resp, err := r.s.RenewContact(t.Context(), &pb.RenewContactRequest{NodeId: "n1"})
+	if resp.GetValidFor() != nil || resp.GetFence().GetNodeEpoch() != 1 {
+		t.Errorf("a lost node gets %v, %v", resp, err)
 	}
-	r.shortTerm()()
-	r.refuses("is not the leader", &pb.RebalanceRequest{})
-	r.refuses("is not the leader", &pb.WatchEventsRequest{Follow: true})
-	r.hasNotCalled("StartInstance")
 }

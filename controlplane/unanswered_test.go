@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/google/uuid"
-
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -97,7 +97,7 @@ func leadLateAgent(t *testing.T) (*Server, *lateNetwork, *moduleAgent) {
 	network := &lateNetwork{agent: a.client}
 	g := rpc.NewServer(rpc.ServerConfig{})
 	pb.RegisterNodeAgentServiceServer(g, network)
-	addr := dialServed(t, g).Target()[len("passthrough:///"):]
+	addr := rig.DialServed(t, g).Target()[len("passthrough:///"):]
 
 	fsm := raftfsm.New()
 	raw, err := proto.Marshal(&pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
@@ -110,9 +110,9 @@ func leadLateAgent(t *testing.T) (*Server, *lateNetwork, *moduleAgent) {
 	if err, _ := fsm.Apply(&raft.Log{Index: 1, Data: raw}).(error); err != nil {
 		t.Fatal(err)
 	}
-	c := simulatedCluster{members: []cluster.Member{{NodeID: "me", Name: "me", RPCAddr: addr, State: "alive"}},
-		deposed: new(atomic.Bool)}
-	s := New(Config{NodeID: "me", NodeName: "me", Log: slog.New(slog.DiscardHandler)}, c, fsm, newPeers(t), discardEvents{})
+	c := rig.Cluster{Nodes: []cluster.Member{{NodeID: "me", Name: "me", RPCAddr: addr, State: "alive"}},
+		Deposed: new(atomic.Bool)}
+	s := New(Config{NodeID: "me", NodeName: "me", Log: slog.New(slog.DiscardHandler)}, c, fsm, newPeers(t), rig.DiscardEvents{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -124,7 +124,7 @@ func leadLateAgent(t *testing.T) (*Server, *lateNetwork, *moduleAgent) {
 	})
 	eventually(t, "the leader to know the agent's instances", func() bool {
 		l, err := s.leading()
-		return err == nil && !l.recovery.recovering()
+		return err == nil && !l.recovery.Recovering()
 	})
 	return s, network, a
 }
@@ -150,7 +150,7 @@ func startUnanswered(t *testing.T, s *Server, network *lateNetwork, module strin
 		if err != nil {
 			return false
 		}
-		_, noted := l.plans.UnansweredSince(time.Time{})
+		_, noted := l.Plans.UnansweredSince(time.Time{})
 		return !noted.IsZero()
 	})
 	return req
@@ -162,15 +162,15 @@ func TestUnansweredStartIsGivenUpAndItsOrderRejected(t *testing.T) {
 	module := a.put(actor(t))
 	req := startUnanswered(t, s, network, module)
 	id := req.GetInstanceIds()[0]
-	if i := s.ledger.Get(id); i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_STARTING {
+	if i := s.Ledger.Get(id); i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_STARTING {
 		t.Fatalf("it should stay reserved until it is given up, but is %v", i)
 	}
 	l, err := s.leading()
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.starter.giveUp(id)
-	if i := s.ledger.Get(id); i != nil {
+	l.Starter.GiveUp(id)
+	if i := s.Ledger.Get(id); i != nil {
 		t.Fatalf("it is still listed: %v", i)
 	}
 	for _, resp := range network.deliver(t) {
@@ -183,7 +183,7 @@ func TestUnansweredStartIsGivenUpAndItsOrderRejected(t *testing.T) {
 	if err != nil || len(resp.GetInstances()) != 1 {
 		t.Fatalf("the start returned %v, %v", resp, err)
 	}
-	if i := resp.GetInstances()[0]; i.GetGeneration() != 2 || i.GetStatus() != running {
+	if i := resp.GetInstances()[0]; i.GetGeneration() != 2 || i.GetStatus() != rig.Running {
 		t.Fatalf("want it to run in generation 2, got %v", i)
 	}
 }
@@ -201,8 +201,8 @@ func TestStartIsNotGivenUpAfterARetry(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := req.GetInstanceIds()[0]
-	l.starter.giveUp(id)
-	if i := s.ledger.Get(id); i.GetStatus() != running || i.GetGeneration() != 1 {
+	l.Starter.GiveUp(id)
+	if i := s.Ledger.Get(id); i.GetStatus() != rig.Running || i.GetGeneration() != 1 {
 		t.Fatalf("it was acknowledged, but is now %v", i)
 	}
 }
@@ -216,16 +216,16 @@ func TestStopOvertakesTheStart(t *testing.T) {
 	network.slow = false
 	network.mu.Unlock()
 	resp, err := s.StopInstance(t.Context(), &pb.StopInstanceRequest{Refs: []string{id}})
-	if err != nil || len(resp.GetInstances()) != 1 || resp.GetInstances()[0].GetStatus() != stopped {
+	if err != nil || len(resp.GetInstances()) != 1 || resp.GetInstances()[0].GetStatus() != rig.Stopped {
 		t.Fatalf("the stop returned %v, %v", resp, err)
 	}
 	network.deliver(t)
 	again, err := s.StartInstance(t.Context(), req)
-	if err != nil || len(again.GetInstances()) != 1 || again.GetInstances()[0].GetStatus() != stopped {
+	if err != nil || len(again.GetInstances()) != 1 || again.GetInstances()[0].GetStatus() != rig.Stopped {
 		t.Fatalf("the retried start of a stopped instance returned %v, %v", again, err)
 	}
 	if rec, err := a.client.QueryInstance(t.Context(),
-		&pb.NodeAgentServiceQueryInstanceRequest{InstanceId: id}); err != nil || rec.GetInstance().GetStatus() != stopped {
+		&pb.NodeAgentServiceQueryInstanceRequest{InstanceId: id}); err != nil || rec.GetInstance().GetStatus() != rig.Stopped {
 		t.Fatalf("the agent has %v, %v", rec, err)
 	}
 }

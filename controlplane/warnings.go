@@ -14,14 +14,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/controlplane/apps"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/controlplane/providers"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
-	all := append(s.cfg.Warnings(), sickHosts(s.cluster.Members())...)
+	all := append(s.cfg.Warnings(), sickHosts(s.Cluster.Members())...)
 	var found linkwatch.Findings
 	if s.cfg.Links != nil {
 		found = s.cfg.Links(slices.Sorted(maps.Keys(aliveByID(members))))
@@ -35,8 +38,8 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 	if err := s.cfg.Restoring(); err != nil {
 		all.Add(problem.Warning, problem.Cluster, "restoring", "", "%s", err)
 	}
-	if without, _ := s.vacancy.leaderless(); without >= electionMost {
-		reason, advice := s.vacancy.whyLeaderless()
+	if without, _ := s.Vacancy.Leaderless(); without >= view.ElectionMost {
+		reason, advice := s.Vacancy.WhyLeaderless()
 		all.Add(problem.Critical, problem.Quorum, "", "", "there is no leader, so nothing starts, stops or moves: %s; %s",
 			reason, advice)
 	} else if stuck := s.stuck(members); len(stuck) > 0 {
@@ -44,7 +47,7 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 			"%s can't be reached, but the instances there have not moved: `wasmatrix events` says why", strings.Join(stuck, ", "))
 	}
 	if l, err := s.leading(); err == nil {
-		all.AddTexts(problem.Warning, problem.Instance, l.mover.warnings()...)
+		all.AddTexts(problem.Warning, problem.Instance, l.Mover.Warnings()...)
 	}
 	_, copies := s.cfg.DataCopies()
 	all = append(all, s.pausedApps()...)
@@ -60,10 +63,10 @@ func (s *Server) warnings(members []*pb.Member) problem.List {
 
 // pausedApps returns the apps that are stopped for a restore which the cluster won't finish.
 func (s *Server) pausedApps() (all problem.List) {
-	for _, r := range s.fsm.NewestReleases() {
-		if app := r.GetApp(); release.Pauses(r) && s.fsm.ActiveRestore(app) == nil {
-			text := pausedAdvice(r)
-			if s.fsm.BlobStorage().GetHistoryLimitBytes() > 0 {
+	for _, r := range s.FSM.NewestReleases() {
+		if app := r.GetApp(); release.Pauses(r) && s.FSM.ActiveRestore(app) == nil {
+			text := apps.PausedAdvice(r)
+			if s.FSM.BlobStorage().GetHistoryLimitBytes() > 0 {
 				text += ". Until then, the history of all apps may exceed its limit in S3"
 			}
 			all.Add(problem.Warning, problem.App, app+" paused", "/apps/"+app, "%s", text).App = app
@@ -75,8 +78,8 @@ func (s *Server) pausedApps() (all problem.List) {
 // stuck names the dead nodes whose instances should run elsewhere by now.
 func (s *Server) stuck(members []*pb.Member) (names []string) {
 	for _, m := range members {
-		silentFor, ever := s.reporters.silence(m.GetNodeId())
-		if m.GetState() == "dead" && m.GetInstances() > 0 && ever && silentFor > 2*reportsEvery+time.Duration(s.lossGrace.Load()) {
+		silentFor, ever := s.Reporters.Silence(m.GetNodeId())
+		if m.GetState() == "dead" && m.GetInstances() > 0 && ever && silentFor > 2*view.ReportsEvery+time.Duration(s.lossGrace.Load()) {
 			names = append(names, m.GetName())
 		}
 	}
@@ -85,7 +88,7 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 
 // isSlowHost reports whether a node is set aside for a cause that also explains its lost packets.
 func (s *Server) isSlowHost(nodeID string) bool {
-	m, _ := s.cluster.Member(nodeID)
+	m, _ := s.Cluster.Member(nodeID)
 	return m.Aside != nil && !m.Aside.OfDisk()
 }
 
@@ -94,7 +97,7 @@ func sickHosts(members []cluster.Member) (all problem.List) {
 	for _, m := range members {
 		page := "/nodes/" + url.PathEscape(m.Name)
 		switch {
-		case m.BadDisk && reachable(m) && (m.Aside == nil || m.Aside.Symptom != health.SlowAnswers): // starved writes seem to hang
+		case m.BadDisk && view.Reachable(m) && (m.Aside == nil || m.Aside.Symptom != health.SlowAnswers): // starved writes seem to hang
 			all.Add(problem.Critical, problem.Disk, m.Name+" bad", page,
 				"writes to the disk of node %s hang or fail, so the node can't store anything: "+
 					"its log has the cause. Free or repair the disk, or replace the host", m.Name)
@@ -211,8 +214,8 @@ func groupLinks(alive map[string]*pb.Member, unreached func(*pb.Member) []string
 		}
 		delete(silent, worst)
 		slices.Sort(others)
-		if len(others) > mostNamed {
-			others = append(others[:mostNamed], "others")
+		if len(others) > view.MostNamed {
+			others = append(others[:view.MostNamed], "others")
 		}
 		all = append(all, badLinks{alive[worst], strings.Join(others, ", ")})
 	}
@@ -236,12 +239,12 @@ func (s *Server) logWarnings(ctx context.Context, logged []string) []string {
 
 // autoTLSWarnings names the voters that can't order certificates, although other nodes need them.
 func (s *Server) autoTLSWarnings() []string {
-	if !slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
+	if !slices.ContainsFunc(s.FSM.Nodes(), providers.HasAutoTLS) {
 		return nil
 	}
 	var names []string
-	for _, id := range s.cluster.Voters() {
-		if n, ok := s.fsm.Node(id); ok && !gone(n) && !hasAutoTLS(n) {
+	for _, id := range s.Cluster.Voters() {
+		if n, ok := s.FSM.Node(id); ok && !view.Gone(n) && !providers.HasAutoTLS(n) {
 			names = append(names, n.GetName())
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -64,11 +65,11 @@ func ids(names []string) (all []string) {
 }
 
 func TestAbandonedRestoreWarnsThatTheLimitInS3IsLifted(t *testing.T) {
-	r, pause := servesShop(t), releaseOf(specOf("shop"))
+	r, pause := servesShop(t), rig.ReleaseOf(rig.SpecOf("shop"))
 	pause.Number, pause.Cause = 2, release.Pause
-	r.put(raftfsm.PutRelease(pause))
+	r.Put(raftfsm.PutRelease(pause))
 	for _, limit := range []int64{0, 1 << 30} {
-		r.put(raftfsm.PutBlobStorage(&pb.BlobStorageSettings{HistoryLimitBytes: limit}))
+		r.Put(raftfsm.PutBlobStorage(&pb.BlobStorageSettings{HistoryLimitBytes: limit}))
 		if got := r.s.pausedApps().Texts(); len(got) != 1 || strings.Contains(got[0], "limit in S3") != (limit > 0) {
 			t.Errorf("with a limit of %d: %q", limit, got)
 		}

@@ -27,7 +27,7 @@ const (
 	normalTick = 50 * time.Millisecond
 	fineTick   = time.Millisecond
 	// Instances started with --on-partition stop need a lease, which lasts 4 s and is renewed every
-	// second (contactFor in controlplane/contact.go).
+	// second (LeaseLength in controlplane/instances/leases.go).
 	shorterThanLease = 1500 * time.Millisecond
 	longerThanLease  = 5 * time.Second
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/controlplane/nodes"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -70,7 +70,7 @@ func (n *node) register(ctx context.Context) error {
 func WasRemoved(dataDir string, err error) bool {
 	id, _ := os.ReadFile(filepath.Join(dataDir, "node-id")) // without it, the node hasn't started
 	revoked := "node " + strings.TrimSpace(string(id)) + ": " + identity.ErrRevoked.Error()
-	return strings.Contains(err.Error(), revoked) || strings.Contains(err.Error(), controlplane.ErrRemoved.Error())
+	return strings.Contains(err.Error(), revoked) || strings.Contains(err.Error(), nodes.ErrRemoved.Error())
 }
 
 // registrations plans when a node registers.

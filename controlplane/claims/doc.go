@@ -5,5 +5,5 @@
 // claim can get one. The record of an instance can't give that guarantee: voters have it only in
 // memory, and an update replaces it.
 //
-// The package doesn't call other voters; controlplane/schedule.go does.
+// The package doesn't call other voters; controlplane/instances/schedule.go does.
 package claims

@@ -22,7 +22,7 @@
 //   - update.go, fork.go: which instances an update has replaced, so that they can be stopped
 //   - query.go: what users and the leader ask
 //
-// For most of these files, the control plane has one of the same purpose that sends the orders:
+// For most of these files, package instances has one of the same purpose that sends the orders:
 // relocate.go for loss.go, drain.go for move.go, replace.go for update.go, start.go and stop.go.
 //
 // The package does no I/O and starts no goroutines. It doesn't choose nodes: callers pass a

@@ -4,7 +4,7 @@
 // The leader sends the events, or one of the voters while there is none.
 //
 // It needs no queue of its own, since the control plane keeps the
-// latest events anyway ([controlplane.EventLog]). Each receiver has a position in that log and gets
+// latest events anyway ([view.EventLog]). Each receiver has a position in that log and gets
 // one event at a time. If a receiver is so slow that its next event was dropped from the log, it
 // misses that event, which is counted. So nothing waits for a slow receiver.
 //

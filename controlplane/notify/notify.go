@@ -15,7 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/store/messaging"
 )
@@ -46,12 +46,12 @@ var _ Cluster = (*cluster.Cluster)(nil)
 type Notifier struct {
 	cfg       Config
 	cluster   Cluster
-	events    *controlplane.EventLog
+	events    *view.EventLog
 	receivers []*receiver // the first one is messaging
 }
 
 // New returns a notifier. It reads the secret once, so that errors in it show at startup.
-func New(cfg Config, c Cluster, events *controlplane.EventLog) (*Notifier, error) {
+func New(cfg Config, c Cluster, events *view.EventLog) (*Notifier, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.Webhooks.Check(); err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -54,7 +54,7 @@ func newReceiver(cfg Config, name, key string, c *counts) *receiver {
 }
 
 // run delivers all events after the receiver's position until ctx ends.
-func (r *receiver) run(ctx context.Context, clusterID string, events *controlplane.EventLog) {
+func (r *receiver) run(ctx context.Context, clusterID string, events *view.EventLog) {
 	defer r.delivering.Store(nil)
 	for position := 0; ; {
 		next := events.Read(position)

@@ -19,7 +19,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/store/messaging"
 )
@@ -64,7 +64,7 @@ func (s *seat) rules(leads bool) {
 type voter struct {
 	*seat
 
-	log     *controlplane.EventLog
+	log     *view.EventLog
 	server  *messaging.Server
 	metrics *prometheus.Registry
 	*Notifier
@@ -101,7 +101,7 @@ func newVoter(t *testing.T, cfg Config, name string) *voter {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
-	v := &voter{seat: &seat{changed: make(chan struct{})}, log: controlplane.NewEventLog(), server: server,
+	v := &voter{seat: &seat{changed: make(chan struct{})}, log: view.NewEventLog(), server: server,
 		metrics: prometheus.NewRegistry()}
 	cfg.Registerer = v.metrics
 	if v.Notifier, err = New(cfg, v.seat, v.log); err != nil {

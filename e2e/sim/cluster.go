@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -52,9 +53,9 @@ type peer struct {
 }
 
 var (
-	_ controlplane.Cluster = (*clusterView)(nil)
-	_ agent.VoterFinder    = votersOf{}
-	_ rpc.LeaderFinder     = leaderOf{}
+	_ view.Cluster      = (*clusterView)(nil)
+	_ agent.VoterFinder = votersOf{}
+	_ rpc.LeaderFinder  = leaderOf{}
 )
 
 func newClusterView(s *Sim, l *life) *clusterView {
@@ -113,14 +114,14 @@ func (c *clusterView) noteLocked() {
 	}
 }
 
-// Changed implements controlplane.Cluster.
+// Changed implements view.Cluster.
 func (c *clusterView) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed
 }
 
-// Leadership implements controlplane.Cluster.
+// Leadership implements view.Cluster.
 func (c *clusterView) Leadership() cluster.Leadership {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,14 +159,14 @@ func (c *clusterView) SetLeaderHint(nodeID, addr string, term uint64) {
 	}
 }
 
-// Members implements controlplane.Cluster.
+// Members implements view.Cluster.
 func (c *clusterView) Members() []cluster.Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.membersLocked()
 }
 
-// Member implements controlplane.Cluster.
+// Member implements view.Cluster.
 func (c *clusterView) Member(nodeID string) (cluster.Member, bool) {
 	all := c.Members()
 	n := slices.IndexFunc(all, func(m cluster.Member) bool { return m.NodeID == nodeID })
@@ -196,21 +197,21 @@ func (c *clusterView) membersLocked() []cluster.Member {
 	return all
 }
 
-// Voters implements controlplane.Cluster.
+// Voters implements view.Cluster.
 func (c *clusterView) Voters() []string { return c.sim.quorum.ids() }
 
-// LastKnown implements controlplane.Cluster.
+// LastKnown implements view.Cluster.
 func (c *clusterView) LastKnown() ([]*pb.Node, error) { return c.life.fsm.Nodes(), nil }
 
-// ClusterID implements controlplane.Cluster.
+// ClusterID implements view.Cluster.
 func (*clusterView) ClusterID() string { return clusterID }
 
-// Apply implements controlplane.Cluster.
+// Apply implements view.Cluster.
 func (c *clusterView) Apply(ctx context.Context, cmd *pb.Command) error {
 	return c.commit(ctx, cmd)
 }
 
-// Barrier implements controlplane.Cluster.
+// Barrier implements view.Cluster.
 func (c *clusterView) Barrier(ctx context.Context) error { return c.commit(ctx, nil) }
 
 func (c *clusterView) commit(ctx context.Context, cmd *pb.Command) error {
@@ -220,7 +221,7 @@ func (c *clusterView) commit(ctx context.Context, cmd *pb.Command) error {
 	return c.sim.quorum.commit(ctx, c.life.node.voter, c.life, cmd)
 }
 
-// Term implements controlplane.Cluster.
+// Term implements view.Cluster.
 func (c *clusterView) Term() uint64 {
 	if c.life.node.voter == nil {
 		return 0
@@ -228,13 +229,13 @@ func (c *clusterView) Term() uint64 {
 	return c.sim.quorum.term(c.life.node.voter)
 }
 
-// Quorum implements controlplane.Cluster. The simulation has no quorum recovery.
+// Quorum implements view.Cluster. The simulation has no quorum recovery.
 func (c *clusterView) Quorum() cluster.Quorum { return cluster.Quorum{} }
 
-// NameAt implements controlplane.Cluster. The simulation has no copied or renamed nodes.
+// NameAt implements view.Cluster. The simulation has no copied or renamed nodes.
 func (c *clusterView) NameAt(context.Context, string, string) string { return "" }
 
-// VerifyLeader implements controlplane.Cluster.
+// VerifyLeader implements view.Cluster.
 func (c *clusterView) VerifyLeader(ctx context.Context) error {
 	if c.life.node.voter == nil {
 		return errNotLeader
@@ -242,7 +243,7 @@ func (c *clusterView) VerifyLeader(ctx context.Context) error {
 	return c.sim.quorum.verify(ctx, c.life.node.voter, c.life)
 }
 
-// TransferLeadership implements controlplane.Cluster.
+// TransferLeadership implements view.Cluster.
 func (c *clusterView) TransferLeadership(context.Context) error {
 	if c.life.node.voter == nil || !c.sim.quorum.handOver(c.life.node.voter) {
 		return errNotLeader

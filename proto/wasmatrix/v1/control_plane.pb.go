@@ -3314,7 +3314,7 @@ func (x *ListCopiesResponse) GetRecovered() *JournalState {
 	return nil
 }
 
-// KeptCopies is the content of a voter's file with copies: see controlplane/keepcopies.go.
+// KeptCopies is the content of a voter's file with copies: see controlplane/view/keepcopies.go.
 type KeptCopies struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	WrittenAt *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
