@@ -53,8 +53,8 @@ func New[S State](cfg Config, kind Kind[S]) (*Group[S], error) {
 	g := &Group[S]{cfg: cfg, kind: kind, timing: cfg.timing(), changed: make(chan struct{})}
 	var err error
 	g.guard, err = raftcopy.New(raftcopy.Config{
-		NodeID: cfg.NodeID, Group: kind.Group, MarkPath: filepath.Clean(cfg.Dir) + ".mark", QuarantineDir: filepath.Join(cfg.Dir, "damaged"),
-		AskTimeout: g.timing.ask, Log: cfg.Log, Event: cfg.Event,
+		NodeID: cfg.NodeID, Group: kind.Group, MarkPath: filepath.Clean(cfg.Dir) + ".mark",
+		QuarantineDir: filepath.Join(cfg.Dir, "damaged"), AskTimeout: g.timing.ask, Log: cfg.Log, Event: cfg.Event,
 	})
 	if err != nil {
 		return nil, err

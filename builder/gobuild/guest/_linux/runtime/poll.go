@@ -22,7 +22,6 @@ func WasmatrixReady(fd int) {
 	})
 }
 
-
 // The collector's limit as the program has set it, and with its mappings.
 var wasmatrixOwnLimit, wasmatrixRaisedLimit int64
 
