@@ -149,7 +149,7 @@ linters:
       - text: 'SA1019: github.com/klauspost/compress/s2\.'
         linters: [staticcheck]
       # Command-line programs, including guests, print output and exit with a code. Package atomicfile syncs.
-      - path: ^(main\.go|cli/|bench/|examples/|internal/atomicfile/|.*/testdata/)
+      - path: ^(main\.go|cli/|builder/gobuild/guest/|bench/|examples/|internal/atomicfile/|.*/testdata/)
         linters: [forbidigo]
 
 formatters:

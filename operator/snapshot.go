@@ -76,9 +76,7 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 		raftfsm.YieldSecrets(now, saved, b.GetTakenAt().AsTime())
 	}
 	raftfsm.KeepCurrent(now, saved)
-	if err := separateVolumes(now, saved, req.GetSnapshot().GetMetadata().GetClusterId() != ours); err != nil {
-		return nil, err
-	}
+	separateVolumes(now, saved, req.GetSnapshot().GetMetadata().GetClusterId() != ours)
 	settings := len(saved.GetSettings())
 	if err := raftfsm.SetBootstrap(saved, bootstrap); err != nil {
 		return nil, err

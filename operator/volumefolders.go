@@ -10,16 +10,16 @@ import (
 
 // separateVolumes edits saved metadata whose volumes use the backend s3://. If it is that of
 // another cluster, this one gets a folder of its own. No restore drops a folder that is in use.
-func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
+func separateVolumes(now, saved *pb.Metadata, foreign bool) {
 	config := volumeConfig(saved)
 	next, err := capability.ReadSettings(capability.TypeBlob, config)
 	if err != nil || next.Backend.S3 == nil {
-		return nil //nolint:nilerr // a provider with invalid settings doesn't start, so it deletes nothing
+		return // a provider with invalid settings doesn't start, so it deletes nothing
 	}
 	current, _ := capability.ReadSettings(capability.TypeBlob, volumeConfig(now)) // it was checked when it was stored
 	earlier := slices.Concat(next.VolumeFolders, current.VolumeFolders)
 	if len(earlier) == 0 && !foreign {
-		return nil
+		return
 	}
 	folders := []string{now.GetClusterId()}
 	for _, folder := range earlier {
@@ -28,7 +28,6 @@ func separateVolumes(now, saved *pb.Metadata, foreign bool) error {
 		}
 	}
 	config[capability.ConfigVolumeFolders] = strings.Join(folders, " ")
-	return nil
 }
 
 // volumeConfig returns the configuration of the provider that has the blobs of volumes.

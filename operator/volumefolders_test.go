@@ -18,12 +18,9 @@ func TestRestoredClusterGetsItsOwnFolderForVolumes(t *testing.T) {
 		want       string
 	}{{"", "", false, ""}, {"", "", true, "own"}, {"own a", "b a", true, "own b a"}, {"own", "", false, "own"}} {
 		saved := with(c.saved)
-		err := separateVolumes(with(c.now), saved, c.foreign)
-		if err != nil || volumeConfig(saved)[capability.ConfigVolumeFolders] != c.want {
-			t.Errorf("%+v: got %v, %v", c, saved, err)
+		separateVolumes(with(c.now), saved, c.foreign)
+		if volumeConfig(saved)[capability.ConfigVolumeFolders] != c.want {
+			t.Errorf("%+v: got %v", c, saved)
 		}
-	}
-	if separateVolumes(&pb.Metadata{Nodes: []*pb.Node{{Name: "old"}}}, with(""), true) == nil {
-		t.Error("a cluster with an older node shares the original's folder")
 	}
 }

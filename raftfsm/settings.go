@@ -54,6 +54,8 @@ func text(key string, isSaved bool, restore rule) string {
 }
 
 // texts is like text, for settings with names.
+//
+//nolint:unparam // each row of the table says whether a backup has it
 func texts(prefix string, isSaved bool, restore rule) func(name string) (key string) {
 	text(prefix, isSaved, restore)
 	return func(name string) string { return prefix + name }

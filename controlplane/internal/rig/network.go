@@ -93,7 +93,7 @@ type SilentConn struct {
 // Invoke implements [rpc.Conn].
 func (c SilentConn) Invoke(ctx context.Context, _ string, _, _ any, _ ...grpc.CallOption) error {
 	<-ctx.Done()
-	time.Sleep(c.Late)
+	<-time.After(c.Late)
 	return ctx.Err()
 }
 

@@ -79,7 +79,7 @@ type leg struct {
 }
 
 // fanOut begins to write a content, whose size is 0 if it is unknown. The result must be closed.
-func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
+func (e *Engine) fanOut(ctx context.Context, size int64) *fanout {
 	holders, voters, working := e.holders(), 0, 0
 	for _, h := range holders {
 		if h.votes {
@@ -103,7 +103,7 @@ func (e *Engine) fanOut(ctx context.Context, size int64) (*fanout, error) {
 			f.ended <- l
 		}()
 	}
-	return f, nil
+	return f
 }
 
 // feed passes the queue of a leg on to its holder.

@@ -50,8 +50,7 @@ func (c *cluster) halfway(n *node, key string, content []byte) (commit func() er
 	c.t.Helper()
 	ctx := c.t.Context()
 	u := &upload{Store: n.blobs(), bucket: "b", key: key, version: &pb.BlobVersion{UploadId: 1}}
-	out, err := n.fanOut(ctx, 0)
-	c.must(err)
+	out := n.fanOut(ctx, 0)
 	defer out.close()
 	checksum, err := u.stream(ctx, bytes.NewReader(content), out)
 	c.must(err)

@@ -88,10 +88,7 @@ func (e *Engine) canRead(ctx context.Context, hash content.Hash, size int64, who
 // Repair stores the content with an ETag on most voters, and changes no name. It works only on the
 // leader. Like any other, the content is deleted unless a name or the history needs it.
 func (e *Engine) Repair(ctx context.Context, b *pb.BlobInfo, body io.Reader) error {
-	out, err := e.fanOut(ctx, b.GetSizeBytes())
-	if err != nil {
-		return err
-	}
+	out := e.fanOut(ctx, b.GetSizeBytes())
 	defer out.close()
 	u := &upload{version: &pb.BlobVersion{}, room: capability.MaxBlob}
 	checksum, err := u.stream(ctx, io.LimitReader(body, u.room), out)

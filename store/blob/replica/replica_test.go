@@ -85,11 +85,10 @@ func TestHangingDiskOfOneVoterDoesNotStopUploads(t *testing.T) {
 
 func TestUploadsSkipABadDiskUnlessTheyNeedIt(t *testing.T) {
 	t.Parallel()
-	c, nodes := newCluster(t, still, 3, 0)
+	_, nodes := newCluster(t, still, 3, 0)
 	for n, want := range []int{2, 3} {
 		nodes[n].badDisk.Store(true)
-		f, err := nodes[2].fanOut(t.Context(), 0)
-		c.must(err)
+		f := nodes[2].fanOut(t.Context(), 0)
 		if got := f.voters(func(l *leg) bool { return l.failure == nil }); got != want {
 			t.Errorf("with %d bad disks, an upload goes to %d voters", n+1, got)
 		}
@@ -181,12 +180,11 @@ func FuzzNamesAreValidOrRejected(f *testing.F) {
 
 func TestEachStepOfAnUploadFailsWithItsLastVoter(t *testing.T) {
 	t.Parallel()
-	c, n := alone(t)
+	_, n := alone(t)
 	n.full.Store(true)
-	out, err := n.fanOut(t.Context(), 0)
-	c.must(err)
+	out := n.fanOut(t.Context(), 0)
 	defer out.close()
-	_, err = out.place(sha256.Sum256(nil), 0)
+	_, err := out.place(sha256.Sum256(nil), 0)
 	wantError(t, err, capability.Exhausted, "its disk is full")
 	wantError(t, out.send(&chunk{buffer: blob.GetBuffer()}), capability.Exhausted, "its disk is full")
 }

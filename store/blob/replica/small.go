@@ -112,10 +112,7 @@ func (e *Engine) put(ctx context.Context, req *request) (*response, error) {
 		return nil, err
 	}
 	size := req.GetVersion().GetSizeBytes()
-	out, err := e.fanOut(ctx, size)
-	if err != nil {
-		return nil, err
-	}
+	out := e.fanOut(ctx, size)
 	defer out.close()
 	sent := &upload{version: &pb.BlobVersion{}, room: capability.MaxBlob}
 	checksum, err := sent.stream(ctx, bytes.NewReader(req.GetContent()), out)

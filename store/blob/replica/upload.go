@@ -71,10 +71,7 @@ func (u *upload) run(ctx context.Context, body io.Reader, expected int64) error 
 			body = bytes.NewReader(begin)
 		}
 	}
-	out, err := u.engine.fanOut(ctx, expected)
-	if err != nil {
-		return err
-	}
+	out := u.engine.fanOut(ctx, expected)
 	defer out.close()
 	checksum, err := u.stream(ctx, body, out)
 	if err != nil {
