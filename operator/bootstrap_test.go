@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func TestNoSnapshotIsSavedOrRestoredDuringABootstrap(t *testing.T) {
 	t.Parallel()
 	ctx, n := t.Context(), startNode(t, "a", 1)
 	saved := n.snapshot()
-	saved.Metadata.Settings = map[string]string{"key": "saved"}
+	saved.Metadata.Settings = map[string]string{raftfsm.SettingClusterName: "saved"}
 	n.BootstrapFailed(errors.New("the disk is full"))
 	for _, busy := range []bool{true, false} {
 		n.cfg.Bootstrapping = func() bool { return busy }
@@ -26,7 +27,7 @@ func TestNoSnapshotIsSavedOrRestoredDuringABootstrap(t *testing.T) {
 		}
 		resp, err := n.TrackBootstrap(ctx, nil)
 		must(t, err)
-		if got := n.fsm.Setting("key"); (got == "") != busy || (resp.GetBusy() != "") != busy {
+		if got := n.fsm.Setting(raftfsm.SettingClusterName); (got == "") != busy || (resp.GetBusy() != "") != busy {
 			t.Errorf("busy: %t; the setting is %q, and the node reports %v", busy, got, resp)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func TestSnapshotOfAnotherClusterNeedsForce(t *testing.T) {
@@ -15,11 +16,12 @@ func TestSnapshotOfAnotherClusterNeedsForce(t *testing.T) {
 		force        bool
 		want, stored string
 	}{{2, true, "format version 2", ""}, {1, false, "belongs to cluster other", ""}, {1, true, "<nil>", "saved"}} {
+		settings := map[string]string{raftfsm.SettingClusterName: "saved"}
 		_, err := n.RestoreSnapshot(t.Context(), &pb.RestoreSnapshotRequest{Force: c.force, Snapshot: &pb.Snapshot{
-			Version: c.version, Metadata: &pb.Metadata{ClusterId: "other", Settings: map[string]string{"key": "saved"}},
+			Version: c.version, Metadata: &pb.Metadata{ClusterId: "other", Settings: settings},
 		}})
 		wantError(t, err, c.want)
-		if got := n.fsm.Setting("key"); got != c.stored {
+		if got := n.fsm.Setting(raftfsm.SettingClusterName); got != c.stored {
 			t.Errorf("%+v: the setting is %q", c, got)
 		}
 	}

@@ -61,7 +61,9 @@ func replaceDeclarations(files overlay, pkg *listed, dir, ours string) error {
 			return err
 		}
 		for _, name := range declaredIn(string(source)) {
-			replaced = append(replaced, name.Name)
+			if name.Name != "_" {
+				replaced = append(replaced, name.Name)
+			}
 		}
 		files[filepath.Join(dir, "wasmatrix-"+entry.Name())] = inOurGo(string(source))
 	}

@@ -378,7 +378,7 @@ func TestFileThatCannotBeLoadedStaysAsItIs(t *testing.T) {
 		write(p.File, "data/hot", 0, content), write(p.File, "data/hot-journal", 0, []byte("\xd9\xd5\x05\xf9\x20\xa1\x63\xd7")),
 		write(p.File, "data/good", 0, content))
 	before := fmt.Sprint(r.tree(p.File, "data"))
-	for name, want := range map[string]string{"cut": "damaged", "text": "not a database", "hot": "unfinished", "good": "upgrade"} {
+	for name, want := range map[string]string{"cut": "damaged", "text": "not a database", "hot": "unfinished", "good": "no file"} {
 		p.failsLoads = name == "good"
 		if _, err := p.fs.OpenDatabase("data/"+name, true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
