@@ -76,7 +76,7 @@ func (h *host) preview1Config() preview1.Config {
 		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting, ArgsPadding: s.padding,
 	}
 	if s.Process != nil {
-		cfg.Restart, cfg.MemoryLimit, cfg.Sleep = s.Process.Restart, s.MemoryLimit, h.sleepAsProcess
+		cfg.IsProcess, cfg.Restart, cfg.MemoryLimit, cfg.Sleep = true, s.Process.Restart, s.MemoryLimit, h.sleepAsProcess
 	}
 	return cfg
 }

@@ -146,7 +146,7 @@ func allocate(c *call) error {
 }
 
 func advise(c *call) error {
-	if c.number(3) >= requestExtensions && c.Restart != nil {
+	if c.number(3) >= requestExtensions && c.IsProcess {
 		return request(c)
 	}
 	if _, err := c.regular(0); err != nil {

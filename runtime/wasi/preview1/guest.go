@@ -26,8 +26,9 @@ type Config struct {
 	Sleep func(ctx context.Context, d time.Duration, wake <-chan struct{})
 	// Starting is called for each function that the guest calls, before it runs. It may be nil.
 	Starting func(function string, args []uint64)
-	// Restart is nil unless the guest is a process, which may also make the other requests.
-	Restart func(args []string, env map[string]string)
+	// IsProcess allows the requests in request.go. Restart carries out one of them, and may be nil.
+	IsProcess bool
+	Restart   func(args []string, env map[string]string)
 	// MemoryLimit is the size to which the memory of a process may grow, in bytes.
 	MemoryLimit uint64
 }

@@ -44,7 +44,7 @@ func request(c *call) error {
 			binary.LittleEndian.PutUint64(b[8*n:], uint64(value))
 		}
 		return err
-	case c.number(3) == requestRestart && len(b) >= 4:
+	case c.number(3) == requestRestart && len(b) >= 4 && c.Restart != nil:
 		return c.restart(binary.LittleEndian.Uint32(b), string(b[4:]))
 	case c.number(3) == requestMemory && len(b) >= 8:
 		binary.LittleEndian.PutUint64(b, c.MemoryLimit)

@@ -21,7 +21,7 @@ const rootDescriptor = 3
 //go:wasmimport wasi_snapshot_preview1 fd_advise
 func sendRequest(fd int32, at, size int64, request int32) Errno
 
-// The node then treats paths as Linux does. That must precede the init functions of this package.
+// A node of version 0.7 allows absolute links only after this, so it precedes all init functions.
 var _ = sendRequest(rootDescriptor, 0, 0, requestExtensions)
 
 // requestBuffer keeps a request on the heap, because a stack may move.
