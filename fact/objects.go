@@ -94,14 +94,6 @@ func RunsObjects(s *pb.InstanceSpec) bool {
 	return len(s.GetObjects()) > 0 && KindOf(s) == Handler && len(OwnClasses(s)) > 0
 }
 
-// NeedsObjects reports whether a spec needs nodes with the feature [Objects].
-func NeedsObjects(s *pb.InstanceSpec) bool {
-	return len(s.GetObjects()) > 0 || slices.ContainsFunc(s.GetHttp(), IsInternal) ||
-		slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
-			return slices.ContainsFunc(g.GetPermissions(), func(p string) bool { return strings.HasPrefix(p, "http:app:") })
-		})
-}
-
 func validateObjects(s *pb.InstanceSpec) error {
 	switch count := len(s.GetObjects()); {
 	case count == 0:

@@ -7,6 +7,7 @@ cd "$(dirname "$0")/.."
 for_tests=(
 	appfile.Schema
 	agent.Reloadable
+	data.Choose
 	identity.Authority.Fingerprint
 	rpc.NewPeersOver
 	script.Modules

@@ -448,7 +448,7 @@ func TestVacuumedCopyHasNoDeletedText(t *testing.T) {
 	r.equal(fmt.Sprint(strings.Count(string(content), "deleted")), "0")
 	r.must(write(p.File, "data/copy.db", 0, content))
 	r.equal(p.describe("data"), "a.db=kept copy.db=kept")
-	if _, err := run.rowsOf(p.ctx, capability.LoadFile.With(valueOf(0), valueOf([]byte{}))); err == nil {
+	if _, err := run.rows(p.ctx, capability.LoadFile.Text(), 0, []byte{}); err == nil {
 		t.Error("a guest can load a file by itself")
 	}
 }
