@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-templates=$PWD/cli/scaffold/_templates
+templates=$PWD/builder/scaffold/_templates
 tools=$PWD/bin/.lint
 
 if [[ ! $tools/installed -nt scripts/lint-templates.sh || ! $tools/installed -nt $templates/python/requirements.txt ]]; then
