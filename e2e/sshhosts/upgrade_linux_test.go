@@ -56,12 +56,13 @@ func TestUpgradeStopsAtABrokenHostAndLosesNoRequest(t *testing.T) {
 	followers[1].run(`printf '[Service]\nEnvironment=WASMATRIX_BOOTSTRAP_INCOMPLETE=loud\n' | install -D /dev/stdin ` + dropIn)
 
 	sent, failed := w.underLoad(func() {
-		before := leader.pid()
+		const readUnit = "cat /etc/systemd/system/wasmatrix.service"
+		before, unit := leader.pid(), followers[1].run(readUnit)
 		w.fails("cluster upgrade "+three+" --snapshot first.snapshot", "has stopped at root@"+followers[1].name, "loud",
 			"ready again with the old version")
 		followers[0].runs("wasmatrix")
 		followers[1].runs("wasmatrix-0.7")
-		followers[1].run("! grep RestartPrevent /etc/systemd/system/wasmatrix.service")
+		must(t, rig.Want("the unit of the broken host", followers[1].run(readUnit), unit))
 		leader.runs("wasmatrix-0.7")
 		must(t, rig.Want("the leader's process", leader.pid(), before))
 
