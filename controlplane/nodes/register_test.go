@@ -3,6 +3,7 @@ package nodes
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -182,4 +183,17 @@ func TestNameOfADeadNodeIsFreeOnlyAfterItsLossIsStored(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNodeThatIsTooOldOrRemovedIsNotRegistered(t *testing.T) {
+	s, l, _ := leads(t)
+	old := &pb.Node{NodeId: uuid.NewString(), Name: "old", Capabilities: []string{"apps"}}
+	removed := &pb.Node{NodeId: uuid.NewString(), Name: "gone", Capabilities: feature.Names()}
+	rig.Write(t, s.FSM, raftfsm.PutSetting(raftfsm.SettingRemoved(removed.GetNodeId()), raftfsm.Removed))
+	for node, want := range map[*pb.Node]string{old: "node old runs a version before 0.7", removed: ErrRemoved.Error()} {
+		_, err := l.registrar.Register(t.Context(), &pb.RegisterNodeRequest{Node: node})
+		if _, stored := s.FSM.Node(node.GetNodeId()); stored || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("node %s is stored: %t; got %v, want %q", node.GetName(), stored, err, want)
+		}
+	}
 }
