@@ -87,6 +87,7 @@ func TestFormat7IsUpgradedOneNodeAtATime(t *testing.T) {
 	waitHostServes(t, n, "shop.test", "/", "closed,20,"+notes+",.")
 	n.JSON(new(any), "app", "rollback", "--timeout", "5m", "shop", "1")
 	waitHostServes(t, n, "shop.test", "/", "open,10,"+notes+",.")
+	waitGood(t, n, time.Now()) // a restore has the releases of the last increment before its time
 	rolledBack := time.Now()
 	protectsOldSecretsAndHosts(t, n)
 
