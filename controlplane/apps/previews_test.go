@@ -83,7 +83,8 @@ func TestPreviewGivesATokenNothingElseWithItsName(t *testing.T) {
 	must(asks(key))
 
 	search := &pb.SearchLogsRequest{App: "shop-1"}
-	if n.s.apps.HideFormerApp(apps, search); !search.GetSince().AsTime().Equal(began.AsTime()) {
+	n.s.apps.HideFormerApp(apps, search)
+	if !search.GetSince().AsTime().Equal(began.AsTime()) {
 		t.Errorf("the token searches %v", search)
 	}
 }

@@ -131,7 +131,8 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 		}
 		view.ClusterEvent(ctx, s.Local, event, s.SelfID, app, nil)
 	}
-	if l.router.Again(); l.router.Send(ctx) > 0 {
+	l.router.Again()
+	if l.router.Send(ctx) > 0 {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "the change is stored, but some nodes have not confirmed it; try again")
 	}
 	return &pb.SetMaintenanceResponse{}, nil

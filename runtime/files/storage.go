@@ -262,7 +262,8 @@ func (s *storage) release(n *node) {
 	if n.links > 0 || n.open > 0 {
 		return
 	}
-	if s.scratch.truncate(&n.data, 0); n.stored != 0 {
+	s.scratch.truncate(&n.data, 0)
+	if n.stored != 0 {
 		s.volume.Release(n.stored)
 	}
 	switch {

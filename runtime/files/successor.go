@@ -89,7 +89,8 @@ func (s *sqliteFiles) succeed(at location, name string) (err error) {
 	}
 	d := at.node.database
 	s.occupy(name)
-	if s.catalog.Replaced(d.path); d.lacksLog {
+	s.catalog.Replaced(d.path)
+	if d.lacksLog {
 		s.vacate(name + walEnding)
 		_, d.loaded, err = s.catalog.Stat(d.path)
 	}
