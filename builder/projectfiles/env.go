@@ -24,7 +24,7 @@ func IsEnvFile(name string) bool {
 	return strings.Contains(base, ".env") && envName.MatchString(base) && !templateName.MatchString(base)
 }
 
-// HasVariables reports whether a path names an env file that is no example.
+// HasVariables reports whether a path names an env file, other than an example.
 func HasVariables(name string) bool {
 	return IsEnvFile(name) && !exampleName.MatchString(path.Base(name))
 }
