@@ -69,7 +69,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	})
 	c.seats = &seatKeeper{
 		cfg: cfg, fsm: fsm, openStream: openStream, guard: guard, peers: peers, metrics: metrics,
-		changes: changes, news: news, disk: disk, id: id, roster: c.roster,
+		changes: changes, news: news, disk: disk, id: id, roster: c.roster, judge: c.Judge,
 	}
 	c.overview = &overview{cfg: cfg, fsm: fsm, roster: c.roster, seats: c.seats}
 	c.admission = &admission{cfg: cfg, peers: peers, id: id, roster: c.roster}
@@ -82,7 +82,6 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	c.gossip = &gossip{
 		cfg: cfg, security: security, metrics: metrics,
 		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp, scores: c.scores,
-		distances: &distances{PingDelegate: c.udp, nodeID: cfg.NodeID, pings: map[string][]time.Duration{}},
 	}
 	c.joiner = &joiner{
 		cfg: cfg, peers: peers, changes: changes,

@@ -36,19 +36,13 @@ func (c Copy) LeadsIn() uint64 {
 	return 0
 }
 
-// HandOver makes another voter the leader.
-func (c Copy) HandOver(ctx context.Context, nodeID string) error {
-	if !contains(c.overview.heirs(), nodeID) {
-		return fmt.Errorf("%w: it is dead or leaving", raftcopy.ErrUnfit)
-	}
-	if c.overview.roster.get(nodeID).Sick() {
-		return fmt.Errorf("%w: its host is sick", raftcopy.ErrUnfit)
-	}
-	return c.seat().HandOver(ctx, func(id string) bool { return id == nodeID })
+// HandOverTo is [raftcopy.Seat.HandOverTo].
+func (c Copy) HandOverTo(ctx context.Context, nodeID string) error {
+	return c.seat().HandOverTo(ctx, nodeID)
 }
 
-// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
-func (c Copy) StepDownIf(faulty func(nodeID string) bool) { c.seat().StepDownIf(faulty) }
+// MarkChosen is [raftcopy.Seat.MarkChosen].
+func (c Copy) MarkChosen(term uint64) { c.seat().MarkChosen(term) }
 
 // Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
 func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, error) {

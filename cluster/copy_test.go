@@ -295,7 +295,7 @@ func TestReadinessKeepsItsConnectionToTheCurrentLeader(t *testing.T) {
 	follower.stream.dialsFail.Store(false)
 	waitFor(t, "another leader", func() string {
 		if now := leaderOf(t, nodes); now != heir {
-			return fmt.Sprint("the handover returned ", now.Metadata().HandOver(t.Context(), heir.cfg.NodeID))
+			return fmt.Sprint("the handover returned ", now.Metadata().HandOverTo(t.Context(), heir.cfg.NodeID))
 		}
 		return ""
 	})
@@ -313,13 +313,13 @@ func TestLeadershipGoesOnlyToANodeThatCanKeepIt(t *testing.T) {
 		"is set aside":   func(m *member) { m.Aside = &health.Finding{} },
 	} {
 		n.sees(heir, fault)
-		err := n.Metadata().HandOver(t.Context(), heir.cfg.NodeID)
+		err := n.Metadata().HandOverTo(t.Context(), heir.cfg.NodeID)
 		if !errors.Is(err, raftcopy.ErrUnfit) || !n.Leadership().Self {
 			t.Fatalf("a handover to a node that %s returns %v", name, err)
 		}
 	}
 	n.sees(heir, func(*member) {})
-	must(t, n.Metadata().HandOver(t.Context(), heir.cfg.NodeID))
+	must(t, n.Metadata().HandOverTo(t.Context(), heir.cfg.NodeID))
 }
 
 func TestLeavingLeaderPrefersAnHeirThatIsWell(t *testing.T) {

@@ -30,7 +30,6 @@ type gossip struct {
 	admission *admission
 	udp       *udpWatch
 	scores    *scoreKeeper
-	distances *distances
 
 	list    *memberlist.Memberlist // set by start
 	started time.Time              // when list started ticking; set by start
@@ -61,7 +60,7 @@ func (g *gossip) start() error {
 	// compressed ones.
 	m.EnableCompression = false
 	m.DeadNodeReclaimTime = time.Millisecond // a crashed node may return with a new address at once
-	m.Delegate, m.Ping = g, g.distances
+	m.Delegate, m.Ping = g, g.udp
 	m.Events, m.Conflict = g.roster, g.roster
 	m.Merge, m.Alive = g.admission, g.admission
 	m.Logger = log.New(raftlink.LineLog{Log: g.cfg.Log, Component: "gossip", Hear: g.heard}, "", 0)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 )
 
 // voteTimeout is how long a leaving voter waits until the leader has removed it.
@@ -23,6 +21,7 @@ func (c *Cluster) Resign(ctx context.Context) (keepsVote bool, _ error) {
 			errs = append(errs, fmt.Errorf("hand leadership over: %w", err))
 		}
 	}
+	c.seats.guard.Resign() // only now: a transfer must not interrupt the promotion of an heir
 	if err := c.gossip.tell(); err != nil {
 		errs = append(errs, fmt.Errorf("announce that this node leaves: %w", err))
 	}
@@ -52,7 +51,7 @@ func (k *voterKeeper) handOver(ctx context.Context) error {
 			return err
 		}
 	}
-	return k.transferLeadership(ctx)
+	return k.seats.current().copy.HandOver(ctx)
 }
 
 // heir returns a node that can become the only voter. If there is none, it returns "", and an error
@@ -71,19 +70,9 @@ func (k *voterKeeper) heir(ctx context.Context) (id string, err error) {
 	return "", err
 }
 
-// TransferLeadership hands leadership to another voter.
+// TransferLeadership hands leadership to the best of the other voters.
 func (c *Cluster) TransferLeadership(ctx context.Context) error {
-	return c.voters.transferLeadership(ctx)
-}
-
-// transferLeadership implements [Cluster.TransferLeadership].
-func (k *voterKeeper) transferLeadership(ctx context.Context) error {
-	heirs, seat := k.overview.heirs(), k.seats.current().copy
-	err := seat.HandOver(ctx, func(id string) bool { return contains(heirs, id) && !k.roster.get(id).Sick() })
-	if !errors.Is(err, raftcopy.ErrNoHeir) || !slices.ContainsFunc(heirs, func(id string) bool { return k.roster.get(id).Sick() }) {
-		return err
-	}
-	return seat.HandOver(ctx, func(id string) bool { return contains(heirs, id) })
+	return c.seats.current().copy.HandOver(ctx)
 }
 
 // handVoteOver waits until the leader has removed this node from the voters, and reports whether it

@@ -62,14 +62,14 @@ func byMerit(a, b nodeView) int {
 // voterChange is one step. It names at most one node.
 type voterChange struct {
 	Promote string `json:"promote,omitempty"`
-	Demote  string `json:"demote,omitempty"`  // a voter or standby that is no longer a member
-	Standby string `json:"standby,omitempty"` // a node that gets a copy without a vote
-	Lead    string `json:"lead,omitempty"`    // a voter that takes the leadership
+	Demote  string `json:"demote,omitempty"`   // a voter or standby that is no longer a member
+	Standby string `json:"standby,omitempty"`  // a node that gets a copy without a vote
+	MakeWay bool   `json:"make_way,omitempty"` // the leader hands over, so that the next one can replace it
 }
 
 // after returns the view as it is once a step has been taken.
 func (v votersView) after(step voterChange) votersView {
-	v.Nodes, v.Self = slices.Clone(v.Nodes), cmp.Or(step.Lead, v.Self)
+	v.Nodes = slices.Clone(v.Nodes)
 	for n := range v.Nodes {
 		switch v.Nodes[n].ID {
 		case step.Promote:
@@ -88,7 +88,7 @@ func (v votersView) after(step voterChange) votersView {
 func promotions(v votersView) (ids []string) {
 	for range 4 * len(v.Nodes) { // a node gains and loses its vote and its copy at most once
 		step := planVoters(v)
-		if step == (voterChange{}) {
+		if step == (voterChange{}) || step.MakeWay {
 			break
 		}
 		if step.Promote != "" {
@@ -213,7 +213,7 @@ func planVoters(v votersView) voterChange {
 // promotion, there is one voter too many, and the cramped one has the least merit. An exchange
 // begins only while all other voters are alive, and none of them is getting the data.
 func planExchange(nodes []nodeView, leader string) voterChange {
-	var better, heir string
+	var better string
 	var cramped []string
 	for _, n := range nodes {
 		switch {
@@ -224,15 +224,13 @@ func planExchange(nodes []nodeView, leader string) voterChange {
 			return voterChange{}
 		case n.Cramped:
 			cramped = append(cramped, n.ID)
-		default:
-			heir = cmp.Or(heir, n.ID)
 		}
 	}
 	switch {
 	case better == "" || len(cramped) == 0:
 		return voterChange{}
 	case slices.Equal(cramped, []string{leader}):
-		return voterChange{Lead: heir}
+		return voterChange{MakeWay: true}
 	}
 	return voterChange{Promote: better}
 }

@@ -123,15 +123,23 @@ func TestVotersConverge(t *testing.T) {
 	})
 }
 
+// following is like after, but gives a leader that makes way an heir.
+func (v votersView) following(step voterChange) votersView {
+	if step.MakeWay {
+		v.Self = v.Nodes[slices.IndexFunc(v.Nodes, func(n nodeView) bool { return n.Voter && n.ID != v.Self })].ID
+	}
+	return v.after(step)
+}
+
 // steps returns the steps that follow each other without waiting, as "+ID" and "-ID", "=ID" for a
-// standby, and ">ID" for a new leader.
+// standby, and ">" if the leader makes way.
 func steps(v votersView) (taken []string) {
 	for c := planVoters(v); c != (voterChange{}); c = planVoters(v) {
-		switch v = v.after(c); {
+		switch v = v.following(c); {
 		case c.Promote != "":
 			taken = append(taken, "+"+c.Promote)
-		case c.Lead != "":
-			taken = append(taken, ">"+c.Lead)
+		case c.MakeWay:
+			taken = append(taken, ">")
 		case c.Standby != "":
 			taken = append(taken, "="+c.Standby)
 		default:

@@ -215,8 +215,3 @@ func (c *Cluster) RemoveVoter(ctx context.Context, nodeID string) error {
 	s := c.seats.current()
 	return s.copy.Wait(ctx, s.raft.RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
 }
-
-// TransferLeadershipTo hands leadership to the given voter.
-func (c *Cluster) TransferLeadershipTo(ctx context.Context, nodeID string) error {
-	return c.seats.current().copy.HandOver(ctx, func(id string) bool { return id == nodeID })
-}

@@ -76,6 +76,7 @@ func (k *scoreKeeper) run(ctx context.Context, host Host, ticking time.Time) {
 			load := k.load.measure(tick.due, host.Usage, len(doubted) > 0)
 			k.scoreDisk(load.diskBytes)
 			k.scoreLinks(members, voters)
+			k.links.ShareDistance(voters)
 			k.announce(load, host.LacksCopy() || k.seats.guard.Abstains())
 			for _, m := range k.decide(members, voters) {
 				work.Go(func() { k.logVerdict(m) }) // the log may be on a disk that hangs

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/diskwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/cluster/succession"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -52,6 +53,7 @@ type seatKeeper struct {
 	disk       *diskwatch.Watch
 	id         *idKeeper
 	roster     *roster
+	judge      func(*succession.View)
 
 	seat atomic.Pointer[seat] // set by open
 
@@ -129,6 +131,11 @@ func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 		Stream: stream, Gate: raftlink.NewGate(stream, founding, k.cfg.Log), Addr: k.roster.addrOf, Barred: k.barred,
 		Wrote: func(took time.Duration) { k.metrics.wrote(filepath.Join(dir, logFile), took) }, Cut: k.cut,
 		Probed: k.disk.Probed,
+		Judge: func(view *succession.View) {
+			if k.current() != nil { // Raft starts before the first seat is in place
+				k.judge(view)
+			}
+		},
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.bolt.Close())

@@ -69,7 +69,7 @@ func (w *world) pass(d time.Duration) (taken []string) {
 		}
 		taken = append(taken, steps(w.seen)...)
 		for step := planVoters(w.seen); step != (voterChange{}); step = planVoters(w.seen) {
-			w.seen, w.votersView = w.seen.after(step), w.after(step)
+			w.seen, w.votersView = w.seen.following(step), w.following(step)
 		}
 	}
 	return taken
@@ -213,7 +213,7 @@ func TestLargeVotersThatStopTogetherLeaveAQuorum(t *testing.T) {
 func TestCrampedVotersAreExchangedOneAtATime(t *testing.T) {
 	w := newWorld("vvvnnn", gib, 1050, 4000, 500, 1200, 4000, 3000)
 	w.expect(t, 2*time.Minute, "+n4", "-n2")
-	w.expect(t, time.Minute, ">n1", "+n5", "-n0")
+	w.expect(t, time.Minute, ">", "+n5", "-n0")
 	w.disks[5].Room = 1050 * mib
 	w.expect(t, 5*time.Minute) // n3 is hardly better
 }

@@ -93,6 +93,7 @@ func (k *voterKeeper) changeVoters(ctx context.Context, elected time.Time) (more
 	view := k.votersView(elected)
 	step := planVoters(view)
 	k.outlook.Store(outlookOf(view, k.sizes()))
+	k.seats.current().copy.MakeWay(step.MakeWay)
 	if step.Promote != "" && !k.allAnswer(promotions(view)) || step.Standby != "" && !k.allAnswer([]string{step.Standby}) {
 		return true // with other nodes, or fewer voters
 	}
@@ -107,7 +108,7 @@ func (k *voterKeeper) changeVoters(ctx context.Context, elected time.Time) (more
 		k.cfg.Log.WarnContext(ctx, "could not change the voters; retrying",
 			"promote", cmp.Or(step.Promote, step.Standby), "demote", step.Demote, "err", err)
 	}
-	return err == nil && step != (voterChange{})
+	return err == nil && step != (voterChange{}) && !step.MakeWay
 }
 
 // checkQuorumWithout returns an error unless the voters that answer now are a majority without a
@@ -138,7 +139,7 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	addr := func(id string) raft.ServerAddress {
 		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, k.roster.addrOf(id))
 	}
-	if step != (voterChange{}) && step.Lead == "" {
+	if step != (voterChange{}) && !step.MakeWay {
 		defer k.changes.wake() // Raft announces only members that come and go
 	}
 	switch {
@@ -148,11 +149,6 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	case step.Standby != "":
 		k.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
 		return s.copy.Wait(ctx, r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout))
-	case step.Lead != "":
-		k.cfg.Log.Info("handing the leadership over, so that a node with more room can take this node's vote", "peer_id", step.Lead)
-		ctx, cancel := context.WithTimeout(ctx, voteTimeout)
-		defer cancel()
-		return s.copy.HandOver(ctx, func(id string) bool { return id == step.Lead })
 	case step.Demote != "":
 		k.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
 		return s.copy.Wait(ctx, r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout))

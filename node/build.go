@@ -277,7 +277,7 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent, TooSmall: n.cluster.TooSmall,
 		Stuck: n.cluster.Disk().Report, Probed: n.cluster.Disk().Probed,
 		Unfit: n.unfit, Previews: n.previews, Log: n.cfg.Log, Registerer: n.metrics,
-		Barred: n.cluster.Barred, Aside: n.cluster.IsAside, Clock: n.clock,
+		Judge: n.cluster.Judge, Barred: n.cluster.Barred, Aside: n.cluster.IsAside, Clock: n.clock,
 	}
 }
 

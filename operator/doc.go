@@ -7,8 +7,7 @@
 // It treats the three Raft groups as one. The leader counts their copies (census.go), a voter is
 // ready when all its copies are current (ready.go), each node verifies its own (verify.go), and a
 // node is removed when none of them needs it (remove.go). Package raftcopy heals the copies.
-// An operator moves all leaders at once (transfer.go), and a leader that is far from the other
-// voters hands over by itself (far.go).
+// An operator moves all leaders at once (transfer.go).
 //
 // Whether a new quorum may be founded is a pure decision over a [survey] of all reachable nodes. It
 // is rejected while a leader or enough live voters exist, and on a node that lacks log entries that

@@ -65,10 +65,10 @@ type Copy interface {
 	Verify(context.Context, damage.Pace) ([]damage.Finding, error)
 	// LeadsIn returns the term in which the node leads the group, or 0.
 	LeadsIn() uint64
-	// HandOver makes another voter the leader.
-	HandOver(ctx context.Context, nodeID string) error
-	// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
-	StepDownIf(faulty func(nodeID string) bool)
+	// HandOverTo makes another voter the leader.
+	HandOverTo(ctx context.Context, nodeID string) error
+	// MarkChosen records that an operator has made the node the leader of a term.
+	MarkChosen(term uint64)
 }
 
 // Access knows who may use the cluster.
@@ -86,16 +86,14 @@ type Access interface {
 type Service struct {
 	pb.UnimplementedOperatorServiceServer
 
-	cfg      Config
-	cluster  *cluster.Cluster
-	fsm      *raftfsm.FSM
-	peers    *rpc.Peers
-	copies   map[string]Copy // by group
-	census   census
-	far      *farWatch
-	impaired *impairedWatch
-	started  time.Time
-	kept     atomic.Value // the string for KeptBecause
+	cfg     Config
+	cluster *cluster.Cluster
+	fsm     *raftfsm.FSM
+	peers   *rpc.Peers
+	copies  map[string]Copy // by group
+	census  census
+	started time.Time
+	kept    atomic.Value // the string for KeptBecause
 
 	readiness atomic.Int32 // see ready.go
 
@@ -110,15 +108,10 @@ type Service struct {
 
 // New returns a service, which starts nothing by itself.
 func New(cfg Config, c *cluster.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers) *Service {
-	s := &Service{
+	return &Service{
 		cfg: cfg, cluster: c, fsm: fsm, peers: peers, started: time.Now(), revokeSoon: make(chan string),
 		copies: map[string]Copy{raftcopy.Metadata: c.Metadata(), raftcopy.Keys: cfg.Keys, raftcopy.Databases: cfg.Databases},
 	}
-	s.far = &farWatch{copies: s.copies, distance: c.Distance, voters: s.otherVoters, log: cfg.Log}
-	s.impaired = &impairedWatch{
-		nodeID: cfg.NodeID, copies: s.copies, members: c.Members, links: c.LinkFaults, cantConnect: s.cantConnect, log: cfg.Log,
-	}
-	return s
 }
 
 // Run counts the copies while this node leads, and searches its own for damage, until ctx ends.
@@ -129,8 +122,6 @@ func (s *Service) Run(ctx context.Context) error {
 	work.Go(func() { s.keepReleasing(ctx) })
 	work.Go(func() { s.keepRevoking(ctx) })
 	work.Go(func() { s.endBootstrap(ctx) })
-	work.Go(func() { s.far.run(ctx) })
-	work.Go(func() { s.impaired.run(ctx) })
 	work.Wait()
 	return nil
 }
@@ -148,7 +139,7 @@ func (s *Service) state() *pb.RaftState {
 		}
 	}
 	var roundTrip *durationpb.Duration
-	if d, known := s.cluster.Distance(); known {
+	if d := s.cluster.Links().Distance(s.cfg.NodeID); d.Usual > 0 {
 		roundTrip = durationpb.New(d.Usual)
 	}
 	return &pb.RaftState{

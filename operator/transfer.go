@@ -114,13 +114,17 @@ func (s *Service) HandOverGroup(ctx context.Context, req *pb.HandOverGroupReques
 	case term == 0:
 		return nil, rpc.Errorf(rpc.NoLeader, "node %s does not lead the %s now", s.cfg.NodeName, req.GetGroup())
 	case req.GetToId() != s.cfg.NodeID:
-		err := c.HandOver(ctx, req.GetToId())
-		if errors.Is(err, raftcopy.ErrUnfit) {
-			err = rpc.Errorf(rpc.InvalidRequest, "%w", err)
-		}
-		return &pb.HandOverGroupResponse{}, err
+		return &pb.HandOverGroupResponse{}, handOverTo(ctx, c, req.GetToId())
 	case req.GetChosen():
-		s.far.chosen.Store(req.GetGroup(), term)
+		c.MarkChosen(term)
 	}
 	return &pb.HandOverGroupResponse{}, nil
+}
+
+func handOverTo(ctx context.Context, c Copy, nodeID string) error {
+	err := c.HandOverTo(ctx, nodeID)
+	if errors.Is(err, raftcopy.ErrUnfit) {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return err
 }

@@ -12,6 +12,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// anyCopy can be embedded: a field named Copy would hide the method.
+type anyCopy = Copy
+
 // readCopy is a copy that counts how often it is read in the background.
 type readCopy struct {
 	anyCopy

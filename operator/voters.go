@@ -109,7 +109,7 @@ func (s *Service) handOver(ctx context.Context, to string) error {
 		return rpc.Errorf(rpc.InvalidRequest, "node %s can't lead: it must be one of the live voters (%s)",
 			m.Name, strings.Join(append(heirs, s.cfg.NodeName), ", "))
 	}
-	return s.cluster.TransferLeadershipTo(ctx, m.NodeID)
+	return handOverTo(ctx, s.cluster.Metadata(), m.NodeID)
 }
 
 // waitLeader waits until this node knows the new leader: the requested node, or any other than

@@ -19,9 +19,10 @@ const (
 	lostInARow = 2
 	// mostTold limits the nodes that one answer names.
 	mostTold = 4
-	// An answer has the time in milliseconds, the number of node ids, those ids, and the
-	// milliseconds that the node's disk takes.
-	answerHead, idSize, diskSize = 9, len(uuid.UUID{}), 4
+	// An answer has the time in milliseconds, the number of node ids, those ids, the
+	// milliseconds that the node's disk takes, and its distance in microseconds. Version 0.7 sends no
+	// distance.
+	answerHead, idSize, diskSize, distanceSize = 9, len(uuid.UUID{}), 4, 4
 	// diskCountsFor is how long the time of another node's disk counts.
 	diskCountsFor = 5 * time.Second
 )
@@ -38,13 +39,16 @@ type Watch struct {
 	failed   map[string]failedDials // by node id
 	suspects map[string]bool        // the ids of the nodes to probe in the next round
 	disk     time.Duration          // what this node's disk takes
+	distance Distance
 }
 
 // peer is what the answers of another node have said.
 type peer struct {
 	heard     time.Time
 	unreached []string
-	disk      time.Duration // -1 if it doesn't tell
+	disk      time.Duration   // -1 if it doesn't tell
+	distance  time.Duration   // 0 if it doesn't tell
+	pings     []time.Duration // the latest round trips
 }
 
 // New returns the watch of a node.
@@ -67,7 +71,8 @@ func (w *Watch) Answer() []byte {
 			answer[answerHead-1]++
 		}
 	}
-	return binary.BigEndian.AppendUint32(answer, uint32(min(w.disk.Milliseconds(), math.MaxUint32)))
+	answer = binary.BigEndian.AppendUint32(answer, uint32(min(w.disk.Milliseconds(), math.MaxUint32)))
+	return binary.BigEndian.AppendUint32(answer, uint32(min(w.distance.Usual.Microseconds(), math.MaxUint32)))
 }
 
 // ShareDisk sets the time of this node's disk for its answers, and returns those of other nodes.
@@ -100,9 +105,14 @@ func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
 		w.peers[nodeID] = &peer{}
 	}
 	p := w.peers[nodeID]
-	p.heard, p.unreached, p.disk = time.Now(), nil, -1
-	if rest := answer[answerHead+int(answer[answerHead-1])*idSize:]; len(rest) >= diskSize {
+	p.heard, p.unreached, p.disk, p.distance = time.Now(), nil, -1, 0
+	p.pings = append(p.pings[max(0, len(p.pings)+1-timedPings):], roundTrip)
+	rest := answer[answerHead+int(answer[answerHead-1])*idSize:]
+	if len(rest) >= diskSize {
 		p.disk = time.Duration(binary.BigEndian.Uint32(rest)) * time.Millisecond
+	}
+	if len(rest) >= diskSize+distanceSize {
+		p.distance = time.Duration(binary.BigEndian.Uint32(rest[diskSize:])) * time.Microsecond
 	}
 	for n := range min(int(answer[answerHead-1]), mostTold) {
 		p.unreached = append(p.unreached, uuid.UUID(answer[answerHead+n*idSize:]).String())

@@ -6,8 +6,9 @@
 // far the log has been. A node whose log is deleted, cut, stale or quarantined as damaged abstains
 // from elections until a leader has sent it everything again.
 //
-// A [Seat] is the copy while Raft runs on it. It checks that the copy is current, hands leadership
-// over, and decides when a damaged copy can be replaced without costing the quorum.
+// A [Seat] is the copy while Raft runs on it. It checks that the copy is current, and decides when
+// a damaged copy can be replaced without costing the quorum. It also makes all transfers of the
+// leadership, to the voters that package succession chooses.
 //
 // The package doesn't open the stores, and doesn't choose the members.
 //

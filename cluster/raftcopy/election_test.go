@@ -49,7 +49,7 @@ func TestHeirKeepsItsTermBesideASlowVoter(t *testing.T) {
 		time.Sleep(time.Second) // until all hosts have the entries
 		slow.voteTime.Store(int64(3 * time.Second))
 		term := first.seat.Raft.CurrentTerm()
-		must(t, first.seat.HandOver(t.Context(), func(id string) bool { return id == heir.id }))
+		must(t, first.seat.HandOverTo(t.Context(), heir.id))
 		time.Sleep(time.Millisecond) // for its vote
 		g.lose(first)
 		time.Sleep(10 * time.Second)

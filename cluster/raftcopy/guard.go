@@ -52,8 +52,9 @@ type Guard struct {
 	// Damage lists the damaged parts of the copy.
 	Damage damage.List
 
-	cfg  Config
-	mark atomic.Pointer[Mark] // never changed in place; readers don't wait for the disk
+	cfg      Config
+	mark     atomic.Pointer[Mark] // never changed in place; readers don't wait for the disk
+	resigned atomic.Bool
 
 	writing sync.Mutex // held while the mark changes; guards the fields below
 	written Mark

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Verify reads all files of the copy. What is damaged enters the guard's list, and is healed.
@@ -78,11 +79,11 @@ func (s *Seat) heal(ctx context.Context) {
 // Every read is checked, so a voter with a damaged entry does no harm. Without that voter, a group
 // that already lacks another one would stop.
 func (s *Seat) mend(ctx context.Context, cause error) bool {
+	defer s.handovers.damaged.Store(false)
 	for rewritten := false; ; rewritten = true {
-		if s.Raft.State() == raft.Leader && s.othersSuffice() {
-			if err := s.HandOver(ctx, nil); err != nil {
-				s.guard.cfg.Log.DebugContext(ctx, "could not hand over the leadership of a damaged copy; retrying", "err", err)
-			}
+		mustHandOver := s.Raft.State() == raft.Leader && s.othersSuffice()
+		if !s.handovers.damaged.Swap(mustHandOver) && mustHandOver {
+			wake.Up(s.handovers.look)
 		}
 		// Two voters that have found damage at the same time must not both count on the other one.
 		if !retry.Pause(ctx, rand.N(s.guard.cfg.AskTimeout)) { //nolint:gosec // not a secret

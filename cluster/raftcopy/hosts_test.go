@@ -18,6 +18,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlog"
+	"github.com/wasmatrix/wasmatrix/cluster/succession"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
@@ -29,6 +30,8 @@ type hosts struct {
 	ports   sync.Map // *bufconn.Listener by node id
 	applied sync.Map // the term by index
 
+	evidence  sync.Map     // succession.Voter by node id
+	transfers atomic.Int32 // of the leadership, counted when they begin
 }
 
 // host is one member, from a start until its power fails.
@@ -89,6 +92,13 @@ func (g *hosts) leader() *host {
 	return nil
 }
 
+func (g *hosts) judge(view *succession.View) {
+	for id, voter := range g.evidence.Range {
+		view.Voters[id.(string)] = voter.(succession.Voter)
+	}
+	view.LeastDistance = view.Voters[view.Leader].Distance
+}
+
 // cutPower restarts some hosts with what their disks have kept.
 func (g *hosts) cutPower(hit func(*host) bool) {
 	for _, h := range g.all {
@@ -136,6 +146,7 @@ func (h *host) start(dir string) {
 		Store: h, Overlap: true, Snapshots: h.snapshots, State: h,
 		Stream: stream, Gate: raftlink.NewGate(stream, raftlink.Founding{}, log), Addr: func(id string) string { return id },
 		Barred: func(id string) bool { return h.bars.Load() != nil && *h.bars.Load() == id },
+		Judge:  h.of.judge, BeforeHandOver: func(context.Context) { h.of.transfers.Add(1) },
 	})
 	must(t, err)
 	if guard.Abstains() {

@@ -96,7 +96,7 @@ func TestSlowDiskOfTheLeaderKeepsFollowersReadyAndAllowsATransfer(t *testing.T) 
 			t.Errorf("the leader reports %d entries, and has synced %d", got, synced)
 		}
 		time.AfterFunc(5*time.Second, func() { leader.seat.Raft.Apply(nil, 0) })
-		must(t, leader.seat.HandOver(t.Context(), nil))
+		must(t, leader.seat.HandOver(t.Context()))
 	})
 }
 
@@ -214,7 +214,7 @@ func callAtRandom(ctx context.Context, s *Seat, other string) {
 			s.Raft.DemoteVoter(id, 0, 0)
 		}
 	case 5:
-		_ = s.HandOver(ctx, nil)
+		_ = s.HandOver(ctx)
 	default:
 		s.Raft.Apply(make([]byte, 700), 0)
 	}

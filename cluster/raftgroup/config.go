@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/cluster/succession"
 	"github.com/wasmatrix/wasmatrix/internal/clock"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	TooSmall func(nodeID string) bool
 	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.
 	Unfit func(nodeID string) bool
+	// Judge adds what all groups have in common to a view of the voters. nil for nothing.
+	Judge func(*succession.View)
 	// Barred reports whether a node is too sick to lead, so that the others refuse it. nil for never.
 	Barred func(nodeID string) bool
 	// Aside reports whether this node is set aside. nil for never.

@@ -33,7 +33,6 @@ type Group[S State] struct {
 	seat    *Seat[S] // nil while this node is in no group
 	leader  leadership
 	changed chan struct{}
-	leaving bool
 	closed  bool
 }
 
@@ -132,6 +131,13 @@ func (g *Group[S]) Leader() (nodeID string, self bool) {
 	}
 	return "", false // just elected; it hasn't applied all earlier writes yet
 }
+
+// Abstains reports whether this node has lost its copy, and doesn't have the new one yet.
+func (g *Group[S]) Abstains() bool { return g.guard.Abstains() }
+
+// MayLease reports whether this follower may ask for leases. Writes wait for the holder of a lease,
+// so a node that is set aside leaves its reads to the leader.
+func (g *Group[S]) MayLease() bool { return !g.cfg.Aside() }
 
 // Check returns an error while this node leads the group, but too few replicas have disk space for
 // more data.

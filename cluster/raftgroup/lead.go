@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -99,9 +98,6 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 			if g.kind.Upkeep != nil && g.kind.Upkeep(ctx, s) {
 				continue
 			}
-			if err := g.stepBack(ctx, s); err != nil && !errors.Is(err, raftcopy.ErrNoHeir) {
-				g.cfg.Log.DebugContext(ctx, "could not hand over the leadership of the group; retrying", "err", err)
-			}
 			if g.Gathered(s) != nil { // writes wait for the second voter
 				look = time.After(g.timing.look / 10)
 			}
@@ -110,8 +106,9 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 				look = time.After(g.timing.look / 10) // the next step waits for that member
 			}
 			step := planMembers(view)
+			s.copy.MakeWay(step.MakeWay)
 			switch err := g.takeStep(ctx, s, step); {
-			case err == nil && step != (change{}):
+			case err == nil && step != (change{}) && !step.MakeWay:
 				continue
 			case err != nil && !errors.Is(err, raft.ErrNotLeader) && ctx.Err() == nil:
 				g.cfg.Log.WarnContext(ctx, "could not change the members of the group; retrying",
@@ -208,10 +205,6 @@ func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error 
 	case step.Remove != "":
 		g.cfg.Log.InfoContext(ctx, "removing a replica", "peer_id", step.Remove)
 		return s.Wait(ctx, s.Raft.RemoveServer(raft.ServerID(step.Remove), 0, EnqueueTimeout))
-	case step.HandOver != "":
-		g.cfg.Log.InfoContext(ctx, "transferring leadership of the group", "peer_id", step.HandOver)
-		g.beforeHandOver(ctx, s)
-		return s.TransferTo(ctx, raft.ServerID(step.HandOver), addr(step.HandOver))
 	}
 	return nil
 }

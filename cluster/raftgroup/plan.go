@@ -20,12 +20,12 @@ type memberView struct {
 
 // change is one step. It names at most one node.
 type change struct {
-	Add      string // as a non-voter, to catch up
-	Promote  string // to voter
-	Reserve  string // a vote for a node that is absent
-	Demote   string // to non-voter
-	Remove   string
-	HandOver string // transfer leadership, because the leader should not be in the group
+	Add     string // as a non-voter, to catch up
+	Promote string // to voter
+	Reserve string // a vote for a node that is absent
+	Demote  string // to non-voter
+	Remove  string
+	MakeWay bool // the leader hands over, because it should not be in the group
 }
 
 // planMembers returns the next step towards the wanted members, or nothing. Raft can safely change
@@ -43,7 +43,7 @@ func planMembers(members []memberView) change {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b memberView) int { return cmp.Compare(a.ID, b.ID) })
 	var voters, wanted, live, coming int
-	var add, promote, absent, idle, dead, spare, heir string
+	var add, promote, absent, idle, dead, spare string
 	leaves, shared := false, slices.ContainsFunc(members, func(m memberView) bool { return m.Voter && !m.Self })
 	for _, m := range members {
 		up := m.Self || m.UpToDate
@@ -73,8 +73,6 @@ func planMembers(members []memberView) change {
 			}
 		case m.Wanted && !m.Voter:
 			absent = cmp.Or(absent, m.ID)
-		case m.Wanted && m.Voter && !m.Self && up:
-			heir = cmp.Or(heir, m.ID)
 		case m.Wanted || !m.Member:
 		case m.Self:
 			leaves = true
@@ -110,8 +108,8 @@ func planMembers(members []memberView) change {
 		return dismiss(dead)
 	case spare != "" && voters > wanted && coming == 0 && safe(voters-1, live-1):
 		return dismiss(spare)
-	case leaves && coming == 0 && heir != "":
-		return change{HandOver: heir}
+	case leaves && coming == 0:
+		return change{MakeWay: true}
 	}
 	return change{}
 }

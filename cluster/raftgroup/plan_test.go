@@ -82,11 +82,7 @@ func TestStepsTowardsTheWantedMembers(t *testing.T) {
 			"an unwanted leader leaves last",
 			[]memberView{with(self, unwanted), voter("b"), with(voter("c"), unwanted)}, change{Remove: "c"},
 		},
-		{"an unwanted leader transfers leadership", []memberView{with(self, unwanted), voter("b")}, change{HandOver: "b"}},
-		{
-			"an unwanted leader stays while no one can replace it",
-			[]memberView{with(self, unwanted), with(voter("b"), dead)}, change{},
-		},
+		{"an unwanted leader transfers leadership", []memberView{with(self, unwanted), voter("b")}, change{MakeWay: true}},
 		{"an empty list of wanted members", []memberView{with(self, unwanted), with(voter("b"), unwanted)}, change{}},
 	} {
 		if got := planMembers(test.members); got != test.want {
@@ -125,11 +121,11 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 		had := quorum()
 		for range 10 * n {
 			step := planMembers(members)
-			if step == (change{}) {
+			if step == (change{}) || step.MakeWay {
 				return
 			}
 			at := slices.IndexFunc(members, func(m memberView) bool {
-				return slices.Contains([]string{step.Add, step.Promote, step.Reserve, step.Demote, step.Remove, step.HandOver}, m.ID)
+				return slices.Contains([]string{step.Add, step.Promote, step.Reserve, step.Demote, step.Remove}, m.ID)
 			})
 			m := &members[at]
 			switch {
@@ -148,11 +144,6 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 					t.Fatalf("%s was removed", m.ID)
 				}
 				m.Member, m.Voter, m.UpToDate = false, false, false
-			case step.HandOver != "":
-				if !m.Wanted || !m.UpToDate {
-					t.Fatalf("leadership goes to %s", m.ID)
-				}
-				return
 			}
 			if had && !quorum() {
 				t.Fatalf("%+v lost the quorum: %+v", step, members)

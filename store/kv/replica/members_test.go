@@ -322,7 +322,7 @@ func TestReplicaGetsItsVoteOnlyWithTheData(t *testing.T) {
 		if voters := votersOf(r); len(voters) > 1 {
 			t.Fatalf("the voters are %v", voters)
 		}
-		if members := r.GetConfiguration().Configuration().Servers; len(members) < 3 || c.looks.Load() < began+20 {
+		if members := r.GetConfiguration().Configuration().Servers; len(members) < 3 || c.looks.Load() < began+40 {
 			return fmt.Sprintf("its members are %v", members)
 		}
 		return ""

@@ -121,8 +121,11 @@ func (c *cluster) start(id, dir string) *node {
 			n.stream.Store(port.ReplicaStream(addr))
 			return censor{muffler{n.stream.Load(), &n.deaf}, &c.censored}
 		},
-		Cramped: func(nodeID string) bool {
+		TooSmall: func(string) bool {
 			c.looks.Add(1)
+			return false
+		},
+		Cramped: func(nodeID string) bool {
 			_, yes := c.cramped.Load(nodeID)
 			return yes
 		},
