@@ -7,7 +7,7 @@
 //     holder has heard which key it changes.
 //
 // A voter has a lease while it holds the promises of a majority that includes the leader. It counts
-// itself as long as its term stays. No later leader can commit anything then, whatever its version.
+// itself as long as its term stays. No later leader can commit anything then.
 //
 // The grantor and the holder make all decisions, from plain values. A [Keeper] gives them clocks
 // and connections. docs/internals/decisions/031-leases-for-keys.md lists the rules and their

@@ -10,7 +10,6 @@ import (
 type grantor struct {
 	lasts    time.Duration
 	promises []*promise
-	retired  bool
 
 	// The newest term in the log, and the last write and change of the voters since it began.
 	term, written, reconfigured uint64
@@ -98,7 +97,7 @@ func (g *grantor) answer(p *promise, s Standing, now time.Duration) message {
 		p.recall(now)
 	}
 	unsure := s.Leads && (s.Committed < g.reconfigured || !slices.Contains(s.Voters, p.holder))
-	if p.recalled || g.retired || unsure || now < p.barred {
+	if p.recalled || unsure || now < p.barred {
 		return message{kind: grant}
 	}
 	m := message{kind: grant, term: s.Term, lasts: g.lasts}
@@ -153,15 +152,6 @@ func (g *grantor) beforeCommit(index uint64, now time.Duration) (wait time.Durat
 				p.waiting = now
 			}
 		}
-	}
-	return wait
-}
-
-// retire is like beforeStore, for a stop of the node. An earlier version may start in its place.
-func (g *grantor) retire(now time.Duration) (wait time.Duration) {
-	g.retired = true
-	for _, p := range g.promises {
-		wait = max(wait, p.recall(now))
 	}
 	return wait
 }

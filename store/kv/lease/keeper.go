@@ -133,14 +133,12 @@ func (k *Keeper) renew(ctx context.Context, lines *sync.WaitGroup) bool {
 func (k *Keeper) hold(ctx context.Context, id string, l *line, p *held) {
 	rest := k.cfg.Duration
 	if conn, err := k.cfg.Dial(id); err == nil { // without a line, the leader answers the reads
-		if l.call(ctx, conn, func(m message) {
+		l.call(ctx, conn, func(m message) {
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			k.holder.take(p, m)
 			rest = 0
-		}) {
-			rest *= 30
-		}
+		})
 	}
 	retry.Pause(ctx, rest)
 	k.mu.Lock()
@@ -222,15 +220,14 @@ func (k *Keeper) BeforeCommit(stop <-chan struct{}, index uint64) bool {
 	return k.await(stop, func(now time.Duration) time.Duration { return k.grantor.beforeCommit(index, now) })
 }
 
-// Retire ends all promises of a node that stops, so that nobody has to wait for it afterwards.
-func (k *Keeper) Retire(ctx context.Context) {
+// Retire gives back the promises of a node that stops, so that no write has to wait for it.
+func (k *Keeper) Retire() {
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.holder.retired = true
 	for _, p := range k.holder.from {
 		p.giveBack()
 	}
-	k.mu.Unlock()
-	k.await(ctx.Done(), k.grantor.retire)
 }
 
 func (k *Keeper) await(stop <-chan struct{}, left func(now time.Duration) time.Duration) bool {

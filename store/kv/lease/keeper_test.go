@@ -2,7 +2,6 @@ package lease
 
 import (
 	"bytes"
-	"encoding/binary"
 	"io"
 	"net"
 	"reflect"
@@ -18,7 +17,6 @@ type pair struct {
 	leader, follower *Keeper
 	dials, sent      atomic.Int64 // by the follower
 	delay            atomic.Int64 // of what it sends
-	outdated         atomic.Bool  // the leader tells the time instead
 }
 
 type slowConn struct {
@@ -40,11 +38,8 @@ func newPair(t *testing.T) *pair {
 		p.dials.Add(1)
 		near, far := net.Pipe()
 		go func() {
-			if _, _ = io.ReadFull(far, make([]byte, 1)); p.outdated.Load() {
-				_ = binary.Write(far, binary.BigEndian, time.Now().UnixNano())
-			} else {
-				p.leader.Serve(t.Context(), far)
-			}
+			_, _ = io.ReadFull(far, make([]byte, 1))
+			p.leader.Serve(t.Context(), far)
 		}()
 		return slowConn{near, p}, nil
 	}
@@ -116,26 +111,11 @@ func TestNobodyWaitsForAHolderThatHasRetired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		p.reads()
-		p.follower.Retire(t.Context())
+		p.follower.Retire()
 		synctest.Wait()
 		p.delay.Store(int64(Duration / 2))
 		if took := p.write(1); took > 0 || p.reads() {
 			t.Errorf("the write has waited for %s, and the follower reads: %t", took, p.reads())
-		}
-	})
-}
-
-func TestLeaderWithoutLeasesIsRarelyAsked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
-		p.outdated.Store(true)
-		for range 100 {
-			if time.Sleep(Duration / 2); p.reads() {
-				t.Fatal("the follower has a lease")
-			}
-		}
-		if p.dials.Load() != 2 {
-			t.Errorf("the leader was called %d times", p.dials.Load())
 		}
 	})
 }
@@ -147,6 +127,18 @@ func TestPromiseFromBeforeTheLeaderWasReadyIsReplaced(t *testing.T) {
 	s.Leads = true
 	if m := g.answer(p, s, 2); m.lasts > 0 || !p.recalled {
 		t.Errorf("the leader renews a promise under which nobody can read: %+v", m)
+	}
+}
+
+// The holder may have helped a later leader to commit.
+func TestHolderCountsItselfOnlyWhileItsTermStays(t *testing.T) {
+	voters, leader := []string{"a", "b", "c"}, &held{}
+	leader.accept(message{kind: grant, term: 1, lasts: Duration, nodes: voters})
+	h := holder{from: map[string]*held{"a": leader}}
+	for term, want := range map[uint64]bool{1: true, 2: false} {
+		if _, reads := h.begin(0, Standing{Self: "b", Leader: "a", Term: term, Voters: voters}, moment{}); reads != want {
+			t.Errorf("in term %d, the follower reads: %t", term, reads)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 const (
 	// Greeting is the first byte that a holder sends.
 	Greeting = 'L'
-	// welcome is the answer. Version 0.4 answers any byte with the time, which has the same length.
+	// welcome is the answer.
 	welcome = "\xffleases1"
 	// mostQueued is how many messages may wait for a line. One more ends the line.
 	mostQueued = 1024
@@ -42,18 +42,16 @@ func (l *line) send(m message) {
 	}
 }
 
-// call runs the holder's end. It reports whether the other node's version has no leases.
-func (l *line) call(ctx context.Context, conn net.Conn, take func(message)) (outdated bool) {
+// call runs the holder's end.
+func (l *line) call(ctx context.Context, conn net.Conn, take func(message)) {
 	l.run(ctx, conn, take, func() bool {
 		answer := make([]byte, len(welcome))
 		_, err := conn.Write([]byte{Greeting})
 		if err == nil {
 			_, err = io.ReadFull(conn, answer)
 		}
-		outdated = err == nil && string(answer) != welcome
-		return err == nil && !outdated
+		return err == nil && string(answer) == welcome
 	})
-	return outdated
 }
 
 // answer runs the grantor's end.

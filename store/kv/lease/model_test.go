@@ -34,9 +34,8 @@ type host struct {
 }
 
 type process struct {
-	outdated bool // its version has no leases
-	grantor  grantor
-	holder   holder
+	grantor grantor
+	holder  holder
 
 	leader             string
 	busy               bool // Raft's loop waits for the log
@@ -75,15 +74,15 @@ func (h *host) every(d time.Duration, step func()) {
 
 // await is the model of [Keeper.await].
 func (h *host) await(left func(now time.Duration) time.Duration, then func()) {
-	if h.outdated || left(h.clock().monotonic) == 0 {
+	if left(h.clock().monotonic) == 0 {
 		then()
 		return
 	}
 	h.later(10*time.Millisecond, func() { h.await(left, then) })
 }
 
-func (h *host) start(outdated, refounded bool) {
-	h.process = &process{outdated: outdated, grantor: grantor{lasts: Duration}, holder: holder{from: map[string]*held{}}}
+func (h *host) start(refounded bool) {
+	h.process = &process{grantor: grantor{lasts: Duration}, holder: holder{from: map[string]*held{}}}
 	h.grantor.resume(Past{Member: true, Term: h.lastTerm(), Refounded: refounded}, h.standing(), h.clock().monotonic)
 	h.every(300*time.Millisecond, h.replicate)
 	h.every(30*time.Millisecond, h.read)
@@ -91,9 +90,7 @@ func (h *host) start(outdated, refounded bool) {
 	if len(h.voters()) == 1 {
 		h.later(0, h.campaign)
 	}
-	if !outdated {
-		h.every(400*time.Millisecond, h.renew)
-	}
+	h.every(400*time.Millisecond, h.renew)
 }
 
 func (h *host) lastTerm() uint64 { return h.log[len(h.log)-1].term }
@@ -275,7 +272,7 @@ func (h *host) renew() {
 }
 
 func (h *host) dial(g *host) {
-	if g.process == nil || g.outdated || g.founding != h.founding || h.now < g.frozen {
+	if g.process == nil || g.founding != h.founding || h.now < g.frozen {
 		return
 	}
 	got := &held{}

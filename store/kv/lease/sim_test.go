@@ -142,9 +142,9 @@ var faults = []fault{
 	func(h *host, lasts time.Duration) { h.stalled[[2]*host{h, h.anyHost()}] = h.now + lasts },
 	func(h *host, lasts time.Duration) { h.cut[[2]*host{h, h.anyHost()}] = h.now + lasts },
 	func(h *host, lasts time.Duration) { h.split(lasts, h, h.anyHost()) },
-	func(h *host, _ time.Duration) { h.restart(h.outdated && h.IntN(2) == 0) },
+	func(h *host, _ time.Duration) { h.restart() },
 	func(h *host, _ time.Duration) { h.campaign() },
-	(*host).suspend, (*host).deafen, (*host).downgrade, (*host).moveVotes, (*host).shrink,
+	(*host).suspend, (*host).deafen, (*host).moveVotes, (*host).shrink,
 }
 
 func (w *world) anyHost() *host { return oneOf(w, w.hosts...) }
@@ -169,12 +169,6 @@ func (h *host) deafen(lasts time.Duration) {
 	}
 }
 
-// downgrade stops a host in order, and runs a version without leases for a while.
-func (h *host) downgrade(lasts time.Duration) {
-	h.await(h.grantor.retire, func() { h.restart(true) })
-	h.after(Duration+lasts, func() { h.later(0, func() { h.restart(false) }) })
-}
-
 // moveVotes changes the voters several times, and then cuts the leader off with another host.
 func (h *host) moveVotes(lasts time.Duration) {
 	for _, l := range h.hosts {
@@ -194,7 +188,7 @@ func (h *host) shrink(lasts time.Duration) {
 	case !h.leads():
 	case len(others) == 0:
 		h.split(lasts, h)
-		h.restart(false)
+		h.restart()
 		h.after(Duration, func() { h.moveVotes(0) })
 	case !h.busy && h.configured() <= h.committed:
 		h.propose(entry{voters: append(others[1:], h.id)})
@@ -218,11 +212,11 @@ func (w *world) split(lasts time.Duration, some ...*host) {
 	}
 }
 
-func (h *host) restart(outdated bool) {
+func (h *host) restart() {
 	h.process = nil
 	h.after(h.upTo(Duration/4), func() {
 		if !h.calm {
-			h.start(outdated, false)
+			h.start(false)
 		}
 	})
 }
@@ -252,7 +246,7 @@ func (w *world) refound() {
 	founder.founding++
 	founder.log = slices.Concat(founder.log, []entry{{term: founder.term, voters: []string{founder.id}}})
 	founder.process = nil
-	w.after(max(0, founder.frozen-w.now), func() { founder.start(false, true) })
+	w.after(max(0, founder.frozen-w.now), func() { founder.start(true) })
 }
 
 func simulate(seed uint64) *world {
@@ -268,7 +262,7 @@ func simulate(seed uint64) *world {
 			slowState: time.Duration(oneOf(w, 1, 1, 200)) * time.Millisecond,
 		}
 		w.hosts = append(w.hosts, h)
-		h.start(w.IntN(8) == 0, false)
+		h.start(false)
 	}
 	for range oneOf(w, 2, 3, 10) {
 		w.faults = append(w.faults, oneOf(w, faults...))
@@ -315,11 +309,9 @@ func TestReadsAreLinearizableInManySchedules(t *testing.T) {
 func TestReadsAreLinearizableInRareSchedules(t *testing.T) {
 	t.Parallel()
 	for seed, rule := range map[uint64]string{
-		534:  "a holder counts only while its term stays",
-		847:  "no promise during a change of the voters",
-		1514: "a voter that starts keeps its earlier promises",
-		2017: "a voter that stops ends its promises",
-		2757: "a new term recalls the promise",
+		594:  "a new term recalls the promise",
+		603:  "a voter that starts keeps its earlier promises",
+		1347: "the leader promises only to voters",
 	} {
 		if w := simulate(seed); w.violation != "" {
 			t.Errorf("seed %d (%s), after %s: %s", seed, rule, w.now, w.violation)

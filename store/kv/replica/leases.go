@@ -84,13 +84,11 @@ func (g *Group) serveLine(ctx context.Context, s *seat, line net.Conn) {
 	}
 }
 
-// Resign ends this node's part in the leases, and hands its leadership over.
+// Resign hands this node's leadership over, and ends its lease.
 func (g *Group) Resign(ctx context.Context) error {
 	err := g.Group.Resign(ctx)
 	if s := g.Current(); s != nil {
-		ctx, cancel := s.While(ctx)
-		defer cancel()
-		s.State.leases.Retire(ctx)
+		s.State.leases.Retire()
 	}
 	return err
 }
