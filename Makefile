@@ -386,14 +386,14 @@ storms: setup
 	$(call pick,storm,./e2e/chaos) $(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 1 -v $$tests \
 		-chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
 
-availability: ## check that apps answer while a fault lasts, for each fault and role; ROWS=disk/app-host selects some
+availability: setup ## check that apps answer while a fault lasts, for each fault and role; ROWS=disk/app-host selects some
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 2 -v -run 'Lasts/$(ROWS)' ./e2e/availability
 
-faults: ## check the same for faults that are drawn at random
+faults: setup ## check the same for faults that are drawn at random
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -parallel 2 -v -run DuringDrawn ./e2e/availability \
 		-availability.count $(FAULTS) -availability.seed $(FAULTS_SEED)
 
-strain: ## check that nothing moves while all hosts are slow or busy, for STRAIN_TIME
+strain: setup ## check that nothing moves while all hosts are slow or busy, for STRAIN_TIME
 	$(TESTS_PLAIN) -timeout $(HANGS_AFTER) -count=1 -v -run SlowOrBusy ./e2e/availability \
 		-availability.strain $(STRAIN_TIME) -availability.seed $(FAULTS_SEED)
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -247,4 +248,23 @@ func TestNewTokenWorksAtOnceOnASlowVoter(t *testing.T) {
 	if err := slow.CLIAs(created.Token, "ps").Err(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+//test:long
+func TestLeaderThatIsFarFromTheOtherVotersHandsOver(t *testing.T) {
+	t.Parallel()
+	network, err := rig.NewNetwork(t, 3)
+	if err != nil {
+		t.Skip(err)
+	}
+	c := product.FormOn(t, network.Hosts())
+	waitVoters(t, c, 3)
+	far := c.Leader()
+	network.Slow(far, rig.Weather{Delay: 25 * time.Millisecond})
+	rig.Wait(t, "a handover for the distance", 5*time.Minute, func() error {
+		if !strings.Contains(far.Log(), "its round trip to a majority takes") {
+			return errors.New("the leader has logged none")
+		}
+		return rig.Want("whether "+far.Name+" leads", c.Leader() == far, false)
+	})
 }
