@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/health"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -324,14 +325,18 @@ func TestLeadershipGoesOnlyToANodeThatCanKeepIt(t *testing.T) {
 
 func TestLeavingLeaderPrefersAnHeirThatIsWell(t *testing.T) {
 	t.Parallel()
-	for sick, want := range map[string]string{"a": "b", "b": "a", "ab": "ab"} {
+	states := map[byte]func(*member){
+		'.': func(*member) {},
+		's': func(m *member) { m.Aside = &health.Finding{} },
+		'd': func(m *member) { m.State = stateDead }, // but its Raft answers
+		'l': func(m *member) { m.meta = &pb.GossipMeta{Leaving: true} },
+	}
+	for seen, want := range map[string]string{"s.": "b", ".s": "a", "ss": "ab", "ds": "b", "sd": "a", "ld": "b", "dl": "a"} {
 		heirs := []*testNode{idle(t, "a"), idle(t, "b")}
 		n := idleLeader(t, heirs...)
-		for _, heir := range heirs {
+		for i, heir := range heirs {
 			must(t, errors.Join(n.voters.takeStep(voterChange{Promote: heir.cfg.NodeID}), n.Barrier(t.Context())))
-			if strings.Contains(sick, heir.cfg.NodeName) {
-				n.sees(heir, func(m *member) { m.Aside = &health.Finding{} })
-			}
+			n.sees(heir, states[seen[i]])
 		}
 		waitFor(t, "both heirs to have the log", func() string {
 			if n.seats.raft().LastIndex() > min(heirs[0].seats.raft().LastIndex(), heirs[1].seats.raft().LastIndex()) {

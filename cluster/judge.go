@@ -13,15 +13,19 @@ func (c *Cluster) Judge(view *succession.View) {
 	members, links := c.Members(), c.Links()
 	view.LeastDistance = links.Distance(view.Leader).Least
 	judgeHealth(view, members, c.LinkFaults)
-	heirs, rejects := c.overview.heirs(), c.MayRejectCertificates(view.Leader)
+	rejects := c.MayRejectCertificates(view.Leader)
 	for id, voter := range view.Voters {
 		m, _ := c.Member(id)
 		voter.Distance = links.Distance(id).Usual
 		voter.NoHandshake = m.State == stateAlive && (rejects || links.Fault(id) != "")
-		if id != view.Leader && !contains(heirs, id) {
-			voter.Flaw = succession.Gone
-		}
 		view.Voters[id] = voter
+		switch known := c.roster.get(id); {
+		case id == view.Leader: // raftcopy knows when it has resigned
+		case c.overview.isRemoved(id) || known != nil && (known.AgentOnly || known.meta.GetLeaving()):
+			view.Mark(id, succession.Gone)
+		case m.State != stateAlive:
+			view.Mark(id, succession.Silent)
+		}
 	}
 }
 

@@ -55,7 +55,7 @@ type Restored struct {
 // Nodes are facts: the current ones stay, and the saved state adds those that are no longer known.
 // A node's epoch fences it after it was declared lost, so the higher epoch wins. Providers and
 // settings are configuration, so the saved ones replace the current ones. The exceptions are
-// [SettingReplicas] and [SettingClusterName], which are facts too.
+// [SettingReplicas], [SettingDatabases] and [SettingClusterName], which are facts too.
 func Merge(now, saved *pb.Metadata) (Restored, error) {
 	if now.GetClusterId() != "" && now.GetClusterId() != saved.GetClusterId() {
 		return Restored{}, &ForeignClusterError{Ours: now.GetClusterId(), Theirs: saved.GetClusterId()}

@@ -34,7 +34,7 @@ func withLeader(t *testing.T, test func(g *hosts, leader, b, c *host)) {
 // expect fails unless a host leads some looks later, after so many transfers in all.
 func (g *hosts) expect(leader *host, transfers int32) {
 	g.t.Helper()
-	time.Sleep(10 * succession.LookEvery)
+	time.Sleep(20 * succession.LookEvery)
 	if got := g.leader(); got != leader || g.transfers.Load() != transfers {
 		g.t.Errorf("host %s leads after %d transfers, want host %s after %d", got.id, g.transfers.Load(), leader.id, transfers)
 	}

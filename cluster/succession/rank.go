@@ -42,6 +42,7 @@ const (
 	None Flaw = iota
 	Cramped
 	Unfit
+	Silent
 	Replaced
 	Damaged
 	Gone
@@ -53,9 +54,10 @@ func (f Flaw) String() string {
 		None:     "it is well",
 		Cramped:  "its disk is nearly full",
 		Unfit:    "its host is sick, it is draining, or its clock is off",
+		Silent:   "gossip takes it for dead",
 		Replaced: "another node is taking its vote",
 		Damaged:  "its copy is damaged",
-		Gone:     "it is dead or leaving",
+		Gone:     "it is leaving",
 	}[f]
 }
 

@@ -59,7 +59,7 @@ func TestMarkKeepsTheWorstFlaw(t *testing.T) {
 func TestLeadershipComesToRest(t *testing.T) {
 	voter := rapid.Custom(func(t *rapid.T) Voter {
 		return Voter{
-			Flaw:        rapid.SampledFrom([]Flaw{None, None, None, Cramped, Unfit, Replaced, Damaged, Gone}).Draw(t, "flaw"),
+			Flaw:        rapid.SampledFrom([]Flaw{None, None, None, Cramped, Unfit, Silent, Replaced, Damaged, Gone}).Draw(t, "flaw"),
 			FaultyLinks: rapid.IntRange(0, 2).Draw(t, "links"),
 			Distance:    time.Duration(rapid.IntRange(0, 300).Draw(t, "distance")) * ms,
 		}
@@ -98,8 +98,9 @@ func TestTransfersArePaced(t *testing.T) {
 		"an hour of broken links":     {[]phase{{FaultyLink, 3600}}, []int{3, 6, 12, 24, 48, 96, 192, 384, 768, 1536, 3072}},
 		"a link soon after a link":    {[]phase{{SlowLink, 10}, {Stays, 590}, {SlowLink, 30}}, []int{1, 4, 10, 601, 625}},
 		"a link long after a link":    {[]phase{{SlowLink, 10}, {Stays, 3990}, {SlowLink, 4}}, []int{1, 4, 10, 4001, 4004}},
-		"far":                         {[]phase{{Far, 3700}}, []int{1, 3601}},
-		"a link after the distance":   {[]phase{{Far, 10}, {SlowLink, 1}}, []int{1, 11}},
+		"far":                         {[]phase{{Far, 3700}}, []int{15, 3615}},
+		"far, just after an election": {[]phase{{Far, 14}, {Stays, 1}, {Far, 14}}, nil},
+		"a link after the distance":   {[]phase{{Far, 20}, {SlowLink, 1}}, []int{15, 21}},
 	} {
 		var (
 			pace  Pace
