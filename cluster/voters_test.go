@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 
 	"github.com/hashicorp/raft"
 )
@@ -74,4 +77,27 @@ func TestOnlyVoterPromotesNoHeirThatIsSilent(t *testing.T) {
 	if err := n.HandOver(ctx); err == nil || len(n.Voters()) != 1 {
 		t.Errorf("the handover returns %v, and leaves the voters %v", err, n.Voters())
 	}
+}
+
+func TestCrampedLeaderMakesWayForItsReplacement(t *testing.T) {
+	t.Parallel()
+	a, b, roomy := idle(t, "a"), idle(t, "b"), idle(t, "roomy")
+	n := idleLeader(t, a, b, roomy)
+	for _, voter := range []*testNode{a, b} {
+		must(t, errors.Join(n.voters.takeStep(voterChange{Promote: voter.cfg.NodeID}), n.Barrier(t.Context())))
+	}
+	seen := map[string]sighting{}
+	for node, room := range map[*testNode]int64{n: gib / 2, a: 4 * gib, b: 4 * gib, roomy: 4 * gib} {
+		seen[node.cfg.NodeID] = sighting{Voter: node != roomy, Alive: true, Size: &pb.CopySize{Data: gib, Room: room}}
+	}
+	n.voters.measured.Store(new(sizes{}.after(time.Hour, seen)))
+	if n.voters.changeVoters(t.Context(), time.Time{}) {
+		t.Error("the leader plans another step")
+	}
+	waitFor(t, "another leader", func() string {
+		if !a.Leadership().Self && !b.Leadership().Self {
+			return fmt.Sprintf("%+v", n.Leadership())
+		}
+		return ""
+	})
 }

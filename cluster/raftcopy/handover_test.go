@@ -135,3 +135,26 @@ func TestHandoversAtTheSameTimeMakeOneTransfer(t *testing.T) {
 		g.expect(b, 1)
 	})
 }
+
+func TestOperatorCannotChooseAVoterWithAFlaw(t *testing.T) {
+	withLeader(t, func(g *hosts, leader, b, _ *host) {
+		g.evidence.Store(b.id, succession.Voter{Flaw: succession.Cramped})
+		if err := leader.seat.HandOverTo(g.t.Context(), b.id); !errors.Is(err, ErrUnfit) {
+			g.t.Errorf("got %v", err)
+		}
+		g.expect(leader, 0)
+	})
+}
+
+func TestDeposedLeaderTriesNoFurtherHeir(t *testing.T) {
+	withLeader(t, func(g *hosts, leader, b, _ *host) {
+		leader.seat.BeforeHandOver = func(context.Context) {
+			g.transfers.Add(1)
+			_ = leader.seat.transferTo(b.id) // stands in for an election
+		}
+		if leader.seat.HandOver(g.t.Context()) == nil {
+			g.t.Error("a node that doesn't lead has handed over")
+		}
+		g.expect(b, 1)
+	})
+}
