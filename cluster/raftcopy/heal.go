@@ -100,7 +100,11 @@ func (s *Seat) mend(ctx context.Context, cause error) bool {
 			s.guard.Damage.Healed(wholeCopy)
 			return true
 		}
-		s.guard.found(raftlink.Voters(s.Raft), cause)
+		voters := raftlink.Voters(s.Raft)
+		if m := s.guard.Mark(); m.Abstains { // an old log has old voters
+			voters = m.Voters
+		}
+		s.guard.found(voters, cause)
 	}
 }
 

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
@@ -36,5 +38,25 @@ func TestVerifyWritesALostMarkAgainOrFails(t *testing.T) {
 	must(t, errors.Join(os.Remove(g.cfg.MarkPath), s.Verify(t.Context(), damage.Now)))
 	if m, err := readMark(g.cfg.MarkPath); err != nil || m.Index != 1 {
 		t.Errorf("the mark is %+v, %v", m, err)
+	}
+}
+
+// A founder's disk failed again while it got a new copy. Its log had only the first configuration,
+// so the node told its operator that there is no other voter, and advised a recovery.
+func TestDamageIsLostOnlyWithoutOtherVoters(t *testing.T) {
+	for voters, want := range map[string]damage.State{"n1": damage.Lost, "n1 n2 n3": damage.Found} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := leading(t)
+			s.guard.cfg.AskTimeout = time.Second
+			must(t, s.guard.change(s.Founding, func(m *Mark) { m.Abstains, m.Voters = true, strings.Fields(voters) }))
+			cause := damage.Errorf("log", "it has no intact entry 1")
+			s.Suspect(cause)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			s.mend(ctx, cause)
+			if got := s.guard.Damage.Open(); len(got) != 1 || got[0].State != want {
+				t.Errorf("with the voters %s, the damage is %+v", voters, got)
+			}
+		})
 	}
 }

@@ -113,7 +113,7 @@ func (f *fsm) applyEntry(l *raft.Log) (a answer) {
 }
 
 // workingPart is the name of the working store in the list of damaged parts.
-const workingPart = "the working store of the keys"
+const workingPart = "the working store"
 
 // errBroken is returned to readers until the store has been rebuilt.
 var errBroken = errors.New("this node is rebuilding its store")
