@@ -11,6 +11,6 @@
 // Delay and loss are a matter of degree. The package times probes of the links that seem slow, and
 // package health scores them.
 //
-// The package only reports. Its findings are evidence for package succession, which moves the
-// leadership away from a faulty link.
+// The package only reports. Its findings are evidence for package succession, which decides who
+// should lead.
 package linkwatch
