@@ -52,21 +52,19 @@ func bytesIn(b *bench, dir string) (bytes int64) {
 	return bytes
 }
 
-// historyOfKeys compares how fast keys and blobs are overwritten with a version that has no history
-// of them.
+// historyOfKeys compares how fast keys and blobs are overwritten with the version of -against.
 func historyOfKeys(b *bench) {
 	const what = "writes of %ss with their history, compared to the version of -against"
 	if b.against == "" {
 		reportAbsent(b, fmt.Sprintf(what, "key"), "needs -against", errors.New("no other version"))
 		return
 	}
-	with, own := deployNeighbor(b, b.formed(3), "shop"), b.product
+	ours, own := deployNeighbor(b, b.formed(3), "shop"), b.product
 	b.product = rig.NewProduct(b.against)
-	without := deployNeighbor(b, b.formed(3), "shop")
+	theirs := deployNeighbor(b, b.formed(3), "shop")
 	b.product = own
 	for _, kind := range []string{"key", "blob"} {
-		both := rates(b, with+kind, without+kind)
-		ratio := both[0] / both[1]
-		b.add(row{what: fmt.Sprintf(what, kind), result: show(ratio, "times"), target: "≥ 0.90 times", missed: ratio < 0.9})
+		both := rates(b, ours+kind, theirs+kind)
+		b.reportLeast(fmt.Sprintf(what, kind), both[0]/both[1], notSlower)
 	}
 }

@@ -31,11 +31,10 @@ type writerApps struct {
 	inGo, inNode pinned
 }
 
-// oneConnection measures servers that write through one connection, with early-commits. It compares
-// them with the version of -against, which runs them without. It needs the right to create network
-// namespaces.
+// oneConnection measures servers that write through one connection, with early-commits, and compares
+// them with the version of -against. It needs the right to create network namespaces.
 func oneConnection(b *bench) {
-	versions := []writerApps{startWriters(b, b.product, "--early-commits")}
+	versions := []writerApps{startWriters(b, b.product)}
 	if b.against != "" {
 		versions = append(versions, startWriters(b, rig.NewProduct(b.against)))
 	}
@@ -45,23 +44,22 @@ func oneConnection(b *bench) {
 	for _, load := range []struct {
 		what    string
 		turns   int
-		least   float64 // compared to version 0.5
 		measure func(writerApps) float64
 	}{
-		{"commits per second, one client", commitTurns, 1.5, func(w writerApps) float64 { return inserts(w.inGo, 1) }},
-		{"the same, 4 clients", commitTurns, 0, func(w writerApps) float64 { return inserts(w.inGo, 4) }},
-		{"the same, 32 clients", commitTurns, 10, func(w writerApps) float64 { return inserts(w.inGo, manyClients) }},
-		{"the same in Node.js", commitTurns, 7, func(w writerApps) float64 { return inserts(w.inNode, manyClients) }},
-		{"inserts per second in a request with 1,000", 1, 15, func(w writerApps) float64 { return w.importRate(b) }},
-		{"a download beside four writers, in MB/s", commitTurns, 0.7, func(w writerApps) float64 { return w.downloadRate(b) }},
-		{"reads per second at p50, beside ten writes", commitTurns, 1 / 1.2, func(w writerApps) float64 { return w.readRate(b) }},
+		{"commits per second, one client", commitTurns, func(w writerApps) float64 { return inserts(w.inGo, 1) }},
+		{"the same, 4 clients", commitTurns, func(w writerApps) float64 { return inserts(w.inGo, 4) }},
+		{"the same, 32 clients", commitTurns, func(w writerApps) float64 { return inserts(w.inGo, manyClients) }},
+		{"the same in Node.js", commitTurns, func(w writerApps) float64 { return inserts(w.inNode, manyClients) }},
+		{"inserts per second in a request with 1,000", 1, func(w writerApps) float64 { return w.importRate(b) }},
+		{"a download beside four writers, in MB/s", commitTurns, func(w writerApps) float64 { return w.downloadRate(b) }},
+		{"reads per second at p50, beside ten writes", commitTurns, func(w writerApps) float64 { return w.readRate(b) }},
 	} {
-		reportBeside(b, load.what, load.least, inTurns(load.turns, versions, load.measure))
+		reportBeside(b, load.what, inTurns(load.turns, versions, load.measure))
 	}
 	b.reportNone(fmt.Sprintf("restarts of a healthy process with a queue, in %d elections", elections), versions[0].electAgain(b))
 }
 
-func startWriters(b *bench, p rig.Product, flags ...string) (w writerApps) {
+func startWriters(b *bench, p rig.Product) (w writerApps) {
 	network, err := rig.NewNetwork(b, 3)
 	if err == nil {
 		err = network.Rent()
@@ -73,7 +71,7 @@ func startWriters(b *bench, p rig.Product, flags ...string) (w writerApps) {
 	w.cluster = startLabeled(b, c, c.NodeOn("n1", hosts[0]), c.NodeOn("n2", hosts[1]), c.NodeOn("n3", hosts[2]))
 	rig.WaitReady(b, c.Nodes()...)
 	w.home = c.Get("n2")
-	flags = append(flags, "--process", "--volume", "/data", "--timeout", "10m")
+	flags := []string{"--process", "--early-commits", "--volume", "/data", "--timeout", "10m"}
 	w.inGo = pin(b, w.home, "go", "insert", slices.Concat(flags, writesSQL, []string{commitsInGo(b)})...)
 	script := filepath.Join(b.root, "bench", "testdata", "javascript", "commits.mjs")
 	w.inNode = pin(b, w.home, "node", "insert", slices.Concat(flags, writesSQL, []string{script})...)
@@ -96,15 +94,13 @@ var writesSQL = []string{"--capability", "sql=sql:read,sql:write"}
 
 func commitsInGo(b *bench) string { return filepath.Join(b.root, "bench", "testdata", "commits") }
 
-// reportBeside adds our rate, and compares it with the second one if there is one. least may be 0.
-func reportBeside(b *bench, what string, least float64, rates []float64) {
+// reportBeside adds our rate, and compares it with the second one if there is one.
+func reportBeside(b *bench, what string, rates []float64) {
 	r := row{what: what, result: fmt.Sprintf("%.0f", rates[0])}
 	if len(rates) > 1 {
 		ratio := rates[0] / rates[1]
 		r.result += fmt.Sprintf("; the other version: %.0f; %.2f times", rates[1], ratio)
-		if r.missed = ratio < least; least > 0 {
-			r.target = fmt.Sprintf("≥ %.2f times", least)
-		}
+		r.target, r.missed = fmt.Sprintf("≥ %.2f times", notSlower), ratio < notSlower
 	}
 	b.add(r)
 }

@@ -108,28 +108,23 @@ func compareDurableCreates(b *bench, ours pocketClient, home *rig.Node, host rig
 	}
 	servers := []pocketClient{nativePocketBase(b, source, home, ":3001", host.Start), ours}
 	if b.against != "" {
-		servers = append(servers, earlierPocketBase(b))
+		servers = append(servers, otherPocketBase(b))
 	}
-	for _, load := range []struct {
-		clients int
-		least   float64 // compared to version 0.5
-	}{{4, 2.5}, {manyClients, 5}} {
-		rates := inTurns(commitTurns, servers, func(c pocketClient) float64 { return rateOf(b, load.clients, commitTurn, c.create) })
-		reportBeside(b, fmt.Sprintf("creates per second with %d clients", load.clients), load.least, rates[1:])
-		b.reportLeast("the same, beside the native build with synchronous=FULL as the target", rates[1], rates[0])
+	for _, clients := range []int{4, manyClients} {
+		rates := inTurns(commitTurns, servers, func(c pocketClient) float64 { return rateOf(b, clients, commitTurn, c.create) })
+		reportBeside(b, fmt.Sprintf("creates per second with %d clients", clients), rates[1:])
+		b.reportLeast(fmt.Sprintf("the same, beside the native build with synchronous=FULL (%.0f)", rates[0]), rates[1], rates[0])
 	}
 }
 
-// earlierPocketBase runs PocketBase on the version of -against, which doesn't know early-commits.
-func earlierPocketBase(b *bench) pocketClient {
+// otherPocketBase runs PocketBase on the version of -against.
+func otherPocketBase(b *bench) pocketClient {
 	c, _, err := rig.NewProduct(b.against).FormRented(b, 3)
 	if err != nil {
 		b.Fatalf("simulate rented hosts: %v", err)
 	}
 	b.threeVoters(c)
-	source := copyPocketBase(b)
-	runIn(b, source, "sed", "-i", "/early-commits/d", "wasmatrix.yaml")
-	deployVersion(b, c.Any(), source, 1, nil)
+	deployVersion(b, c.Any(), copyPocketBase(b), 1, nil)
 	home, _ := hostOfApp(b, c)
 	return signInToPocketBase(b, home, home.Ingress(), home.PID())
 }

@@ -12,7 +12,7 @@ import (
 // previousRelease is version 0.7.
 const previousRelease = "08e7be56"
 
-// notSlower is the least speed of any script, compared to the other version.
+// notSlower is the least speed, compared to the other version.
 const notSlower = 0.97
 
 // otherVersion returns the previous release, or the version that -against names.

@@ -3,6 +3,7 @@ components:
   web:
     module: .
     args: [serve, --dir, /data]
+    env: {PORT: "8090"}
     process: true
     volume: /data
     early-commits: true
