@@ -31,8 +31,8 @@ type writerApps struct {
 	inGo, inNode pinned
 }
 
-// oneConnection measures servers that write through one connection, with early-commits, and compares
-// them with the version of -against. It needs the right to create network namespaces.
+// oneConnection measures servers that write through one connection, with early-commits, and
+// compares them with the version of -against. It needs the right to create network namespaces.
 func oneConnection(b *bench) {
 	versions := []writerApps{startWriters(b, b.product)}
 	if b.against != "" {
