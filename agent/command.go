@@ -16,7 +16,7 @@ import (
 // contact with the leader.
 func (s *supervisor) runOnce() end {
 	await := s.agent.contact.await
-	if spec := s.rec.Load().GetSpec(); fact.TakesOver(spec) || fact.PausesProcess(spec) { // another guest may have the data
+	if spec := s.rec.Load().GetSpec(); fact.TakesOver(spec) || fact.BorrowsVolume(spec) { // another guest may have the data
 		await = s.agent.contact.awaitFresh
 	}
 	if !await(s.instance) {

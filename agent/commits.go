@@ -14,15 +14,19 @@ type earlyCommits interface {
 	Close(ctx context.Context) error
 }
 
-// newEarlyCommits returns the queue for a process with --early-commits, which is killed if one of
-// these commits is lost.
-func newEarlyCommits(out *output, kill context.CancelCauseFunc) *sqlreplica.EarlyCommits {
+// newEarlyCommits returns the queue for the guests with --early-commits. Any guest of the disk may
+// have seen these commits, so all are killed if one is lost.
+func (d *disk) newEarlyCommits() *sqlreplica.EarlyCommits {
 	lost := func(err error) {
-		kill(err)
-		out.remark("the process is stopped, and its output since then is dropped: %s", err)
+		for _, m := range d.end() {
+			m.kill(err)
+			m.of.out.remark("the process is stopped, and its output since then is dropped: %s", err)
+		}
 	}
 	resent := func(commits int) {
-		out.remark("sent %d commits again, because the leader had not confirmed them", commits)
+		for _, m := range d.mounted() {
+			m.of.out.remark("sent %d commits again, because the leader had not confirmed them", commits)
+		}
 	}
 	return sqlreplica.NewEarlyCommits(lost, resent)
 }
@@ -41,13 +45,25 @@ func (d *disk) afterCommits(run volume.Run) volume.Run {
 	}
 }
 
-// endCommits waits for the early commits of a guest that has ended. It returns an error if some may
+// closeCommits waits for the early commits, and then gives them up. It returns an error if some may
 // be lost.
-func (d *disk) endCommits() error {
+func (d *disk) closeCommits() error {
 	if d.commits == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), exitWithin)
 	defer cancel()
 	return d.commits.Close(ctx)
+}
+
+// awaitCommits is like closeCommits, for a guest that has ended. The queue stays open while other
+// guests use it.
+func (m *mount) awaitCommits() error {
+	commits := m.disk.commits
+	if commits == nil || m.isLast() {
+		return m.disk.closeCommits()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), exitWithin)
+	defer cancel()
+	return commits.AwaitStored(ctx, commits.Unstored(), false)
 }

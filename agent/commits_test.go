@@ -19,21 +19,21 @@ func (lostCommit) AwaitStored(context.Context, uint64, bool) error { return errL
 func (lostCommit) Close(context.Context) error                     { return errLostCommit }
 
 func TestVolumeStoresNothingAfterALostCommit(t *testing.T) {
-	d := &disk{commits: lostCommit{}}
+	d := &disk{all: &disks{}, commits: lostCommit{}}
 	write := d.afterCommits(func(context.Context, capability.Statement) (capability.Result, error) {
 		return capability.Result{}, nil
 	})
 	if _, err := write(t.Context(), capability.Statement{}); !errors.Is(err, errLostCommit) {
 		t.Errorf("a batch gets %v", err)
 	}
-	if err := d.flush(); !errors.Is(err, errLostCommit) {
+	if err := (&mount{disk: d}).flush(); !errors.Is(err, errLostCommit) {
 		t.Errorf("the last batch gets %v", err)
 	}
 }
 
 func TestLostCommitVoidsAnExitAndAnExecButNotAStop(t *testing.T) {
 	for asked, want := range map[error]error{nil: errLostCommit, &selfRestart{}: errLostCommit, errStopped: errStopped} {
-		p := &process{guest: live.New(), disk: &disk{commits: lostCommit{}}}
+		p := &process{guest: live.New(), mount: &mount{disk: &disk{all: &disks{}, commits: lostCommit{}}}}
 		if p.asked, p.ask = context.WithCancelCause(t.Context()); asked != nil {
 			p.ask(asked)
 		}

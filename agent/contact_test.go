@@ -338,7 +338,7 @@ func TestGateOpensOnlyAfterAClearanceWithoutANewLapse(t *testing.T) {
 
 func TestSuspensionHasALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := newContact(), &process{disk: &disk{}, instance: single(t.Context())}
+		c, p := newContact(), &process{mount: &mount{disk: &disk{}}, instance: single(t.Context())}
 		defer c.expiry.Stop()
 		p.out = newOutput(&outputLimits{bytes: 1 << 16, rate: 1 << 16, burst: 1 << 16})
 		p.asked, p.ask = context.WithCancelCause(t.Context())

@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/store/blob/links"
 )
 
@@ -110,6 +111,18 @@ func (x *exchange) Inform(status int, header http.Header) {
 	if to, ok := x.ResponseWriter.(informer); ok {
 		to.Inform(status, header)
 	}
+}
+
+// HasOtherCopies implements [live.Choosy].
+func (x *exchange) HasOtherCopies() bool {
+	w, ok := x.ResponseWriter.(live.Choosy)
+	return ok && w.HasOtherCopies()
+}
+
+// CanGoElsewhere implements [live.Choosy].
+func (x *exchange) CanGoElsewhere() bool {
+	w, ok := x.ResponseWriter.(live.Choosy)
+	return ok && w.CanGoElsewhere()
 }
 
 // informer is a response that can have others before it.

@@ -49,6 +49,7 @@ type guests struct {
 	specsOf   func(ctx context.Context, app string) ([]*pb.InstanceSpec, error) // may be nil
 
 	calls  *calls
+	disks  disks
 	counts counts
 	// Scripts that load have a gate of their own, so that they don't hold up the guests of requests.
 	starting, loading gate

@@ -36,7 +36,7 @@ func (p *process) observe(d time.Duration) (_ behavior, ok bool) {
 	return behavior{
 		blocked:  !p.guest.Responds(),
 		computed: p.running.Usage().CPU > cpu,
-		worked:   p.workDone() != work || p.disk.guest.Activity().Statements || p.memory.Activity().Statements,
+		worked:   p.workDone() != work || p.mount.guest.Activity().Statements || p.memory.Activity().Statements,
 		printed:  p.out.written() != lines,
 	}, ok
 }
@@ -44,7 +44,7 @@ func (p *process) observe(d time.Duration) (_ behavior, ok bool) {
 // workDone returns a number that grows when the process makes progress.
 func (p *process) workDone() uint64 {
 	done := p.guest.Progress.Load() + p.running.Usage().PeakMemory
-	if v := p.disk.volume; v != nil {
+	if v := p.mount.disk.volume; v != nil && p.mount.Shared == nil { // other guests count their use of files
 		done += uint64(v.Batch())
 	}
 	return done

@@ -37,7 +37,7 @@ type process struct {
 	asked     context.Context //nolint:containedctx // of the run
 	ask, kill context.CancelCauseFunc
 
-	disk        *disk
+	mount       *mount
 	memory      *capability.Session // of its databases in memory
 	suspensions atomic.Uint64
 	restarting  sync.Once
@@ -67,32 +67,30 @@ func (g *guests) runProgram(
 	p.asked, p.ask = context.WithCancelCause(ctx)
 	defer p.ask(nil)
 	p.kill, p.guest.Gate = kill, gate
-	var d *disk
-	if err := g.contact.take(p.asked, i, func(ctx context.Context) (err error) {
-		d, err = g.openDisk(ctx, life, i, p.ask, kill)
-		return err
-	}, func() { d.close() }); err != nil {
+	m := &mount{guests: g, of: i, life: life, lost: p.ask, kill: kill, whyAlone: module.WhyAlone()}
+	if err := g.contact.take(p.asked, i, m.open, m.close); err != nil {
 		return i.notBegun(causeOr(ctx, err))
 	}
 	defer func() {
-		if d.close(); d.unsaved && !e.failed() && fact.PausesProcess(i.rec.Load().GetSpec()) {
+		m.close()
+		if m.unsaved && !e.failed() && fact.BorrowsVolume(i.rec.Load().GetSpec()) {
 			e.exited, e.why = false, "its last changes of the volume may be lost"
 		}
 	}()
-	d.putBehind(gate)
-	p.disk = d
+	m.putBehind(gate)
+	p.mount = m
 	calls := &recentCalls{}
-	d.guest.Watch = func(call capability.Step) {
+	m.guest.Watch = func(call capability.Step) {
 		p.guest.Progress.Add(1)
 		calls.add(call, i.out)
 	}
-	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
+	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: m.guest, Env: p.environment()})
 	i.out.attached.connect(life, &s)
-	p.memory = memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())
+	p.memory = memory.NewSession(m.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())
 	defer p.memory.Close()
 	p.memory.Watch = func(capability.Step) { p.guest.Progress.Add(1) }
-	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk, Memory: p.memory, Restart: p.restartItself}
-	finishSetUp, err := d.planSetUp(life, s.Process, again != nil)
+	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: m.Disk, Memory: p.memory, Restart: p.restartItself}
+	finishSetUp, err := m.planSetUp(life, s.Process, again != nil)
 	if err != nil {
 		return i.notBegun(err)
 	}
@@ -117,6 +115,9 @@ func (g *guests) runProgram(
 func (p *process) environment() map[string]string {
 	rec := p.rec.Load()
 	env := map[string]string{"GOMEMLIMIT": strconv.FormatUint(rec.GetSpec().GetMemoryLimitBytes()/4*3, 10), "HOME": "/"}
+	if fact.WritesAlone(rec.GetSpec()) {
+		env[fact.CopyVariable] = strconv.FormatUint(uint64(rec.GetSpec().GetCopy()), 10)
+	}
 	maps.Copy(env, withDueTime(p.withBlobToken(p.env()), rec))
 	return env
 }
@@ -170,7 +171,7 @@ func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
 // its Exec leave the process, too. It returns why the guest was interrupted, or nil.
 func (p *process) passEnd(life context.Context) error {
 	withheld := p.guest.Gate.Pass(life)
-	lost := p.disk.endCommits()
+	lost := p.mount.awaitCommits()
 	asked := context.Cause(p.asked)
 	if lost != nil && errors.As(asked, new(*selfRestart)) {
 		return lost
@@ -237,7 +238,7 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, live.ErrUnseen):
+	case errors.Is(err, live.ErrUnseen), errors.Is(err, live.ErrBusy):
 		return hs.noRequests(i)
 	case errors.Is(err, live.ErrFull):
 		i.out.remarkOnce("%s", err)
@@ -259,6 +260,16 @@ func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 		x.remark(err.Error())
 	}
 	return err
+}
+
+// IsBusy reports whether an instance is a process that takes no requests, or leaves them unread.
+func (a *Agent) IsBusy(instanceID string) bool {
+	i := a.find(instanceID)
+	if i == nil {
+		return true
+	}
+	r := i.requests.Load()
+	return r == nil || r.process != nil && r.process.IsBusy()
 }
 
 // isRepeatable reports whether another copy may answer a request that an ended process has seen, as

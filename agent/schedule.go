@@ -67,6 +67,9 @@ func (s *supervisor) followSchedule() end {
 // tryOutCommand returns an error if the module can't run, long before its first run is due.
 func (g *guests) tryOutCommand(i *instance, module *wasm.Module, s wasm.Spec) error {
 	return g.launch(i.ctx, i, module, func(ctx context.Context) error {
+		if module.Script() != nil && i.rec.Load().GetSpec().GetProcess() { // it can't load without running
+			return nil
+		}
 		guest, err := g.engine.Instantiate(ctx, module, i.guestSpec(s))
 		if err != nil {
 			return err

@@ -10,21 +10,21 @@ import (
 )
 
 // planSetUp lets a step with unless-exists be skipped, unless its last run was left unfinished. The
-// caller must pass the guest's end to finish before it closes the disk. `exec` can finish a step,
+// caller must pass the guest's end to finish before it closes the mount. `exec` can finish a step,
 // too.
-func (d *disk) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (finish func(end) end, _ error) {
-	spec, asItIs := d.of.rec.Load().GetSpec(), func(e end) end { return e }
-	if d.volume == nil {
+func (m *mount) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (finish func(end) end, _ error) {
+	spec, asItIs := m.of.rec.Load().GetSpec(), func(e end) end { return e }
+	if m.Volume == nil {
 		return asItIs, nil
 	}
 	step, file := fact.StepName(spec), spec.GetUnlessExists()
-	setUps := volume.SetUps{Run: d.tables(settingUp), Writer: d.writer, Catalog: d.catalog, Path: d.Path}
+	setUps := volume.SetUps{Run: tables(m.own, settingUp), Writer: m.disk.writer, Catalog: m.catalog, Path: m.Path}
 	if !restarted {
-		if err := d.meetSetUps(ctx, setUps); err != nil {
+		if err := m.meetSetUps(ctx, setUps); err != nil {
 			return nil, fmt.Errorf("look for unfinished release steps: %w", err)
 		}
 	}
-	if file == "" && !spec.GetExec() {
+	if file == "" && (!spec.GetExec() || fact.RunsBeside(spec)) {
 		return asItIs, nil
 	}
 	unfinished, err := setUps.IsUnfinished(ctx, step, file)
@@ -37,7 +37,7 @@ func (d *disk) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (
 	case file == "" && unfinished:
 		err = setUps.Resume(ctx, step)
 	case unfinished:
-		d.Explain("the step runs even if %s exists, because its last run did not succeed", file)
+		m.Explain("the step runs even if %s exists, because its last run did not succeed", file)
 		err = begin(ctx)
 	case file != "":
 		p.UnlessExists, p.BeginSetUp = file, begin
@@ -49,23 +49,26 @@ func (d *disk) planSetUp(ctx context.Context, p *wasm.Process, restarted bool) (
 		if !unfinished {
 			return e
 		}
-		return d.endSetUp(ctx, setUps, step, e)
+		return m.endSetUp(ctx, setUps, step, e)
 	}, nil
 }
 
 // meetSetUps records what a step that has lost its host has left, before this guest can change it.
 // A process that starts although a step of its own release has failed makes that step's file count.
-func (d *disk) meetSetUps(ctx context.Context, setUps volume.SetUps) error {
-	if spec := d.of.rec.Load().GetSpec(); !fact.PausesProcess(spec) {
+func (m *mount) meetSetUps(ctx context.Context, setUps volume.SetUps) error {
+	if spec := m.of.rec.Load().GetSpec(); fact.Lasts(spec) {
 		if err := setUps.Keep(ctx, func(_, releaseID string) bool { return releaseID == spec.GetUpdateId() }); err != nil {
 			return err
 		}
 	}
+	if !m.opens {
+		return nil
+	}
 	return setUps.Settle(ctx)
 }
 
-func (d *disk) endSetUp(ctx context.Context, setUps volume.SetUps, step string, e end) end {
-	err := d.flush()
+func (m *mount) endSetUp(ctx context.Context, setUps volume.SetUps, step string, e end) end {
+	err := m.flush()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), volume.StoreWithin) // ctx may end with the guest
 	defer cancel()
 	if e.failed() {

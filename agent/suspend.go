@@ -22,8 +22,8 @@ const suspendedFor = 20 * time.Second
 func (p *process) awaitStop(c *contact, parts *sync.WaitGroup) {
 	spec := p.rec.Load().GetSpec()
 	// PostgreSQL and MySQL don't tell whether another writer has run, and would keep the locks.
-	external := fact.WritesAlone(spec) && p.disk.writer == 0
-	if fact.TakesOver(spec) && !external {
+	external := fact.WritesAlone(spec) && p.mount.disk.writer == 0
+	if (fact.TakesOver(spec) || fact.RunsBeside(spec)) && !external {
 		lapsed, stop := c.suspendOnLapse(p.instance)
 		defer stop()
 		parts.Go(func() { p.outlastLapses(c, lapsed) })
@@ -61,7 +61,7 @@ func (p *process) outlastLapses(c *contact, lapsed <-chan struct{}) {
 // meanwhile, so the process must also still be the writer of its data.
 func (p *process) resume(c *contact) error {
 	// Once the process asks for clearance, the leader may give its volume to another writer.
-	if v := p.disk.volume; v != nil {
+	if v := p.mount.disk.volume; v != nil {
 		err := v.Sync(p.asked)
 		if p.asked.Err() != nil {
 			return context.Cause(p.asked)
@@ -71,7 +71,7 @@ func (p *process) resume(c *contact) error {
 		}
 	}
 	for c.awaitWithin(p.asked, p.instance) {
-		err := p.disk.check(p.asked, resuming)
+		err := p.mount.disk.check(p.asked, tables(p.mount.own, resuming))
 		if yieldsVolume(err) {
 			return err
 		}

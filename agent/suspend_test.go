@@ -46,7 +46,7 @@ func TestSuspendedProcessStoresItsFilesBeforeItAsksForClearance(t *testing.T) {
 		_, err = f.Write([]byte("text"), 0)
 		must(err)
 
-		c, p := newContact(), &process{instance: single(ctx), asked: ctx, disk: &disk{volume: v}}
+		c, p := newContact(), &process{instance: single(ctx), asked: ctx, mount: &mount{disk: &disk{volume: v}}}
 		defer c.expiry.Stop()
 		work.Go(func() {
 			if err := p.resume(c); !errors.Is(err, context.Canceled) {

@@ -61,7 +61,7 @@ func (p *process) terminate() {
 	}
 	if p.served != nil {
 		d := &drain{began: time.Now(), holdsOthers: p.ctx.Err() == nil}
-		p.awaitRest(finished, exitWithin, func(rest live.Rest) bool { return d.isDone(p.served, rest, p.disk.guest.Activity()) })
+		p.awaitRest(finished, exitWithin, func(rest live.Rest) bool { return d.isDone(p.served, rest, p.mount.guest.Activity()) })
 		if !errors.Is(context.Cause(p.asked), errHangs) { // one of them may hang the next process, too
 			p.served.markSignaled()
 		}

@@ -30,7 +30,7 @@ func flagOnly(command, flag string) bool {
 	}
 	if slices.Contains(strings.Fields(map[string]string{
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
-		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin run-timeout", "dns set": "adopt",
+		"app restore": "plan with-release", "object ls": "limit", "exec": "stdin no-pause run-timeout", "dns set": "adopt",
 		"app clone":    "old-alarms",
 		"app previews": "domain ttl public basic-auth secret plain allow provider schedules old-jobs old-alarms",
 	}[strings.Replace(command, "app logs", "logs", 1)]), flag) {

@@ -46,7 +46,7 @@ func TestStartTakesNothingFromOtherInstances(t *testing.T) {
 	r, process := servesShop(t), rig.SpecOf("wiki", rig.WithVolume, rig.Restarted, rig.ServingHost("wiki.test"))
 	r.Runs(process)
 	r.Refuses("would have 2 copies", startOf(process))
-	r.Refuses("only within their app",
+	r.Refuses("act for a component of their app",
 		startOf(rig.SpecOf("blog", rig.RunOnce, &pb.InstanceSpec{Exec: true, ActsFor: "wiki.web"})))
 
 	loose, route := rig.Instance("loose", "n1", 1, 1, rig.Running), rig.ServingHost("blog.test")

@@ -70,10 +70,8 @@ func ValidateApp(app string, components []*pb.Component) error {
 			return &ComponentError{c.GetName(), err}
 		}
 		spec := WithDefaults(c.GetSpec())
-		if PausesProcess(spec) {
-			if _, err := VolumeOwner(spec, components); err != nil {
-				return &ComponentError{c.GetName(), err}
-			}
+		if err := validateBorrower(spec, components); err != nil {
+			return &ComponentError{c.GetName(), err}
 		}
 		for _, r := range spec.GetHttp() {
 			if other := routes[RouteText(r)]; other != "" {
@@ -92,6 +90,20 @@ func ValidateApp(app string, components []*pb.Component) error {
 	return validateClasses(OwnClasses(SpecsOf(components)...))
 }
 
+func validateBorrower(s *pb.InstanceSpec, components []*pb.Component) error {
+	if !BorrowsVolume(s) {
+		return nil
+	}
+	owner, err := VolumeOwner(s, components)
+	if err != nil {
+		return err
+	}
+	if err := ValidateBeside(s, owner); err != nil {
+		return fmt.Errorf("%w; set `volume: none` for the cron job", err)
+	}
+	return nil
+}
+
 func validateComponent(app string, c *pb.Component) error {
 	if err := ValidateAppName(c.GetName()); err != nil {
 		return err
@@ -102,8 +114,9 @@ func validateComponent(app string, c *pb.Component) error {
 	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst() || s.GetApp() != "",
 		len(s.GetEarlierFiles()) > 0 || s.GetRelease() > 0 || s.GetHasServed():
 		return errors.New("only the leader sets replaces, previous, update_id, try_first, has_served, app, earlier_files and release")
-	case s.GetExec() || s.GetActsFor() != "" || len(s.GetBeside()) > 0:
-		return errors.New("only the leader sets exec, acts_for and beside")
+	case s.GetExec() || s.GetActsFor() != "" && !RunsBeside(s) || len(s.GetBeside()) > 0,
+		s.GetSharesDisk() || s.GetCopy() > 0 || s.GetCopies() > 0:
+		return errors.New("only the leader sets exec, acts_for, beside, shares_disk, copy and copies")
 	case s.GetReleaseStep() && c.GetCount() > 1:
 		return fmt.Errorf("count %d: a release step runs once", c.GetCount())
 	case c.GetCount() > MaxCount:

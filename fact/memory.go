@@ -94,7 +94,7 @@ func (g Gauge) Peak(i *pb.Instance) uint64 {
 func (g Gauge) Planned(i *pb.Instance) uint64 { return PlannedMemory(i.GetSpec(), g.Peak(i)) }
 
 // Inherited returns how much planned memory an instance of a spec takes over on a node. The
-// guests of two versions of a process never run together, so they count once.
+// guests of two versions of a process count once, unless they run together.
 func (g Gauge) Inherited(s *pb.InstanceSpec, nodeID string) (bytes uint64) {
 	for _, id := range Follows(s) {
 		if old := g.Get(id); succeeds(s, old) && old.GetNodeId() == nodeID {
@@ -105,7 +105,7 @@ func (g Gauge) Inherited(s *pb.InstanceSpec, nodeID string) (bytes uint64) {
 }
 
 func succeeds(s *pb.InstanceSpec, old *pb.Instance) bool {
-	return Live(old.GetStatus()) && (TakesOver(s) || PausesProcess(s)) && TakesOver(old.GetSpec())
+	return Live(old.GetStatus()) && (TakesOver(s) || PausesProcess(s)) && !SharesDisk(s) && TakesOver(old.GetSpec())
 }
 
 // MemorySum adds up the memory of a node's live instances. It is not safe for concurrent use.

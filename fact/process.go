@@ -28,7 +28,7 @@ func Lasts(s *pb.InstanceSpec) bool { return s.GetProcess() && TraitsOf(s).Resid
 // leader has stopped the guest of the old one.
 func TakesOver(s *pb.InstanceSpec) bool { return Lasts(s) && StopsOnPartition(s) }
 
-// WritesAlone reports whether a process has data that only one copy may change.
+// WritesAlone reports whether a process has data that only the copies on one node may change.
 func WritesAlone(s *pb.InstanceSpec) bool {
 	return Lasts(s) && (s.GetVolume() != "" || WritesSQL(s))
 }
@@ -48,11 +48,52 @@ func WritesSQL(s *pb.InstanceSpec) bool {
 // CommitsEarly reports whether the commits of a process may return before they are stored.
 func CommitsEarly(s *pb.InstanceSpec) bool { return s.GetEarlyCommits() && WritesAlone(s) }
 
-// ValidateCopies returns an error if so many instances of a spec must not run at once.
+// UsesDisk reports whether a guest keeps the data of a process open while it runs. All such guests
+// with one [DataName] run on one node.
+func UsesDisk(s *pb.InstanceSpec) bool { return WritesAlone(s) || RunsBeside(s) }
+
+// SharesDisk reports whether a guest joins those that have the data open, instead of waiting for
+// their end.
+func SharesDisk(s *pb.InstanceSpec) bool {
+	return s.GetSharesDisk() || HasSchedule(s) && s.GetVolume() != ""
+}
+
+// CopyVariable is the environment variable with the number of a copy.
+const CopyVariable = "WASMATRIX_COPY"
+
+// MaxCopies limits the copies of a process with data. They share the cores of one host.
+const MaxCopies = 64
+
+// ValidateCopies returns an error if a component can't have so many instances.
 func ValidateCopies(s *pb.InstanceSpec, count int) error {
-	if count > 1 && WritesAlone(s) {
-		return fmt.Errorf("%s would have %d copies, but a process with a volume or with sql:write runs once; "+
-			"it moves to another host if its own fails", s.GetName(), count)
+	switch {
+	case count <= 1 || !WritesAlone(s):
+	case count > MaxCopies:
+		return fmt.Errorf("count %d: the copies of a process with data share one host, so it can have at most %d", count, MaxCopies)
+	case s.GetWasiProcess():
+		return fmt.Errorf("count %d: %w; keep `count: 1`", count, errWASIAlone)
+	}
+	return nil
+}
+
+var errWASIAlone = errors.New("a WASI server can't share its data, because its SQLite and its locks wouldn't notice other programs")
+
+// ValidateBeside returns an error if a command can't share the volume of a process.
+func ValidateBeside(command, process *pb.InstanceSpec) error {
+	if RunsBeside(command) && (command.GetWasiProcess() || process.GetWasiProcess()) {
+		return errWASIAlone
+	}
+	return nil
+}
+
+// ValidateLoose returns an error if so many instances can only run as a component of an app.
+func ValidateLoose(s *pb.InstanceSpec, count int) error {
+	switch {
+	case count > 1 && WritesAlone(s) && !s.GetSharesDisk():
+		return fmt.Errorf("%s would have %d copies, but a process with a volume or with sql:write has copies only in an app; "+
+			"set `count` in an app file, or use `wasmatrix app scale`", s.GetName(), count)
+	case HasSchedule(s) && s.GetVolume() != "" && s.GetActsFor() == "":
+		return errors.New("a cron job uses the --volume of a process in its app; put both into an app file")
 	}
 	return nil
 }
@@ -64,7 +105,7 @@ func withProcessDefaults(s *pb.InstanceSpec) {
 	if s.GetVolume() != "" && s.GetVolumeBytes() == 0 {
 		s.VolumeBytes = DefaultVolume
 	}
-	if (Lasts(s) || PausesProcess(s)) && s.GetOnPartition() == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
+	if (Lasts(s) || BorrowsVolume(s)) && s.GetOnPartition() == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
 		s.OnPartition = pb.OnPartition_ON_PARTITION_STOP
 	}
 }
@@ -83,7 +124,7 @@ func validateProcess(s *pb.InstanceSpec) error {
 	case len(DataName(s)) > maxProcessName:
 		return fmt.Errorf("name %q: a process may have %d characters, as its databases are named after it", s.GetName(),
 			maxProcessName)
-	case (WritesAlone(s) || PausesProcess(s)) && !StopsOnPartition(s):
+	case (WritesAlone(s) || BorrowsVolume(s)) && !StopsOnPartition(s):
 		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
 	}
 	if err := validateDatabaseFile(s); err != nil {
@@ -136,8 +177,8 @@ func validateVolume(s *pb.InstanceSpec) error {
 	case where == "":
 	case !s.GetProcess():
 		return errors.New("only a process has a --volume: add --process")
-	case !Lasts(s) && !PausesProcess(s):
-		return errors.New("a --volume is for a process that runs all the time and its release steps, not for a schedule or a task")
+	case !Lasts(s) && !BorrowsVolume(s):
+		return errors.New("a --volume is for a process that runs all the time, its release steps and its cron jobs, not for a task")
 	case !validMount(where):
 		return fmt.Errorf("--volume %q: want an absolute path such as /data, / for all files, or none", where)
 	case strings.Contains(where, ":"):

@@ -67,8 +67,8 @@ func TestSettingsThatContradictEachOtherOrExceedALimitAreRefused(t *testing.T) {
 		{`previous {previous {}}`, "has a previous one itself"},
 
 		{neverAgain + `exec: true acts_for: "shop.api"`, ""},
-		{neverAgain + `exec: true acts_for: "blog.api"`, "only within their app"},
-		{neverAgain + `acts_for: "shop.api"`, "only exec and steps"},
+		{neverAgain + `exec: true acts_for: "blog.api"`, "act for a component of their app"},
+		{neverAgain + `acts_for: "shop.api"`, "only exec, and steps and cron jobs"},
 		{restarting + "exec: true", "exec runs a program once"},
 		{restarting + "release_step: true", "runs once to its end"},
 
@@ -77,7 +77,8 @@ func TestSettingsThatContradictEachOtherOrExceedALimitAreRefused(t *testing.T) {
 		{`process: true queue: "jobs"`, "from its start"},
 		{withRoute + "process: true http_reuse: true", "gets all requests"},
 		{`volume: "/data"`, "only a process has a --volume"},
-		{withVolume + everyHour, "not for a schedule"},
+		{withVolume + neverAgain, "not for a task"},
+		{withVolume + everyHour, ""},
 		{withRoute + `process: true volume: "data"`, "want an absolute path"},
 		{withRoute + `process: true volume: "/a:/b"`, "only the path in the guest"},
 		{withRoute + `process: true volume: "/tmp/a"`, "never lasts"},
@@ -146,10 +147,21 @@ func TestSettingsThatContradictEachOtherOrExceedALimitAreRefused(t *testing.T) {
 	}
 }
 
-func TestProcessWithDataOfItsOwnHasOneCopy(t *testing.T) {
-	s := WithDefaults(specFrom(t, "shop.web", withVolume+withRoute))
-	wantRefusal(t, 1, ValidateCopies(s, 1), "")
-	wantRefusal(t, 2, ValidateCopies(s, 2), "runs once")
+func TestOnlyAppsShareTheDataOfAProcess(t *testing.T) {
+	for _, c := range []struct {
+		text  string
+		count int
+		want  string
+	}{
+		{withVolume + withRoute, 1, ""},
+		{withVolume + withRoute, 2, "has copies only in an app"},
+		{withVolume + withRoute + "shares_disk: true", 2, ""},
+		{withRoute + "process: true", 2, ""},
+		{withVolume + everyHour, 1, "put both into an app file"},
+		{withVolume + everyHour + `acts_for: "shop.api"`, 1, ""},
+	} {
+		wantRefusal(t, c.text, ValidateLoose(WithDefaults(specFrom(t, "shop.web", c.text)), c.count), c.want)
+	}
 }
 
 func TestAppHasOnlyComponentsThatAUserMayWrite(t *testing.T) {
@@ -175,7 +187,18 @@ func TestAppHasOnlyComponentsThatAUserMayWrite(t *testing.T) {
 		{all{of("a.b", 1, "")}, "at both ends"},
 		{all{of("web", 1, ""), of("web", 1, "")}, "the same name"},
 		{many(1, 1, "attempts: 1"), "needs --queue"},
-		{many(1, 2, withVolume), "would have 2 copies"},
+		{many(1, MaxCopies, withVolume), ""},
+		{many(1, MaxCopies+1, withVolume), "at most 64"},
+		{many(1, MaxCopies+1, "process: true"), ""},
+		{many(1, 1, withVolume+"wasi_process: true"), ""},
+		{many(1, 2, withVolume+"wasi_process: true"), "a WASI server can't share"},
+		{all{of("web", 1, withVolume), of("job", 1, withVolume+everyHour)}, ""},
+		{all{of("web", 1, withVolume+"wasi_process: true"), of("job", 1, withVolume+everyHour)}, "a WASI server can't share"},
+		{all{of("web", 1, withVolume), of("job", 1, withVolume+everyHour+"wasi_process: true")}, "a WASI server can't share"},
+		{many(1, 1, withVolume+everyHour), "a cron job uses the volume of a process"},
+		{many(1, 1, withVolume+"shares_disk: true"), "only the leader sets exec"},
+		{many(1, 1, withVolume+"copy: 1"), "only the leader sets exec"},
+		{many(1, 1, withVolume+"copies: 2"), "only the leader sets exec"},
 		{many(1, 1, replacing), "only the leader sets replaces"},
 		{many(1, 1, `app: "blog"`), "only the leader sets replaces"},
 		{many(1, 1, neverAgain+`exec: true acts_for: "shop.web"`), "only the leader sets exec"},

@@ -340,7 +340,7 @@ func (s *Server) passTo(to *target, w *response, r *http.Request) error {
 		if w.awaitsShown() {
 			w.hideSecrets(to.instanceID)
 		}
-		return s.cfg.Guests.Serve(to.instanceID, w, r)
+		return s.serveHere(to.instanceID, w, r)
 	}
 	return s.forward(to, w, r)
 }

@@ -70,6 +70,8 @@ type Config struct {
 	AllowCall func(ctx context.Context, nodeID string, c fact.Call, instanceID string) error
 	// AppOf returns the app of what Guests serve. Without it, they count as one app.
 	AppOf func(instanceID string) string
+	// IsBusy reports whether a process of this node should get no further request; nil for never.
+	IsBusy func(instanceID string) bool
 	// IsPublic reports whether clients can ask an instance of this node for a path.
 	IsPublic func(instanceID, urlPath string) bool
 	// HideSecrets returns a path with its query, without the secrets of an instance of this node. It

@@ -113,7 +113,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 		err = s.checkNode(r, identifyCaller(r, about), about[0])
 	}
 	if err == nil {
-		err = s.cfg.Guests.Serve(about[0], answer, r)
+		err = s.serveHere(about[0], answer, r)
 	}
 	if err == nil && answer.redirect != "" {
 		if err = s.follow(answer, r); err != nil && !answer.begun { // another instance must not get the request

@@ -56,6 +56,10 @@ type response struct {
 
 	preview, cookie string // see FromPreview
 
+	// Only the node of a process with copies sets these two; see copies.go.
+	otherCopies []*target // those that have not been tried
+	isBusy      func(instanceID string) bool
+
 	// Only the node that has received the request sets these two.
 	id    []string          // the header with the id of the request
 	rules map[string]string // the headers of the route

@@ -19,7 +19,11 @@ func (w *response) awaitsShown() bool { return w.hides && w.shown == "" && w.red
 // hideSecrets hides the secrets of an instance of this node in the request's URL.
 func (w *response) hideSecrets(instanceID string) {
 	uri := w.request.URL.RequestURI()
-	if w.shown = w.server.cfg.HideSecrets(instanceID, uri); w.shown == uri {
+	if w.shown == "" || w.shown == asItIs {
+		w.shown = uri
+	}
+	w.shown = w.server.cfg.HideSecrets(instanceID, w.shown)
+	if w.shown == uri {
 		w.shown = asItIs
 	}
 }

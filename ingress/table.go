@@ -63,6 +63,9 @@ type target struct {
 	log                      *logbook.Source
 	preview, process         bool
 	maxBody                  int64 // of its routes
+	// See copies.go.
+	copies  []*target
+	serving *atomic.Int64 // requests from all nodes
 }
 
 // newTable returns the table that a leader has sent. It keeps the counts of the previous one.
@@ -88,10 +91,10 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
 				known = &target{
 					to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log, r.GetPreview(), one.process,
-					one.maxBody,
+					one.maxBody, nil, new(atomic.Int64),
 				}
 				if old := before.target(to.GetInstanceId()); old != nil {
-					known.busy = old.busy
+					known.busy, known.serving = old.busy, old.serving
 				}
 				t.targets[to.GetInstanceId()] = known
 			}
@@ -121,6 +124,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 	for _, routes := range t.apps {
 		slices.SortStableFunc(routes, func(a, b *route) int { return cmp.Or(b.rank()-a.rank(), fact.CompareRoutes(a.route, b.route)) })
 	}
+	t.findCopies()
 	t.gone = t.removed(before)
 	return t
 }

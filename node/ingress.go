@@ -21,7 +21,8 @@ import (
 func (n *node) openIngress(ctx context.Context) (err error) {
 	n.passed = n.port.RequestStream(n.addr(n.cfg.RPCPort))
 	n.ingress, err = ingress.New(ingress.Config{
-		NodeID: n.registration.GetNodeId(), Guests: n.agent, Links: n.passed, Obey: n.agent.Obey, Log: n.cfg.Log,
+		NodeID: n.registration.GetNodeId(), Guests: n.agent, IsBusy: n.agent.IsBusy,
+		Links: n.passed, Obey: n.agent.Obey, Log: n.cfg.Log,
 		Alive: objectCluster{node: n}.Alive, AllowCall: n.allowCall, IsPublic: n.agent.IsPublic, HideSecrets: n.agent.HideSecrets,
 		Sick: n.sick, SlowLink: n.cluster.SlowLink,
 		Nodes: func() (alive []ingress.Node) {

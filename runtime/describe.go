@@ -21,6 +21,8 @@ type Description struct {
 	MayListen bool
 	// IsBundle says that a component contains its dependencies.
 	IsBundle bool
+	// LocksFiles says that a module asks its node for the locks of files.
+	LocksFiles bool
 }
 
 // The kinds of files that the cluster stores.
@@ -66,11 +68,11 @@ func Describe(file io.ReaderAt, size int64) (Description, error) {
 	listens := slices.ContainsFunc(types, func(s component.Section) bool {
 		return bytes.Contains(s.Body, []byte("]tcp-socket.start-listen")) || bytes.Contains(s.Body, []byte("]tcp-socket.listen"))
 	})
-	return Description{KindComponent, imports, exports, listens, component.IsBundle(start)}, err //nolint:wrapcheck // likewise
+	return Description{KindComponent, imports, exports, listens, component.IsBundle(start), false}, err //nolint:wrapcheck // likewise
 }
 
-// The ids of the sections with a core module's exports, and with a component's types.
-const sectionExport, sectionTypes = 7, 7
+// The ids of the sections with a core module's imports and exports, and with a component's types.
+const sectionImport, sectionExport, sectionTypes = 2, 7, 7
 
 func describeCore(file io.ReaderAt, size int64) (Description, error) {
 	sections, err := component.ReadSections(file, size, sectionExport)
@@ -79,16 +81,19 @@ func describeCore(file io.ReaderAt, size int64) (Description, error) {
 	}
 	kind := KindModule
 	for _, s := range sections {
-		handles := exports(s.Body, handleFunction) || bytes.Contains(s.Body, []byte("wasi:http/incoming-handler@"))
-		if handles && !exports(s.Body, startFunction) {
+		handles := hasFunction(s.Body, handleFunction) || bytes.Contains(s.Body, []byte("wasi:http/incoming-handler@"))
+		if handles && !hasFunction(s.Body, startFunction) {
 			kind = KindHandler
 		}
 	}
-	return Description{Kind: kind}, nil
+	imports, err := component.ReadSections(file, size, sectionImport)
+	locks := slices.ContainsFunc(imports, func(s component.Section) bool { return hasFunction(s.Body, fileLockFunction) })
+	return Description{Kind: kind, LocksFiles: locks}, err //nolint:wrapcheck // likewise
 }
 
-// exports reports whether a section contains a function's name. It doesn't decode the section.
-func exports(section []byte, function string) bool {
+// hasFunction reports whether a section of imports or exports contains a function's name. It doesn't
+// decode the section.
+func hasFunction(section []byte, function string) bool {
 	entry := append([]byte{byte(len(function))}, function...)
 	return bytes.Contains(section, append(entry, meter.KindFunction))
 }

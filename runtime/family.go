@@ -12,6 +12,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -28,7 +29,6 @@ type family struct {
 	fuel      atomic.Int64 // used by all
 	pace      sharedPace
 	computing int // how many have a slot or wait for one; guarded by turns.mu
-	files     sharedFiles
 
 	mu       sync.Mutex                 // guards the fields below
 	children [native.MaxChildren]*child // by their seats
@@ -50,7 +50,11 @@ func joinFamily(m *Module, s Spec) Spec {
 		return s
 	}
 	f := &family{module: m}
-	f.memory.limit, f.pace.origin, f.files.lock = s.MemoryLimit, time.Now(), make(chan struct{}, 1)
+	f.memory.limit, f.pace.origin = s.MemoryLimit, time.Now()
+	if s.Process.Disk.Shared == nil { // its children need the lock
+		s.Process = new(*s.Process)
+		s.Process.Disk.Shared = files.NewShared()
+	}
 	var output sync.Mutex
 	if s.Stdout != nil {
 		s.Stdout = lockedWriter{&output, s.Stdout}

@@ -119,6 +119,7 @@ type host struct {
 	ctx     context.Context // of the run, for code that gets no context; set before the guest starts
 	wasi    *preview1.Guest // nil before the first call
 	files   *files.FS       // nil before it is needed
+	user    *files.User     // nil before it has locked shared files
 	sockets sockets.Set
 	blobs   stream.Table
 	// handling is the request that the guest answers, or nil.
@@ -234,11 +235,7 @@ func (h *host) close() {
 // closeKept closes what a reused guest keeps between requests.
 func (h *host) closeKept() {
 	h.sockets.Close()
-	if h.files != nil {
-		if err := h.files.Close(); err != nil {
-			h.engine.log.Warn("failed to delete a guest's files", "err", err)
-		}
-	}
+	h.closeFiles()
 }
 
 // ready returns the session, or the first error in the arguments. Call it after all arguments have

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
 )
 
 var _ = offerFunctions(processFunctions)
@@ -39,11 +41,15 @@ var processFunctions = []hostFunction{
 	{"net_records", params(textArg, textArg), i32, netRecords, isCall},
 	{"root_certificates", nil, i32, ofProcess(rootCertificates), isCall},
 	{"volume_sync", nil, i32, volumeSync, isCall},
+	{fileLockFunction, params(numberArg, numberArg, textArg), i32, ofProcess(fileLock), isClose},
 	{"sql_file", params(textArg, numberArg), i32, ofProcess(sqlFile), isCall},
 	{"sql_functions", params(numberArg, textArg), i32, sqlFunctions, isCall},
 }
 
-const openFunction = "process_open"
+const openFunction, fileLockFunction = "process_open", "file_lock"
+
+// sharingExport marks a Go program that leaves its locks to the node, and announces its mappings.
+const sharingExport = "wasmatrix_shares_files"
 
 // These results are no errors. The guest waits for an event, or answers a question.
 const pending, asking = -100, -101
@@ -64,10 +70,11 @@ type Process struct {
 	BeginSetUp func(context.Context) error
 }
 
-// isSkipped reports whether the guest has the file of [Process.UnlessExists].
-func (h *host) isSkipped(ctx context.Context) (_ bool, err error) {
+// beginProcess gives a process its files, and reports whether it has that of
+// [Process.UnlessExists]. It does nothing for other guests.
+func (h *host) beginProcess(ctx context.Context) (skipped bool, err error) {
 	p := h.spec.Process
-	if p == nil || p.UnlessExists == "" {
+	if p == nil {
 		return false, nil
 	}
 	defer func() { // see interrupt; no call of wazero is below this function
@@ -79,10 +86,11 @@ func (h *host) isSkipped(ctx context.Context) (_ bool, err error) {
 			panic(cause)
 		}
 	}()
-	if f := h.spec.family; f != nil {
-		f.files.holder = h.work // it has no children yet
+	if err := h.joinFiles(); err != nil || p.UnlessExists == "" {
+		return false, err
 	}
-	root := h.openFiles().Root()
+	defer h.unlockFiles()
+	root := h.lockFiles().Root()
 	defer root.Close()
 	switch exists, err := root.Has("." + p.UnlessExists); {
 	case err != nil:
@@ -119,6 +127,21 @@ func (m *Module) isBuiltAsProcess() bool {
 		module, name, _ := f.Import()
 		return module == abiModule && name == openFunction
 	})
+}
+
+// WhyAlone returns why a process with this module can't share its disk with others, or "".
+func (m *Module) WhyAlone() string {
+	core, isCore := m.compiled.(wazero.CompiledModule)
+	switch {
+	case m.Script() != nil:
+		return ""
+	case !isCore:
+		return "a WASI server can't share its data, because its SQLite and its locks wouldn't notice the other programs"
+	case core.ExportedFunctions()[sharingExport] == nil:
+		return "the Go program was built with wasmatrix 0.7 or earlier, so its file locks wouldn't count for the other programs; " +
+			"deploy it again from its source"
+	}
+	return ""
 }
 
 // process is the host's state of a process that has begun.
@@ -300,6 +323,19 @@ func volumeSync(ctx context.Context, h *host) (int64, error) {
 	return 0, nil
 }
 
+// fileLock returns an error code of WASI, since the guest's C library or Go's passes that on.
+func fileLock(ctx context.Context, h *host) (int64, error) {
+	descriptor, sets, lock := h.take(), h.take() != 0, h.bytes("the lock", preview1.LockSize)
+	if h.refused != nil || len(lock) < preview1.LockSize {
+		return 0, cmp.Or(h.refused, error(invalidArgument("a lock has %d bytes", preview1.LockSize)))
+	}
+	if _, err := h.lockFilesInCall(ctx); err != nil {
+		return 0, err
+	}
+	defer h.unlockFiles()
+	return int64(h.wasi.Lock(descriptor, sets, lock)), nil
+}
+
 // awaitClosedFiles waits until the files that a process has closed are stored. A row or a job may
 // name them.
 func awaitClosedFiles(ctx context.Context, h *host) error {
@@ -318,7 +354,12 @@ func sqlFile(ctx context.Context, h *host) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	name, err := h.openFiles().OpenDatabase(path, create)
+	disk, err := h.lockFilesInCall(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer h.unlockFiles()
+	name, err := disk.OpenDatabase(path, create)
 	if errors.As(err, new(files.Error)) {
 		return 0, capability.Errorf(capability.NotFound, "%s: %w", path, err)
 	}

@@ -370,7 +370,7 @@ func (i *Instance) runCharged(ctx context.Context) (exit Exit) {
 
 // call calls the guest's main function. If it returns, code is the exit code.
 func (i *Instance) call(ctx context.Context) (code int32, err error) {
-	if skipped, err := i.host.isSkipped(ctx); skipped || err != nil {
+	if skipped, err := i.host.beginProcess(ctx); skipped || err != nil {
 		return 0, err
 	}
 	if i.guest != nil {

@@ -201,7 +201,6 @@ type scriptRun struct {
 	attempts int
 
 	children sync.WaitGroup
-	hasFiles bool // see [sharedFiles]
 }
 
 // scriptStackMargin lets the largest of a script's call stacks reach the limit. Endless recursion

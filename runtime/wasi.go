@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tetratelabs/wazero/api"
 
-	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
 )
 
@@ -28,29 +26,6 @@ func checkTexts(s Spec) error {
 		}
 	}
 	return nil
-}
-
-// openFiles returns the guest's files, which close closes. A reused guest keeps them.
-func (h *host) openFiles() *files.FS {
-	if h.files == nil {
-		cfg := files.Config{
-			Mounts: h.spec.Files, Limit: int64(min(h.spec.Scratch, math.MaxInt64)), Dir: h.engine.scratchDir,
-			DiskFull: h.engine.diskFull, Yield: func() { h.work.yield(h.ctx) },
-			Loses: h.spec.LosesFile, Refuses: h.spec.RefusesFile, RefusesCommit: h.spec.RefusesCommit,
-		}
-		if h.spec.Process != nil {
-			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }
-			cfg.Disk.OwnSQLite = true
-		}
-		if h.spec.family != nil {
-			h.spec.family.shareFiles(&cfg)
-		}
-		h.files = files.New(cfg)
-		if h.spec.Process != nil {
-			h.files.UseLinuxPaths()
-		}
-	}
-	return h.files
 }
 
 // preview1 returns the state of the module's WASI functions. The first call creates it, because
@@ -72,11 +47,18 @@ func (h *host) preview1Config() preview1.Config {
 		env = append(env, key+"="+s.Env[key])
 	}
 	cfg := preview1.Config{
-		Args: s.Args, Env: env, Files: h.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
+		Args: s.Args, Env: env, Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
 		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting, ArgsPadding: s.padding,
 	}
 	if s.Process != nil {
 		cfg.IsProcess, cfg.Restart, cfg.MemoryLimit, cfg.Sleep = true, s.Process.Restart, s.MemoryLimit, h.sleepAsProcess
+	}
+	if s.family != nil { // its engine has functions of its own for files
+		return cfg
+	}
+	cfg.Files = h.openFiles()
+	if h.sharesFiles() {
+		cfg.LockFiles, cfg.UnlockFiles = func() { h.lockFiles() }, h.unlockFiles
 	}
 	return cfg
 }

@@ -249,7 +249,8 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 	case slices.Contains(used, "node:http") && mentions(s.Source, ".listen("):
 		return nil, invalid("%s is a server for Node.js: run it with --process, or with `process: true` in the app file", b.Entry)
 	default:
-		return nil, invalid("%s has no default export: add `export default { fetch(request, env, ctx) { … } }`", b.Entry)
+		return nil, invalid("%s has no default export: add `export default { fetch(request, env, ctx) { … } }`; "+
+			"a program for Node.js, which runs from top to bottom, needs --project, or `project: .` in the app file", b.Entry)
 	}
 	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(used, mentionedModules(s.Source)...))))
 	set.NativeAwait = slices.Contains(set.Modules, script.AsyncHooks)

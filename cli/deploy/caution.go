@@ -27,7 +27,7 @@ const (
 
 // cautions compares a release with the last one, and with the other apps.
 func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migrations.Work) []caution {
-	all := slices.Concat(r.queuesWithoutWorker(), r.absentCallees(), r.endedClasses(), r.stepsWithoutVolume(), r.unnamedDatabase(),
+	all := slices.Concat(r.queuesWithoutWorker(), r.absentCallees(), r.endedClasses(), r.withoutVolume(), r.unnamedDatabase(),
 		r.settingsWithoutEffect(), r.unguardedPreview())
 	if !r.source.isDev() && r.source.preview == nil { // the cluster of dev has only this app, and a preview reaches no other
 		foreign, foreignErr := r.foreignAccess()

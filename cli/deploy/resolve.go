@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -256,28 +255,13 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		return err
 	}
 	r.noteExports(ctx, c, one)
+	r.lendVolume(one)
 	one.request.Owner, one.request.Migrated = r.ownerOf(one), len(r.source.Migrations.Words) > 0
 	packed, err := upload.Pack(c, one.request)
 	if err == nil {
 		r.Components, r.packed = append(r.Components, one.message()), append(r.packed, packed...)
 	}
 	return err
-}
-
-// ownerOf returns the settings of the process whose volume a release step uses, or nil. Both must
-// get the same SQLite files, or a step would create an empty database in place of a shipped one.
-func (r *Resolved) ownerOf(step appComponent) *pb.InstanceSpec {
-	if !step.request.Spec.GetReleaseStep() {
-		return nil
-	}
-	var all []*pb.Component
-	for _, from := range r.source.Components {
-		if one, err := r.source.component(from, io.Discard); err == nil { // Resolve reports the errors
-			all = append(all, one.message())
-		}
-	}
-	owner, _ := fact.VolumeOwner(step.request.Spec, all) // likewise
-	return owner
 }
 
 // handlerOf returns the handler that the script of a component needs, or "".

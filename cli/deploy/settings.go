@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -159,7 +158,7 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 	if fact.RunsObjects(whole) && from.Text("count") == "" {
 		count = usualVoters
 	}
-	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), req.CheckCopies(count))
+	return appComponent{from, req, uint32(count)}, fact.ValidateSpec(whole)
 }
 
 // addForGuest checks the settings for guests that are no flags, and adds the directories of mkdir.

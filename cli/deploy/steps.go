@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -98,26 +96,4 @@ func failedStep(r *pb.Release) *pb.Step {
 		}
 	}
 	return nil
-}
-
-// stepsWithoutVolume names the steps that run the program of a process without its volume. Giving
-// it to them would pause a server that they may call, so the app file must ask for that.
-func (r *Resolved) stepsWithoutVolume() (all []caution) {
-	modules, volumes := map[string]string{}, map[string]string{}
-	for _, c := range r.source.Components {
-		modules[c.Name], volumes[c.Name] = path.Clean(c.Text("module")), c.Text("volume")
-	}
-	for _, step := range r.Components {
-		if !step.GetSpec().GetReleaseStep() || step.GetCount() == 0 || step.GetSpec().GetVolume()+volumes[step.GetName()] != "" {
-			continue
-		}
-		for _, c := range r.Components {
-			if volume := fact.OwnVolume(c.GetSpec()); volume != "" && modules[c.GetName()] == modules[step.GetName()] {
-				all = append(all, caution{fmt.Sprintf("the step %s doesn't see the files of %s, and may open other databases; "+
-					"give it `process: true` and `volume: %s` to share them, or else `volume: none`",
-					step.GetName(), c.GetName(), volume), required})
-			}
-		}
-	}
-	return all
 }

@@ -154,7 +154,7 @@ func reportTrial(c *client.Client, first *pb.TryReleaseRequest, result *pb.Trial
 		components := first.GetRelease().GetComponents()
 		at := slices.IndexFunc(components, func(one *pb.Component) bool { return one.GetName() == start.GetComponent() })
 		if !c.IO.JSON && at >= 0 {
-			fmt.Fprintf(c.IO.Out, "> trial of %s: %s\n", start.GetComponent(), passedText(components[at].GetSpec(), took))
+			fmt.Fprintf(c.IO.Out, "> trial of %s: %s\n", start.GetComponent(), passedText(components[at], took))
 		}
 	}
 	for _, u := range result.GetUntried() {
@@ -169,14 +169,14 @@ func reportTrial(c *client.Client, first *pb.TryReleaseRequest, result *pb.Trial
 }
 
 // passedText says how long a start took. Requests wait as long if the old process stops first.
-func passedText(spec *pb.InstanceSpec, took time.Duration) string {
+func passedText(c *pb.Component, took time.Duration) string {
 	seconds := fmt.Sprintf("%.1f s", max(took, 100*time.Millisecond).Seconds())
-	switch spec = fact.WithDefaults(spec); {
+	switch spec := fact.WithDefaults(c.GetSpec()); {
 	case fact.PausesProcess(spec):
 		return "ran for " + seconds + "; expect a pause of about that long"
 	case spec.GetReleaseStep():
 		return "ran for " + seconds
-	case fact.TakesOver(spec):
+	case fact.TakesOver(spec) && (c.GetCount() == 1 || !fact.WritesAlone(spec)):
 		return "started in " + seconds + "; expect a pause of about that long"
 	}
 	return "started in " + seconds

@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -49,10 +50,15 @@ func Run(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return c.WithFailover(ctx, client.Interruptible(func(ctx context.Context, c *client.Client) error {
+		req := &pb.StartExecRequest{App: app, Component: component, RunTimeout: durationpb.New(timeout), NoPause: c.Bool("no-pause")}
+		if req.GetNoPause() || runsScript(c) { // older nodes would pause the process, or start its server
+			if err := c.Require(ctx, feature.Copies); err != nil {
+				return err
+			}
+		}
 		if err := confirmDataPaths(ctx, c, app, component); err != nil {
 			return err
 		}
-		req := &pb.StartExecRequest{App: app, Component: component, RunTimeout: durationpb.New(timeout)}
 		started, err := start(ctx, c, req)
 		if err != nil {
 			return err
@@ -63,6 +69,9 @@ func Run(ctx context.Context, c *client.Client) error {
 		return follow(ctx, c, &pb.ContinueExecRequest{App: app, ExecId: req.GetExecId(), NodeId: started.GetNodeId(), Input: input})
 	}))
 }
+
+// runsScript reports whether the arguments name another file of a Node.js project.
+func runsScript(c *client.Client) bool { return c.Args().Get(1) == "node" }
 
 // readInput reads all input first. So a slow pipe doesn't prolong a pause, and a lost connection
 // doesn't look like the end of the input.
@@ -108,7 +117,7 @@ func checkUnreadInput(c *client.Client) error {
 // Without them, a program would use its default directory, and report success there.
 func confirmDataPaths(ctx context.Context, c *client.Client, app, component string) error {
 	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Name: app, Brief: true})
-	if len(resp.GetApps()) == 0 { // StartExec explains an unknown app
+	if len(resp.GetApps()) == 0 || runsScript(c) { // StartExec explains an unknown app
 		return err
 	}
 	given := strings.Join(c.Args().Tail(), " ")

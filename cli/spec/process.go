@@ -24,7 +24,7 @@ func processFlags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "project", EnvVars: flags.Env("project"),
-			Usage: "mount the project directory `DIR` at /app in a Node.js process, and load modules from there",
+			Usage: "run a script as a Node.js process, with the project directory `DIR` at /app, and load modules from there",
 		},
 		&cli.BoolFlag{
 			Name: "omit-dev", EnvVars: flags.Env("omit-dev"),
@@ -33,7 +33,7 @@ func processFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),
 			Usage: "give a process a persistent, replicated volume at `PATH`; / persists everything except /tmp; " +
-				"a process with sql:write has / unless this is none",
+				"a process with sql:write has / unless this is none; a cron job or a release step names that of a process in its app",
 		},
 		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
 			Usage: "maximum `SIZE` of the volume"},
@@ -60,14 +60,18 @@ func AsksForPool(c *cli.Context) bool {
 	return c.IsSet("process") && !c.Bool("process") || c.Bool("http-reuse") || len(c.StringSlice("warm")) > 0
 }
 
-// chooseProcess sets --process for a Go server, which is written for one long run. It reports
-// whether it has done so. An update keeps the kind of its instances.
-func chooseProcess(c *cli.Context, module string) (bool, error) {
-	if c.Command.Name == "update" || c.IsSet("process") || AsksForPool(c) || len(c.StringSlice("http")) == 0 ||
-		!gobuild.IsOrdinary(module) {
+// chooseProcess sets --process for a Node.js project, and for a Go server, which is written for one
+// long run. It reports whether it has done so for a Go server. An update keeps the kind of its
+// instances.
+func chooseProcess(c *cli.Context, module string) (isGoServer bool, _ error) {
+	if c.Command.Name == "update" || c.IsSet("process") || AsksForPool(c) {
 		return false, nil
 	}
-	return true, c.Set("process", "true") //nolint:wrapcheck // it fails only for an unknown flag
+	isGoServer = len(c.StringSlice("http")) > 0 && gobuild.IsOrdinary(module)
+	if !isGoServer && c.String("project") == "" {
+		return false, nil
+	}
+	return isGoServer, c.Set("process", "true") //nolint:wrapcheck // it fails only for an unknown flag
 }
 
 // ChooseVolume gives a process with rows a volume, unless it names one or none. Those rows may name
@@ -82,9 +86,9 @@ func ChooseVolume(c *cli.Context, spec *pb.InstanceSpec) error {
 	return nil
 }
 
-// CheckCopies returns an error if so many instances must not run at once.
-func (r *Request) CheckCopies(count int) error {
-	err := fact.ValidateCopies(r.Spec, count)
+// checkCopies returns an error if so many instances can't run outside of an app.
+func (r *Request) checkCopies(count int) error {
+	err := fact.ValidateLoose(r.Spec, count)
 	if err != nil && r.AutoProcess {
 		return fmt.Errorf("%w. A Go server is a process by default: remove --count, or set --process to false for a pool", err)
 	}

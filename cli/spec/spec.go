@@ -94,7 +94,7 @@ func ForRun(c *cli.Context) (*Request, error) {
 	if req.IDs, err = instanceIDs(c); err != nil {
 		return nil, err
 	}
-	if err := req.CheckCopies(len(req.IDs)); err != nil {
+	if err := req.checkCopies(len(req.IDs)); err != nil {
 		return nil, usage.Errorf(c, "%s", err)
 	}
 	return req, nil

@@ -29,6 +29,7 @@ func Inspect(ctx context.Context, c *client.Client, spec, kind *pb.InstanceSpec,
 		}
 	}
 	spec.WasiProcess, spec.HasDependencies = kind.GetProcess() && what.Kind == runtime.KindComponent, what.IsBundle
+	spec.LocksFiles = what.LocksFiles
 	return what, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane/instances"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
@@ -23,8 +24,14 @@ import (
 // complete checks the components of the next release, sorts them, and gives them the specs that
 // their instances will have. given are the values of secrets that come with the release.
 func (a *appService) complete(ctx context.Context, h release.History, next *pb.Release, given ...*pb.SetSecretRequest) error {
+	fact.LinkCronJobs(next.GetComponents())
 	if err := fact.ValidateApp(next.GetApp(), next.GetComponents()); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if slices.ContainsFunc(next.GetComponents(), sharesDisk) { // a leader without the feature would stop all of them
+		if err := feature.Copies.Require(a.services.FSM.Nodes()...); err != nil {
+			return err
+		}
 	}
 	if h.Paused() && next.GetRollbackTo() == 0 {
 		return rpc.Errorf(rpc.InvalidRequest, "%s", PausedAdvice(h[0]))
@@ -70,6 +77,10 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	slices.SortFunc(all, func(a, b *pb.Component) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	next.Components = all
 	return nil
+}
+
+func sharesDisk(c *pb.Component) bool {
+	return c.GetCount() > 1 && fact.WritesAlone(fact.WithDefaults(c.GetSpec())) || fact.SharesDisk(c.GetSpec())
 }
 
 // checkStored returns an error if the cluster has deleted a module or files of an old release.

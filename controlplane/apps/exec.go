@@ -91,7 +91,7 @@ func (a *appService) planExec(l *Lead, req *pb.StartExecRequest) (_ *pb.Instance
 		return nil, "", rpc.Errorf(rpc.InvalidRequest, "no release of %s has succeeded; if its server needs the command first, "+
 			"deploy it with `count: 0`", req.GetApp())
 	}
-	spec, err := h.ExecSpec(req.GetComponent(), req.GetRunTimeout(), s.apps.Records, l.notary.Proven)
+	spec, err := h.ExecSpec(req, s.apps.Records, l.notary.Proven)
 	if err != nil {
 		return nil, "", rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
@@ -99,7 +99,8 @@ func (a *appService) planExec(l *Lead, req *pb.StartExecRequest) (_ *pb.Instance
 		return nil, u.GetName() + " is being updated", nil
 	}
 	return spec, s.apps.executing(h.Current(), func(other *pb.Instance) bool {
-		return fact.PausesProcess(spec) && other.GetSpec().GetActsFor() == spec.GetActsFor()
+		pauses := fact.PausesProcess(spec) || fact.PausesProcess(other.GetSpec())
+		return pauses && spec.GetVolume() != "" && other.GetSpec().GetActsFor() == spec.GetActsFor()
 	}), nil
 }
 

@@ -115,9 +115,13 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 		}
 	}
 	named := up.ledger.List(u.GetName(), "")
-	if newest, _ := rollout.Newest(named); len(newest) == 0 {
+	switch newest, _ := rollout.Newest(named); {
+	case len(newest) == 0:
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "no instance with the name %q runs; start one with `wasmatrix run --name %s`",
 			u.GetName(), u.GetName())
+	case len(newest) > 1 && fact.WritesAlone(newest[0].GetSpec()):
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the copies of %s share their data, so only a release replaces them in order; "+
+			"use `wasmatrix deploy` or `wasmatrix app scale`", u.GetName())
 	}
 	plan := rollout.Next(u, named)
 	for _, start := range plan.Starts {

@@ -1,6 +1,7 @@
 package instances
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -94,6 +95,13 @@ func (mv *Mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 		placing sync.WaitGroup
 	)
 	g.SetLimit(moveAtOnce)
+	copies := map[string]*sync.WaitGroup{} // the moves of processes, which their cron jobs follow
+	for _, i := range instances {
+		if name := i.GetSpec().GetName(); fact.Live(i.GetStatus()) && fact.WritesAlone(i.GetSpec()) {
+			copies[name] = cmp.Or(copies[name], &sync.WaitGroup{})
+			copies[name].Add(1)
+		}
+	}
 	production, previews := placement.SplitPreviews(instances)
 	for n, i := range slices.Concat(production, previews) {
 		if n == len(production) {
@@ -113,11 +121,17 @@ func (mv *Mover) moveAll(ctx context.Context, instances []*pb.Instance, reason s
 			return nodes, err
 		}
 		group := &g
-		if fact.InRun(i) && reason != setAside.reason {
+		if fact.InRun(i) && reason != setAside.reason || len(mv.sharers(i)) > 0 {
 			group = &inRuns
 		}
 		group.Go(func() error {
 			defer placed()
+			switch process := copies[fact.DataName(i.GetSpec())]; {
+			case fact.WritesAlone(i.GetSpec()):
+				defer process.Done()
+			case fact.RunsBeside(i.GetSpec()) && process != nil:
+				process.Wait()
+			}
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
 			moved, err := mv.move(ctx, i, reason, choose, mv.evictor)
@@ -164,6 +178,9 @@ func (mv *Mover) move(
 	}
 	if reason != setAside.reason { // a run on a sick host may hang
 		if err := mv.awaitRun(ctx, i); err != nil {
+			return nil, err
+		}
+		if err := mv.awaitWorkBeside(ctx, i); err != nil {
 			return nil, err
 		}
 	}

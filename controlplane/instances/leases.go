@@ -43,6 +43,7 @@ type Leases struct {
 	recovery  *leadership.Recovery
 	orders    *orders
 	reporters *view.Reporters
+	gather    func(*pb.Instance) // is [Mover.gather]
 	holding   singleflight.Group // by instance id
 
 	mu       sync.Mutex          // guards the fields below
@@ -86,7 +87,7 @@ func (ls *Leases) Renew(ctx context.Context, req *pb.RenewContactRequest) (*pb.R
 // judgeWaiting decides about the instances that wait on a node for permission to run.
 func (ls *Leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
-		Hold: ls.hold,
+		Hold: ls.hold, Gather: ls.gather,
 		Unreliable: func(nodeID string) bool {
 			m, _ := ls.nodes.Member(nodeID)
 			return ls.unreliable(m)

@@ -71,6 +71,7 @@ func New(v *view.View, t *leadership.Term, cfg Config) *Parts {
 		leases: p.Leases, modules: cfg.Modules, orders: p.orders, placer: cfg.Placer, recovery: cfg.Recovery, router: cfg.Router,
 		evictor: p.Evictor,
 	}
+	p.Leases.gather = p.Mover.gather
 	p.Balancer = &Balancer{Mover: p.Mover, flushDNS: cfg.FlushDNS}
 	p.Replacer = &Replacer{
 		term: t, nodes: nodes, ledger: v.Ledger, plans: t.Plans, log: v.Log,

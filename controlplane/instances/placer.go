@@ -134,7 +134,8 @@ func (p *Placer) Candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 		}
 		all = append(all, c)
 	}
-	return placement.Weigh(all, i, p.usages.Gauge(now.Get))
+	gauge := p.usages.Gauge(now.Get)
+	return placement.Together(placement.Weigh(all, i, gauge), i, now.Sharers(spec), now.Rests, gauge)
 }
 
 // data describes the replicated data. The first start with a grant founds a group on this node, so

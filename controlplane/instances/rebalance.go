@@ -186,6 +186,8 @@ func (b *Balancer) busy(records []*pb.Instance) func(*pb.Instance) string {
 			return "it is being restored"
 		case deploys(name):
 			return "it is being deployed"
+		case len(b.sharers(i)) > 1:
+			return "it shares its data with copies or cron jobs, which stay on one host"
 		case lends[name]:
 			return "a command is using its data"
 		case starts[name] || i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING:

@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/leadership"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
@@ -62,7 +63,8 @@ type Mover struct {
 
 	spareNodes func() (nodeIDs []string)
 	// leaving has a [copyID] as its key for each copy that a move in progress will stop.
-	leaving sync.Map
+	leaving   sync.Map
+	gathering singleflight.Group // by instance id
 }
 
 // copyID identifies the copy of an instance on one node.

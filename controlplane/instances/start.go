@@ -178,11 +178,11 @@ func (st *Starter) ReserveStarts(req *pb.StartInstanceRequest,
 				return nil, err
 			}
 		}
-		if fact.WritesAlone(spec) && len(spec.GetReplaces()) == 0 {
+		if fact.UsesDisk(spec) && len(spec.GetReplaces()) == 0 {
 			others := slices.DeleteFunc(now.Named(spec.GetName()), func(i *pb.Instance) bool {
 				return !fact.Live(i.GetStatus()) || slices.Contains(req.GetInstanceIds(), i.GetInstanceId())
 			})
-			if err := fact.ValidateCopies(spec, len(others)+len(req.GetInstanceIds())); err != nil {
+			if err := fact.ValidateLoose(spec, len(others)+len(req.GetInstanceIds())); err != nil {
 				return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 			}
 		}

@@ -19,6 +19,7 @@
 //   - loss.go: nodes are lost, and their instances start elsewhere
 //   - start.go, move.go, stop.go: the leader starts, moves and stops instances
 //   - once.go: instances that must not run twice wait for each other
+//   - disk.go: the copies and cron jobs of a process stay on one node
 //   - update.go, fork.go: which instances an update has replaced, so that they can be stopped
 //   - query.go: what users and the leader ask
 //

@@ -30,8 +30,7 @@ func (t *Term) Move(id, from string, choose Choose) (*Call, error) {
 		return nil, nil
 	}
 	active := func(i *pb.Instance) bool {
-		_, rests := t.held[heldOf(i)]
-		return (runs(i) && !rests || starting(i)) && !g.taken(i)
+		return (runs(i) && !t.rests(i) || starting(i)) && !g.taken(i)
 	}
 	if fact.StopsOnPartition(now.GetSpec()) && (e.reserved() != nil || slices.ContainsFunc(e.others(), active)) {
 		return nil, ErrUnsure

@@ -26,6 +26,9 @@ type Waits struct {
 	Ended func(nodeID string, epoch uint64) bool
 	// Hold begins to end the guest of a process that another one waits for. It must not block.
 	Hold func(*pb.Instance)
+	// Gather begins to move an instance to the others that share its disk. It must not block, and may
+	// be nil.
+	Gather func(*pb.Instance)
 	// Unreliable reports whether a node is alive, but may never carry out an order. nil for never.
 	Unreliable func(nodeID string) bool
 	// Outdating returns the release step after which a process with a volume must not run, or nil.
@@ -66,7 +69,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 				superseded = append(superseded, id)
 			}
 		case known.GetNodeId() != w.NodeID || e.call() != nil && e.call().reserved.GetNodeId() != w.NodeID:
-		case t.awaitsVolume(known, w), t.awaitsRival(known, w, now):
+		case t.awaitsVolume(known, w, now), t.awaitsHome(known, w), t.awaitsRival(known, w, now):
 		case !slices.ContainsFunc(e.others(), func(i *pb.Instance) bool { return t.mayRun(i, w) }):
 			cleared = append(cleared, id)
 			delete(t.held, asks)
@@ -122,8 +125,7 @@ func runs(i *pb.Instance) bool { return i.GetStatus() == pb.InstanceStatus_INSTA
 // mayRun reports whether another node may run a copy of an instance. It doesn't if it has asked for
 // permission itself.
 func (t *Term) mayRun(i *pb.Instance, w Waits) bool {
-	_, waits := t.held[heldOf(i)]
-	return i.GetNodeId() != w.NodeID && !waits && !w.Ended(i.GetNodeId(), i.GetNodeEpoch())
+	return i.GetNodeId() != w.NodeID && !t.rests(i) && !w.Ended(i.GetNodeId(), i.GetNodeEpoch())
 }
 
 // StoppedElsewhere reports whether an instance was stopped on another node, by a leader that did

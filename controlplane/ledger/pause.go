@@ -1,6 +1,9 @@
 package ledger
 
 import (
+	"slices"
+	"time"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -10,18 +13,18 @@ import (
 // cleared again when the command's record has ended. A step may have converted the files, so after
 // it the stored release decides. Nothing else records the pause, so it can't outlast both.
 
-// awaitsVolume reports whether such a command must wait for its process or for another command, or
-// a process for such a command.
-func (t *Term) awaitsVolume(i *pb.Instance, w Waits) (waits bool) {
+// awaitsVolume reports whether such a command must wait for the users of the volume or for another
+// command, or one of these users for such a command.
+func (t *Term) awaitsVolume(i *pb.Instance, w Waits, now time.Time) (waits bool) {
 	name, isCommand := fact.DataName(i.GetSpec()), fact.PausesProcess(i.GetSpec())
-	if !isCommand && !fact.TakesOver(i.GetSpec()) {
+	if !isCommand && !fact.TakesOver(i.GetSpec()) && !fact.RunsBeside(i.GetSpec()) {
 		return false
 	}
-	for _, command := range t.ledger.index.ActingFor(name) {
-		_, rests := t.held[heldOf(command)]
+	acting := t.ledger.index.ActingFor(name)
+	for _, command := range acting {
 		switch {
 		case command.GetInstanceId() == i.GetInstanceId(), !fact.PausesProcess(command.GetSpec()):
-		case !fact.Live(command.GetStatus()), t.compiling[heldOf(command)], isCommand && rests:
+		case !fact.Live(command.GetStatus()), t.compiling[heldOf(command)], isCommand && t.rests(command):
 		case !w.Ended(command.GetNodeId(), command.GetNodeEpoch()):
 			return true
 		}
@@ -29,21 +32,24 @@ func (t *Term) awaitsVolume(i *pb.Instance, w Waits) (waits bool) {
 	if !isCommand {
 		return i.GetSpec().GetVolume() != "" && t.hasEnded(w.Outdating(i))
 	}
-	for _, process := range t.ledger.index.Named(name) {
-		if !fact.Live(process.GetStatus()) || !fact.TakesOver(process.GetSpec()) {
-			continue
-		}
-		e := t.ledger.entry(process.GetInstanceId())
-		for _, one := range append([]*pb.Instance{process, e.record}, e.others()...) { // it may be moving
-			if _, rests := t.held[heldOf(one)]; rests || !fact.Live(one.GetStatus()) || w.Ended(one.GetNodeId(), one.GetNodeEpoch()) {
-				continue
-			}
-			if waits = true; one.GetNodeId() != "" {
-				w.Hold(one)
-			}
+	if slices.ContainsFunc(acting, func(job *pb.Instance) bool { return AtWorkBeside(job, now) && !t.rests(job) }) {
+		return true // the process serves meanwhile
+	}
+	for _, user := range append(t.ledger.index.Named(name), acting...) {
+		uses := fact.TakesOver(user.GetSpec()) || fact.RunsBeside(user.GetSpec())
+		if uses && fact.Live(user.GetStatus()) && t.holdAll(user, w, "") {
+			waits = true
 		}
 	}
 	return waits
+}
+
+// AtWorkBeside reports whether an instance runs beside a process, in work that nothing would
+// repeat, and that is worth waiting for.
+func AtWorkBeside(i *pb.Instance, now time.Time) bool {
+	spec := i.GetSpec()
+	return fact.RunsBeside(spec) && runs(i) && (spec.GetExec() || fact.InRun(i)) &&
+		now.Sub(i.GetStartedAt().AsTime()) < fact.RunWithin(spec)
 }
 
 // hasEnded reports whether a step has ended. Its record says so before its release does.

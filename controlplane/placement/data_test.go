@@ -48,7 +48,7 @@ func TestGuestsPreferTheLeaderOfTheirDataAndThenVoters(t *testing.T) {
 		h := smallHosts{fact.NewIndex()}
 		nodes, got := h.withData("a", "b", "c", "d"), ""
 		for range c.want {
-			id, err := occupy(nodes, &pb.Instance{Spec: c.spec}, h.gauge())
+			id, err := occupy(nodes, &pb.Instance{Spec: c.spec}, nil, h.gauge())
 			if err != nil {
 				t.Fatal(name, err)
 			}
@@ -92,7 +92,7 @@ func TestNewVersionStaysOnItsNode(t *testing.T) {
 		next.Replaces = []string{h.run("b", process("app", 100), 0).GetInstanceId()}
 		nodes := h.withData("a", "b", "c", "d")
 		c.change(&nodes[1], &nodes[3])
-		if got, err := occupy(nodes, &pb.Instance{Spec: next}, h.gauge()); got != c.want {
+		if got, err := occupy(nodes, &pb.Instance{Spec: next}, nil, h.gauge()); got != c.want {
 			t.Errorf("%s: placed on %s (%v), want %s", name, got, err, c.want)
 		}
 	}

@@ -148,7 +148,7 @@ func tryLoss(others []Candidate, lost Candidate, moving []*pb.Instance, g fact.G
 func relocate(nodes []Candidate, moving []*pb.Instance, g fact.Gauge) map[string]leftOver {
 	all := map[string]leftOver{}
 	for _, i := range moving {
-		_, err := occupy(nodes, i, g)
+		_, err := occupy(nodes, i, nil, g)
 		if err == nil {
 			continue
 		}

@@ -4,16 +4,20 @@ import (
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // needs lists the settings that the previous release doesn't know. A test fails if one is missing.
-var needs []struct {
+var needs = []struct {
 	feature feature.Feature
 	usedBy  func(*pb.InstanceSpec) bool
 	// host is set if the instance's node needs the feature. all is set if the command line must check
 	// every node, because an old leader would ignore the setting.
 	host, all bool
+}{
+	{feature.Copies, func(s *pb.InstanceSpec) bool { return fact.SharesDisk(s) || s.GetCopy() > 0 || s.GetCopies() > 0 }, true, true},
+	{feature.FileLocks, (*pb.InstanceSpec).GetLocksFiles, true, true},
 }
 
 // lacks describes a feature that a spec needs and that a node is too old for, or returns "".

@@ -1,9 +1,11 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -40,9 +42,11 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 		for _, i := range named {
 			live[i.GetInstanceId()] = i
 		}
-		starts = append(starts, step.Starts...)
+		starts = slices.Concat(starts, step.Starts, step.Later)
 	}
-	slices.SortStableFunc(starts, func(a, b rollout.Start) int { return len(b.Spec.GetReplaces()) - len(a.Spec.GetReplaces()) })
+	slices.SortStableFunc(starts, func(a, b rollout.Start) int {
+		return cmp.Or(trueFirst(fact.RunsBeside(b.Spec), fact.RunsBeside(a.Spec)), len(b.Spec.GetReplaces())-len(a.Spec.GetReplaces()))
+	})
 	type place struct{ name, nodeID string }
 	spread := map[place]int{}
 	for _, start := range starts {
@@ -50,8 +54,8 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 		for n := range nodes {
 			nodes[n].SameName = spread[place{name, nodes[n].NodeID}]
 		}
-		i := &pb.Instance{Spec: start.Spec, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING}
-		nodeID, err := occupy(nodes, i, gauge)
+		i := &pb.Instance{InstanceId: start.ID, Spec: start.Spec, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING}
+		nodeID, err := occupy(nodes, i, o.sharers(start.Spec, records), gauge)
 		if err != nil {
 			return o, fmt.Errorf("%s does not fit: %w", name, err)
 		}
@@ -69,9 +73,25 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 	return o, nil
 }
 
-// occupy places an instance, and counts it on its node.
-func occupy(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) (nodeID string, _ error) {
-	chosen, err := Place(Weigh(nodes, i, gauge), i.GetSpec(), 1)
+// sharers returns the copies that a new instance would share its disk with. Once the release has
+// started one, the old ones don't count, since they follow it.
+func (o Outcome) sharers(spec *pb.InstanceSpec, records func(name string) []*pb.Instance) []*pb.Instance {
+	if !fact.UsesDisk(spec) {
+		return nil
+	}
+	if started := ledger.Sharers(spec, slices.Clone(o.started)); len(started) > 0 {
+		return started
+	}
+	return ledger.Sharers(spec, o.Apply(slices.Clone(records(fact.DataName(spec)))))
+}
+
+// occupy places an instance, and counts it on its node. sharers is for [Together].
+func occupy(nodes []Candidate, i *pb.Instance, sharers []*pb.Instance, gauge fact.Gauge) (nodeID string, _ error) {
+	candidates := Weigh(nodes, i, gauge)
+	if isNew(i) {
+		candidates = Together(slices.Clone(candidates), i, sharers, func(*pb.Instance) bool { return false }, gauge)
+	}
+	chosen, err := Place(candidates, i.GetSpec(), 1)
 	if err != nil {
 		return "", err
 	}

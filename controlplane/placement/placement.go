@@ -51,6 +51,8 @@ type Candidate struct {
 	peak, inherited uint64
 	// It runs an instance that the new one replaces, and isn't crowded.
 	stays bool
+	// They must fit, too.
+	companions companions
 }
 
 // Weigh tells the candidates how much memory the instance takes that is being placed, and where its
@@ -70,7 +72,7 @@ func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
 // needed returns how much memory the node must have free for an instance.
 func (c *Candidate) needed(spec *pb.InstanceSpec) uint64 {
 	need := fact.NeededMemory(spec, c.peak)
-	return need - min(need, c.inherited)
+	return need - min(need, c.inherited) + c.companions.memory
 }
 
 // add counts the instance that is being placed.
@@ -225,15 +227,19 @@ func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 			return fmt.Sprintf("its version does not support capabilities of type %s", g.GetProviderType()), false
 		}
 	}
-	if c.MaxInstances > 0 && c.Instances >= c.MaxInstances {
+	if c.MaxInstances > 0 && c.Instances+c.companions.instances >= c.MaxInstances {
 		return fmt.Sprintf("it already has %d of at most %d instances", c.Instances, c.MaxInstances), true
 	}
-	if need := c.needed(spec); c.MaxMemory > 0 && need > c.MaxMemory-min(c.Memory, c.MaxMemory) {
-		return fmt.Sprintf("%s of its %s memory are reserved or in use, and the instance needs %s",
-			humanize.IBytes(c.Memory), humanize.IBytes(c.MaxMemory), humanize.IBytes(need)), true
+	needs := "the instance needs"
+	if c.companions.instances > 0 {
+		needs = fmt.Sprintf("the %d instances that share their data need", c.companions.instances+1)
 	}
-	if need := uint64(spec.GetCpuMillicores()); need > 0 && (c.CPU > c.MaxCPU || need > c.MaxCPU-c.CPU) {
-		return fmt.Sprintf("%d of its %d CPU millicores are reserved, and the instance needs %d", c.CPU, c.MaxCPU, need), true
+	if need := c.needed(spec); c.MaxMemory > 0 && need > c.MaxMemory-min(c.Memory, c.MaxMemory) {
+		return fmt.Sprintf("%s of its %s memory are reserved or in use, and %s %s",
+			humanize.IBytes(c.Memory), humanize.IBytes(c.MaxMemory), needs, humanize.IBytes(need)), true
+	}
+	if need := uint64(spec.GetCpuMillicores()) + c.companions.cpu; need > 0 && (c.CPU > c.MaxCPU || need > c.MaxCPU-c.CPU) {
+		return fmt.Sprintf("%d of its %d CPU millicores are reserved, and %s %d", c.CPU, c.MaxCPU, needs, need), true
 	}
 	return "", false
 }

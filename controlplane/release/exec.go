@@ -14,10 +14,9 @@ import (
 )
 
 // ExecSpec returns the spec for one run of a component's program, with the settings and the grants
-// that the component has at the moment. timeout may be nil.
-func (h History) ExecSpec(
-	component string, timeout *durationpb.Duration, records Records, proven func(*pb.Instance) bool,
-) (*pb.InstanceSpec, error) {
+// that the component has at the moment.
+func (h History) ExecSpec(req *pb.StartExecRequest, records Records, proven func(*pb.Instance) bool) (*pb.InstanceSpec, error) {
+	component := req.GetComponent()
 	if err := h.checkComponent(component); err != nil {
 		return nil, err
 	}
@@ -36,19 +35,23 @@ func (h History) ExecSpec(
 	}
 	spec.Http, spec.HttpCheck, spec.Headers, spec.BasicAuth, spec.RateLimit = nil, "", nil, "", ""
 	spec.StartTimeout, spec.HttpMaxBodyBytes, spec.UnlessExists = nil, 0, ""
-	spec.Args, spec.Schedule, spec.RunTimeout, spec.UpdateId = nil, "", timeout, current.GetReleaseId()
+	spec.Args, spec.RunTimeout, spec.UpdateId = nil, req.GetRunTimeout(), current.GetReleaseId()
+	owner := actFor(spec, current, records)
+	spec.Schedule, spec.SharesDisk = "", req.GetNoPause() && spec.GetVolume() != ""
 	spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}
 	spec.OnPartition = pb.OnPartition_ON_PARTITION_UNSPECIFIED
-	actFor(spec, current, records)
 	spec.Name, spec.Exec, spec.ReleaseStep = fmt.Sprintf("%.59s.exec", spec.GetName()), true, false
+	if err := fact.ValidateBeside(spec, owner); err != nil {
+		return nil, fmt.Errorf("%w; leave out --no-pause", err)
+	}
 	return spec, nil
 }
 
-// actFor gives a command the data of its own component, or a step that of the process whose volume
-// it has. The time limit ends that process's pause.
-func actFor(spec *pb.InstanceSpec, r *pb.Release, records Records) {
-	owner := spec
-	if fact.PausesProcess(spec) {
+// actFor gives a command the data of its own component, or that of the process whose volume it has,
+// and returns that one. The time limit ends the process's pause.
+func actFor(spec *pb.InstanceSpec, r *pb.Release, records Records) (owner *pb.InstanceSpec) {
+	owner = spec
+	if fact.BorrowsVolume(spec) {
 		owner, _ = fact.VolumeOwner(spec, r.GetComponents()) // checked when the release began
 	}
 	spec.ActsFor, spec.VolumeBytes, spec.WritableFiles = owner.GetName(), owner.GetVolumeBytes(), owner.GetWritableFiles()
@@ -58,6 +61,7 @@ func actFor(spec *pb.InstanceSpec, r *pb.Release, records Records) {
 	if spec.GetRunTimeout().AsDuration() == 0 {
 		spec.RunTimeout = durationpb.New(fact.ExecTimeout)
 	}
+	return owner
 }
 
 // checkComponent returns an error for the user unless the current release has a component.

@@ -11,7 +11,7 @@ import (
 func restartAll(t *testing.T, h History, w *world, want ...string) History {
 	t.Helper()
 	next := &pb.Release{App: "a", Cause: Restart, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED}
-	exec, err := h.ExecSpec("web", nil, w.records, allProven)
+	exec, err := h.ExecSpec(&pb.StartExecRequest{Component: "web"}, w.records, allProven)
 	if err == nil {
 		err = h.PlanRestart(next, "", w.records, allProven)
 	}

@@ -58,7 +58,7 @@ func TestRestartsPushOutNoOtherRelease(t *testing.T) {
 
 func TestExecGetsNoRevokedPermission(t *testing.T) {
 	h, w := deployedProcess()
-	spec, err := h.ExecSpec("web", nil, w.records, allProven)
+	spec, err := h.ExecSpec(&pb.StartExecRequest{Component: "web"}, w.records, allProven)
 	if err != nil || len(spec.GetGrants()[0].GetPermissions()) != 1 || spec.GetRunTimeout().AsDuration() != fact.ExecTimeout {
 		t.Errorf("got %v, %v", spec, err)
 	}
@@ -68,7 +68,7 @@ func TestExecHasNoSettingsOfRoutes(t *testing.T) {
 	h, w := deployedProcess()
 	w.instances[0].Spec.StartTimeout = durationpb.New(time.Hour)
 	w.instances[0].Spec.HttpMaxBodyBytes = 1
-	if spec, err := h.ExecSpec("web", nil, w.records, allProven); err != nil || fact.HasStartTimeout(spec) || fact.HasMaxBody(spec) {
+	if spec, err := h.ExecSpec(&pb.StartExecRequest{Component: "web"}, w.records, allProven); err != nil || fact.HasStartTimeout(spec) || fact.HasMaxBody(spec) {
 		t.Errorf("got %v, %v; a run without routes can't have these settings", spec, err)
 	}
 }

@@ -68,15 +68,16 @@ func StepStart(r *pb.Release, step *pb.Step, records Records) rollout.Start {
 	return rollout.Start{ID: step.GetInstanceId(), Spec: spec}
 }
 
-// Outdating returns the first step of a running release that has the volume of an older process.
+// Outdating returns the first step of a running release that has the volume of an older process
+// or cron job.
 // After that step, the process must not write. It returns nil once a process that the release keeps
 // has no such step left, because other components may need that process in order to start.
 func Outdating(r *pb.Release, process *pb.Instance) (first *pb.Step) {
 	if r.GetState() != pb.UpdateState_UPDATE_STATE_RUNNING || process.GetSpec().GetUpdateId() == r.GetReleaseId() {
 		return nil
 	}
-	name := process.GetSpec().GetName()
-	waits := slices.ContainsFunc(Goals(r), func(g rollout.Goal) bool { return g.Name == name })
+	name := fact.DataName(process.GetSpec())
+	waits := slices.ContainsFunc(Goals(r), func(g rollout.Goal) bool { return g.Name == name || g.Name == process.GetSpec().GetName() })
 	for _, step := range r.GetSteps() {
 		spec := componentOf(r, step.GetComponent()).GetSpec()
 		if !fact.PausesProcess(spec) {

@@ -37,6 +37,8 @@ const undoRetries = 2
 // Step is what to do next to reach a goal, or to finish an update.
 type Step struct {
 	Starts []Start
+	// Later are the copies of a process that start after those above.
+	Later []Start
 	// Instances to stop before anything starts: those that must not run twice, and those that don't
 	// run yet while their predecessors have the right settings.
 	First []*pb.Instance
@@ -60,7 +62,7 @@ type Step struct {
 
 // Unready returns how many instances must still stop or start until all new ones run.
 func (s Step) Unready() int {
-	return len(s.First) + len(s.Awaited) + len(s.Starts) + len(s.Starting) + s.Unproven
+	return len(s.First) + len(s.Awaited) + len(s.Starts) + len(s.Later) + len(s.Starting) + s.Unproven
 }
 
 // Reach returns what to do next to reach a goal. named are all known records with its name.
@@ -96,6 +98,10 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	}
 	if missing > 0 && len(failures) > 0 && (!g.Undo || len(failures) > undoRetries*g.Count) {
 		s.Failed = slices.MinFunc(failures, byAge)
+	}
+	if fact.WritesAlone(g.Spec) {
+		s.startCopies(g, right, wrong, missing, named)
+		return s
 	}
 	s.Starts = g.starts(s.keep(wrong, missing), missing, named)
 	return s
@@ -164,7 +170,8 @@ func (g Goal) ended(named []*pb.Instance) (completed int, failures []*pb.Instanc
 	return completed, failures
 }
 
-// keep returns at most count lines, on as many nodes as possible. The others become surplus.
+// keep returns at most count lines: the copies with the lowest numbers, or else lines on as many
+// nodes as possible. The others become surplus.
 func (s *Step) keep(all []line, count int) []line {
 	if len(all) <= count {
 		return all
@@ -177,7 +184,7 @@ func (s *Step) keep(all []line, count int) []line {
 			on[l[0].GetNodeId()]++
 		}
 	}
-	slices.SortStableFunc(all, func(a, b line) int { return cmp.Compare(rank[a[0]], rank[b[0]]) })
+	slices.SortStableFunc(all, func(a, b line) int { return cmp.Or(byNumber(a, b), cmp.Compare(rank[a[0]], rank[b[0]])) })
 	for _, l := range all[count:] {
 		s.Surplus = append(s.Surplus, l...)
 	}

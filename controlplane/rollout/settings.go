@@ -16,7 +16,7 @@ import (
 var fixed = []string{
 	"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin", "private_subjects",
 	"process", "release", "memory_unreserved", "exec", "acts_for", "beside", "preview_of", "unless_exists",
-	"wasi_process", "has_dependencies", "keeps_schedule", "has_served", "attached",
+	"wasi_process", "has_dependencies", "keeps_schedule", "has_served", "attached", "shares_disk", "copy", "copies", "locks_files",
 }
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.
@@ -43,7 +43,7 @@ func Current(i *pb.Instance) *pb.InstanceSpec {
 	spec := proto.CloneOf(i.GetSpec())
 	spec.Grants, spec.Replaces, spec.Previous = i.GetGrants(), nil, nil
 	spec.UpdateId, spec.TryFirst, spec.App, spec.EarlierFiles, spec.Release = "", false, "", nil, 0
-	spec.HasServed, spec.Attached = false, false
+	spec.HasServed, spec.Attached, spec.SharesDisk, spec.Copy, spec.Copies = false, false, false, 0, 0
 	return spec
 }
 
@@ -55,6 +55,7 @@ func change(now, to *pb.InstanceSpec, fields []string) *pb.InstanceSpec {
 	}
 	if slices.Contains(fields, "module_hash") { // these fields describe the module
 		next.Origin, next.WasiProcess, next.HasDependencies = to.GetOrigin(), to.GetWasiProcess(), to.GetHasDependencies()
+		next.LocksFiles = to.GetLocksFiles()
 	}
 	if slices.Contains(fields, "on_partition") {
 		next.KeepsSchedule = to.GetKeepsSchedule()

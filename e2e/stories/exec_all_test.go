@@ -138,7 +138,7 @@ components:
 	}
 	p.types(deploy, 0, "last run did not succeed … Release 4")
 	p.types(deploy, 0, "runs like this already")
-	p.types("wasmatrix app scale shop.web 2", 1, "^error: [^\n]*runs once")
+	p.types("wasmatrix app scale shop.web 65", 1, "^error: [^\n]*at most 64")
 	p.types("wasmatrix app restart shop", 0, `skipped … Restarted shop.web \(release 5\)`)
 	serves(t, p.node, "/", "200 <1>")
 

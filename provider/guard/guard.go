@@ -45,14 +45,25 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 	if !authenticated || caller.Node != nil && caller.Node.Role == identity.Voter {
 		return nil
 	}
-	allowed, err := g.check(ctx, c.GetInstanceId(), func(i *pb.Instance) bool {
-		return caller.Node != nil && covers(i, caller.Node.ID, c)
-	})
+	covered := func(i *pb.Instance) bool { return caller.Node != nil && covers(i, caller.Node.ID, c) }
+	forVolume := caller.Node != nil && keepsVolume(c)
+	if forVolume && g.remembers(covered) {
+		return nil
+	}
+	allowed, err := g.check(ctx, c.GetInstanceId(), covered)
+	if forVolume && !allowed { // a shared volume outlasts the instance that has opened it
+		allowed, err = g.checkAny(ctx, caller.Node.ID, fact.AppOf(c.GetName()), covered)
+	}
 	if err == nil && !allowed {
 		return capability.Errorf(capability.PermissionDenied, "%s may not use %q for instance %s", caller,
 			c.GetGrant().GetCapabilityId(), c.GetInstanceId())
 	}
 	return err
+}
+
+func keepsVolume(c *pb.CapabilityCaller) bool {
+	process := capability.Caller{Name: c.GetName(), App: c.GetApp(), Process: c.GetProcess()}
+	return slices.ContainsFunc(process.DiskGrants(), func(granted *pb.Grant) bool { return proto.Equal(granted, c.GetGrant()) })
 }
 
 // AllowCall returns an error unless a node runs an instance with a name, which may call an app.
@@ -80,17 +91,25 @@ func (g *Guard) AllowComponent(ctx context.Context, nodeID, app string) error {
 	if g.remembers(belongs) {
 		return nil
 	}
+	if allowed, err := g.checkAny(ctx, nodeID, app, belongs); allowed || err != nil {
+		return err
+	}
+	return capability.Errorf(capability.PermissionDenied, "node %s may not call %q, because it runs no instance of it", nodeID, app)
+}
+
+// checkAny is like check, for all instances of an app on a node.
+func (g *Guard) checkAny(ctx context.Context, nodeID, app string, allows func(*pb.Instance) bool) (bool, error) {
 	for some, err := range rpc.Messages(g.leader.ListInstances(ctx, &pb.ListInstancesRequest{Node: nodeID, Filter: app})) {
 		if err != nil {
-			return lookupError(err)
+			return false, lookupError(err)
 		}
-		for _, i := range slices.DeleteFunc(some.GetInstances(), func(i *pb.Instance) bool { return !belongs(i) }) {
-			if allowed, err := g.check(ctx, i.GetInstanceId(), belongs); allowed || err != nil {
-				return err
+		for _, i := range slices.DeleteFunc(some.GetInstances(), func(i *pb.Instance) bool { return !allows(i) }) {
+			if allowed, err := g.check(ctx, i.GetInstanceId(), allows); allowed || err != nil {
+				return allowed, err
 			}
 		}
 	}
-	return capability.Errorf(capability.PermissionDenied, "node %s may not call %q, because it runs no instance of it", nodeID, app)
+	return false, nil
 }
 
 // remembers reports whether any recent record allows a call.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash"
 	"iter"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -73,9 +72,9 @@ func (o *overlay) inCacheOfBuild(dir *node) bool {
 	return slices.ContainsFunc(o.caches, func(c *node) bool { return c.ofBuild && o.tree.contains(c, dir) })
 }
 
-// buildDigests returns the digests for the records of the builds' directories, by their keys.
-func (o *overlay) buildDigests() map[string]string {
-	all, ofBuilds := map[string]string{}, map[*node]string{}
+// buildDigests returns the field digests.
+func (o *overlay) buildDigests() map[*node]string {
+	all, ofBuilds := map[*node]string{}, map[*node]string{}
 	for _, c := range o.caches {
 		if !c.ofBuild {
 			continue
@@ -83,7 +82,7 @@ func (o *overlay) buildDigests() map[string]string {
 		if ofBuilds[c.parent] == "" {
 			ofBuilds[c.parent] = o.buildDigest(c.parent)
 		}
-		all[o.keyOfCache(c)] = ofBuilds[c.parent]
+		all[c] = ofBuilds[c.parent]
 	}
 	return all
 }
@@ -122,20 +121,19 @@ func (o *overlay) sumTree(sum hash.Hash, e *entry) error {
 	return o.tree.copyPacked(sum, e, e.size)
 }
 
-// dropOtherBuilds deletes what other builds have cached, and gives the directories to the mounted
-// ones. A directory has no valid record meanwhile, so no build sees a part of it after a crash.
-func (o *overlay) dropOtherBuilds(top *node, digests map[string]string) {
-	if len(digests) == 0 { // a release step may lack the build
-		return
-	}
-	dirs := maps.Clone(digests)
+// claimCaches deletes what other builds have cached, and gives the directories to the mounted ones.
+// A directory has no valid record meanwhile, so no build sees a part of it after a crash.
+func (o *overlay) claimCaches() {
+	wanted := map[string]string{}
 	for key, r := range o.records.byKey {
 		if strings.HasPrefix(r.digest, buildPrefix) {
-			dirs[key] = digests[key]
+			wanted[key] = ""
 		}
 	}
-	for key, digest := range dirs {
-		dir := top.below(key)
+	for dir, digest := range o.digests {
+		wanted[o.keyOfCache(dir)] = digest
+	}
+	for key, digest := range wanted {
 		if o.records.byKey[key].digest == digest {
 			continue
 		}
@@ -147,27 +145,46 @@ func (o *overlay) dropOtherBuilds(top *node, digests map[string]string) {
 				o.records.drop(below)
 			}
 		}
-		if digest != "" {
-			if dir != nil && dir.ofBuild { // a file of the volume may cover the build
-				o.storage.discardHidden(dir.parent, dir.name)
-			}
-			o.records.set(key, record{digest: digest})
-		} else if o.removeCache(dir, path.Base(key)) == nil { // the next start tries again
+		o.discardCache(key, digest != "")
+		if digest == "" {
 			o.records.drop(key)
+		} else {
+			o.records.set(key, record{digest: digest})
 		}
 	}
 }
 
-// removeCache deletes the directory of a build that the release lacks, if the volume has it.
-func (o *overlay) removeCache(dir *node, name string) error {
-	if dir == nil || dir.kind != Directory || len(dir.packed) > 0 {
-		return nil
+// discardCache deletes the cache of another build. If no mounted build has that path, the release
+// may use it for something else.
+func (o *overlay) discardCache(key string, isMounted bool) {
+	index := o.storage.index
+	dir, shipped := index.dirs[VolumeRoot].below(path.Dir(key)), o.tree.dirs[VolumeRoot].below(key)
+	if path.Dir(key) == "." {
+		dir = index.dirs[VolumeRoot]
 	}
-	for _, a := range dir.dir.added {
-		o.storage.discard(dir, a.name, a.node)
+	if dir == nil {
+		return
 	}
-	dir.dir = directory{}
-	return o.remove(dir.parent, name, dir)
+	n := index.find(dir.stored, path.Base(key))
+	if n != nil && (isMounted || n.kind == Directory && (shipped == nil || len(shipped.packed) == 0)) {
+		index.discard(dir.stored, path.Base(key))
+	}
+}
+
+func (o *overlay) ownsCache(dir *node) bool {
+	return o.records.byKey[o.keyOfCache(dir)].digest == o.digests[dir]
+}
+
+// followCaches makes the caches temporary while a newer build on the same disk has them. Otherwise
+// each build would serve the pages of the other.
+func (o *overlay) followCaches() {
+	for dir := range o.digests {
+		if dir.cache == o.ownsCache(dir) {
+			o.unmount(dir)
+			dir.cache = !dir.cache
+			o.refresh(dir.parent, dir.name)
+		}
+	}
 }
 
 // isBuild reports whether a directory is a build of Next.js, which may have another name.

@@ -51,6 +51,15 @@ type database struct {
 	copied, early bool
 }
 
+// lasts reports whether the file is neither temporary nor removed.
+func (d *database) lasts() bool { return d.path != "" && !IsTemporary(d.path) }
+
+// shows reports whether the tree has the file of the database at a path.
+func (s *sqliteFiles) shows(name string) bool {
+	at, err := s.find(name)
+	return err == nil && at.node != nil && at.node.database != nil
+}
+
 // showExisting adds the file of a database that existed when the process started.
 func (s *sqliteFiles) showExisting(name string) error {
 	at, err := s.find(name)
@@ -79,6 +88,8 @@ func (s *sqliteFiles) open(name string, create bool) (string, error) {
 	case s.catalog == nil:
 		return "", ErrNotPermitted
 	case n != nil && n.database != nil:
+	case n != nil && s.tree.shared.isOpenInOthers(n, s.tree):
+		return "", errOpenInOthers
 	case n != nil && (n.data.size > 0 || len(n.packed) > 0):
 		if s.catalog.Name(path.Clean("/"+name)) != "" {
 			return "", ErrPlainFile
@@ -108,6 +119,8 @@ func (s *sqliteFiles) find(name string) (location, error) {
 	}
 	return at, err
 }
+
+var errOpenInOthers = fmt.Errorf("%w: another program that shares the volume has it open as a plain file", ErrBusy)
 
 // importFile turns a plain file into a database, with the transactions in its write-ahead log.
 func (s *sqliteFiles) importFile(at location) error {
@@ -148,6 +161,8 @@ func (s *sqliteFiles) readSQLite(at location) (*pageReader, error) {
 			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
 	case !isHeader(head, 0), r.pageSize < smallestPage, r.pageSize > largestPage:
 		return nil, ErrNotDatabase
+	case s.tree.shared.isOpenInOthers(at.node, s.tree):
+		return nil, errOpenInOthers
 	case at.node.links > 1:
 		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
 	case bytes.HasPrefix(journal, []byte(journalMagic)):
@@ -177,6 +192,9 @@ func (s *sqliteFiles) show(at location, name string) error {
 		return err
 	}
 	n.database, s.files[n] = d, true
+	if shared := s.tree.shared; shared.isShared() && d.lasts() {
+		shared.changes.databases = append(shared.changes.databases, shownDatabase{name, s})
+	}
 	return nil
 }
 
@@ -248,6 +266,9 @@ func (s *sqliteFiles) truncate(n *node) error {
 	if d == nil || d.path == "" {
 		return s.hooks.refuse(ErrBusy, "the file of a removed database can't be changed")
 	}
+	if err := s.mayMove(d.path); err != nil {
+		return err
+	}
 	return s.explained("overwrite", d.path, func() error {
 		return s.catalog.Truncate(d.path, !s.storage.lasts(d.dir), func() error {
 			delete(s.files, n)
@@ -270,6 +291,11 @@ func (s *sqliteFiles) rename(from, to location) error {
 	var replaced *node
 	if to.node != nil && to.node.database != nil && from.node.kind != Directory {
 		replaced = to.node
+	}
+	if replaced != nil { // before the import, which would last
+		if err := s.mayMove(replaced.database.path); err != nil {
+			return err
+		}
 	}
 	wasPlain := from.node.database == nil
 	if err := s.importSuccessor(from, to); err != nil {
@@ -338,13 +364,20 @@ func (s *sqliteFiles) pathsAfter(from, to location) (map[*node]string, error) {
 func (s *sqliteFiles) move(removed *node, paths map[*node]string, change func() error) error {
 	var moves []Move
 	if removed != nil {
-		for n := range removed.database.unread {
-			_ = s.copyForReading(n) // it has said why, and only reads of that descriptor fail
-		}
 		moves = append(moves, Move{From: removed.database.path, IfVersion: removed.database.unchangedAt})
 	}
 	for n, to := range paths {
 		moves = append(moves, Move{From: n.database.path, To: to})
+	}
+	for _, m := range moves {
+		if err := s.mayMove(m.From, m.To); err != nil {
+			return err
+		}
+	}
+	if removed != nil {
+		for n := range removed.database.unread {
+			_ = s.copyForReading(n) // it has said why, and only reads of that descriptor fail
+		}
 	}
 	return s.explained("rename or remove", moves[0].From, func() error {
 		return s.catalog.Move(moves, func() error {
@@ -364,6 +397,18 @@ func (s *sqliteFiles) move(removed *node, paths map[*node]string, change func() 
 			return nil
 		})
 	})
+}
+
+// mayMove returns an error if a path must keep its database, because other guests may use it. Only
+// the connections of one guest can follow a change.
+func (s *sqliteFiles) mayMove(paths ...string) error {
+	for _, name := range paths {
+		if name != "" && !IsTemporary(name) && s.tree.shared.isShared() {
+			return s.hooks.refuse(ErrBusy, "the database %s can't be renamed, replaced or removed while several programs share the "+
+				"volume; change its rows with SQL, or use `count: 1` or `exec` without --no-pause", name)
+		}
+	}
+	return nil
 }
 
 // explained is like [hooks.wait], and logs the errors for which guests have no code.

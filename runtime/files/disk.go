@@ -16,6 +16,9 @@ type Disk struct {
 	OwnSQLite bool
 	// Databases may be nil.
 	Databases Databases
+	// Shared connects the file systems that use the same volume and databases. It is nil if no other
+	// one does, and only one guest uses this one.
+	Shared *Shared
 	// Explain is told why an operation has failed, if its error code doesn't say that.
 	Explain func(format string, args ...any)
 }
@@ -48,6 +51,8 @@ type Volume interface {
 	Load(file uint64, at, size int64, done func(error)) bool
 	Write(file uint64, b []byte, at int64) (int, error)
 	Resize(file uint64, size int64) error
+	// IsBehind reports whether so much isn't stored that further writes may soon have to wait.
+	IsBehind() bool
 	// Closed notes that the guest has closed a file. If the guest has changed more than the end of a
 	// log, the responses to readers wait for the file, too.
 	Closed(file uint64, changed bool)
@@ -79,6 +84,12 @@ type Stored struct {
 type Databases interface {
 	// Paths returns those that existed when the process started.
 	Paths() []string
+	// Reload forgets the known files, and reads them again.
+	Reload() error
+	// Found adds a file that another guest on the same disk has created.
+	Found(path, name string)
+	// IsSettled reports whether other guests would find the same database at each path.
+	IsSettled() bool
 	// Name returns the database of a known file, or "".
 	Name(path string) string
 	// Open returns the name of a file's database. It returns [ErrNotExist] unless the file exists or

@@ -21,6 +21,9 @@
 //   - [updater] replaces unchanged copies with the files of a new release. It is the one exception:
 //     sqliteFiles calls it through a function before it opens a database.
 //
-// The parts share the nodes, the [quota] and the [hooks]. Only storage and records change the
-// volume's files. No part has a lock: whoever shares an FS must lock whole operations.
+// The parts share the nodes, the [quota] and the [hooks]. Only storage, records and the [index] of
+// the volume's names change its files.
+//
+// The copies of a process each have an FS, and one [Shared]. That has the index, the locks of
+// files, and the one lock that a guest holds for an operation. mirror.go keeps their trees in step.
 package files

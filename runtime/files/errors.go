@@ -25,5 +25,7 @@ const (
 	ErrOtherDevice  Error = "one path is in the volume, and the other is not"
 	ErrPlainFile    Error = "a plain file hides the app's database at this path; rename or remove the file"
 	ErrNotDatabase  Error = "file is not a database"
+	ErrLocked       Error = "another descriptor or process has locked the file"
+	ErrTooManyLocks Error = "too many locks"
 	ErrIO           Error = "input/output error of the node"
 )

@@ -10,6 +10,10 @@ import (
 type File struct {
 	fs   *FS
 	node *node
+	slot int // in the open files of fs
+
+	locked  *lockedFile // nil before its first lock
+	unpaced int         // bytes that it has written since the last look at the volume's backlog
 
 	// See ownsqlite.go.
 	opened     location // where Open has found or created it
@@ -25,10 +29,11 @@ type File struct {
 const mostLogged = 16 << 10
 
 func (f *FS) hold(n *node) *File {
-	f.open++
+	h := &File{fs: f, node: n, slot: len(f.open)}
+	f.open = append(f.open, h)
 	n.open++
 	n.attach()
-	return &File{fs: f, node: n}
+	return h
 }
 
 // Info describes the file.
@@ -47,6 +52,32 @@ func (h *File) Parent() uint64 { return h.node.parent.inode }
 
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
 func (h *File) Read(b []byte, at int64) (int, error) {
+	return h.inParts(b, at, (*File).read)
+}
+
+// sharedPart is how many bytes a guest reads or writes in the volume before others may use it.
+const sharedPart = 4 << 20
+
+// inParts divides a long read or write of a shared volume.
+func (h *File) inParts(b []byte, at int64, transfer func(*File, []byte, int64) (int, error)) (int, error) {
+	done := 0
+	for len(b)-done > sharedPart && h.node.stored != 0 && h.fs.shared.isShared() {
+		n, err := transfer(h, b[done:done+sharedPart], at+int64(done))
+		done += n
+		if n < sharedPart || err != nil {
+			return done, err
+		}
+	}
+	n, err := transfer(h, b[done:], at+int64(done))
+	return done + n, err
+}
+
+func (h *File) read(b []byte, at int64) (int, error) {
+	if h.fs.shared.isShared() {
+		if err := h.awaitContent(at, int64(len(b))); err != nil {
+			return 0, err
+		}
+	}
 	h.follow()
 	if err := h.fs.sqlite.copyForReading(h.node); err != nil {
 		return 0, err
@@ -64,8 +95,40 @@ func (h *File) Load(at, size int64, done func(error)) bool {
 		h.fs.storage.volume.Load(n.stored, at, size, done)
 }
 
+// awaitContent loads a part of a file, so that other guests don't wait while this one reads it.
+func (h *File) awaitContent(at, size int64) (err error) {
+	loaded := make(chan error, 1)
+	if h.Load(at, size, func(err error) { loaded <- err }) {
+		h.fs.awaitUnlocked(func(ctx context.Context) {
+			select {
+			case err = <-loaded:
+			case <-ctx.Done():
+				err = ErrIO
+			}
+		})
+	}
+	return err
+}
+
 // Write writes to a position of a regular file. If it returns an error, it may have written a part.
-func (h *File) Write(b []byte, at int64) (int, error) {
+func (h *File) Write(b []byte, at int64) (int, error) { return h.inParts(b, at, (*File).writePaced) }
+
+// writePaced makes a guest that writes much wait for a shared volume without the lock. Otherwise it
+// would fill the volume's memory, and then wait with the lock.
+func (h *File) writePaced(b []byte, at int64) (int, error) {
+	const lookEvery = 1 << 20
+	n, err := h.write(b, at)
+	h.unpaced += n
+	if h.unpaced >= lookEvery && h.node.stored != 0 && h.fs.shared.isShared() {
+		h.unpaced = 0
+		if v := h.fs.storage.volume; v.IsBehind() {
+			h.fs.awaitUnlocked(func(ctx context.Context) { _ = v.Sync(ctx) }) // the next write reports a failure
+		}
+	}
+	return n, err
+}
+
+func (h *File) write(b []byte, at int64) (int, error) {
 	switch {
 	case h.node.kind != Regular:
 		return 0, ErrIsDirectory
@@ -85,16 +148,17 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	return h.fs.storage.write(h.node, b, at)
 }
 
-// Append is like Write, for a file that was opened for appending. at is the end of the file. A few
-// bytes after earlier content count as the entry of a log, for which readers don't wait.
-func (h *File) Append(b []byte, at int64) (int, error) {
-	changed := h.changed
-	n, err := h.Write(b, at)
+// Append writes to the end of a file in one step, and returns the position after the new bytes. A
+// few bytes after earlier content count as the entry of a log, for which readers don't wait.
+func (h *File) Append(b []byte) (written int, end int64, _ error) {
+	h.follow()
+	changed, at := h.changed, h.node.data.size
+	n, err := h.writePaced(b, at)
 	h.logged += n
 	if at > 0 && h.logged <= mostLogged {
 		h.changed = changed
 	}
-	return n, err
+	return n, at + int64(n), err
 }
 
 // SetSize changes the size of a regular file. New bytes are zeros.
@@ -150,14 +214,24 @@ func (h *File) SetTimes(accessed, modified int64) error {
 // Sync waits until the volume has stored all changes, if the file is in it.
 func (h *File) Sync(ctx context.Context) (err error) {
 	if h.node.stored != 0 {
-		h.fs.hooks.block(func() { err = h.fs.storage.volume.Sync(ctx) })
+		h.fs.awaitUnlocked(func(context.Context) { err = h.fs.storage.volume.Sync(ctx) })
 	}
 	return err
 }
 
 // Close closes the file. It must be called once.
 func (h *File) Close() {
-	h.fs.open--
+	h.release()
+	h.fs.sqlite.closed(h.node)
+}
+
+func (h *File) release() {
+	f := h.fs
+	last := f.open[len(f.open)-1]
+	f.open[h.slot], last.slot = last, h.slot
+	f.open[len(f.open)-1] = nil
+	f.open = f.open[:len(f.open)-1]
+	h.releaseLocks()
 	h.node.open--
 	if h.probed != nil {
 		h.probed.probes--
@@ -167,7 +241,6 @@ func (h *File) Close() {
 	}
 	h.fs.storage.release(h.node)
 	h.node.detach()
-	h.fs.sqlite.closed(h.node)
 }
 
 // Abandon is like Close for a guest that has ended, whose hooks must not run.

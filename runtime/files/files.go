@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -41,9 +42,12 @@ type Mount struct {
 }
 
 // FS is the file system of one guest. Its methods and those of its files are not safe for
-// concurrent use, since a guest makes one call at a time. Its parts point to each other, so an FS
-// must not be copied.
+// concurrent use. With [Disk.Shared], their caller must hold that lock. Its parts point to each
+// other, so an FS must not be copied.
 type FS struct {
+	shared *Shared
+	own    Shared // unless the disk has one
+
 	hooks   hooks
 	quota   quota
 	tree    tree
@@ -55,22 +59,27 @@ type FS struct {
 	updater updater
 
 	deployed int64
-	open     int // files
+	open     []*File
+	locks    int // ranges that the guest has locked
+	mappings int // see [File.Map]
 }
 
-// New returns a file system. It has a directory /tmp.
+// New returns a file system. It has a directory /tmp. With [Disk.Shared], the next call must be
+// [FS.Join].
 func New(cfg Config) *FS {
 	root, builds := newRoot(cfg.Mounts)
 	f := &FS{}
+	s := cmp.Or(cfg.Disk.Shared, &f.own)
+	f.shared = s
 	f.hooks = hooks{yield: cfg.Yield, block: cfg.Block, explain: cfg.Disk.Explain}
-	f.quota = quota{limit: min(cfg.Limit, MaxLimit)}
-	f.tree = tree{hooks: &f.hooks, quota: &f.quota, root: root}
+	f.quota = quota{limit: min(cfg.Limit, MaxLimit), targets: &s.index.targets}
+	f.tree = tree{hooks: &f.hooks, quota: &f.quota, shared: s, root: root}
 	f.scratch = scratch{hooks: &f.hooks, quota: &f.quota, dir: cfg.Dir, full: cfg.DiskFull}
 	f.storage = storage{
-		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch,
+		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, scratch: &f.scratch, index: &s.index,
 		volume: cfg.Disk.Volume, reportsCommits: cfg.Disk.OwnSQLite, loses: cfg.Loses, refuses: cfg.Refuses,
 	}
-	f.records = records{volume: cfg.Disk.Volume, top: cfg.Disk.Path}
+	f.records = records{shared: s, volume: cfg.Disk.Volume, top: cfg.Disk.Path}
 	f.overlay = overlay{
 		hooks: &f.hooks, quota: &f.quota, tree: &f.tree, storage: &f.storage, records: &f.records,
 		writable: cfg.Disk.Writable, builds: builds,
@@ -92,16 +101,30 @@ func New(cfg Config) *FS {
 		f.deployed = max(f.deployed, m.Deployed)
 	}
 	if cfg.Disk.Volume != nil {
-		f.overlay.mount(cfg.Disk.Path)
+		f.overlay.prepare(cfg.Disk.Path)
 	}
-	if cfg.Disk.Databases != nil {
-		f.sqlite.files = map[*node]bool{}
-		f.showDatabases(cfg.Disk.Databases.Paths())
-	}
-	if cfg.Disk.Writable {
-		f.updater.dropUnchanged()
+	if cfg.Disk.Shared == nil {
+		f.mount()
 	}
 	return f
+}
+
+// mount adds the files of the volume and the databases.
+func (f *FS) mount() {
+	s := f.shared
+	s.members, s.joined = append(s.members, f), true
+	if v := f.storage.volume; v != nil {
+		s.load(v, f.hooks.explain)
+		f.records.byKey = s.records
+		f.overlay.mount(s.newestBuild() == f)
+	}
+	if f.sqlite.catalog != nil {
+		f.sqlite.files = map[*node]bool{}
+		f.showDatabases(f.sqlite.catalog.Paths())
+	}
+	if f.overlay.writable {
+		f.updater.dropUnchanged()
+	}
 }
 
 // showDatabases adds the files of the databases, and the directories above them.
@@ -143,13 +166,18 @@ func (f *FS) OpenDatabase(name string, create bool) (string, error) {
 }
 
 // Used returns how much of the limit is used up, in bytes.
-func (f *FS) Used() int64 { return f.quota.used }
+func (f *FS) Used() int64 { return f.quota.limit - f.quota.left() }
 
 // Deployed returns the latest time of the mounts.
 func (f *FS) Deployed() int64 { return f.deployed }
 
 // Close releases everything that the guest has written. No file may be used afterwards.
-func (f *FS) Close() error { return f.scratch.close() }
+func (f *FS) Close() error {
+	if f.shared != &f.own && slices.Contains(f.shared.members, f) {
+		f.leave()
+	}
+	return f.scratch.close()
+}
 
 // hooks holds the functions with which the file system calls the host. All parts share one value,
 // so that [hooks.waiting] applies to all of them.
@@ -193,7 +221,10 @@ const (
 )
 
 // quota counts the bytes that a guest has used.
-type quota struct{ limit, used int64 }
+type quota struct {
+	limit, used int64
+	targets     *int64 // is [index.targets]
+}
 
 // charge adds to what the guest has used, or returns an error if that exceeds its limit.
 func (q *quota) charge(bytes int64) error {
@@ -206,4 +237,4 @@ func (q *quota) charge(bytes int64) error {
 
 func (q *quota) refund(bytes int64) { q.used -= bytes }
 
-func (q *quota) left() int64 { return q.limit - q.used }
+func (q *quota) left() int64 { return q.limit - q.used - *q.targets }

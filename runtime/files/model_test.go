@@ -350,8 +350,8 @@ func (w *twins) finish(f *FS) {
 		_ = file.linux.Close()
 	}
 	w.open = nil
-	if f.open != 1 {
-		w.Fatalf("%d files are open", f.open)
+	if len(f.open) != 1 {
+		w.Fatalf("%d files are open", len(f.open))
 	}
 	if err := f.Close(); err != nil {
 		w.Fatal(err)

@@ -10,7 +10,7 @@ import (
 // Open opens a file.
 func (h *File) Open(path string, how How) (*File, error) {
 	f := h.fs
-	if f.open >= maxOpen {
+	if len(f.open) >= maxOpen {
 		return nil, ErrTooManyOpen
 	}
 	slash, follow := isDirectoryPath(path), how.Follow

@@ -162,17 +162,22 @@ func (n *node) hide(name string) {
 	n.attach()
 }
 
-// keepHidden holds a file of the volume that a newer build covers.
-func (n *node) keepHidden(name string, file *node) {
-	if n.dir.hidden == nil {
-		n.dir.hidden = map[string]*node{}
-	}
-	n.dir.hidden[name] = file
-	file.links++
-	if file.kind == Directory {
-		file.parent = n
-	}
+// disown takes its name from a packed node, which may stay open.
+func (n *node) disown() {
+	delete(n.parent.dir.names, n.name)
+	n.name, n.links = "", 0
 }
+
+// unpack turns a packed node that has entered the volume into an added one with the same name.
+func (n *node) unpack() {
+	dir, as := n.parent, n.name
+	dir.hide(as)
+	n.name, n.links, n.parent, n.packed = "", 0, nil, nil
+	dir.adopt(as, n)
+}
+
+// cost returns what the target of a link counts towards the limit, in bytes.
+func (n *node) cost() int64 { return targetCost * int64(len(n.target)) }
 
 // touch sets the times of a changed node to now.
 func (n *node) touch() {
@@ -196,12 +201,11 @@ func (l layers) child(name string) *entry {
 
 // directory holds the names that the guest has added to a directory and removed from it.
 type directory struct {
-	names   map[string]name  // added names, and unchanged files that have a node
-	added   []addition       // in the order in which they were added
-	last    uint64           // number of the last addition
-	dropped int              // additions that were removed again
-	removed map[string]bool  // the names of packed files
-	hidden  map[string]*node // files of the volume that a newer build covers
+	names   map[string]name // added names, and unchanged files that have a node
+	added   []addition      // in the order in which they were added
+	last    uint64          // number of the last addition
+	dropped int             // additions that were removed again
+	removed map[string]bool // the names of packed files
 }
 
 type name struct {

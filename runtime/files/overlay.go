@@ -26,32 +26,35 @@ type overlay struct {
 
 	writable bool
 	builds   []*entry // the roots of the mounts that are builds
-	caches   []*node  // see caches.go
+	// See caches.go.
+	caches  []*node
+	digests map[*node]string // of the builds, by those of their caches that lie in the volume
+}
+
+// prepare does the part of mounting that needs no volume.
+func (o *overlay) prepare(where string) {
+	defer o.hooks.waiting()()
+	o.tree.dirs = map[uint64]*node{VolumeRoot: o.prepareMounts(where)}
+	o.digests = o.buildDigests()
 }
 
 // mount adds the files of the volume. Packed directories are merged with its own. Packed files
 // cover its own, as mounts do in Docker, unless they are writable.
-func (o *overlay) mount(where string) {
+func (o *overlay) mount(claimsCaches bool) {
 	defer o.hooks.waiting()()
-	top := o.prepareMounts(where)
-	names, nodes := o.storage.volume.Names(), map[uint64]*node{VolumeRoot: top}
-	o.records.load(names[RecordsDirectory])
-	builds := o.buildDigests()
-	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
-		dir := dirs[0]
-		for _, s := range names[dir.stored] {
-			n := o.mountName(dir, s, nodes[s.File], builds)
-			if n == nil {
-				continue
-			}
-			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified, s.Created}, n
-			if n.mode = s.Mode; n.kind == Directory {
-				dirs = append(dirs, n)
-			}
+	if claimsCaches {
+		o.claimCaches()
+	}
+	for dir := range o.digests {
+		dir.cache = !o.ownsCache(dir)
+	}
+	top := o.tree.dirs[VolumeRoot]
+	o.mountDirectories(top)
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(o.records.byKey))) { // files before their directory
+		if n := top.below(key); n != nil {
+			o.hideIfDeleted(n)
 		}
 	}
-	o.dropOtherBuilds(top, builds)
-	o.hideDeleted(top)
 }
 
 // prepareMounts adds the directories of the caches and of the volume, and returns the latter.
@@ -73,38 +76,62 @@ func (o *overlay) prepareMounts(where string) *node {
 	return top
 }
 
-// mountName returns the node for a name of the volume, or nil if the name is left out. known is
-// the node of a file that has another name already. builds is from [overlay.buildDigests].
-func (o *overlay) mountName(dir *node, s Stored, known *node, builds map[string]string) *node {
-	enter := dir.adopt
-	switch packed := dir.child(s.Name); {
-	case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
-		o.hooks.explain("the volume has the invalid name %q, which is left out", s.Name)
-		return nil
+// mountDirectories adds the names at and below a directory of the volume, which may be nil.
+func (o *overlay) mountDirectories(first *node) {
+	index := o.storage.index
+	for dirs := []*node{first}; first != nil && len(dirs) > 0; dirs = dirs[1:] {
+		dir := dirs[0]
+		for _, name := range index.names(dir.stored) {
+			if below := o.mountName(dir, name, index.find(dir.stored, name)); below != nil {
+				dirs = append(dirs, below)
+			}
+		}
+	}
+}
+
+// mountName shows a node of the index in a directory, unless a shipped file covers it. It returns a
+// directory whose names are still missing, or nil.
+func (o *overlay) mountName(dir *node, name string, stored *node) *node {
+	switch packed := dir.child(name); {
 	case packed == nil:
-	case packed.ofBuild && (s.Kind != Directory || o.records.byKey[o.keyOfCache(packed)].digest != builds[o.keyOfCache(packed)]):
-		enter = dir.keepHidden
-	case packed.kind == Directory && s.Kind == Directory && !o.tree.isTmp(packed):
+	case packed.ofBuild && (stored.kind != Directory || packed.cache), packed.database != nil, stored.lock != "":
+		return nil
+	case packed.kind == Directory && stored.kind == Directory && !o.tree.isTmp(packed):
 		packed.changed = true
 		packed.attach()
-		return packed
+		return o.pair(packed, stored)
 	case !o.isWritable(dir) || o.tree.isTmp(packed):
-		o.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", s.Name)
+		o.hooks.explain("%q of the volume is hidden, because --files, the project or /tmp has the same path", name)
 		return nil
 	case o.givesWay(packed):
-		dir.hide(s.Name)
+		packed.disown()
+		dir.hide(name)
 	default:
-		o.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", s.Name)
-		enter = dir.keepHidden
+		o.hooks.explain("%q of the volume is hidden, because a build has other content at the same path", name)
+		return nil
 	}
-	n := known
-	if n == nil {
-		n = o.tree.create(s.Kind)
-		n.found, n.data.size, n.target = true, s.Size, s.Target
-		o.quota.used += targetCost * int64(len(s.Target)) // what the volume has may exceed the limit
+	switch moved := o.tree.dirs[stored.stored]; {
+	case stored.kind != Directory:
+		dir.adopt(name, stored)
+		stored.links-- // it counts the names in the index
+	case stored.lock != "":
+		o.quota.used += entryCost
+		o.tree.addLock(dir, name)
+	case moved != nil && len(moved.packed) == 0:
+		dir.adopt(name, moved)
+	default:
+		n := &node{kind: Directory, inode: stored.inode, changed: true, found: stored.found}
+		dir.adopt(name, n)
+		return o.pair(n, stored)
 	}
-	enter(s.Name, n)
-	return n
+	return nil
+}
+
+// pair makes a directory of the tree represent one of the index, and returns it.
+func (o *overlay) pair(dir, stored *node) *node {
+	dir.stored, dir.times, dir.mode = stored.stored, stored.times, stored.mode
+	o.tree.dirs[dir.stored] = dir
+	return dir
 }
 
 // givesWay reports whether the volume's file or record at the path of a shipped node applies.
@@ -121,13 +148,12 @@ func (o *overlay) givesWay(n *node) bool {
 	return err == nil && digest == r.digest
 }
 
-// hideDeleted hides the shipped files that have a record, but no file in the volume.
-func (o *overlay) hideDeleted(top *node) {
-	for _, key := range slices.Backward(slices.Sorted(maps.Keys(o.records.byKey))) { // files before their directory
-		n := top.below(key)
-		if n != nil && o.isShipped(n) && n.stored == 0 && !o.tree.isTmp(n) && !n.ofBuild && o.tree.isEmpty(n) && o.givesWay(n) {
-			n.parent.hide(n.name)
-		}
+// hideIfDeleted hides a node with a record if it is a shipped file, and the volume has none.
+func (o *overlay) hideIfDeleted(n *node) {
+	if o.isShipped(n) && n.stored == 0 && !o.tree.isTmp(n) && !n.ofBuild && o.tree.isEmpty(n) && o.givesWay(n) {
+		dir, name := n.parent, n.name
+		n.disown()
+		dir.hide(name)
 	}
 }
 
@@ -222,6 +248,11 @@ func (o *overlay) copyUpFile(n *node, size int64) error {
 	defer o.storage.together()()
 	o.storage.store(n.parent, n.name, n)
 	o.records.set(key, r)
+	n.unpack()
+	if s := o.tree.shared; s.isShared() {
+		s.changes.copied = n
+		s.mirrorToOthers(o.tree) // the operation may go on to rename it
+	}
 	return nil
 }
 
@@ -250,12 +281,9 @@ func (o *overlay) copyUpDirectory(dir *node) error {
 	if err := o.retire(dir.parent, dir.name, dir); err != nil {
 		return err
 	}
-	was := dir.dir.names
-	dir.packed, dir.dir = nil, directory{added: added}
+	dir.unpack()
+	dir.dir = directory{added: added}
 	for _, a := range added {
-		if was[a.name].addition == 0 {
-			a.node.name = ""
-		}
 		dir.dir.set(a.name, name{node: a.node, addition: a.number})
 		dir.dir.last = a.number
 	}
@@ -342,7 +370,9 @@ func (o *overlay) retire(dir *node, name string, n *node) error {
 		return err
 	}
 	o.storage.storeDirectory(dir) // so that a sync of the directory waits for the record
-	o.storage.discardHidden(dir, name)
+	if hidden := o.storage.index.find(dir.stored, name); hidden != nil && hidden.stored != n.stored {
+		o.storage.index.discard(dir.stored, name)
+	}
 	o.records.set(key, r)
 	return nil
 }

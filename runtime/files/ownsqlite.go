@@ -92,11 +92,18 @@ func (s *sqliteFiles) addLock(at location) error {
 	if err := s.quota.charge(entryCost); err != nil {
 		return err
 	}
-	lock := s.tree.create(Directory)
-	lock.lock = at.name
-	at.dir.adopt(at.name, lock)
+	s.storage.storeDirectory(at.dir)
+	s.storage.index.discard(at.dir.stored, at.name)
+	s.storage.index.addLock(at.dir.stored, at.name, s.tree)
+	s.tree.addLock(at.dir, at.name)
 	at.dir.child(strings.TrimSuffix(at.name, lockEnding)).ofSQLite = true // it may be encrypted
 	return nil
+}
+
+func (t *tree) addLock(dir *node, name string) {
+	lock := t.create(Directory)
+	lock.lock = name
+	dir.adopt(name, lock)
 }
 
 // roomForLocks returns an error unless the volume has room for a lock that a rename would store.

@@ -7,21 +7,15 @@ import (
 
 // records holds the records of a volume, and stores each change of them.
 type records struct {
+	shared *Shared
 	volume Volume
-	top    string // the volume's path
-	byKey  map[string]record
+	top    string            // the volume's path
+	byKey  map[string]record // the same for all file systems with the volume
 }
 
 // RecordsDirectory is the number of a directory of a volume to which no path leads. Each record is
 // a symbolic link there: its name is the path in the volume, and its target is [record.String].
 const RecordsDirectory = 1 << 62
-
-func (rs *records) load(links []Stored) {
-	rs.byKey = map[string]record{}
-	for _, link := range links {
-		rs.byKey[link.Name] = parseRecord(link.File, link.Target)
-	}
-}
 
 // keyOf returns the name of the record for an absolute path in the volume.
 func (rs *records) keyOf(name string) string {
@@ -38,6 +32,7 @@ func (rs *records) set(key string, r record) {
 	r.file = rs.volume.Create(Link, r.String())
 	rs.volume.Link(RecordsDirectory, key, r.file)
 	rs.byKey[key] = r
+	rs.noteChange(key)
 }
 
 func (rs *records) drop(key string) {
@@ -45,6 +40,13 @@ func (rs *records) drop(key string) {
 		rs.volume.Unlink(RecordsDirectory, key)
 		rs.volume.Release(r.file)
 		delete(rs.byKey, key)
+		rs.noteChange(key)
+	}
+}
+
+func (rs *records) noteChange(key string) {
+	if s := rs.shared; s.isShared() {
+		s.changes.records = append(s.changes.records, key)
 	}
 }
 

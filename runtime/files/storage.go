@@ -9,6 +9,7 @@ type storage struct {
 	quota   *quota
 	tree    *tree
 	scratch *scratch
+	index   *index
 
 	volume         Volume // may be nil
 	reportsCommits bool   // see [Disk.OwnSQLite]
@@ -67,10 +68,15 @@ func (s *storage) store(dir *node, as string, n *node) {
 	s.storeDirectory(dir)
 	if n.stored == 0 {
 		n.stored = s.volume.Create(n.kind, n.target)
+		s.quota.refund(n.cost()) // the index counts it for all guests
+		s.index.add(n)
+		if n.kind == Directory {
+			s.tree.dirs[n.stored] = n
+		}
 		s.storeAttributes(n)
 	}
-	s.discardHidden(dir, as)
-	s.volume.Link(dir.stored, as, n.stored)
+	s.index.discard(dir.stored, as) // shipped files may have covered one
+	s.index.link(dir.stored, as, n)
 }
 
 func (s *storage) storeDirectory(dir *node) {
@@ -99,8 +105,8 @@ func (s *storage) copyIn(n *node, size int64) error {
 	if err := s.volume.Room(); err != nil {
 		return err
 	}
-	if err := s.quota.charge(targetCost * int64(len(n.target))); err != nil {
-		return err
+	if n.cost() > s.quota.left() {
+		return ErrNoSpace
 	}
 	copied := &node{stored: s.volume.Create(n.kind, n.target)}
 	if err := s.tree.copyPacked(s.plain(copied), n.packed[0], size); err != nil {
@@ -112,6 +118,7 @@ func (s *storage) copyIn(n *node, size int64) error {
 	}
 	n.stored, n.data, n.packed, n.changed = copied.stored, copied.data, nil, true
 	n.attach()
+	s.index.add(n)
 	s.storeAttributes(n)
 	return nil
 }
@@ -179,6 +186,7 @@ func (s *storage) setMode(n *node, mode Mode) error {
 		s.volume.SetMode(n.stored, mode)
 	}
 	n.mode, n.times.changed = mode, time.Now().UnixNano()
+	s.noteAttributes(n)
 	return nil
 }
 
@@ -209,13 +217,20 @@ func (s *storage) storeAttributes(n *node) {
 func (s *storage) storeTime(n *node) {
 	if n.stored != 0 {
 		s.volume.Touch(n.stored, n.times.modified, n.times.created)
+		s.noteAttributes(n)
+	}
+}
+
+func (s *storage) noteAttributes(n *node) {
+	if n.kind == Directory && n.stored != 0 {
+		s.index.noteAttributes(n)
 	}
 }
 
 // remove removes a name from the tree and the volume. It is the last step of [overlay.remove].
 func (s *storage) remove(dir *node, as string, n *node) {
-	if n.stored != 0 {
-		s.volume.Unlink(dir.stored, as)
+	if n.stored != 0 || n.lock != "" {
+		s.index.unlink(dir.stored, as)
 		s.noteCommit(n)
 	}
 	s.tree.remove(dir, as, n)
@@ -232,29 +247,13 @@ func (s *storage) dropContent(dir *node, name string, n *node) error {
 		if err := s.quota.charge(entryCost); err != nil {
 			return err
 		}
-		s.volume.Unlink(dir.stored, name)
-		s.volume.Release(n.stored)
+		s.index.unlink(dir.stored, name)
+		s.index.release(n)
+		s.tree.shared.mirrorToOthers(s.tree) // they must not see what becomes of the node
 	}
 	s.scratch.truncate(&n.data, 0)
 	n.stored = 0
 	return nil
-}
-
-// discardHidden deletes the file that [node.keepHidden] holds for a name, if there is one.
-func (s *storage) discardHidden(dir *node, name string) {
-	if n := dir.dir.hidden[name]; n != nil {
-		delete(dir.dir.hidden, name)
-		s.discard(dir, name, n)
-	}
-}
-
-func (s *storage) discard(dir *node, name string, n *node) {
-	for _, a := range n.dir.added {
-		s.discard(n, a.name, a.node)
-	}
-	s.volume.Unlink(dir.stored, name)
-	n.links--
-	s.release(n)
 }
 
 // release frees what a node takes if it has no name and is not open.
@@ -264,11 +263,12 @@ func (s *storage) release(n *node) {
 	}
 	s.scratch.truncate(&n.data, 0)
 	if n.stored != 0 {
-		s.volume.Release(n.stored)
+		s.index.release(n)
+		delete(s.tree.dirs, n.stored)
 	}
 	switch {
-	case len(n.packed) == 0 && n.kind == Link:
-		s.quota.refund(targetCost * int64(len(n.target)))
+	case len(n.packed) == 0 && n.kind == Link && n.stored == 0:
+		s.quota.refund(n.cost())
 	case len(n.packed) > 0 && n.changed:
 		s.quota.refund(entryCost)
 	}

@@ -12,12 +12,13 @@ import (
 // tree holds the names and nodes of one guest in memory, on top of the packed directories. It never
 // calls the volume or the databases.
 type tree struct {
-	hooks *hooks
-	quota *quota
+	hooks  *hooks
+	quota  *quota
+	shared *Shared
 
 	root       *node
-	created    uint64 // inodes
-	linuxPaths bool   // see [FS.UseLinuxPaths]
+	dirs       map[uint64]*node // those of the volume, by their numbers
+	linuxPaths bool             // see [FS.UseLinuxPaths]
 }
 
 // newRoot returns a directory that has the mounts and /tmp, and the layers of it that are builds.
@@ -160,9 +161,8 @@ func (t *tree) pathOf(dir *node, name string) (string, error) {
 
 // create returns a new node that is in no directory yet.
 func (t *tree) create(kind Kind) *node {
-	t.created++
 	now := time.Now().UnixNano()
-	return &node{kind: kind, inode: 1 + t.created, times: allAt(now), changed: true}
+	return &node{kind: kind, inode: t.shared.nextInode(), times: allAt(now), changed: true}
 }
 
 // change marks a node as changed by the guest.

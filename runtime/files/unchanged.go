@@ -1,6 +1,7 @@
 package files
 
 import (
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -172,6 +173,9 @@ func (u *updater) isUnchanged(at location, r record) (bool, error) {
 
 // dropCopy lets the shipped file show at an absolute path, with its shipped journals.
 func (u *updater) dropCopy(at location, name string) error {
+	if at.node.open > 0 && at.node.database == nil { // its next write would be lost
+		return fmt.Errorf("%w: the running version has it open; deploy once with `count: 1`", ErrBusy)
+	}
 	endings := []string{""}
 	switch isDatabase, err := u.storage.plain(at.node).isDatabase(); {
 	case err != nil:

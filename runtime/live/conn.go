@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"io"
 	"sync"
 
@@ -134,14 +135,14 @@ func (c *Conn) progress() int64 {
 }
 
 // withdraw closes the connection and reports true if the guest has read nothing since it had made
-// some progress. It then never will.
-func (c *Conn) withdraw(progress int64) bool {
+// some progress. It then never will. why may be nil.
+func (c *Conn) withdraw(progress int64, why error) bool {
 	c.guest.mu.Lock()
 	defer c.guest.mu.Unlock()
 	if c.received != progress {
 		return false
 	}
-	c.withdrawn = true
+	c.withdrawn, c.refusal = true, cmp.Or(c.refusal, why)
 	c.setLocked(&c.in, nil)
 	c.closeLocked()
 	return true
@@ -171,6 +172,7 @@ func (c *Conn) Receive(b []byte) (int, error) {
 	_, rest := split(c.in, n)
 	c.setLocked(&c.in, rest)
 	c.received += int64(n)
+	c.guest.turns.Add(1)
 	return n, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,10 @@ type Guest struct {
 
 	created     time.Time
 	sleepsUntil atomic.Int64 // counts from created; 0 while the guest is awake, or has a call in progress
+
+	// turns counts how often it or a child has taken events or bytes. While it is busy, busyAt is one
+	// more.
+	turns, busyAt atomic.Uint64
 
 	main      *Guest // nil unless it is a child
 	listening chan struct{}
@@ -125,6 +130,9 @@ func (g *Guest) Take(to []byte) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	n := min(len(g.events), len(to)/eventSize)
+	if n > 0 {
+		g.Main().turns.Add(1)
+	}
 	for at, e := range g.events[:n] {
 		binary.LittleEndian.PutUint64(to[at*eventSize:], uint64(e.number)<<32|uint64(e.Event))
 		delete(g.queued, e)
@@ -144,7 +152,9 @@ func (g *Guest) Waiting() int {
 func (g *Guest) Probe() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.probed = g.serverLocked()
+	if !slices.Contains(g.servers, g.probed) || g.respondsLocked() { // a worker that hangs stays under watch
+		g.probed = g.serverLocked()
+	}
 	g.postToLocked(g.probed, probe, 0)
 }
 
@@ -152,6 +162,10 @@ func (g *Guest) Probe() {
 func (g *Guest) Responds() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.respondsLocked()
+}
+
+func (g *Guest) respondsLocked() bool {
 	probed := cmp.Or(g.probed, g)
 	if probed != g {
 		probed.mu.Lock()
@@ -175,6 +189,7 @@ func (g *Guest) dial(peer string, p purpose) (*Conn, error) {
 	}
 	c := &Conn{guest: g, server: g.serverLocked(), number: g.last, Peer: peer, Port: g.choice.Port, changed: sync.Cond{L: &g.mu}}
 	g.conns[c.number], c.purpose, c.admittedAt = c, p, g.pressureLocked()
+	g.next++
 	g.connsFor[p]++
 	g.postToLocked(c.server, Connected, c.number)
 	return c, nil

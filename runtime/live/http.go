@@ -158,9 +158,12 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 		c.Close()
 		up.end()
 	}()
+	if choosy, ok := w.(Choosy); ok && choosy.HasOtherCopies() {
+		defer c.watchUnread(before, choosy, !long)()
+	}
 	resp, err := c.readHead(r, out, up) //nolint:bodyclose // Close would read all of it
 	switch {
-	case err != nil && !long && ctx.Err() == nil && c.withdraw(before):
+	case err != nil && !long && ctx.Err() == nil && c.withdraw(before, nil):
 		return c.whyUnseen()
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("it has closed the connection without a response")
@@ -250,11 +253,12 @@ func (g *Guest) takeIdle(ip string) *client {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for n, c := range slices.Backward(g.idle) {
-		if c.ip != ip {
+		if c.ip != ip || c.server != g.serverLocked() && slices.Contains(g.servers, c.server) {
 			continue
 		}
 		g.idle = slices.Delete(g.idle, n, n+1)
 		if !c.shut && len(c.out)+len(c.in) == 0 && c.server == g.serverLocked() && c.Port == g.choice.Port {
+			g.next++
 			return c
 		}
 		c.closeLocked()

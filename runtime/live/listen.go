@@ -19,7 +19,8 @@ type serving struct {
 	chooser listeners.Chooser
 	choice  listeners.Choice // its port is "" if there is none
 	since   time.Time        // that port is chosen
-	server  *Guest           // has that port; nil without one
+	servers []*Guest         // have that port; the workers of node:cluster share one
+	next    int              // counts the requests, which they get in turn
 	waiting *time.Timer      // for a better listener
 	settled bool             // the wait is over
 	doubt   error            // at the end of the wait
@@ -77,21 +78,18 @@ func (g *Guest) chooseLocked() {
 	if choice.Port != g.choice.Port {
 		g.since = time.Now()
 	}
-	g.choice, g.server = choice, nil
-	for _, member := range g.membersLocked() {
-		if slices.ContainsFunc(member.offered, func(l listeners.Listener) bool { return l.Port == choice.Port }) {
-			g.server = member
-			return
-		}
-	}
+	g.choice = choice
+	g.servers = slices.DeleteFunc(g.membersLocked(), func(member *Guest) bool {
+		return !slices.ContainsFunc(member.offered, func(l listeners.Listener) bool { return l.Port == choice.Port })
+	})
 }
 
-// serverLocked returns the guest that gets the next connection.
+// serverLocked returns the guest that gets the next request.
 func (g *Guest) serverLocked() *Guest {
-	if g.server == nil {
+	if len(g.servers) == 0 {
 		return g
 	}
-	return g.server
+	return g.servers[g.next%len(g.servers)]
 }
 
 // settle lets the process listen if its wait is over, and else looks again soon.
@@ -99,7 +97,7 @@ func (g *Guest) settle() {
 	rest, rests := g.Rests()
 	g.mu.Lock()
 	switch {
-	case g.settled, g.server == nil, g.conns == nil:
+	case g.settled, len(g.servers) == 0, g.conns == nil:
 	case time.Since(g.since) >= g.choice.Most, rests && isAfter(rest.NextTimer, g.since.Add(g.choice.Timers)):
 		g.settled, g.doubt = true, g.choice.Doubt
 		g.chooseLocked()
@@ -122,7 +120,7 @@ func isAfter(timer, moment time.Time) bool { return timer.After(moment) || time.
 
 // unreachableLocked returns the ports that would be public on Linux, and that no remark has named.
 func (g *Guest) unreachableLocked() (ports []string) {
-	if !g.settled || g.server == nil || g.doubt != nil || g.Remark == nil {
+	if !g.settled || len(g.servers) == 0 || g.doubt != nil || g.Remark == nil {
 		return nil
 	}
 	for _, l := range g.listenersLocked() {

@@ -15,7 +15,7 @@ func appendTo(root *files.File, name string, content []byte) error {
 		return err
 	}
 	defer f.Close()
-	_, err = f.Append(content, f.Info().Size)
+	_, _, err = f.Append(content)
 	return err
 }
 

@@ -24,13 +24,16 @@ type Connect func(database string) (Run, func())
 // CatalogConfig configures a catalog.
 type CatalogConfig struct {
 	App string
-	// Process is the name of a process that never runs twice. It is empty for all others.
+	// Process is a name that no other running guest has, and that a later one inherits with what this
+	// one has left. It is empty for guests that may run twice.
 	Process string
 	// OwnFile is the path of the app's own database. If it is empty, that is the first file.
 	OwnFile string
 	// Shared reports whether other components write to the app's own database by its name. nil for no.
 	Shared  func(context.Context) (bool, error)
 	Connect Connect
+	// Volume is set if another catalog of this node has opened it, and has settled. It may be nil.
+	Volume *Volume
 	// Guest has the program's connections. It is nil for commands, which only find and add files.
 	Guest *capability.Session
 	// Explain is told when a file gets or loses its database.
@@ -47,7 +50,7 @@ type Catalog struct {
 	life  context.Context //nolint:containedctx // calls for files have none
 	owner string          // this process in the tables
 	known map[string]entry
-	// volume is nil unless one was opened with this catalog.
+	// volume is nil unless the process has one.
 	volume *Volume
 
 	extended  bool    // the catalog has more tables than that of version 0.4
@@ -96,7 +99,7 @@ const oneRun = "run "
 
 // OpenCatalog reads the catalog of an app. A writer of the volume must then call [Catalog.Tidy].
 func OpenCatalog(ctx context.Context, cfg CatalogConfig) (*Catalog, error) {
-	c := &Catalog{cfg: cfg, life: ctx, known: map[string]entry{}, truncated: map[string]func(string){}}
+	c := &Catalog{cfg: cfg, life: ctx, volume: cfg.Volume, known: map[string]entry{}, truncated: map[string]func(string){}}
 	c.hidden, c.spent = map[string]string{}, map[string]int64{}
 	if c.owner = "process " + c.ending(cfg.Process); cfg.Process == "" {
 		c.owner = oneRun + time.Now().UTC().Format(time.DateOnly) + " " + newID()
@@ -165,6 +168,20 @@ func (c *Catalog) read() error {
 
 // Paths implements [files.Databases].
 func (c *Catalog) Paths() []string { return slices.Sorted(maps.Keys(c.known)) }
+
+// Reload implements [files.Databases].
+func (c *Catalog) Reload() error {
+	clear(c.known)
+	return c.read()
+}
+
+// Found implements [files.Databases].
+func (c *Catalog) Found(file, name string) { c.known[file], c.extended = entry{name: name}, true }
+
+// IsSettled implements [files.Databases].
+func (c *Catalog) IsSettled() bool {
+	return c.pending == nil && len(c.hidden) == 0 && len(c.truncated) == 0
+}
 
 // Name implements [files.Databases].
 func (c *Catalog) Name(file string) string { return c.known[file].name }

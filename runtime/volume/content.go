@@ -160,6 +160,13 @@ func (v *Volume) cutLocked(f *file, at int64) {
 	v.cache.shrink(cleanBytes)
 }
 
+// IsBehind implements [files.Volume].
+func (v *Volume) IsBehind() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.cache.dirty > dirtyBytes/2
+}
+
 // changeLocked is like chunkLocked, once there is room for another changed chunk.
 func (v *Volume) changeLocked(f *file, at int64) (*chunk, error) {
 	if v.cache.dirty > dirtyBytes/2 {
@@ -172,7 +179,7 @@ func (v *Volume) changeLocked(f *file, at int64) (*chunk, error) {
 }
 
 // chunkLocked returns the chunk around an offset. It releases the lock to load one. No batch
-// changes a chunk that isn't in memory, and the guest makes one call at a time.
+// changes a chunk that isn't in memory, and the guests take turns.
 func (v *Volume) chunkLocked(f *file, at int64) (c *chunk, err error) {
 	at -= at % chunkSize
 	if c = f.chunks[at]; c != nil {

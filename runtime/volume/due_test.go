@@ -28,7 +28,7 @@ func TestEachChangeIsDueForTheRightResponses(t *testing.T) {
 	var f *files.File
 	put := func(text string, at int64) error { _, err := f.Write([]byte(text), at); return err }
 	get := func(at int64) error { _, err := f.Read(make([]byte, 100), at); return err }
-	add := func() error { _, err := f.Append([]byte("entry"), f.Info().Size); return err }
+	add := func() error { _, _, err := f.Append([]byte("entry")); return err }
 	closeFile := func() error { f.Close(); return nil }
 	for _, c := range []struct {
 		name, content string // of the file, which an earlier process has written

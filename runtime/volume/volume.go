@@ -297,6 +297,13 @@ func (v *Volume) touchLocked(f *file) {
 	wake.Up(v.wake)
 }
 
+// SetQuota replaces [Config.Quota], for a release that joins the running one.
+func (v *Volume) SetQuota(bytes int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.cfg.Quota = bytes
+}
+
 // Used returns how many bytes count against the quota.
 func (v *Volume) Used() uint64 {
 	v.mu.Lock()

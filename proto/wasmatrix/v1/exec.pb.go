@@ -30,7 +30,9 @@ type StartExecRequest struct {
 	// A random UUID. Only who knows it can give the arguments and read the output.
 	ExecId string `protobuf:"bytes,3,opt,name=exec_id,json=execId,proto3" json:"exec_id,omitempty"`
 	// How long the program may run. The default is 5 minutes.
-	RunTimeout    *durationpb.Duration `protobuf:"bytes,4,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
+	RunTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
+	// The program runs beside the process whose volume it uses.
+	NoPause       bool `protobuf:"varint,5,opt,name=no_pause,json=noPause,proto3" json:"no_pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -91,6 +93,13 @@ func (x *StartExecRequest) GetRunTimeout() *durationpb.Duration {
 		return x.RunTimeout
 	}
 	return nil
+}
+
+func (x *StartExecRequest) GetNoPause() bool {
+	if x != nil {
+		return x.NoPause
+	}
+	return false
 }
 
 // StartExecResponse names the instance that waits for its arguments.
@@ -473,13 +482,14 @@ var File_wasmatrix_v1_exec_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_exec_proto_rawDesc = "" +
 	"\n" +
-	"\x17wasmatrix/v1/exec.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\"\x97\x01\n" +
+	"\x17wasmatrix/v1/exec.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\"\xb2\x01\n" +
 	"\x10StartExecRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1c\n" +
 	"\tcomponent\x18\x02 \x01(\tR\tcomponent\x12\x17\n" +
 	"\aexec_id\x18\x03 \x01(\tR\x06execId\x12:\n" +
 	"\vrun_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"runTimeout\"y\n" +
+	"runTimeout\x12\x19\n" +
+	"\bno_pause\x18\x05 \x01(\bR\anoPause\"y\n" +
 	"\x11StartExecResponse\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x17\n" +

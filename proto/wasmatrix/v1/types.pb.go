@@ -656,8 +656,8 @@ type InstanceSpec struct {
 	MemoryUnreserved bool `protobuf:"varint,55,opt,name=memory_unreserved,json=memoryUnreserved,proto3" json:"memory_unreserved,omitempty"`
 	// The instance is a run of `wasmatrix exec`. Its arguments and its output are in no record or log.
 	Exec bool `protobuf:"varint,56,opt,name=exec,proto3" json:"exec,omitempty"`
-	// For such a run, or a step with a volume: the name of the instances whose data it uses. If it has
-	// their volume, they pause while it runs.
+	// For such a run, or a step or a schedule with a volume: the name of the instances whose data it
+	// uses. They pause for a step with their volume, and for such a run without shares_disk.
 	ActsFor string `protobuf:"bytes,57,opt,name=acts_for,json=actsFor,proto3" json:"acts_for,omitempty"`
 	// The ids of those instances when it started. It prefers their nodes.
 	Beside []string `protobuf:"bytes,58,rep,name=beside,proto3" json:"beside,omitempty"`
@@ -688,7 +688,16 @@ type InstanceSpec struct {
 	// listeners is for visitors. The leader sets it for rollbacks, restores, restarts and undos.
 	HasServed bool `protobuf:"varint,69,opt,name=has_served,json=hasServed,proto3" json:"has_served,omitempty"`
 	// `run --attach` reports how the instance ends, so its failure is no problem of the cluster.
-	Attached      bool `protobuf:"varint,70,opt,name=attached,proto3" json:"attached,omitempty"`
+	Attached bool `protobuf:"varint,70,opt,name=attached,proto3" json:"attached,omitempty"`
+	// The instance runs beside others with the same volume and databases, on their node. Without it, a
+	// new version of a process with data waits until the old one has stopped, and `exec` pauses it.
+	SharesDisk bool `protobuf:"varint,71,opt,name=shares_disk,json=sharesDisk,proto3" json:"shares_disk,omitempty"`
+	// The number of a copy of a process with data, from 0.
+	Copy uint32 `protobuf:"varint,72,opt,name=copy,proto3" json:"copy,omitempty"`
+	// How many copies its release has, if there are several. Its node must have room for all.
+	Copies uint32 `protobuf:"varint,73,opt,name=copies,proto3" json:"copies,omitempty"`
+	// The module asks its node for the locks of files.
+	LocksFiles    bool `protobuf:"varint,74,opt,name=locks_files,json=locksFiles,proto3" json:"locks_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1146,6 +1155,34 @@ func (x *InstanceSpec) GetHasServed() bool {
 func (x *InstanceSpec) GetAttached() bool {
 	if x != nil {
 		return x.Attached
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetSharesDisk() bool {
+	if x != nil {
+		return x.SharesDisk
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetCopy() uint32 {
+	if x != nil {
+		return x.Copy
+	}
+	return 0
+}
+
+func (x *InstanceSpec) GetCopies() uint32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *InstanceSpec) GetLocksFiles() bool {
+	if x != nil {
+		return x.LocksFiles
 	}
 	return false
 }
@@ -3717,7 +3754,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xde\x14\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xcc\x15\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3789,7 +3826,13 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x0ekeeps_schedule\x18D \x01(\bR\rkeepsSchedule\x12\x1d\n" +
 	"\n" +
 	"has_served\x18E \x01(\bR\thasServed\x12\x1a\n" +
-	"\battached\x18F \x01(\bR\battached\x1a6\n" +
+	"\battached\x18F \x01(\bR\battached\x12\x1f\n" +
+	"\vshares_disk\x18G \x01(\bR\n" +
+	"sharesDisk\x12\x12\n" +
+	"\x04copy\x18H \x01(\rR\x04copy\x12\x16\n" +
+	"\x06copies\x18I \x01(\rR\x06copies\x12\x1f\n" +
+	"\vlocks_files\x18J \x01(\bR\n" +
+	"locksFiles\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

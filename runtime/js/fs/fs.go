@@ -204,11 +204,13 @@ func (f *file) write(ctx context.Context, b []byte, position int) (int, error) {
 	if f.users == 0 || !f.has(writeOnly|readWrite) {
 		return 0, errDescriptor
 	}
-	do := f.Write
+	var n int
+	var err error
 	if f.has(appends) {
-		do, position, f.position = f.Append, -1, f.Info().Size
+		n, f.position, err = f.Append(b)
+	} else {
+		n, err = f.transfer(f.Write, b, position)
 	}
-	n, err := f.transfer(do, b, position)
 	if err == nil && f.has(syncs) {
 		err = f.Sync(ctx)
 	}

@@ -22,6 +22,7 @@ import { memoryUsage, signals } from '../node/system';
 import { type Project, start, usualDirectoryOf } from '../project';
 import { holders, reasons, weakOperations } from './alive';
 import { connected, ready } from './clients';
+import { askedCommand } from './exec';
 
 declare module '../core/host' {
   interface Host {
@@ -145,6 +146,7 @@ function followPWD(): boolean {
 }
 
 const hasDirectory = self !== undefined || followPWD();
+const asked = !self && host.processAttached() ? askedCommand(process.argv.slice(2)) : undefined;
 
 // A log has lines, but the user of `wasmatrix exec` gets the bytes as they are.
 if (host.processAttached()) {
@@ -202,7 +204,13 @@ export function startProcess(program: Callback | Promise<void> | Project, export
     nextTick(() => program.call(main.exports, require, main, main.exports));
   } else if ('entry' in program) {
     if (!hasDirectory) workingDirectory.path = usualDirectoryOf(program);
-    nextTick(() => awaitTopLevel(start(program, self?.start.program)));
+    const command = asked?.(workingDirectory.path);
+    if (command) {
+      process.env.NODE_ENV ??= program.mode;
+      const { script } = command.program;
+      Object.assign(process, { argv: ['node', ...(script ? [script] : []), ...command.args], execArgv: command.execArgv });
+    }
+    nextTick(() => awaitTopLevel(start(program, (self?.start ?? command)?.program)));
   } else {
     deferTicks(); // Node.js evaluates a module in a microtask
     awaitTopLevel(program);

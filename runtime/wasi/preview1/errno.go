@@ -33,6 +33,7 @@ const (
 	errTooManyOpen   errno = 33
 	errNameTooLong   errno = 37
 	errNotExist      errno = 44
+	errNoLocks       errno = 46
 	errNoSpace       errno = 51
 	errNotDirectory  errno = 54
 	errNotEmpty      errno = 55
@@ -54,7 +55,7 @@ var fileErrors = map[files.Error]errno{
 	files.ErrNameTooLong: errNameTooLong, files.ErrNotUTF8: errNotUTF8, files.ErrInvalid: errInvalid,
 	files.ErrNotPermitted: errNotPermitted, files.ErrTooLarge: errTooLarge, files.ErrNoSpace: errNoSpace,
 	files.ErrTooManyOpen: errTooManyOpen, files.ErrIO: errIO, files.ErrBusy: errBusy, files.ErrReadOnly: errReadOnly,
-	files.ErrOtherDevice: errOtherDevice,
+	files.ErrOtherDevice: errOtherDevice, files.ErrLocked: errAgain, files.ErrTooManyLocks: errNoLocks,
 }
 
 // codeOf returns what the guest gets for an error.

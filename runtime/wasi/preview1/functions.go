@@ -34,6 +34,9 @@ func Offer(ctx context.Context, r wazero.Runtime, find Find) error {
 			if guest.Starting != nil {
 				guest.Starting(name, stack[:len(types)])
 			}
+			if guest.UnlockFiles != nil {
+				defer guest.UnlockFiles()
+			}
 			c := call{ctx: ctx, Guest: guest, memory: memory, args: stack[:len(types)]}
 			stack[0] = uint64(codeOf(f.do(&c)))
 		}), types, results).Export(name)

@@ -17,6 +17,8 @@ type Config struct {
 	ArgsPadding int
 	// Files is the guest's file system. It may be nil.
 	Files *files.FS
+	// LockFiles comes before each use of Files, and UnlockFiles after each call. They may be nil.
+	LockFiles, UnlockFiles func()
 	// Stdin is the guest's input. It may be nil, and its Read may block.
 	Stdin io.Reader
 	// Stdout and Stderr receive the guest's output. They may be nil.
@@ -49,6 +51,10 @@ type Guest struct {
 func New(cfg Config) *Guest {
 	g := &Guest{Config: cfg}
 	g.open = []*descriptor{{in: cfg.Stdin, reads: true}, {out: &g.Stdout, writes: true}, {out: &g.Stderr, writes: true}}
+	if cfg.LockFiles != nil {
+		defer cfg.UnlockFiles()
+		cfg.LockFiles()
+	}
 	if cfg.Files != nil {
 		g.open = append(g.open, &descriptor{file: cfg.Files.Root(), mount: "/"})
 	}
@@ -102,8 +108,17 @@ func (d *descriptor) isDirectory() bool {
 	return d.file != nil && d.file.Info().Kind == files.Directory
 }
 
-// get returns an open descriptor.
+// get returns an open descriptor. The rest of the call may use its file.
 func (g *Guest) get(number uint32) (*descriptor, error) {
+	d, err := g.peek(number)
+	if err == nil && d.file != nil && g.LockFiles != nil {
+		g.LockFiles()
+	}
+	return d, err
+}
+
+// peek is like get, for callers that don't use the file.
+func (g *Guest) peek(number uint32) (*descriptor, error) {
 	if uint64(number) >= uint64(len(g.open)) || g.open[number] == nil || g.open[number] == stale {
 		return nil, errBadDescriptor
 	}

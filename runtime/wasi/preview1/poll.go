@@ -50,7 +50,7 @@ func (g *Guest) remaining(s subscription) time.Duration {
 		if to := g.Socket(s.fd); to != nil && (s.kind == eventRead && !to.Readable() || s.kind == eventWrite && !to.Writable()) {
 			return math.MaxInt64
 		}
-		if d, err := g.get(s.fd); err == nil && s.kind == eventRead && d.loading.pending() {
+		if d, err := g.peek(s.fd); err == nil && s.kind == eventRead && d.loading.pending() {
 			g.awaitsFile = true
 			return math.MaxInt64
 		}
@@ -71,7 +71,7 @@ func (g *Guest) event(s subscription) []byte {
 	e := make([]byte, eventSize)
 	copy(e, s.userdata)
 	if s.kind != eventClock {
-		if _, err := g.get(s.fd); err != nil {
+		if _, err := g.peek(s.fd); err != nil {
 			e[8] = byte(codeOf(err))
 		}
 	}

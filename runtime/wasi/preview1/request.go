@@ -14,6 +14,8 @@ const (
 	requestSpace
 	requestRestart
 	requestMemory
+	requestMap
+	requestUnmap
 )
 
 // maxRequest limits the buffer of a request, in bytes.
@@ -49,8 +51,44 @@ func request(c *call) error {
 	case c.number(3) == requestMemory && len(b) >= 8:
 		binary.LittleEndian.PutUint64(b, c.MemoryLimit)
 		return nil
+	case c.number(3) == requestMap && len(b) >= 1:
+		excludes, err := d.file.Map()
+		if excludes {
+			b[0] = 1
+		}
+		return err
+	case c.number(3) == requestUnmap:
+		c.Files.Unmap()
+		return nil
 	}
 	return errInvalid
+}
+
+// LockSize is the size of a lock in bytes: its first byte, the one after its last, its kind and its
+// scope.
+const LockSize = 18
+
+// Lock sets a lock on the file of a descriptor, or else overwrites it with one that is in its way.
+// It returns an error code. The caller must have locked the files.
+func (g *Guest) Lock(descriptor uint32, sets bool, b []byte) uint16 {
+	d, err := g.peek(descriptor)
+	l := files.Lock{
+		From: int64(binary.LittleEndian.Uint64(b)), To: int64(binary.LittleEndian.Uint64(b[8:])),
+		Kind: files.LockKind(b[16]), Scope: files.LockScope(b[17]),
+	}
+	switch {
+	case err != nil || d.file == nil:
+		return uint16(errBadDescriptor)
+	case l.From < 0 || l.To < l.From || l.Kind > files.NoLock || l.Scope > files.OfFlock:
+		return uint16(errInvalid)
+	case sets:
+		return uint16(codeOf(d.file.SetLock(l)))
+	}
+	l = d.file.Conflict(l)
+	binary.LittleEndian.PutUint64(b, uint64(l.From))
+	binary.LittleEndian.PutUint64(b[8:], uint64(l.To))
+	b[16], b[17] = byte(l.Kind), byte(l.Scope)
+	return 0
 }
 
 // restart takes the arguments and then the variables, each of which ends with a zero byte.

@@ -30,7 +30,7 @@ func (g *Guest) AddSocket(s *sockets.Socket) uint32 {
 
 // Socket returns the socket of a descriptor, or nil.
 func (g *Guest) Socket(number uint32) *sockets.Socket {
-	if d, err := g.get(number); err == nil {
+	if d, err := g.peek(number); err == nil {
 		return d.socket
 	}
 	return nil

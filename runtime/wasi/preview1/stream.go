@@ -128,9 +128,6 @@ func write(c *call, given bool) error {
 		return c.writeSocket(d)
 	}
 	appends := d.flags&flagAppend != 0 && !given
-	if appends {
-		at = d.file.Info().Size
-	}
 	total := uint32(0)
 	err = c.buffers(func(b []byte) (bool, error) {
 		var n int
@@ -139,11 +136,12 @@ func write(c *call, given bool) error {
 		case d.file == nil:
 			n, err = c.print(*d.out, b)
 		case appends:
-			n, err = d.file.Append(b, at)
+			n, at, err = d.file.Append(b)
 		default:
 			n, err = d.file.Write(b, at)
+			at += int64(n)
 		}
-		at, total = at+int64(n), total+uint32(n)
+		total += uint32(n)
 		return true, err
 	})
 	if err != nil && total == 0 {

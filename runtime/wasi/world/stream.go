@@ -180,12 +180,10 @@ func (o *Output) WritePart(b []byte) (n int, err error) {
 		n, err = o.body.tryWrite(b)
 	case o.socket != nil:
 		n, err = o.socket.Write(b)
+	case o.file != nil && o.append:
+		n, o.at, err = o.file.Append(b)
 	case o.file != nil:
-		write := o.file.Write
-		if o.append {
-			o.at, write = o.file.Info().Size, o.file.Append
-		}
-		n, err = write(b, o.at)
+		n, err = o.file.Write(b, o.at)
 		o.at += int64(n)
 	case o.to != nil && *o.to != nil:
 		n, err = (*o.to).Write(b)

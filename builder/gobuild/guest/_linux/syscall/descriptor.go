@@ -15,9 +15,9 @@ type description struct {
 }
 
 var (
-	// kernel guards all descriptions, pipes, locks, mappings and watches.
+	// kernel guards all descriptions, pipes, mappings and watches.
 	kernel sync.Mutex
-	// kernelChanged wakes the goroutines that wait for a lock, a pipe or an event.
+	// kernelChanged wakes the goroutines that wait for a pipe or an event.
 	kernelChanged = sync.NewCond(&kernel)
 	descriptions  = map[int]*description{}
 )
@@ -94,7 +94,7 @@ func Close(fd int) error {
 	defer kernel.Unlock()
 	if d := descriptions[fd]; d != nil {
 		delete(descriptions, fd)
-		if d.releaseLocks(); d.device != nil {
+		if d.device != nil {
 			d.device.pipe.changed()
 			d.device.watcher.close()
 			return nil

@@ -1,5 +1,7 @@
 package syscall
 
+import "unsafe"
+
 // Programs mix these with the constants of package unix, so they have Linux's values.
 const (
 	F_GETLK, F_SETLK, F_SETLKW, F_SETOWN, F_GETOWN = 5, 6, 7, 8, 9
@@ -10,50 +12,63 @@ const (
 
 const endOfFiles = 1<<63 - 1
 
-// fileLock is a lock on a range of bytes. Only one process has the files, so the node needn't know
-// it.
+// fileLock is a lock on a range of bytes. The node has all locks, since the copies of a process
+// share their files.
 type fileLock struct {
-	owner    *description // nil for the locks of F_SETLK, which belong to the process
-	flock    bool         // the locks of Flock and those of FcntlFlock ignore each other
-	kind     int16
-	from, to int64
+	from, to    int64
+	kind, scope byte
 }
 
-var fileLocks = map[uint64][]fileLock{} // by inode
+// The scopes of locks; see docs/reference/guest-abi.md.
+const ofProcess, ofDescriptor, ofFlock = 0, 1, 2
+
+//go:wasmimport wasmatrix file_lock
+//go:noescape
+func lockInNode(fd, sets int32, lock unsafe.Pointer, size int32) int32
+
+func (d *description) askLock(sets int32, l *fileLock) error {
+	const size = 18
+	if d.device != nil { // no other process has it
+		l.kind = F_UNLCK
+		return nil
+	}
+	return errnoErr(Errno(lockInNode(int32(d.fd), sets, unsafe.Pointer(l), size)))
+}
 
 func Flock(fd, how int) error {
 	kernel.Lock()
 	defer kernel.Unlock()
 	d := descriptions[fd]
-	kind, known := map[int]int16{LOCK_SH: F_RDLCK, LOCK_EX: F_WRLCK, LOCK_UN: F_UNLCK}[how&^LOCK_NB]
+	kind, known := map[int]byte{LOCK_SH: F_RDLCK, LOCK_EX: F_WRLCK, LOCK_UN: F_UNLCK}[how&^LOCK_NB]
 	switch {
 	case !known:
 		return EINVAL
 	case d == nil:
 		return EBADF
 	}
-	d.setLock(fileLock{d, true, F_UNLCK, 0, endOfFiles}) // as on Linux, so two readers can both become writers
-	return d.lock(fileLock{d, true, kind, 0, endOfFiles}, how&LOCK_NB == 0)
+	return d.lock(fileLock{0, endOfFiles, kind, ofFlock}, how&LOCK_NB == 0)
 }
 
 func FcntlFlock(fd uintptr, command int, lk *Flock_t) (err error) {
 	kernel.Lock()
 	defer kernel.Unlock()
-	d, l := descriptions[int(fd)], fileLock{kind: lk.Type}
+	d, l := descriptions[int(fd)], fileLock{kind: byte(lk.Type), scope: ofProcess}
 	if d == nil {
 		return EBADF
 	}
 	if command > ofdCommands {
-		l.owner, command = d, command-ofdCommands
+		l.scope, command = ofDescriptor, command-ofdCommands
 	}
 	switch l.from, l.to, err = d.rangeOf(lk); {
 	case err != nil:
 		return err
-	case command < F_GETLK || command > F_SETLKW || l.kind < F_RDLCK || l.kind > F_UNLCK:
+	case command < F_GETLK || command > F_SETLKW || lk.Type < F_RDLCK || lk.Type > F_UNLCK:
 		return EINVAL
 	case command == F_GETLK:
-		d.conflict(l).describe(lk)
-		return nil
+		if err = d.askLock(0, &l); err == nil {
+			l.describe(lk)
+		}
+		return err
 	case l.kind == F_RDLCK && !d.reads(), l.kind == F_WRLCK && !d.writes():
 		return EBADF
 	}
@@ -79,75 +94,36 @@ func (d *description) rangeOf(lk *Flock_t) (from, to int64, err error) {
 	return from, to, err
 }
 
-// describe answers F_GETLK. l is nil if no lock is in the way.
-func (l *fileLock) describe(lk *Flock_t) {
-	if l == nil {
+// describe answers F_GETLK with the lock that is in the way, if there is one.
+func (l fileLock) describe(lk *Flock_t) {
+	if l.kind == F_UNLCK {
 		lk.Type = F_UNLCK
 		return
 	}
-	if *lk = (Flock_t{Type: l.kind, Start: l.from, Pid: -1}); l.to != endOfFiles {
+	*lk = Flock_t{Type: int16(l.kind), Start: l.from, Pid: -1}
+	if l.to != endOfFiles {
 		lk.Len = l.to - l.from
 	}
-	if l.owner == nil {
+	if l.scope == ofProcess {
 		lk.Pid = int32(Getpid())
 	}
 }
 
-func (l fileLock) overlaps(other fileLock) bool {
-	return l.flock == other.flock && l.from < other.to && other.from < l.to
-}
+//go:linkname sleep time.Sleep
+func sleep(nanoseconds int64)
 
-// conflict returns a lock that is in the way of l, or nil.
-func (d *description) conflict(l fileLock) *fileLock {
-	for _, held := range fileLocks[d.inode()] {
-		if l.kind != F_UNLCK && held.owner != l.owner && held.overlaps(l) && (held.kind == F_WRLCK || l.kind == F_WRLCK) {
-			return &held
-		}
-	}
-	return nil
-}
-
+// lock sets a lock. While another process has it, nothing tells of its release, so lock asks again.
 func (d *description) lock(l fileLock, wait bool) error {
-	for d.conflict(l) != nil {
-		if !wait {
-			return EAGAIN
+	const shortestPause, longestPause = 200e3, 5e6
+	for pause := int64(shortestPause); ; pause = min(2*pause, longestPause) {
+		if err := d.askLock(1, &l); err != EAGAIN || !wait {
+			return err
 		}
-		if kernelChanged.Wait(); d.closed() {
+		kernel.Unlock()
+		sleep(pause)
+		kernel.Lock()
+		if d.closed() {
 			return EBADF
 		}
-	}
-	d.setLock(l)
-	return nil
-}
-
-// setLock replaces the locks that l's owner has in its range.
-func (d *description) setLock(l fileLock) {
-	var kept []fileLock
-	keep := func(l fileLock, from, to int64) {
-		if l.from, l.to = from, to; from < to && l.kind != F_UNLCK {
-			kept = append(kept, l)
-		}
-	}
-	for _, held := range fileLocks[d.inode()] {
-		if held.owner == l.owner && held.overlaps(l) {
-			keep(held, held.from, l.from)
-			keep(held, l.to, held.to)
-		} else {
-			keep(held, held.from, held.to)
-		}
-	}
-	keep(l, l.from, l.to)
-	if fileLocks[d.inode()] = kept; kept == nil {
-		delete(fileLocks, d.inode())
-	}
-	kernelChanged.Broadcast()
-}
-
-// releaseLocks is a part of Close. Any descriptor of a file releases the locks of the process.
-func (d *description) releaseLocks() {
-	if len(fileLocks) > 0 && fileLocks[d.inode()] != nil {
-		d.setLock(fileLock{d, true, F_UNLCK, 0, endOfFiles})
-		d.setLock(fileLock{d, false, F_UNLCK, 0, endOfFiles})
-		d.setLock(fileLock{nil, false, F_UNLCK, 0, endOfFiles})
 	}
 }

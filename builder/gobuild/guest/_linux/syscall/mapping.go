@@ -20,6 +20,7 @@ type mapping struct {
 	filled         int64  // the memory is zero from here on
 	inode          uint64 // 0 unless it follows a file
 	flags          int
+	excludes       bool // the node lets no other process share the volume meanwhile
 }
 
 type mappings []*mapping
@@ -58,14 +59,37 @@ func Mmap(fd int, offset int64, length, prot, flags int) ([]byte, error) {
 		err = m.load(d, m.length)
 	default:
 		m.inode = d.inode()
-		err = m.load(d, min(m.length, max(1, int64(d.stat().Size)-offset)))
+		if err = m.announce(d); err == nil {
+			err = m.load(d, min(m.length, max(1, int64(d.stat().Size)-offset)))
+		}
 	}
 	if err != nil {
+		m.withdraw()
 		return nil, err
 	}
 	allMappings[&m.memory[0]] = m
 	countMapped(len(m.memory))
 	return unsafe.Slice(&m.memory[0], length), nil
+}
+
+// announce tells the node of a shared mapping, which would miss the writes of other processes.
+func (m *mapping) announce(d *description) error {
+	if m.flags&MAP_SHARED == 0 {
+		return nil
+	}
+	excludes := make([]byte, 1)
+	err := askNode(d.fd, requestMap, excludes)
+	m.excludes = excludes[0] != 0
+	if err == EINVAL { // a node of version 0.7 shares no volume
+		return nil
+	}
+	return err
+}
+
+func (m *mapping) withdraw() {
+	if m.excludes {
+		sendRequest(rootDescriptor, 0, 0, requestUnmap)
+	}
 }
 
 func countMapped(bytes int) {
@@ -104,6 +128,7 @@ func Munmap(b []byte) error {
 		return EINVAL
 	}
 	delete(allMappings, &b[0])
+	m.withdraw()
 	countMapped(-len(m.memory))
 	return nil
 }

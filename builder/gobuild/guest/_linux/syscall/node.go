@@ -14,6 +14,8 @@ const (
 	requestRoom
 	requestRestart
 	requestMemory
+	requestMap
+	requestUnmap
 )
 
 const rootDescriptor = 3
@@ -23,6 +25,11 @@ func sendRequest(fd int32, at, size int64, request int32) Errno
 
 // A node of version 0.7 allows absolute links only after this, so it precedes all init functions.
 var _ = sendRequest(rootDescriptor, 0, 0, requestExtensions)
+
+// sharesFiles tells the node that the program leaves its locks to it, and announces its mappings.
+//
+//go:wasmexport wasmatrix_shares_files
+func sharesFiles() {}
 
 // requestBuffer keeps a request on the heap, because a stack may move.
 var requestBuffer []byte
