@@ -12,7 +12,7 @@ func TestNextJSGetsNotesOnlyForTheAppsOwnCode(t *testing.T) {
 		{"", `require("path"); require("next/dist/server/start.js"); require("better-sqlite3"); require("missing")`, ""},
 		{"", `e.x("node:dgram",()=>require("node:dgram"))`, "nodes lack node:dgram;"},
 		{"", `e.y("sharp-90e2652d1716b047")`, "native add-ons of sharp;"},
-		{"", `require("cluster")`, "node:cluster is imported by the build of Next.js;"},
+		{"", `require("cluster")`, ""},
 		{"require('http2')", "", "nodes lack node:http2;"},
 	} {
 		notes := build(t, asProject(t, "server.js", files{

@@ -44,10 +44,10 @@ func (s *starters) notes(out bundle, settings *script.Settings) (notes []string)
 		owners := slices.Compact(slices.Sorted(slices.Values(s.byModule[module])))
 		imported := ", but " + module + " is imported by " + strings.Join(owners, ", ")
 		switch {
-		case !settings.Process || module == "node:cluster":
+		case !settings.Process:
 			notes = append(notes, "scripts can't start "+starts[module]+imported+
 				"; turn off the features that need it, because they throw")
-		case !settings.Project:
+		case !settings.Project && module != "node:cluster": // that starts the main file
 			notes = append(notes, "a bundle can start only its own main file in "+starts[module]+imported+
 				"; if the app starts other files, deploy it with project")
 		}

@@ -23,6 +23,12 @@ function check(message: unknown, handle: unknown): void {
     );
 }
 
+/** As in Node.js, such messages don't cause the event message. */
+function isInternal(message: unknown): boolean {
+  const { cmd } = Object(message);
+  return typeof cmd === 'string' && /^NODE_./s.test(cmd);
+}
+
 /**
  * Gives a ChildProcess or the global process its channel. That keeps the process alive while
  * isWanted says so, unless the app calls ref or unref. closed is called after the event disconnect.
@@ -62,7 +68,9 @@ export function openChannel(
       return;
     }
     stream.read(receive);
-    early.push(advanced ? deserialize(bytes).value : JSON.parse(utf8Decode(bytes)));
+    const message: unknown = advanced ? deserialize(bytes).value : JSON.parse(utf8Decode(bytes));
+    if (isInternal(message)) target.emit('internalMessage', message);
+    else early.push(message);
     flush();
   }
 

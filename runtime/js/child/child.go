@@ -57,7 +57,7 @@ func selfOf(r *native.Run) *self {
 	if s.member == nil {
 		f := &family{
 			shared: r.Process.Shared, limit: r.MemoryLimit, buffers: r.Buffers, attached: r.Process.Attached,
-			members: map[int]*member{}, ports: map[string]*member{},
+			members: map[int]*member{}, ports: map[string]*port{},
 		}
 		*s = newSelf(f.add(r.Process.Guest, nil))
 		s.outside = [...]int{0, 1, 2}

@@ -1,4 +1,5 @@
-// Package child lets a process start its own code: node:child_process and node:worker_threads.
+// Package child lets a process start its own code: node:child_process, node:cluster and
+// node:worker_threads.
 //
 // Children and workers are the same thing to the host: another guest of the same script, which the
 // runtime puts under the limits and the gate of the main process. This package has what connects

@@ -31,8 +31,8 @@ declare module '../core/host' {
     childHandle(signal: number, listens: boolean): void;
     /** Returns a bit for each signal that has arrived. */
     childSignals(): number;
-    /** Returns false if another guest of the process has the port. */
-    childListen(port: string, opens: boolean): boolean;
+    /** Returns false if another guest of the process has the port, unless both share it. */
+    childListen(port: string, opens: boolean, shared: boolean): boolean;
     childHasPort(port: string): boolean;
     childDial(port: string): number | undefined;
     childAccept(): [port: string, stream: number][];

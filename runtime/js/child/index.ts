@@ -14,7 +14,7 @@ function inShell(call: Call): Call {
   return call;
 }
 
-function fork(module: unknown, ...rest: unknown[]): ChildProcess {
+export function fork(module: unknown, ...rest: unknown[]): ChildProcess {
   if (!(typeof module === 'object' && module && 'href' in module)) checkString('modulePath', module);
   const { args, options } = callOf('', rest);
   const stdio = stdioOf({ stdio: options.stdio ?? (options.silent ? 'pipe' : 'inherit') });

@@ -2,7 +2,6 @@ package child
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -25,7 +24,7 @@ type family struct {
 	mu      sync.Mutex // guards the fields below, and those of the members that say so
 	lastPID int
 	members map[int]*member    // that run
-	ports   map[string]*member // by their number or path
+	ports   map[string]*port // by their number or path
 }
 
 // hold counts the bytes of a chunk, and reports whether they are within the limit. The node has
@@ -86,7 +85,9 @@ func (f *family) add(guest *live.Guest, cancel context.CancelFunc) *member {
 func (f *family) remove(m *member) int {
 	f.mu.Lock()
 	delete(f.members, m.pid)
-	maps.DeleteFunc(f.ports, func(_ string, owner *member) bool { return owner == m })
+	for name := range f.ports {
+		f.leavePortLocked(name, m)
+	}
 	backlog, signal := m.backlog, m.killedBy
 	m.backlog = nil
 	f.mu.Unlock()

@@ -1,6 +1,10 @@
 package child
 
-import "github.com/wasmatrix/wasmatrix/runtime/js/native"
+import (
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
 
 // The guests of a process reach each other's servers on localhost. No socket of the host is used.
 
@@ -13,43 +17,69 @@ const (
 	mostBacklog = 511
 )
 
-// listen takes a port and whether it opens or closes. It reports false if another guest has it.
+// port has the guests that listen on it. They get its connections in turn.
+type port struct {
+	owners []*member
+	shared bool // among the workers of node:cluster
+	dialed int
+}
+
+// listen takes a port, whether it opens or closes, and whether it may be shared. It reports false
+// if another guest has it.
 func listen(c *native.Call, s *self) (any, error) {
-	port, opens, f := c.Text(0), c.Bool(1), s.family
+	name, opens, shared, f := c.Text(0), c.Bool(1), c.Bool(2), s.family
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch owner := f.ports[port]; {
-	case owner != nil && owner != s.member:
-		return false, nil
+	f.leavePortLocked(name, s.member)
+	switch p := f.ports[name]; {
 	case !opens:
-		delete(f.ports, port)
-	case len(f.ports) < mostPorts && len(port) <= longestPort:
-		f.ports[port] = s.member
+	case p != nil && (!p.shared || !shared):
+		return false, nil
+	case p != nil:
+		p.owners = append(p.owners, s.member)
+	case len(f.ports) < mostPorts && len(name) <= longestPort:
+		f.ports[name] = &port{owners: []*member{s.member}, shared: shared}
 	}
 	return true, nil
 }
 
+func (f *family) leavePortLocked(name string, m *member) {
+	p := f.ports[name]
+	if p == nil {
+		return
+	}
+	p.owners = slices.DeleteFunc(p.owners, func(owner *member) bool { return owner == m })
+	if len(p.owners) == 0 {
+		delete(f.ports, name)
+	}
+}
+
 func hasPort(c *native.Call, s *self) (any, error) {
-	port := c.Text(0)
+	name := c.Text(0)
 	s.family.mu.Lock()
 	defer s.family.mu.Unlock()
-	return s.family.ports[port] != nil, nil
+	return s.family.ports[name] != nil, nil
 }
 
 // dial returns a stream to the server on a port, or nothing if the connection is refused.
 func dial(c *native.Call, s *self) (any, error) {
-	port, f := c.Text(0), s.family
+	name, f := c.Text(0), s.family
 	if err := s.checkRoom(); err != nil {
 		return nil, err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	owner := f.ports[port]
-	if owner == nil || len(owner.backlog) == mostBacklog {
+	p := f.ports[name]
+	if p == nil {
+		return nil, nil
+	}
+	p.dialed++
+	owner := p.owners[p.dialed%len(p.owners)]
+	if len(owner.backlog) == mostBacklog {
 		return nil, nil
 	}
 	near, far := f.newStreams()
-	owner.backlog = append(owner.backlog, arrival{port, far})
+	owner.backlog = append(owner.backlog, arrival{name, far})
 	owner.notify()
 	return s.open(near), nil
 }

@@ -86,4 +86,5 @@ if (start.worker) {
   reportListeners();
   const listens = (): boolean => process.listenerCount('message') + process.listenerCount('disconnect') > 0;
   if (piped[channelOfChild]) openChannel(process, channelOfChild, Boolean(start.advanced), listens);
+  if (process.env.NODE_UNIQUE_ID) loadModule('node:cluster'); // it changes how servers listen
 }

@@ -117,7 +117,7 @@ export const additions: Record<string, ((module: Exports) => Exports) | undefine
   async_hooks: () => ({ asyncWrapProviders: { NONE: 0 } }),
   buffer: () => ({ transcode }),
   child_process: () => require('../child').default,
-  cluster: () => ({ SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2, settings: {} }),
+  cluster: (module) => (require('../child/cluster').default as unknown as (cluster: Exports) => Exports)(module),
   console: () => ({ createTask: () => ({ run: (f: Callback) => f() }) }),
   crypto: (module) => ({
     ...require('./ecdh').default,

@@ -11,7 +11,6 @@ export const throwing: Names = {
   'assert/strict': assert,
   async_hooks: 'createHook executionAsyncId executionAsyncResource triggerAsyncId',
   buffer: 'resolveObjectURL',
-  cluster: 'Worker disconnect',
   console: 'context',
   dns,
   'dns/promises': dns,

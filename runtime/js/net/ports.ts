@@ -14,6 +14,9 @@ export const usualPort = 8080;
 /** A process sets these. All its guests have one address, and dial connects to a server of another one. */
 export const relatives: { pid: number; address?: string; dial?: (port: number | string) => Wire | undefined } = { pid: 1 };
 
+/** A worker of node:cluster sets this. It learns of each server that shares its port with the other workers. */
+export const sharing: { listens?: (server: Server) => void } = {};
+
 const isTaken = (port: number | string): boolean => servers.has(port) || (isProcess && host.childHasPort(`${port}`));
 const isOwnHost = (name: string): boolean =>
   /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) || (relatives.address !== undefined && name === relatives.address);
@@ -25,6 +28,11 @@ export function freePort(): number {
   const port = firstFree + (((relatives.pid - 1) * 997 + taken++) % freePorts); // children choose at the same time
   return isTaken(port) ? freePort() : port;
 }
+
+let shared = 0;
+
+/** Returns the port for listen(0) in a worker of node:cluster. All workers get the same ones, in the same order. */
+export const sharedFreePort = (): number => firstFree + freePorts + (shared++ % 4096);
 
 /** Returns the address of a process's eth0. See wasmatrixAddress in builder/gobuild/guest/_linux/net. */
 export function ownAddress(): string {

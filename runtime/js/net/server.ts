@@ -8,7 +8,7 @@ import { checkSignal, invalidType, nodeError } from '../node/errors';
 import { EventEmitter, initEmitter, listen } from '../node/events';
 import { hold } from '../process/alive';
 import { channels } from './channels';
-import { freePort, servers } from './ports';
+import { freePort, servers, sharedFreePort, sharing } from './ports';
 import { portOf, Socket, type Target, targetOf } from './socket';
 import { joinAddress, splitAddress, systemError, type Wire } from './wire';
 
@@ -42,17 +42,18 @@ export class Server extends EventEmitter {
   listen(...args: unknown[]): this {
     if (this.listening)
       throw nodeError(Error, 'ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
-    const [target, listening] = targetOf<Target & { fd?: number }>(args);
+    const [target, listening] = targetOf<Target & { fd?: number; exclusive?: boolean }>(args);
     channels.listenStart.publish({ server: this, options: target });
     if (target.fd !== undefined && target.port === undefined && !target.path) {
       failToListen(this, systemError('EINVAL', 'listen', 'wasmatrix lacks sockets as descriptors; listen on a port'));
       return this;
     }
     if (target.signal) checkSignal(target.signal);
-    const port = target.path || portOf(target.port ?? 0) || freePort();
+    const share = target.exclusive ? undefined : sharing.listens;
+    const port = target.path || portOf(target.port ?? 0) || (share ? sharedFreePort() : freePort());
     this[boundHost] = target.host === 'localhost' ? '127.0.0.1' : target.host || '::';
     if (listening) this.once('listening', listening);
-    if (servers.has(port) || (isProcess && !host.childListen(`${port}`, true))) {
+    if (servers.has(port) || (isProcess && !host.childListen(`${port}`, true, share !== undefined))) {
       const error = systemError('EADDRINUSE', 'listen', `address already in use ${this[boundHost]}:${port}`);
       failToListen(this, Object.assign(error, { address: this[boundHost], port }));
       return this;
@@ -64,6 +65,7 @@ export class Server extends EventEmitter {
     if (target.signal?.aborted) nextTick(() => this.close());
     else if (target.signal) listen(target.signal, 'abort', () => this.close());
     if (isProcess) offerServers();
+    share?.(this);
     channels.listenEnd.publish({ server: this });
     nextTick(() => this.listening && this.emit('listening'));
     return this;
@@ -100,7 +102,7 @@ export class Server extends EventEmitter {
     const errors = this.listening ? [] : [nodeError(Error, 'ERR_SERVER_NOT_RUNNING', 'Server is not running.')];
     if (typeof closed === 'function') this.once('close', () => closed.apply(this, errors));
     if (servers.delete(this[boundPort]!) && isProcess) {
-      host.childListen(`${this[boundPort]}`, false);
+      host.childListen(`${this[boundPort]}`, false, false);
       offerServers();
     }
     this[boundPort] = undefined;
