@@ -8,7 +8,7 @@
 // [github.com/wasmatrix/wasmatrix/e2e/chaos], which tests real processes. In some schedules,
 // instances must never run twice, and once.go checks that all the time. In some, the leader updates
 // a group of instances (fleet.go), guests run at the times of cron (jobs.go), and an app with a
-// step and a secret is deployed (releases.go).
+// step and a secret is deployed (releases.go), and so is a process with copies (copies.go).
 //
 // Other schedules have exactly three hosts, and two overlapping faults in each round. These also
 // wipe disks and damage files (disk.go), while clients store secrets and releases. A wiped host
@@ -24,7 +24,7 @@
 // The simulation doesn't cover failures below the level of messages, such as torn writes or
 // half-open connections. It also has no failing guests and no nodes that leave. Since Raft is
 // simulated, it says nothing about Raft's files, about healing them, or about how package cluster
-// chooses voters. It has no keys, databases or tokens, and all nodes share one store of modules.
+// chooses voters. It has no keys, volumes or tokens, and all nodes share one store of modules.
 // Package [github.com/wasmatrix/wasmatrix/e2e/sim/data] simulates the keys and databases.
 //
 //test:norace

@@ -113,6 +113,9 @@ func (l *load) during(ctx context.Context, round int) {
 	if l.sim.Jobs {
 		work.Go(func() { l.updateJobs(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0x10b5))) })
 	}
+	if l.sim.Copies {
+		work.Go(func() { l.deployCopies(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0xc091e5))) })
+	}
 	if l.sim.Releases {
 		work.Go(func() { l.deployApp(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0x57e9))) })
 	}

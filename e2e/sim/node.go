@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/feature"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -104,6 +105,7 @@ func (n *node) start() error {
 	var err error
 	l.agent, err = agent.New(agent.Config{
 		NodeID: n.id, NodeName: n.name, JournalDir: l.journal, OnLeader: l.cluster.SetLeaderHint, Log: log,
+		Providers: providers{node: n},
 	}, n.sim.engine, n.sim.store, peers, votersOf{l.cluster})
 	if err != nil {
 		return err
@@ -257,7 +259,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
 		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
-		Capabilities: feature.Names(),
+		Capabilities: append(feature.Names(), capability.TypeSQL),
 		Labels:       map[string]string{"on": l.node.name},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {

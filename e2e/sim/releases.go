@@ -142,11 +142,11 @@ func (w *stepWatch) Send(page *pb.NodeAgentServiceListInstancesResponse) error {
 	return nil
 }
 
-// stillReleasing returns the release of the app if the leader has not ended it.
+// stillReleasing returns the releases of the apps that the leader has not ended.
 func (s *Sim) stillReleasing(round int) (found []chaos.Violation) {
 	for _, r := range s.nodes[0].current().life.fsm.NewestReleases() {
-		if r.GetApp() == appName && r.GetEndedAt() == nil {
-			found = append(found, chaos.Violation{Round: round, Problem: "a release does not end", Instance: appName, Details: r.String()})
+		if (r.GetApp() == appName || r.GetApp() == copiesApp) && r.GetEndedAt() == nil {
+			found = append(found, chaos.Violation{Round: round, Problem: "a release does not end", Instance: r.GetApp(), Details: r.String()})
 		}
 	}
 	return found

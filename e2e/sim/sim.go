@@ -47,6 +47,8 @@ type Sim struct {
 	Jobs bool
 	// Whether an app with a step is deployed again and again.
 	Releases bool
+	// Whether a process with copies is deployed and scaled again and again.
+	Copies bool
 	// Directory for the journals and the history.
 	Dir string
 	// Logger of the nodes; may be nil.
@@ -68,7 +70,8 @@ type Sim struct {
 	history *chaos.History
 	jobs    []chaos.Job
 
-	stepModule string
+	stepModule, writerModule string
+	database                 database
 
 	mu      sync.Mutex                      // guards the fields below
 	err     error                           // unexpected errors
@@ -89,6 +92,9 @@ func (s *Sim) Run(ctx context.Context) (found []chaos.Violation, err error) {
 		return nil, err
 	}
 	if s.stepModule, err = storeModule(s.store, stepGuest()); err != nil {
+		return nil, err
+	}
+	if s.writerModule, err = storeModule(s.store, writerGuest()); err != nil {
 		return nil, err
 	}
 	if s.engine, err = wasm.New(ctx, wasm.Config{}); err != nil {
@@ -243,6 +249,9 @@ func (s *Sim) judge(ctx context.Context, round int, formed time.Time) ([]chaos.V
 	found := slices.DeleteFunc(chaos.Check(history), func(v chaos.Violation) bool {
 		return v.Round != round
 	})
+	if s.Copies {
+		found = append(found, s.checkCopies(ctx, round)...)
+	}
 	return slices.Concat(found, s.unfinished(round, seen), s.stillUpdating(round), s.stillReleasing(round),
 		s.checkJobs(round, formed, history)), nil
 }

@@ -28,6 +28,7 @@ var (
 	many = flag.Bool("sim.fleet", false, "the leader also updates a group of instances (default: depends on the seed)")
 	jobs = flag.Bool("sim.jobs", false, "instances with a cron schedule run (default: depends on the seed)")
 	apps = flag.Bool("sim.releases", false, "an app with a step is deployed again and again (default: depends on the seed)")
+	more = flag.Bool("sim.copies", false, "a process with copies is deployed and scaled (default: depends on the seed)")
 	pair = flag.Bool("sim.disks", false, "three hosts, whose faults overlap and destroy data (default: depends on the seed)")
 	logs = flag.Bool("sim.log", false, "print the logs and requests of all nodes")
 )
@@ -59,7 +60,7 @@ func shapeOf(seed uint64, does mode) chaos.Shape {
 type plant func(node string, req any, serve func() (any, error)) (any, error)
 
 // mode is what clients do besides starting and stopping instances, and whether disks fail.
-type mode struct{ updates, once, fleet, jobs, disks, releases bool }
+type mode struct{ updates, once, fleet, jobs, disks, releases, copies bool }
 
 // modeOf returns the mode of a seed, as far as no flag sets it. Consecutive seeds have all modes.
 func modeOf(seed uint64) mode {
@@ -67,7 +68,8 @@ func modeOf(seed uint64) mode {
 	flag.Visit(func(f *flag.Flag) { set[f.Name] = true })
 	on := func(name string, value bool, bit uint64) bool { return value || !set[name] && seed&bit != 0 }
 	return mode{updates: on("sim.updates", *ups, 1), once: on("sim.once", *once, 2), fleet: on("sim.fleet", *many, 4),
-		jobs: on("sim.jobs", *jobs, 8), disks: on("sim.disks", *pair, 16), releases: on("sim.releases", *apps, 32)}
+		jobs: on("sim.jobs", *jobs, 8), disks: on("sim.disks", *pair, 16), releases: on("sim.releases", *apps, 32),
+		copies: on("sim.copies", *more, 64)}
 }
 
 // run runs the schedule of a seed, and returns its violations and history.
@@ -78,7 +80,7 @@ func run(t *testing.T, seed uint64, does mode, planted plant) (found []chaos.Vio
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s := &Sim{Seed: seed, Shape: shapeOf(seed, does), Clients: 3, Updates: does.updates, Once: does.once, Fleet: does.fleet,
-			Jobs: does.jobs, Releases: does.releases, Dir: dir, Plant: planted}
+			Jobs: does.jobs, Releases: does.releases, Copies: does.copies, Dir: dir, Plant: planted}
 		if *logs {
 			s.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}
@@ -96,8 +98,8 @@ func check(t *testing.T, seed uint64, does mode) {
 	t.Helper()
 	found, history := run(t, seed, does, nil)
 	repeat := fmt.Sprintf("make sim SIM_SEED=%d SIM_RUNS=1 SIM_FLAGS='-sim.log -sim.updates=%t -sim.once=%t -sim.fleet=%t "+
-		"-sim.jobs=%t -sim.disks=%t -sim.releases=%t'",
-		seed, does.updates, does.once, does.fleet, does.jobs, does.disks, does.releases)
+		"-sim.jobs=%t -sim.disks=%t -sim.releases=%t -sim.copies=%t'",
+		seed, does.updates, does.once, does.fleet, does.jobs, does.disks, does.releases, does.copies)
 	if len(found) == 0 {
 		if t.Failed() {
 			t.Logf("reproduce this with `%s`", repeat)
@@ -220,6 +222,16 @@ func TestStepsComeFirstAndOnce(t *testing.T) {
 	}
 	for seed := uint64(501); seed <= 504; seed++ {
 		check(t, seed, mode{releases: true, disks: seed == 504})
+	}
+}
+
+// The copies of a process never write on two nodes, and end up as their release says.
+func TestCopiesStayOnOneNode(t *testing.T) {
+	if *runs > 0 || *seed > 0 {
+		t.Skip("-sim.runs or -sim.seed selects other schedules")
+	}
+	for seed := uint64(601); seed <= 604; seed++ {
+		check(t, seed, mode{copies: true, disks: seed == 604})
 	}
 }
 
