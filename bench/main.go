@@ -60,6 +60,7 @@ var figures = []figure{
 	{"streams", eventStreams},
 	{"websockets", webSockets},
 	{"process", processes},
+	{"copies", copiesOfAProcess},
 	{"wasi/speed", wasiServers},
 	{"wasi/power", wasiLosesPower},
 	{"process/poll", restartBesidePoll},

@@ -101,7 +101,7 @@ func (s scene) modules(via *node, name string) map[string]int {
 func TestNextLeaderContinuesUpdatesAndReleases(t *testing.T) {
 	const running, undoing = pb.UpdateState_UPDATE_STATE_RUNNING, pb.UpdateState_UPDATE_STATE_UNDOING
 	const succeeded, failed = pb.UpdateState_UPDATE_STATE_SUCCEEDED, pb.UpdateState_UPDATE_STATE_FAILED
-	works := append(guest(), 0, 3, 1, 'x', 0)                    // with a custom section, for another hash
+	works := append(guest(), 0, 3, 1, 'x', 0)                           // with a custom section, for another hash
 	traps := module("fd_write", []byte{0, 0x00, 0x0B}, []byte{}, false) // unreachable
 	for name, by := range map[string]method{"update": byUpdate, "release": byRelease} {
 		for _, c := range []struct {

@@ -23,7 +23,7 @@ type family struct {
 
 	mu      sync.Mutex // guards the fields below, and those of the members that say so
 	lastPID int
-	members map[int]*member    // that run
+	members map[int]*member  // that run
 	ports   map[string]*port // by their number or path
 }
 
