@@ -36,7 +36,7 @@ func (p *process) observe(d time.Duration) (_ behavior, ok bool) {
 	return behavior{
 		blocked:  !p.guest.Responds(),
 		computed: p.running.Usage().CPU > cpu,
-		worked:   p.workDone() != work || p.mount.guest.Activity().Statements || p.memory.Activity().Statements,
+		worked:   p.workDone() != work || p.awaitsSharedFiles() || p.mount.guest.Activity().Statements || p.memory.Activity().Statements,
 		printed:  p.out.written() != lines,
 	}, ok
 }
@@ -44,10 +44,15 @@ func (p *process) observe(d time.Duration) (_ behavior, ok bool) {
 // workDone returns a number that grows when the process makes progress.
 func (p *process) workDone() uint64 {
 	done := p.guest.Progress.Load() + p.running.Usage().PeakMemory
-	if v := p.mount.disk.volume; v != nil && p.mount.Shared == nil { // other guests count their use of files
+	if v := p.mount.disk.volume; v != nil && len(p.mount.disk.mounted()) == 1 {
 		done += uint64(v.Batch())
 	}
 	return done
+}
+
+// awaitsSharedFiles stands in for the progress of the volume, which may be that of other guests.
+func (p *process) awaitsSharedFiles() bool {
+	return p.guest.AwaitingFiles.Load() > 0 && len(p.mount.disk.mounted()) > 1
 }
 
 // longestTask is how long progress excuses a process that doesn't answer. An endless loop may make

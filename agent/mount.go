@@ -32,6 +32,8 @@ type mount struct {
 	disk  *disk
 	seat  int  // no other mount of the disk has this number at the same time
 	opens bool // it is the first mount of the disk
+	// hasTree says that the volume counts the memory of the guest's file system.
+	hasTree bool
 
 	guest *capability.Session // with the instance's grants
 	own   *capability.Session // for the tables that the guest doesn't see
@@ -170,7 +172,7 @@ func (m *mount) openDisk(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.catalog, m.Databases = catalog, catalog
+	m.catalog, m.Databases, m.hasTree = catalog, catalog, m.Path != ""
 	d.run()
 	m.tidy(ctx)
 	d.all.mu.Lock()
@@ -217,6 +219,12 @@ func (m *mount) join(ctx context.Context) error {
 	catalog, err := m.openCatalog(d.volume)
 	if err != nil {
 		return err
+	}
+	if m.Path != "" {
+		if err := d.volume.AddTree(); err != nil {
+			return err
+		}
+		m.hasTree = true
 	}
 	if spec := m.of.rec.Load().GetSpec(); m.Path != "" && fact.Lasts(spec) {
 		d.volume.SetQuota(int64(spec.GetVolumeBytes()))
@@ -326,10 +334,20 @@ func (m *mount) close() {
 		defer cancel()
 		m.tidy(tidying) // the closed session opens new connections
 	}
+	switch {
+	case m.catalog == nil:
+	case m.catalog.IsSettled():
+		d.files.Settled(m.catalog)
+	case !last: // the next writer of the volume completes that
+		d.giveUp(errors.New("another copy has ended while it replaced a database"))
+	}
+	if m.hasTree {
+		d.volume.RemoveTree()
+	}
 	m.own.Close()
 	m.forCatalog.Close()
 	m.unwatch()
-	m.catalog = nil
+	m.catalog, m.hasTree = nil, false
 	d.all.mu.Lock()
 	d.mounts[m.seat] = nil
 	last = len(d.mountedLocked()) == 0

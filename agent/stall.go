@@ -106,7 +106,7 @@ func (p *process) advances(ctx context.Context, d time.Duration) bool {
 		}
 		_, rests := p.guest.Rests()
 		rested = rested || rests
-		waited = waited || p.mount.guest.Activity().AwaitsReply || !p.guest.Gate.IsOpen()
+		waited = waited || p.awaitsSharedFiles() || p.mount.guest.Activity().AwaitsReply || !p.guest.Gate.IsOpen()
 	}
 	return !rested || waited || p.workDone() != work || p.running.Usage().CPU-cpu > d/busyShare
 }

@@ -50,7 +50,7 @@ func (h *host) fileUser() *files.User {
 		main := h.mainHost()
 		h.user = &files.User{
 			Shared: h.spec.Process.Disk.Shared, Life: main.ctx,
-			Yield: func() { h.work.yield(main.ctx) }, Block: func(do func()) { h.work.block(main.ctx, do) },
+			Yield: func() { h.work.yield(main.ctx) }, Block: func(do func()) { h.awaitFiles(main.ctx, do) },
 		}
 	}
 	return h.user
@@ -75,9 +75,17 @@ func (h *host) lockFiles() *files.FS {
 	h.spec.Process.Main().Progress.Add(1)
 	h.work.stack.check() // it must not fail during the operation
 	if u := h.fileUser(); !u.TryLock() {
-		h.work.block(h.ctx, func() { u.Lock(h.ctx.Done()) })
+		h.awaitFiles(h.ctx, func() { u.Lock(h.ctx.Done()) })
 	}
 	return h.mainHost().files
+}
+
+// awaitFiles blocks for the volume, or for another guest's operation.
+func (h *host) awaitFiles(ctx context.Context, wait func()) {
+	waiting := &h.spec.Process.Main().AwaitingFiles
+	waiting.Add(1)
+	defer waiting.Add(-1)
+	h.work.block(ctx, wait)
 }
 
 // lockFilesInCall is like lockFiles, for a guest that lets others compute already.
@@ -117,6 +125,15 @@ func (h *host) closeFiles() {
 
 // Files implements [native.Guest].
 func (r *scriptRun) Files() *files.FS { return r.host.lockFiles() }
+
+// WithoutFiles implements [native.Guest].
+func (r *scriptRun) WithoutFiles(wait func()) {
+	if r.host.sharesFiles() {
+		r.host.user.Without(wait)
+	} else {
+		r.Block(wait)
+	}
+}
 
 // ReleaseFiles implements [js.Scheduler].
 func (r *scriptRun) ReleaseFiles() { r.host.unlockFiles() }

@@ -51,7 +51,10 @@ func (r *Resolved) usedBy(components []*pb.Component) []access {
 	for _, c := range components {
 		own := []access{{toDatabase, app}}
 		if !r.source.IsTranslated() { // Spin and Workers apps name all their buckets
-			own = append(own, access{toBlobs, app}, access{toKeys, c.GetSpec().GetName()})
+			own = append(own, access{toBlobs, app})
+		}
+		if !r.source.IsTranslated() && !fact.BorrowsVolume(c.GetSpec()) { // or it has the keys of its process
+			own = append(own, access{toKeys, c.GetSpec().GetName()})
 		}
 		for _, a := range own {
 			providerType, _, _ := strings.Cut(a.kind, ":")

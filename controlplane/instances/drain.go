@@ -180,6 +180,8 @@ func (mv *Mover) move(
 		if err := mv.awaitRun(ctx, i); err != nil {
 			return nil, err
 		}
+	}
+	if reason != setAside.reason && reason != noContact.reason { // without contact, that work is suspended
 		if err := mv.awaitWorkBeside(ctx, i); err != nil {
 			return nil, err
 		}

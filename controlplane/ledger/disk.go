@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -62,11 +63,18 @@ func (t *Term) rests(i *pb.Instance) bool {
 
 // awaitsHome reports whether an instance must wait, because its disk belongs on another node or may
 // still be open there.
-func (t *Term) awaitsHome(i *pb.Instance, w Waits) (waits bool) {
+func (t *Term) awaitsHome(i *pb.Instance, w Waits, now time.Time) (waits bool) {
 	sharers := slices.DeleteFunc(Now{ledger: t.ledger}.Sharers(i.GetSpec()), func(other *pb.Instance) bool {
 		return t.compiling[heldOf(other)]
 	})
-	if home := Home(sharers, t.rests); home != nil && home.GetNodeId() != w.NodeID {
+	home := Home(sharers, t.rests)
+	worksElsewhere := func(job *pb.Instance) bool {
+		return job.GetNodeId() != w.NodeID && t.isAtWork(job, now) && !w.Ended(job.GetNodeId(), job.GetNodeEpoch())
+	}
+	switch {
+	case home == nil && slices.ContainsFunc(sharers, worksElsewhere): // without a process, jobs take turns
+		return true
+	case home != nil && home.GetNodeId() != w.NodeID:
 		if runs(home) && w.Gather != nil {
 			w.Gather(i)
 		}

@@ -69,7 +69,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 				superseded = append(superseded, id)
 			}
 		case known.GetNodeId() != w.NodeID || e.call() != nil && e.call().reserved.GetNodeId() != w.NodeID:
-		case t.awaitsVolume(known, w, now), t.awaitsHome(known, w), t.awaitsRival(known, w, now):
+		case t.awaitsVolume(known, w, now), t.awaitsHome(known, w, now), t.awaitsRival(known, w, now):
 		case !slices.ContainsFunc(e.others(), func(i *pb.Instance) bool { return t.mayRun(i, w) }):
 			cleared = append(cleared, id)
 			delete(t.held, asks)

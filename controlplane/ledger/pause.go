@@ -21,10 +21,13 @@ func (t *Term) awaitsVolume(i *pb.Instance, w Waits, now time.Time) (waits bool)
 		return false
 	}
 	acting := t.ledger.index.ActingFor(name)
+	// A command waits for a cron job, and the process serves meanwhile.
+	jobRuns := slices.ContainsFunc(acting, func(job *pb.Instance) bool { return t.isAtWork(job, now) })
 	for _, command := range acting {
 		switch {
 		case command.GetInstanceId() == i.GetInstanceId(), !fact.PausesProcess(command.GetSpec()):
 		case !fact.Live(command.GetStatus()), t.compiling[heldOf(command)], isCommand && t.rests(command):
+		case jobRuns && fact.TakesOver(i.GetSpec()) && t.rests(command):
 		case !w.Ended(command.GetNodeId(), command.GetNodeEpoch()):
 			return true
 		}
@@ -32,8 +35,8 @@ func (t *Term) awaitsVolume(i *pb.Instance, w Waits, now time.Time) (waits bool)
 	if !isCommand {
 		return i.GetSpec().GetVolume() != "" && t.hasEnded(w.Outdating(i))
 	}
-	if slices.ContainsFunc(acting, func(job *pb.Instance) bool { return AtWorkBeside(job, now) && !t.rests(job) }) {
-		return true // the process serves meanwhile
+	if jobRuns {
+		return true
 	}
 	for _, user := range append(t.ledger.index.Named(name), acting...) {
 		uses := fact.TakesOver(user.GetSpec()) || fact.RunsBeside(user.GetSpec())
@@ -50,6 +53,10 @@ func AtWorkBeside(i *pb.Instance, now time.Time) bool {
 	spec := i.GetSpec()
 	return fact.RunsBeside(spec) && runs(i) && (spec.GetExec() || fact.InRun(i)) &&
 		now.Sub(i.GetStartedAt().AsTime()) < fact.RunWithin(spec)
+}
+
+func (t *Term) isAtWork(i *pb.Instance, now time.Time) bool {
+	return AtWorkBeside(i, now) && !t.rests(i)
 }
 
 // hasEnded reports whether a step has ended. Its record says so before its release does.

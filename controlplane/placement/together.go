@@ -42,10 +42,13 @@ func Together(nodes []Candidate, i *pb.Instance, sharers []*pb.Instance, rests f
 	for n := range all {
 		all[n].expect(i, others, g)
 	}
-	if _, err := Place(all, spec, 1); err != nil && !isNew(i) && i.GetNodeId() == "" {
-		return nodes // its node is lost, and one copy is better than none
+	switch _, err := Place(all, spec, 1); {
+	case err == nil || isNew(i) || i.GetNodeId() != "":
+		return all
+	case at >= 0 && nodes[at].Refusal == "":
+		return onlyAt(nodes, at, fact.DataName(spec))
 	}
-	return all
+	return nodes // its node is lost, and one copy is better than none
 }
 
 // join makes a node attract an instance if it has others with the same disk. A further copy needs
@@ -79,7 +82,7 @@ func mayLeave(i *pb.Instance, nodes []Candidate, home int) bool {
 	case fact.RunsBeside(spec):
 		return false
 	case !isNew(i):
-		return unfit
+		return unfit || full && (home < 0 || nodes[home].NodeID != i.GetNodeId())
 	}
 	return len(spec.GetReplaces()) > 0 && (unfit || full && !spec.GetSharesDisk())
 }

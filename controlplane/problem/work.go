@@ -90,6 +90,9 @@ func ofSchedule(name string, i *pb.Instance, runs *pb.ScheduledRuns, earlier *pb
 	case result == pb.RunResult_RUN_RESULT_RUNNING && hangs(i, now):
 		p = new(List).Add(Warning, Schedule, name, linkTo(i), "A run of %s has lasted for over an hour, so its next runs are skipped: "+
 			"see `wasmatrix logs --run last %[1]s`, and give it a shorter run-timeout", name)
+	case fact.RunsBeside(i.GetSpec()) && !fact.InRun(i) && isOverdue(i, now):
+		p = new(List).Add(Warning, Schedule, name, linkTo(i), "A run of %s has been due for over an hour, but can't start beside %s: "+
+			"see `wasmatrix ps`, and make room on the host of that process", name, i.GetSpec().GetActsFor())
 	case result != pb.RunResult_RUN_RESULT_SUCCEEDED && earlier.GetLink() == linkTo(i):
 		p = proto.CloneOf(earlier)
 	}
@@ -104,6 +107,11 @@ func hangs(i *pb.Instance, now time.Time) bool {
 	}
 	times, err := fact.ParseSchedule(i.GetSpec().GetSchedule())
 	return err == nil && times.Next(began).Before(now)
+}
+
+func isOverdue(i *pb.Instance, now time.Time) bool {
+	next := i.GetScheduledRuns().GetNextAt()
+	return next != nil && now.Sub(next.AsTime()) > hangsAfter
 }
 
 // OfAlarms returns the live instances whose objects have lately given up an alarm. Events are only

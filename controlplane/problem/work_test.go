@@ -61,6 +61,10 @@ func TestWorkThatWasGivenUpIsAProblemUntilItIsDone(t *testing.T) {
 	}
 	const failure = `last_result:RUN_RESULT_FAILED last_error:"no" `
 	const old = `instance_id:"0" spec{name:"a"} scheduled_runs{` + failure
+	beside := func(text string) List {
+		job := running + `spec{name:"a" schedule:"@hourly" volume:"/" acts_for:"web"} scheduled_runs{` + text + `}`
+		return OfSchedules(parse[pb.Instance](job), nil, now)
+	}
 	failed, live := runs(nil, failure), parse[pb.Instance](running+`spec{name:"a"}`)
 	events := parse[pb.Event](`type:"instance.alarm_failed" instance_id:"1" details{key:"object" value:"Room 7"}`)
 	alarm := OfAlarms(events, live, nil, now).After(nil, now)
@@ -70,6 +74,8 @@ func TestWorkThatWasGivenUpIsAProblemUntilItIsDone(t *testing.T) {
 		"during the next run":  {runs(failed, `last_result:RUN_RESULT_RUNNING`), "warning The last run.*"},
 		"after the next run":   {runs(failed, `last_result:RUN_RESULT_SUCCEEDED`), ""},
 		"a run that hangs":     {runs(nil, `last_result:RUN_RESULT_RUNNING skipped:1`), "warning A run of a has lasted[^%]*"},
+		"a job without room":   {beside(`next_at{seconds:3599}`), "warning .* can't start beside web.*"},
+		"a job that is due":    {beside(`next_at{seconds:3601}`), ""},
 		"an interrupted run":   {runs(nil, "", old+`last_finished_at{seconds:6}}`), "warning The last run.*"},
 		"a fix after a run":    {runs(nil, "", old+`last_finished_at{seconds:4}}`), ""},
 		"an alarm":             {alarm, "warning An alarm of a [^%]*Room 7[^%]*"},

@@ -16,9 +16,8 @@ import (
 // settings of the goal and those with others.
 func (s *Step) startCopies(g Goal, right, wrong []line, missing int, named []*pb.Instance) {
 	takesOver := len(right) == 0 && !mayRoll(g, wrong)
-	if takesOver && slices.ContainsFunc(wrong, writesAlone) {
-		slices.SortStableFunc(wrong, byNumber)
-		wrong = []line{slices.Concat(wrong...)}
+	if takesOver {
+		wrong = together(wrong)
 	}
 	wrong = s.keep(wrong, missing)
 	slices.SortStableFunc(wrong, byNumber)
@@ -43,10 +42,21 @@ func (s *Step) startCopies(g Goal, right, wrong []line, missing int, named []*pb
 	s.Starts, s.Later = all[:now], all[now:]
 }
 
+// together returns one line for the copies of a process with data, so that one instance replaces
+// all of them at once. It returns other lines as they are.
+func together(old []line) []line {
+	if !slices.ContainsFunc(old, writesAlone) {
+		return old
+	}
+	slices.SortStableFunc(old, byNumber)
+	return []line{slices.Concat(old...)}
+}
+
 // mayRoll reports whether new copies may run beside the old ones. Both versions must have accepted
 // that, by having several copies.
 func mayRoll(g Goal, old []line) bool {
-	return g.Count > 1 && len(old) > 1 && !slices.ContainsFunc(old, func(l line) bool {
+	hasHome := slices.ContainsFunc(old, func(l line) bool { return l[0].GetNodeId() != "" })
+	return g.Count > 1 && len(old) > 1 && hasHome && !slices.ContainsFunc(old, func(l line) bool {
 		return !writesAlone(l) || l[0].GetSpec().GetVolume() != g.Spec.GetVolume()
 	})
 }

@@ -103,7 +103,7 @@ func Reach(g Goal, named []*pb.Instance) Step {
 		s.startCopies(g, right, wrong, missing, named)
 		return s
 	}
-	s.Starts = g.starts(s.keep(wrong, missing), missing, named)
+	s.Starts = g.starts(s.keep(together(wrong), missing), missing, named)
 	return s
 }
 

@@ -77,7 +77,11 @@ func NewSite(t rig.T, product rig.Product, network *rig.Network, role Role, apps
 	rig.WaitReady(t, c.Nodes()...)
 	rig.Wait(t, "the apps to run on "+role.Apps, setUpWithin, func() error {
 		running, err := s.Victim.TryPS("--status", "running", "--node", role.Apps)
-		return errors.Join(err, rig.Want("instances", len(running), len(apps)))
+		want := len(apps)
+		if slices.Contains(apps, "node") { // it has two copies
+			want++
+		}
+		return errors.Join(err, rig.Want("instances", len(running), want))
 	})
 	return s, nil
 }

@@ -3,6 +3,8 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -39,17 +41,24 @@ func (r *run) scriptClerks(ctx context.Context) (clerks []*Clerk, err error) {
 	return clerks, nil
 }
 
-// processClerks starts the process, if the storm has one, and returns clerks for its volume.
+// processClerks starts the process, if the storm has one, and returns clerks for the volume of
+// its two copies.
 func (r *run) processClerks() (clerks []*Clerk, _ error) {
 	const name = "volume"
 	if r.Process == "" {
 		return nil, nil
 	}
-	if _, err := r.field.nodes[0].TryRun("--name", name, "--process", "--volume", "/", "--http", "/"+name,
-		"--env", "VERSION=0", "--timeout", "5m", "--capability", "sql=sql:read,sql:write", r.Process); err != nil {
+	file := filepath.Join(r.Dir, "wasmatrix.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, `app: %s
+components:
+  web: {module: %q, process: true, volume: /, http: /%[1]s, count: 2, env: {VERSION: "0"},
+    capability: {sql: [sql:read, sql:write]}}`, name, r.Process), 0o600); err != nil {
 		return nil, err
 	}
-	r.field.history.Add(Event{What: Grouped, Instance: name, Size: 1})
+	if err := r.field.nodes[0].TryJSON(new(any), "deploy", "--yes", "--timeout", "5m", file); err != nil {
+		return nil, err
+	}
+	r.field.history.Add(Event{What: Grouped, Instance: name + ".web", Size: 2})
 	for _, store := range []string{"synced", "named"} {
 		clerks = append(clerks, &Clerk{Name: store, Shelf: scriptShelf{r.field, name, store}, Nodes: len(r.field.nodes), Keep: 8,
 			Pause: 300 * time.Millisecond, ReadsAlways: true})

@@ -57,7 +57,6 @@ components:
   web: {module: %q, process: true, volume: /, volume-size: 8MiB, http: /, env: {VERSION: $V}, count: "${COUNT:-1}",
     capability: {sql: [sql:read, sql:write], http: [http:request, "http:domain:%s"], tcp: "tcp:connect:%[2]s"}}`,
 		source, s.other.Listener.Addr()))
-	s.types("V=1 COUNT=2 wasmatrix deploy", 2, "a process with a volume or with sql:write runs once")
 	s.types("V=1 wasmatrix deploy && wasmatrix provider update blob --set bucket_quota=1MiB", 0, "") // not for volumes
 	for _, step := range []struct {
 		name string
@@ -66,7 +65,7 @@ components:
 		{"clients of all nodes meet", s.clientsMeet}, {"no goroutine holds up the others", s.goroutinesGoOn},
 		{"the network works within the grants", s.usesNetwork}, {"SQLite is as with the real driver", s.usesSQLite},
 		{"a directory moves in and out", s.movesFiles}, {"deploys and drains lose no request", s.isReplaced},
-		{"it restarts itself", s.restartsItself},
+		{"copies share locks, but no mappings", s.hasCopies}, {"it restarts itself", s.restartsItself},
 		{"it survives its host", s.survives}, {"it gets new secrets", s.getsSecrets}, {"it is restarted if it hangs", s.hangs},
 	} {
 		if !t.Run(step.name, func(t *testing.T) {
@@ -236,6 +235,30 @@ func (s *processStory) isReplaced() {
 	s.answers("/query", "", fmt.Sprint("200 ", stored.Load()))
 	s.types("wasmatrix operator raft transfer --to "+host, 0, "")
 	s.answers("/drivers", "follower.db", natively)
+}
+
+func (s *processStory) hasCopies() {
+	t := s.t
+	s.types("wasmatrix app scale shop.web 2", 0, "")
+	const calls = 40
+	counted := make(chan string, calls)
+	for range calls {
+		go func() { counted <- answer(http.Get(ingress(s.node) + "/tally")) }()
+	}
+	copies, counts := map[string]bool{}, map[string]bool{}
+	for range calls {
+		words := strings.Fields(<-counted + " none none")
+		copies[words[1]], counts[words[2]] = true, true
+	}
+	if len(copies) != 2 || len(counts) != calls {
+		t.Errorf("the copies %v have counted %v", copies, counts)
+	}
+	s.answers("/bolt", "", "busy")
+	prints(t, s.node, "can't be mapped into memory, as bbolt does", "logs", "shop")
+	s.types("wasmatrix app scale shop.web 1", 0, "")
+	serves(t, s.node, "/bolt", "200 <nil>")
+	s.types("wasmatrix app scale shop.web 2", 1, "has mapped a file of the volume")
+	s.types("wasmatrix app restart shop", 0, "")
 }
 
 func (s *processStory) restartsItself() {

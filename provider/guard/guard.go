@@ -45,6 +45,10 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 	if !authenticated || caller.Node != nil && caller.Node.Role == identity.Voter {
 		return nil
 	}
+	return g.allowFor(ctx, caller, c)
+}
+
+func (g *Guard) allowFor(ctx context.Context, caller rpc.Caller, c *pb.CapabilityCaller) error {
 	covered := func(i *pb.Instance) bool { return caller.Node != nil && covers(i, caller.Node.ID, c) }
 	forVolume := caller.Node != nil && keepsVolume(c)
 	if forVolume && g.remembers(covered) {

@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -153,5 +155,63 @@ func TestOnlyItsOwnNodeAndVotersCallForAGuest(t *testing.T) {
 			t.Errorf("node %s: got %v", from.ID, err)
 		}
 		must(peers.Close())
+	}
+}
+
+// copies knows an instance of shop.web on the node a, and has forgotten all other ids.
+type copies struct{ pb.ControlPlaneServiceClient }
+
+var runningCopy = &pb.Instance{
+	InstanceId: "running", NodeId: "a", Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING, Grants: []*pb.Grant{webGrant},
+	Spec: &pb.InstanceSpec{Name: "shop.web", App: "shop", Process: true, Volume: "/"},
+}
+
+func (copies) QueryInstance(_ context.Context, req *pb.QueryInstanceRequest, _ ...grpc.CallOption) (*pb.QueryInstanceResponse, error) {
+	if req.GetRef() != runningCopy.GetInstanceId() {
+		return nil, rpc.Errorf(rpc.InstanceNotFound, "it has ended")
+	}
+	return &pb.QueryInstanceResponse{Instance: runningCopy}, nil
+}
+
+func (copies) ListInstances(
+	context.Context, *pb.ListInstancesRequest, ...grpc.CallOption,
+) (grpc.ServerStreamingClient[pb.ListInstancesResponse], error) {
+	return &onePage{}, nil
+}
+
+type onePage struct {
+	grpc.ClientStream
+
+	sent bool
+}
+
+func (p *onePage) Recv() (*pb.ListInstancesResponse, error) {
+	if p.sent {
+		return nil, io.EOF
+	}
+	p.sent = true
+	return &pb.ListInstancesResponse{Instances: []*pb.Instance{runningCopy}}, nil
+}
+
+// The copy that has opened a volume may have ended long ago.
+func TestVolumeIsOpenToANodeWhileAnyCopyRunsThere(t *testing.T) {
+	for _, c := range []struct {
+		node, name string
+		forVolume  bool
+		allowed    bool
+	}{
+		{"a", "shop.web", true, true},
+		{"a", "shop.web", false, false},
+		{"a", "shop.other", true, false},
+		{"b", "shop.web", true, false},
+	} {
+		call := &pb.CapabilityCaller{InstanceId: "ended", Name: c.name, App: "shop", Process: true, Grant: webGrant}
+		if process := (capability.Caller{Name: c.name, App: "shop", Process: true}); c.forVolume {
+			call.Grant = process.DiskGrants()[0]
+		}
+		from := rpc.Caller{Node: &identity.Node{ID: c.node, Role: identity.Agent}}
+		if err := New(copies{}).allowFor(t.Context(), from, call); (err == nil) != c.allowed {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }

@@ -188,10 +188,14 @@ func (s *sqliteFiles) show(at location, name string) error {
 			return err
 		}
 	}
+	plain := lockedFile{inode: n.inode}
 	if err := s.storage.dropContent(at.dir, at.name, n); err != nil {
 		return err
 	}
 	n.database, s.files[n] = d, true
+	if d.lasts() {
+		s.tree.shared.moveLocks(plain, lockedFile{database: name})
+	}
 	if shared := s.tree.shared; shared.isShared() && d.lasts() {
 		shared.changes.databases = append(shared.changes.databases, shownDatabase{name, s})
 	}

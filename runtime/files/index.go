@@ -118,6 +118,15 @@ func (x *index) addLock(dir uint64, as string, by *tree) {
 	x.set(storedName{dir, as}, &node{kind: Directory, lock: as})
 }
 
+// noteLock passes the times and the mode of a lock on to the other trees.
+func (x *index) noteLock(n *node) {
+	at := storedName{n.parent.stored, n.lock}
+	if original := x.find(at.dir, at.name); original != nil && original.lock != "" {
+		original.times, original.mode = n.times, n.mode
+		x.set(at, original)
+	}
+}
+
 // unlink removes the name of a file or a lock.
 func (x *index) unlink(dir uint64, as string) {
 	at := storedName{dir, as}

@@ -127,6 +127,21 @@ func (h *File) SetLock(l Lock) error {
 	return nil
 }
 
+// moveLocks lets the locks of a file follow it when it becomes a database.
+func (s *Shared) moveLocks(from, to lockedFile) {
+	for _, f := range s.members {
+		for _, h := range f.open {
+			if h.locked != nil && *h.locked == from {
+				h.locked = &to
+			}
+		}
+	}
+	if held := s.locks[from]; held != nil {
+		s.locks[to] = append(s.locks[to], held...)
+		delete(s.locks, from)
+	}
+}
+
 // releaseLocks is a part of closing a file.
 func (h *File) releaseLocks() {
 	if h.fs.locks == 0 {

@@ -123,6 +123,7 @@ func (o *overlay) refresh(dir *node, name string) {
 	case n.database != nil, o.tree.isTmp(n), n.stored != 0 && wanted != nil && n.stored == wanted.stored:
 		return
 	case n.lock != "" && wanted != nil && wanted.lock != "":
+		n.times, n.mode = wanted.times, wanted.mode
 		return
 	case known.addition > 0:
 		o.drop(dir, name, n)

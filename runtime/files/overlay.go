@@ -116,7 +116,8 @@ func (o *overlay) mountName(dir *node, name string, stored *node) *node {
 		stored.links-- // it counts the names in the index
 	case stored.lock != "":
 		o.quota.used += entryCost
-		o.tree.addLock(dir, name)
+		lock := o.tree.addLock(dir, name)
+		lock.times, lock.mode = stored.times, stored.mode
 	case moved != nil && len(moved.packed) == 0:
 		dir.adopt(name, moved)
 	default:

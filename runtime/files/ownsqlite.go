@@ -95,15 +95,16 @@ func (s *sqliteFiles) addLock(at location) error {
 	s.storage.storeDirectory(at.dir)
 	s.storage.index.discard(at.dir.stored, at.name)
 	s.storage.index.addLock(at.dir.stored, at.name, s.tree)
-	s.tree.addLock(at.dir, at.name)
+	s.storage.index.noteLock(s.tree.addLock(at.dir, at.name))
 	at.dir.child(strings.TrimSuffix(at.name, lockEnding)).ofSQLite = true // it may be encrypted
 	return nil
 }
 
-func (t *tree) addLock(dir *node, name string) {
+func (t *tree) addLock(dir *node, name string) *node {
 	lock := t.create(Directory)
 	lock.lock = name
 	dir.adopt(name, lock)
+	return lock
 }
 
 // roomForLocks returns an error unless the volume has room for a lock that a rename would store.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // Shared holds what the file systems on one [Disk] have in common. They behave like containers that
@@ -15,9 +16,11 @@ type Shared struct {
 	lock   chan struct{} // has a token while a user holds it, and guards all file systems and these fields
 	holder *User
 
+	// unsettled has the [Databases] of ended members as its keys, until [Shared.Settled]. It needs no lock.
+	unsettled sync.Map
+
 	members []*FS
-	joined  bool  // it has had a member
-	refusal error // keeps all file systems from joining; may be nil
+	joined  bool // it has had a member
 	inodes  uint64
 	index   index
 	records map[string]record
@@ -120,11 +123,25 @@ func (f *FS) awaitUnlocked(wait func(context.Context)) {
 	f.hooks.block(func() {
 		ctx := context.Background()
 		if u := f.shared.holder; f.shared.isShared() {
+			if u.ended != nil { // it may still have its turn to compute, which the next holder would wait for
+				return
+			}
 			ctx = u.Life
 			u.release()
 			defer u.Lock(nil)
 		}
 		wait(ctx)
+	})
+}
+
+// Without runs a function that waits, between two operations of a user that holds the lock.
+func (u *User) Without(wait func()) {
+	u.Shared.block(func() {
+		if u.ended == nil { // see awaitUnlocked
+			u.release()
+			defer u.Lock(nil)
+		}
+		wait()
 	})
 }
 
@@ -137,8 +154,8 @@ func (f *FS) Join() error {
 			return err
 		}
 	}
-	if s.refusal != nil {
-		return s.refusal
+	for range s.unsettled.Range {
+		return errReplacing
 	}
 	f.hooks.yield, f.hooks.block = s.yield, s.block
 	if s.joined && f.sqlite.catalog != nil {
@@ -172,8 +189,8 @@ func (f *FS) leave() {
 		f.open[len(f.open)-1].release()
 	}
 	s.index.dropLocksOf(&f.tree)
-	if f.sqlite.catalog != nil && !f.sqlite.catalog.IsSettled() { // the next writer of the volume completes that
-		s.refusal = errReplacing
+	if f.sqlite.catalog != nil && !f.sqlite.catalog.IsSettled() {
+		s.unsettled.Store(f.sqlite.catalog, nil)
 	}
 	f.overlay.digests = nil
 	if heir := s.newestBuild(); heir != nil {
@@ -182,6 +199,10 @@ func (f *FS) leave() {
 	s.mirror()
 	s.members = slices.DeleteFunc(s.members, func(other *FS) bool { return other == f })
 }
+
+// Settled notes that the databases of an ended member have completed its last change. Until then,
+// no file system joins.
+func (s *Shared) Settled(d Databases) { s.unsettled.Delete(d) }
 
 // newestBuild returns the member whose builds get the caches in the volume, or nil.
 func (s *Shared) newestBuild() (newest *FS) {

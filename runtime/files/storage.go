@@ -217,13 +217,16 @@ func (s *storage) storeAttributes(n *node) {
 func (s *storage) storeTime(n *node) {
 	if n.stored != 0 {
 		s.volume.Touch(n.stored, n.times.modified, n.times.created)
-		s.noteAttributes(n)
 	}
+	s.noteAttributes(n)
 }
 
 func (s *storage) noteAttributes(n *node) {
-	if n.kind == Directory && n.stored != 0 {
+	switch {
+	case n.kind == Directory && n.stored != 0:
 		s.index.noteAttributes(n)
+	case n.lock != "" && n.links > 0: // programs renew such a lock by its time
+		s.index.noteLock(n)
 	}
 }
 

@@ -91,7 +91,7 @@ func (u *updater) compareWithRelease(name string) error {
 		u.hooks.explain("%s was changed in the volume, so the process doesn't see what its release ships there", name)
 	}
 	defer u.storage.together()()
-	r.kept = differs
+	r.kept = differs || r.kept && u.tree.shared.isShared() // a running release may ship other content
 	u.records.set(key, r)
 	return nil
 }

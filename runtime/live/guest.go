@@ -44,6 +44,8 @@ type Guest struct {
 	Gate *capability.Gate
 	// Progress counts what shows that the guest works, such as its calls.
 	Progress atomic.Uint64
+	// AwaitingFiles is how many of its guests wait for a volume that others may use, too.
+	AwaitingFiles atomic.Int32
 	// Memory limits the connections. It may be nil, and is set before the guest listens.
 	Memory Memory
 	// Remark writes to the log of the guest. It may be nil, and is set before the guest runs.

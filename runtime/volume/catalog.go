@@ -180,7 +180,8 @@ func (c *Catalog) Found(file, name string) { c.known[file], c.extended = entry{n
 
 // IsSettled implements [files.Databases].
 func (c *Catalog) IsSettled() bool {
-	return c.pending == nil && len(c.hidden) == 0 && len(c.truncated) == 0
+	overwritten := slices.AppendSeq(slices.Collect(maps.Keys(c.hidden)), maps.Keys(c.truncated))
+	return c.pending == nil && len(slices.DeleteFunc(overwritten, files.IsTemporary)) == 0
 }
 
 // Name implements [files.Databases].

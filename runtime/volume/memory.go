@@ -9,6 +9,8 @@ import (
 const (
 	// nameMemory is about what a name takes here and in the guest's file system, in bytes.
 	nameMemory = 1 << 10
+	// treeMemory is at most what a name takes in each further file system.
+	treeMemory = 512
 	// nameText is how many bytes of a name and its target nameMemory includes.
 	nameText = 256
 	// dirtyCopies is how often changed contents are in memory: a batch has its own copy.
@@ -39,6 +41,29 @@ func (v *Volume) openAccounts() (release func()) {
 	})
 	return release
 }
+
+// AddTree charges the names for the file system of a further guest, or returns why they don't fit.
+func (v *Volume) AddTree() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if need := int64(v.names) * treeMemory; !v.forNames.Try(need) {
+		return v.forNames.Refuse(need) //nolint:wrapcheck // it explains itself
+	}
+	v.moreTrees++
+	return nil
+}
+
+// RemoveTree notes that the first guest, or one of [Volume.AddTree], has ended.
+func (v *Volume) RemoveTree() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.moreTrees--
+	v.chargeNamesLocked()
+}
+
+func (v *Volume) perNameLocked() int64 { return nameMemory + max(v.moreTrees, 0)*treeMemory }
+
+func (v *Volume) chargeNamesLocked() { v.forNames.Set(int64(v.names)*v.perNameLocked() + v.longTexts) }
 
 // shrink drops stored chunks until at most so many bytes of them are left, and updates the charges.
 func (all *cache) shrink(most int) {

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"bytes"
+	"fmt"
 	"context"
 	"testing"
 	"testing/synctest"
@@ -49,4 +50,28 @@ func TestEndedVolumeDropsItsCache(t *testing.T) {
 			t.Errorf("%d bytes are still cached", v.cache.clean)
 		}
 	})
+}
+
+func TestEachFurtherGuestOfAVolumeIsChargedForItsNames(t *testing.T) {
+	r := newRig(t)
+	r.memory = ram.New(16 << 20)
+	v := r.start().volume
+	held := func(want int64) {
+		t.Helper()
+		r.must(v.Sync(t.Context()))
+		r.equal(fmt.Sprint(r.memory.Usage()[""][ram.Volumes]), fmt.Sprint(want))
+	}
+	v.Link(files.VolumeRoot, "a", v.Create(files.Directory, ""))
+	r.must(v.AddTree())
+	held(nameMemory + treeMemory)
+	v.Link(files.VolumeRoot, "b", v.Create(files.Directory, ""))
+	held(2 * (nameMemory + treeMemory))
+	other := r.memory.Open(ram.Use{App: "other"})
+	other.Add(16 << 20)
+	if v.AddTree() == nil {
+		t.Error("a guest joins without memory")
+	}
+	other.Close()
+	v.RemoveTree()
+	held(2 * nameMemory)
 }

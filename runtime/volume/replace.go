@@ -460,8 +460,12 @@ func (c *Catalog) Tidy(ctx context.Context) error {
 	defer func() { c.life = life }()
 	c.life = ctx
 	maps.DeleteFunc(c.known, func(_ string, e entry) bool { return e.temporary })
+	hasLease := c.pending != nil
 	if err := c.finish(); err != nil || !c.littered || !c.extended || c.cfg.Guest == nil {
 		return err
+	}
+	if hasLease { // other copies may wait for it
+		c.endLease()
 	}
 	if names, err := c.unused(); len(names) == 0 {
 		return err

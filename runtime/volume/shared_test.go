@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -398,4 +399,102 @@ func TestNewReleaseDoesNotReplaceAFileThatTheOldOneHasOpen(t *testing.T) {
 	r.equal(next.read("data/settings"), files.ErrIO.Error())
 	old.do(open.Close)
 	r.equal(next.read("data/settings")+old.read("data/settings"), "21")
+}
+
+// proper-lockfile takes a lock that isn't renewed for a stale one.
+func TestCopiesSeeTheTimeOfALockDirectory(t *testing.T) {
+	const renewed = 1_900_000_000e9
+	d := newRig(t).share(nil)
+	a, b := d.join(), d.join()
+	modified := func(s sharer) (at int64) {
+		s.do(func() {
+			info, err := s.Lookup("data/job.lock", true)
+			d.must(err)
+			at = info.Modified
+		})
+		return at
+	}
+	a.write("data/job", "")
+	a.do(func() { d.must(a.Mkdir("data/job.lock")) })
+	if modified(a) != modified(b) {
+		t.Errorf("the new lock has the times %d and %d", modified(a), modified(b))
+	}
+	a.do(func() { d.must(a.SetTimesAt("data/job.lock", true, renewed, renewed)) })
+	if running, later := modified(b), modified(d.join()); running != renewed || later != renewed {
+		t.Errorf("a running copy sees the time %d, and a later one %d", running, later)
+	}
+}
+
+func TestCopyThatEndsWhileItOverwritesATemporaryDatabaseKeepsNobodyOut(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, _ := d.join(), d.join()
+	a.do(func() {
+		a.create("/tmp/cache.db", "old")
+		_, err := a.Open("tmp/cache.db", files.How{Truncate: true})
+		d.must(err)
+	})
+	a.end()
+	d.join()
+}
+
+func TestLockOfAFileLastsWhenItBecomesADatabase(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, b := d.join(), d.join()
+	l := files.Lock{Kind: files.WriteLock, Scope: files.OfFlock, To: 100}
+	first := a.file("data/app.db")
+	a.do(func() {
+		d.must(first.SetLock(l))
+		a.open("/data/app.db")
+	})
+	second := b.file("data/app.db")
+	b.do(func() {
+		if err := second.SetLock(l); !errors.Is(err, files.ErrLocked) {
+			t.Errorf("the second lock gives %v", err)
+		}
+	})
+	a.do(first.Close)
+	b.do(func() { d.must(second.SetLock(l)) })
+}
+
+func TestOldReleaseThatJoinsLeavesAChangedFileKept(t *testing.T) {
+	r := newRig(t)
+	r.writable = true
+	d := r.share(nil)
+	ship := func(content string) sharer {
+		r.mounts = []files.Mount{{Path: "/data", Image: r.packTree(fstest.MapFS{"settings": {Data: []byte(content)}})}}
+		return d.join()
+	}
+	ship("1").write("data/settings", "3")
+	next := ship("2")
+	ship("1")
+	next.write("data/settings", "1")
+	if got := ship("2").read("data/settings"); got != "1" {
+		t.Errorf("the file has %q", got)
+	}
+}
+
+// A killed guest may still have its turn to compute. The next holder of the lock would wait for it.
+func TestEndedGuestKeepsTheLockUntilItsOperationIsComplete(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, b := d.join(), d.join()
+	f := a.file("data/note")
+	a.user.Block = func(func()) { panic("killed") }
+	a.user.Lock(nil)
+	var overtaken atomic.Bool
+	var waiting sync.WaitGroup
+	waiting.Go(func() { b.do(func() { overtaken.Store(true) }) })
+	for range 100 {
+		d.must(f.Sync(t.Context()))
+		a.user.Without(runtime.Gosched)
+	}
+	if overtaken.Load() {
+		t.Error("another guest has got the lock")
+	}
+	defer waiting.Wait()
+	defer func() {
+		if cause := recover(); cause != "killed" {
+			t.Errorf("the guest ends with %v", cause)
+		}
+	}()
+	a.user.Unlock()
 }

@@ -63,6 +63,7 @@ type Volume struct {
 	used      int64 // bytes
 	names     int
 	forNames  *ram.Account
+	moreTrees int64 // the file systems beyond the first one
 	longTexts int64 // the bytes beyond nameText that Open has read
 	unstored  changes
 	cache     cache
@@ -210,11 +211,11 @@ func (v *Volume) Room() error {
 	if v.givenUpLocked() {
 		return files.ErrIO // Run has said why
 	}
-	if !v.forNames.Try(nameMemory) {
-		v.cfg.Explain("the volume can't get another file: %s", v.forNames.Refuse(nameMemory))
+	if !v.forNames.Try(v.perNameLocked()) {
+		v.cfg.Explain("the volume can't get another file: %s", v.forNames.Refuse(v.perNameLocked()))
 		return files.ErrNoSpace
 	}
-	v.forNames.Give(nameMemory) // the operation may still fail
+	v.forNames.Give(v.perNameLocked()) // the operation may still fail
 	return nil
 }
 
@@ -238,7 +239,7 @@ func (v *Volume) setName(n name, file uint64, more int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.unstored.names[n], v.names = file, v.names+more
-	v.forNames.Set(int64(v.names)*nameMemory + v.longTexts)
+	v.chargeNamesLocked()
 	v.touchLocked(v.files[n.dir])
 	v.closed = v.changed
 	if f := v.files[file]; f != nil && f.unnamed && f.kind == files.Regular {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mattn/go-sqlite3"
+	"go.etcd.io/bbolt"
 )
 
 // addChecks adds the paths with which tests compare the program with a native one.
@@ -39,6 +40,8 @@ func addChecks() {
 		for {
 		}
 	})
+	on("/tally", tally)
+	on("/bolt", func(string) any { return say(errOf(bbolt.Open("bolt", 0o600, &bbolt.Options{Timeout: time.Millisecond}))) })
 	on("/compute", compute)
 	on("/frames", largeFrames)
 	on("/restart", restart)
@@ -75,6 +78,15 @@ func restart(version string) any {
 	os.Setenv("VERSION", version)
 	go func() { panic(syscall.Exec(must(os.Executable()), os.Args, os.Environ())) }()
 	return "restarts"
+}
+
+// tally counts its calls in a file, and returns the number of the copy and the count.
+func tally(string) any {
+	defer alone()()
+	before, _ := os.ReadFile("tally")
+	time.Sleep(5 * time.Millisecond)
+	must(0, os.WriteFile("tally", append(before, '|'), 0o600))
+	return say(os.Getenv("WASMATRIX_COPY"), len(before)+1)
 }
 
 // compute never waits, and ends only when another goroutine has got the result of a query.

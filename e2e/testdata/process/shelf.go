@@ -10,17 +10,21 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync"
+	"syscall"
 )
 
-var shelving sync.Mutex
+// alone waits for a lock that counts for all copies of the process.
+func alone() (unlock func() error) {
+	f := must(os.OpenFile("lock", os.O_RDWR|os.O_CREATE, 0o600))
+	must(0, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+	return f.Close
+}
 
 // shelf answers the orders of a storm's clerks: lines of STORE VERB NAME VALUE. The store synced
 // has files. The store named has files that are only closed, and then rows that name them.
 func shelf(w http.ResponseWriter, r *http.Request) {
 	orders, answers := must(io.ReadAll(r.Body)), ""
-	shelving.Lock()
-	defer shelving.Unlock()
+	defer alone()()
 	for line := range strings.Lines(string(orders)) {
 		words := strings.Fields(line)
 		answer, err := obey(words[0]+" "+words[1], words[2], words[3])

@@ -33,7 +33,7 @@ func limited(t *testing.T) context.Context {
 func TestCasesPass(t *testing.T) {
 	t.Parallel()
 	for file, logged := range map[string]string{
-		"processes.js": "", "workers.js": "", "databases.js": "",
+		"processes.js": "", "cluster.js": "", "workers.js": "", "databases.js": "",
 		"limits.js": "the process has 16 children and workers, which is the limit; start fewer at once\n" +
 			"4096 pipes and connections to children are open, which is the limit: close some\n" +
 			"wasmatrix can't start other programs, so the app is told that the shell is missing\n" +
@@ -194,6 +194,25 @@ func TestChildGetsTheRequests(t *testing.T) {
 		})
 		if _, rests := process.Rests(); rests {
 			t.Error("the process rests while its child computes")
+		}
+	})
+}
+
+func TestWorkersOfAClusterGetTheRequestsInTurn(t *testing.T) {
+	t.Parallel()
+	app := jstest.App{Source: `import http from 'node:http';
+		const cluster = require('node:cluster');
+		process.argv[1] = '/main.js';
+		if (cluster.isPrimary) [cluster.fork(), cluster.fork()];
+		else http.createServer((q, r) => r.end(String(cluster.worker.id))).listen(8080)`}
+	serve(t, app, nil, func(ctx context.Context, process *live.Guest) {
+		for ids := ""; !strings.HasSuffix(ids, "1212"); {
+			id, err := get(ctx, process, "/")
+			if err != nil {
+				t.Errorf("after the answers %.100s: %v", ids, err)
+				return
+			}
+			ids += id
 		}
 	})
 }

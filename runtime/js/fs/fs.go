@@ -166,8 +166,10 @@ func (f *file) transfer(do func([]byte, int64) (int, error), b []byte, position 
 	if position >= 0 {
 		return do(b, int64(position))
 	}
-	n, err := do(b, f.position)
-	f.position += int64(n)
+	at := f.position
+	f.position += int64(len(b)) // a child may use the descriptor while this guest waits for the volume
+	n, err := do(b, at)
+	f.position -= int64(len(b) - n)
 	return n, err
 }
 

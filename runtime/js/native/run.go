@@ -175,6 +175,9 @@ type Guest interface {
 	// must call Files before it uses an open file, and outside of Block. The others then wait for the
 	// files until the function has returned.
 	Files() *files.FS
+	// WithoutFiles is like Block, for a function that has called Files. The others may use the files
+	// meanwhile.
+	WithoutFiles(wait func())
 	// AbandonFiles runs a function that abandons the open files of a run that is over.
 	AbandonFiles(abandon func())
 	// AwaitFiles waits until the files that a process has closed are stored. A row or a job may name

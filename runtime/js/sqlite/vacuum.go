@@ -43,7 +43,8 @@ func (c *connection) copyTo(call *native.Call, file *files.File) (err error) {
 		st := capability.Statement{Text: "SELECT wasmatrix_vacuumed(?)", State: &c.state}
 		st.Args, st.Functions.Declared = st.Args.Append(capability.Value{Kind: capability.Integer, Int: at}), call.Text(2)
 		var r capability.Result
-		if call.Block(func() { r, err = c.session.Run(call.Ctx, c.Connection, st) }); err != nil {
+		call.WithoutFiles(func() { r, err = c.session.Run(call.Ctx, c.Connection, st) })
+		if err != nil {
 			return err
 		}
 		part, _, _ := r.Rows.Next()

@@ -1,8 +1,8 @@
-// This process stores each item as a row.
+// The two copies of this process store each item as a row.
 import { createServer } from 'node:http';
 import { DatabaseSync } from 'node:sqlite';
 
-const db = new DatabaseSync('/data/items.db');
+const db = new DatabaseSync('/data/items.db', { timeout: 20_000 });
 db.exec('CREATE TABLE IF NOT EXISTS items (id TEXT PRIMARY KEY)');
 const run = crypto.randomUUID();
 

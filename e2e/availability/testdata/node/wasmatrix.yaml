@@ -5,4 +5,5 @@ components:
     http: /node
     process: true
     volume: /data
+    count: 2
     capability: {sql: [sql:read, sql:write]}

@@ -1,4 +1,4 @@
-// Runs the functions of a file one after another. Node.js passes processes.js and workers.js, too.
+// Runs the functions of a file one after another. Node.js passes cluster.js, processes.js and workers.js, too.
 
 const { once } = require('node:events');
 
