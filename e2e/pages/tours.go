@@ -16,8 +16,8 @@ var tours = [][]string{
 // and S3, so package sshhosts follows them.
 var Guide = []string{
 	"install.md", "first-app.md", "cluster.md", "deploy.md", "domain.md", "secrets.md", "data.md", "jobs.md",
-	"your-server.md", "files.md", "spin-and-wasmcloud.md", "team.md", "ci.md", "previews.md", "logs.md", "alerts.md",
-	"undo.md", "backup.md", "upgrade.md", "lost-host.md", "lost-cluster.md",
+	"your-server.md", "files.md", "traffic.md", "spin-and-wasmcloud.md", "team.md", "ci.md", "previews.md", "logs.md",
+	"alerts.md", "undo.md", "backup.md", "upgrade.md", "lost-host.md", "lost-cluster.md",
 }
 
 // downloading are the pages of docs/guide that download packages. Tests in e2e follow each on a

@@ -20,8 +20,8 @@ func TestGuideFitsIntoAnEvening(t *testing.T) {
 		}
 		total += words
 	}
-	if len(pages) == 0 || len(pages) > 25 || total > 22_000 {
-		t.Errorf("the guide has %d pages and %d words; the limits are 25 and 22,000", len(pages), total)
+	if len(pages) == 0 || len(pages) > 26 || total > 22_000 {
+		t.Errorf("the guide has %d pages and %d words; the limits are 26 and 22,000", len(pages), total)
 	}
 }
 

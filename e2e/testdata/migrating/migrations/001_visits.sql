@@ -1,0 +1,2 @@
+-- +goose Up
+CREATE TABLE visits (visitor TEXT PRIMARY KEY, count INTEGER);
