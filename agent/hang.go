@@ -33,10 +33,11 @@ func (p *process) observe(d time.Duration) (_ behavior, ok bool) {
 	cpu, work, lines := p.running.Usage().CPU, p.workDone(), p.out.written()
 	p.guest.Probe()
 	ok = retry.Pause(p.asked, d)
+	inStatement := p.mount.guest.Activity().Statements || p.memory.Activity().Statements
 	return behavior{
 		blocked:  !p.guest.Responds(),
 		computed: p.running.Usage().CPU > cpu,
-		worked:   p.workDone() != work || p.awaitsSharedFiles() || p.mount.guest.Activity().Statements || p.memory.Activity().Statements,
+		worked:   p.workDone() != work || p.awaitsSharedFiles() || inStatement,
 		printed:  p.out.written() != lines,
 	}, ok
 }

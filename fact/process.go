@@ -76,7 +76,7 @@ func ValidateCopies(s *pb.InstanceSpec, count int) error {
 	return nil
 }
 
-var errWASIAlone = errors.New("a WASI server can't share its data, because its SQLite and its locks wouldn't notice other programs")
+var errWASIAlone = errors.New("a WASI server can't share its data, because its SQLite wouldn't notice other programs")
 
 // ValidateBeside returns an error if a command can't share the volume of a process.
 func ValidateBeside(command, process *pb.InstanceSpec) error {

@@ -46,7 +46,8 @@ func TestRequestGoesToACopyThatIsNotBusy(t *testing.T) {
 	} {
 		guests := &threeCopies{busy: c.busy, slow: c.slow}
 		s, err := New(Config{
-			NodeID: "here", Guests: guests, Log: slog.New(slog.DiscardHandler), Obey: func(context.Context, *pb.Fence) error { return nil },
+			NodeID: "here", Guests: guests, Log: slog.New(slog.DiscardHandler),
+			Obey:  func(context.Context, *pb.Fence) error { return nil },
 			Alive: func(string) bool { return true }, IsBusy: func(id string) bool { return strings.Contains(guests.busy, id) },
 		})
 		if err != nil {
@@ -59,7 +60,8 @@ func TestRequestGoesToACopyThatIsNotBusy(t *testing.T) {
 			}
 			return r
 		}
-		if _, err := s.SetRoutes(t.Context(), &pb.SetRoutesRequest{Routes: []*pb.Route{route("/", "abc"), route("/new", c.ofRoute)}}); err != nil {
+		routes := &pb.SetRoutesRequest{Routes: []*pb.Route{route("/", "abc"), route("/new", c.ofRoute)}}
+		if _, err := s.SetRoutes(t.Context(), routes); err != nil {
 			t.Fatal(err)
 		}
 		w := httptest.NewRecorder()

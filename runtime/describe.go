@@ -68,7 +68,9 @@ func Describe(file io.ReaderAt, size int64) (Description, error) {
 	listens := slices.ContainsFunc(types, func(s component.Section) bool {
 		return bytes.Contains(s.Body, []byte("]tcp-socket.start-listen")) || bytes.Contains(s.Body, []byte("]tcp-socket.listen"))
 	})
-	return Description{KindComponent, imports, exports, listens, component.IsBundle(start), false}, err //nolint:wrapcheck // likewise
+	what := Description{Kind: KindComponent, Imports: imports, Exports: exports, MayListen: listens}
+	what.IsBundle = component.IsBundle(start)
+	return what, err //nolint:wrapcheck // likewise
 }
 
 // The ids of the sections with a core module's imports and exports, and with a component's types.
@@ -91,8 +93,8 @@ func describeCore(file io.ReaderAt, size int64) (Description, error) {
 	return Description{Kind: kind, LocksFiles: locks}, err //nolint:wrapcheck // likewise
 }
 
-// hasFunction reports whether a section of imports or exports contains a function's name. It doesn't
-// decode the section.
+// hasFunction reports whether a section of imports or exports contains a function's name. It
+// doesn't decode the section.
 func hasFunction(section []byte, function string) bool {
 	entry := append([]byte{byte(len(function))}, function...)
 	return bytes.Contains(section, append(entry, meter.KindFunction))

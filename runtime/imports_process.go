@@ -327,7 +327,7 @@ func volumeSync(ctx context.Context, h *host) (int64, error) {
 func fileLock(ctx context.Context, h *host) (int64, error) {
 	descriptor, sets, lock := h.take(), h.take() != 0, h.bytes("the lock", preview1.LockSize)
 	if h.refused != nil || len(lock) < preview1.LockSize {
-		return 0, cmp.Or(h.refused, error(invalidArgument("a lock has %d bytes", preview1.LockSize)))
+		return 0, cmp.Or(h.refused, invalidArgument("a lock has %d bytes", preview1.LockSize))
 	}
 	if _, err := h.lockFilesInCall(ctx); err != nil {
 		return 0, err

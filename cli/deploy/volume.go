@@ -69,7 +69,8 @@ func (r *Resolved) withoutVolume() (all []caution) {
 		for _, c := range r.Components {
 			volume := fact.OwnVolume(c.GetSpec())
 			belongs := modules[c.GetName()] == modules[one.GetName()] || isJob && spec.GetProcess()
-			if volume != "" && belongs && !(isJob && (spec.GetWasiProcess() || c.GetSpec().GetWasiProcess())) {
+			canShare := !isJob || !spec.GetWasiProcess() && !c.GetSpec().GetWasiProcess()
+			if volume != "" && belongs && canShare {
 				all = append(all, caution{fmt.Sprintf("the %s %s doesn't see the files of %s, and may open other databases; "+
 					"give it `process: true` and `volume: %s` to share them, or else `volume: none`",
 					what, one.GetName(), c.GetName(), volume), severity})

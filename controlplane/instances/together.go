@@ -49,8 +49,9 @@ func (mv *Mover) awaitWorkBeside(ctx context.Context, i *pb.Instance) error {
 	if !fact.WritesAlone(i.GetSpec()) {
 		return nil
 	}
+	rests := func(other *pb.Instance) bool { return !mv.isAtWorkBeside(ctx, other, i.GetNodeId()) }
 	for {
-		working := slices.DeleteFunc(mv.sharers(i), func(other *pb.Instance) bool { return !mv.isAtWorkBeside(ctx, other, i.GetNodeId()) })
+		working := slices.DeleteFunc(mv.sharers(i), rests)
 		if len(working) == 0 {
 			return nil
 		}

@@ -30,7 +30,8 @@ func newSharing(t *testing.T, all ...*pb.Instance) *sharing {
 func copyOn(id, node string, status pb.InstanceStatus, shares bool, replaces ...string) *pb.Instance {
 	i := instance(id, node, 1, 1, status)
 	i.Spec = &pb.InstanceSpec{
-		Name: "a.web", Process: true, Volume: "/", OnPartition: pb.OnPartition_ON_PARTITION_STOP, SharesDisk: shares, Replaces: replaces,
+		Name: "a.web", Process: true, Volume: "/", OnPartition: pb.OnPartition_ON_PARTITION_STOP, SharesDisk: shares,
+		Replaces: replaces,
 	}
 	return i
 }
@@ -57,10 +58,11 @@ func (s *sharing) asks(i *pb.Instance, want string) {
 	var held []*pb.Instance
 	var did []string
 	cleared, _ := s.term.Judge(Waits{
-		NodeID: i.GetNodeId(), Generations: map[string]uint64{i.GetInstanceId(): 1}, Outdating: func(*pb.Instance) *pb.Step { return nil },
-		Ended:  func(node string, _ uint64) bool { return node == s.lost },
-		Hold:   func(other *pb.Instance) { held, did = append(held, other), append(did, "hold "+other.GetInstanceId()) },
-		Gather: func(*pb.Instance) { did = append(did, "gather") },
+		NodeID: i.GetNodeId(), Generations: map[string]uint64{i.GetInstanceId(): 1},
+		Outdating: func(*pb.Instance) *pb.Step { return nil },
+		Ended:     func(node string, _ uint64) bool { return node == s.lost },
+		Hold:      func(other *pb.Instance) { held, did = append(held, other), append(did, "hold "+other.GetInstanceId()) },
+		Gather:    func(*pb.Instance) { did = append(did, "gather") },
 	}, now)
 	for _, other := range held {
 		s.term.Held(other, now.Add(time.Second))
@@ -75,8 +77,8 @@ func (s *sharing) asks(i *pb.Instance, want string) {
 
 func TestUsersOfADiskRunBesideEachOtherOnOneNode(t *testing.T) {
 	all := []*pb.Instance{
-		copyOn("first", "n1", running, false), copyOn("second", "n1", running, true), copyOn("next", "n1", startingStatus, true, "first"),
-		jobOn("job", "n1", inRun), execOn("n1", true),
+		copyOn("first", "n1", running, false), copyOn("second", "n1", running, true),
+		copyOn("next", "n1", startingStatus, true, "first"), jobOn("job", "n1", inRun), execOn("n1", true),
 	}
 	s := newSharing(t, all...)
 	for _, i := range slices.Concat(all, all) {
@@ -93,16 +95,15 @@ func TestSingleCopyTakesOverFromAllCopiesAndLeavesTheJob(t *testing.T) {
 }
 
 func TestCopyOnAnotherNodeTakesTheDiskAlong(t *testing.T) {
-	stray, job, moved := copyOn("stray", "n2", running, false), jobOn("job", "n2", inRun), copyOn("moved", "n1", startingStatus, true)
+	stray, job := copyOn("stray", "n2", running, false), jobOn("job", "n2", inRun)
+	moved := copyOn("moved", "n1", startingStatus, true)
 	s := newSharing(t, stray, job, moved)
 	s.asks(moved, "hold job, hold stray")
 	s.asks(stray, "")
 	s.asks(moved, "clear")
-	s.term.ledger.Heard(func() *pb.Instance {
-		i := copyOn("moved", "n1", running, true)
-		i.Revision++
-		return i
-	}())
+	moved = copyOn("moved", "n1", running, true)
+	moved.Revision++
+	s.term.ledger.Heard(moved)
 	s.asks(stray, "gather")
 	s.asks(job, "gather")
 }

@@ -10,8 +10,8 @@ import (
 
 // A process asks for permission before each run. A new version does so when it is compiled. The
 // leader then holds the old one, and clears the new one. If that fails, it clears the old one
-// again. While the new version compiles, the old one may still restart. Copies that share their disk
-// don't wait for each other on one node: see disk.go.
+// again. While the new version compiles, the old one may still restart. Copies that share their
+// disk don't wait for each other on one node: see disk.go.
 
 // awaitsRival reports whether a process must wait for another one with its name.
 func (t *Term) awaitsRival(i *pb.Instance, w Waits, now time.Time) (waits bool) {

@@ -16,7 +16,7 @@ var needs = []struct {
 	// every node, because an old leader would ignore the setting.
 	host, all bool
 }{
-	{feature.Copies, func(s *pb.InstanceSpec) bool { return fact.SharesDisk(s) || s.GetCopy() > 0 || s.GetCopies() > 0 }, true, true},
+	{feature.Copies, func(s *pb.InstanceSpec) bool { return fact.SharesDisk(s) || s.GetCopy()+s.GetCopies() > 0 }, true, true},
 	{feature.FileLocks, (*pb.InstanceSpec).GetLocksFiles, true, true},
 }
 

@@ -18,12 +18,16 @@ type companions struct {
 // Together restricts the nodes for an instance that shares a disk. It belongs with the others. If
 // they have no node that it may use, it needs one with room for all. The nodes must be weighed for
 // the instance, and sharers is from [ledger.Sharers].
-func Together(nodes []Candidate, i *pb.Instance, sharers []*pb.Instance, rests func(*pb.Instance) bool, g fact.Gauge) []Candidate {
+func Together(
+	nodes []Candidate, i *pb.Instance, sharers []*pb.Instance, rests func(*pb.Instance) bool, g fact.Gauge,
+) []Candidate {
 	spec := i.GetSpec()
 	if len(sharers) == 0 && spec.GetCopies() == 0 {
 		return nodes
 	}
-	others := slices.DeleteFunc(slices.Clone(sharers), func(other *pb.Instance) bool { return other.GetInstanceId() == i.GetInstanceId() })
+	others := slices.DeleteFunc(slices.Clone(sharers), func(other *pb.Instance) bool {
+		return other.GetInstanceId() == i.GetInstanceId()
+	})
 	for n := range nodes {
 		nodes[n].join(spec, others, g)
 	}

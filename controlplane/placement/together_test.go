@@ -58,7 +58,7 @@ func TestReleaseNeedsOneNodeWithRoomForAllCopiesAndJobs(t *testing.T) {
 	h := smallHosts{fact.NewIndex()}
 	h.run("a", process("other", 300), 0)
 	h.run("b", process("other", 100), 0)
-	for count, want := range map[int]string{2: "bbb", 3: "a.job does not fit", 4: "the 4 instances that share their data need 800 MiB"} {
+	for count, want := range map[int]string{2: "bbb", 3: "a.job does not fit", 4: "4 instances that share their data need 800"} {
 		if got := h.fit(h.nodes("a", "b"), "new", count, "job"); !strings.Contains(got, want) {
 			t.Errorf("%d copies: got %q, want %q", count, got, want)
 		}

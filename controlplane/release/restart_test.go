@@ -68,7 +68,8 @@ func TestExecHasNoSettingsOfRoutes(t *testing.T) {
 	h, w := deployedProcess()
 	w.instances[0].Spec.StartTimeout = durationpb.New(time.Hour)
 	w.instances[0].Spec.HttpMaxBodyBytes = 1
-	if spec, err := h.ExecSpec(&pb.StartExecRequest{Component: "web"}, w.records, allProven); err != nil || fact.HasStartTimeout(spec) || fact.HasMaxBody(spec) {
+	spec, err := h.ExecSpec(&pb.StartExecRequest{Component: "web"}, w.records, allProven)
+	if err != nil || fact.HasStartTimeout(spec) || fact.HasMaxBody(spec) {
 		t.Errorf("got %v, %v; a run without routes can't have these settings", spec, err)
 	}
 }

@@ -76,8 +76,8 @@ func Outdating(r *pb.Release, process *pb.Instance) (first *pb.Step) {
 	if r.GetState() != pb.UpdateState_UPDATE_STATE_RUNNING || process.GetSpec().GetUpdateId() == r.GetReleaseId() {
 		return nil
 	}
-	name := fact.DataName(process.GetSpec())
-	waits := slices.ContainsFunc(Goals(r), func(g rollout.Goal) bool { return g.Name == name || g.Name == process.GetSpec().GetName() })
+	name, own := fact.DataName(process.GetSpec()), process.GetSpec().GetName()
+	waits := slices.ContainsFunc(Goals(r), func(g rollout.Goal) bool { return g.Name == name || g.Name == own })
 	for _, step := range r.GetSteps() {
 		spec := componentOf(r, step.GetComponent()).GetSpec()
 		if !fact.PausesProcess(spec) {

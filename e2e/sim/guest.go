@@ -32,8 +32,8 @@ func writerGuest() []byte {
 	})
 }
 
-// sleeper returns a module that sleeps, and repeats that if again is 1. With code to run before each
-// sleep, it is a process.
+// sleeper returns a module that sleeps, and repeats that if again is 1. With code to run before
+// each sleep, it is a process.
 func sleeper(sleeps time.Duration, again byte, before []byte) []byte {
 	subscription := make([]byte, 48) // to the clock (tag 0)
 	binary.LittleEndian.PutUint32(subscription[16:], 1)
@@ -52,7 +52,7 @@ func sleeper(sleeps time.Duration, again byte, before []byte) []byte {
 		0x41, again, 0x0D, 0x00, // br_if
 		0x0B, 0x0B,
 	}
-	return module("poll_oneoff", slices.Concat(start, before, body), append(subscription, "sqlINSERT"...), before != nil)
+	return module("poll_oneoff", slices.Concat(start, before, body), slices.Concat(subscription, []byte("sqlINSERT")), before != nil)
 }
 
 // jobGuest returns a module that prints a line.

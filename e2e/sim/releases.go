@@ -146,7 +146,9 @@ func (w *stepWatch) Send(page *pb.NodeAgentServiceListInstancesResponse) error {
 func (s *Sim) stillReleasing(round int) (found []chaos.Violation) {
 	for _, r := range s.nodes[0].current().life.fsm.NewestReleases() {
 		if (r.GetApp() == appName || r.GetApp() == copiesApp) && r.GetEndedAt() == nil {
-			found = append(found, chaos.Violation{Round: round, Problem: "a release does not end", Instance: r.GetApp(), Details: r.String()})
+			found = append(found, chaos.Violation{
+				Round: round, Problem: "a release does not end", Instance: r.GetApp(), Details: r.String(),
+			})
 		}
 	}
 	return found

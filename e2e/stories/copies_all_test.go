@@ -30,8 +30,8 @@ func newPair(t *testing.T, via *rig.Node) pair {
 	return p
 }
 
-// hasCopies waits until exactly these copies answer, each given as its version and its number. It returns
-// what tells their runs apart.
+// hasCopies waits until exactly these copies answer, each given as its version and its number.
+// It returns what tells their runs apart.
 func (p pair) hasCopies(want ...string) (runs map[string]string) {
 	p.t.Helper()
 	rig.Wait(p.t, fmt.Sprint("the copies ", want), patience, func() error {
@@ -182,9 +182,9 @@ func TestScriptsRunBesideTheCopiesAndOtherWritersStopThem(t *testing.T) {
 	p.types("wasmatrix exec pair.web -- node scripts/report.js paused", 0, "the report has .*paused")
 	p.types("echo put >put && wasmatrix volume put pair.web put /app/put", 0, "")
 	p.keeps(s)
-	for copy, run := range p.hasCopies("v1 c0", "v1 c1") {
-		if run == before[copy] {
-			t.Errorf("%s has gone on beside another writer", copy)
+	for name, run := range p.hasCopies("v1 c0", "v1 c1") {
+		if run == before[name] {
+			t.Errorf("%s has gone on beside another writer", name)
 		}
 	}
 	answers(t, p.node, "/read/put", " put")

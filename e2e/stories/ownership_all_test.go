@@ -95,9 +95,9 @@ func TestDeployStopsBeforeItHidesData(t *testing.T) {
 	p.types("wasmatrix deploy", 1, "the step seed doesn't see the files of web … Nothing was changed")
 	has(web + "/data}\n  seed: {module: s.js, process: true, release-step: true, volume: none}")
 	p.types("wasmatrix deploy --plan -o json | grep -c cautions", 1, "\n0\n$")
-	const job = "\n  job: {module: s.js, project: ., schedule: '@daily'"
+	const job = "\n  daily: {module: s.js, project: ., schedule: '@daily'"
 	has(web + "/data}" + job + "}\n  second: {module: s.js, process: true, volume: /other}")
-	p.types("wasmatrix deploy", 1, "the cron job job doesn't see the files of web … Nothing was changed")
+	p.types("wasmatrix deploy", 1, "the cron job daily doesn't see the files of web … Nothing was changed")
 	has(web + "/data}" + job + ", volume: /missing}")
 	p.types("wasmatrix deploy", 2, "a cron job uses the volume of a process, but no process of the app has the volume /missing")
 

@@ -247,7 +247,7 @@ func (s *processStory) hasCopies() {
 	}
 	copies, counts := map[string]bool{}, map[string]bool{}
 	for range calls {
-		words := strings.Fields(<-counted + " none none")
+		words := strings.Fields(<-counted + " ? !")
 		copies[words[1]], counts[words[2]] = true, true
 	}
 	if len(copies) != 2 || len(counts) != calls {

@@ -166,7 +166,9 @@ var runningCopy = &pb.Instance{
 	Spec: &pb.InstanceSpec{Name: "shop.web", App: "shop", Process: true, Volume: "/"},
 }
 
-func (copies) QueryInstance(_ context.Context, req *pb.QueryInstanceRequest, _ ...grpc.CallOption) (*pb.QueryInstanceResponse, error) {
+func (copies) QueryInstance(
+	_ context.Context, req *pb.QueryInstanceRequest, _ ...grpc.CallOption,
+) (*pb.QueryInstanceResponse, error) {
 	if req.GetRef() != runningCopy.GetInstanceId() {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "it has ended")
 	}

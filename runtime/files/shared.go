@@ -16,7 +16,7 @@ type Shared struct {
 	lock   chan struct{} // has a token while a user holds it, and guards all file systems and these fields
 	holder *User
 
-	// unsettled has the [Databases] of ended members as its keys, until [Shared.Settled]. It needs no lock.
+	// unsettled has the [Databases] of ended members as its keys, until [Shared.Settled].
 	unsettled sync.Map
 
 	members []*FS

@@ -36,11 +36,14 @@ type copies struct {
 func (p *process) share(test func(*copies)) {
 	ctx, stop := context.WithCancel(p.Context())
 	v, done := p.open(ctx, volume.NewWriter())
-	stopped := make(chan error)
+	stopped := make(chan struct{})
 	defer done()
 	defer func() { <-stopped }()
 	defer stop()
-	go func() { stopped <- v.Run(ctx) }()
+	go func() {
+		defer close(stopped)
+		_ = v.Run(ctx) // syncs return its error
+	}()
 	p.Volume = v
 	test(&copies{process: p, user: &files.User{
 		Shared: files.NewShared(), Life: ctx, Yield: func() {}, Block: func(do func()) { do() },

@@ -2,8 +2,8 @@ package volume
 
 import (
 	"bytes"
-	"fmt"
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 

@@ -175,7 +175,8 @@ func TestDeletedFileLastsUntilItsLastReaderHasEnded(t *testing.T) {
 func TestEndedGuestCompletesItsOperation(t *testing.T) {
 	r := newRig(t)
 	r.writable = true
-	r.mounts = []files.Mount{{Path: "/data", Image: r.packTree(fstest.MapFS{"old/a": {Data: []byte("a")}, "old/b": {Data: []byte("b")}})}}
+	shipped := fstest.MapFS{"old/a": {Data: []byte("a")}, "old/b": {Data: []byte("b")}}
+	r.mounts = []files.Mount{{Path: "/data", Image: r.packTree(shipped)}}
 	d := r.share(nil)
 	a, b := d.join(), d.join()
 	killed := errors.New("killed")
@@ -300,7 +301,9 @@ func TestLocksEndWithTheirProcessAndCountOnlyForSharedFiles(t *testing.T) {
 	r.mounts = []files.Mount{{Path: "/", Image: r.packTree(fstest.MapFS{"data/shipped": {}, "own": {}})}}
 	d := r.share(nil)
 	whole := files.Lock{Kind: files.WriteLock, Scope: files.OfProcess, To: 100}
-	for name, isShared := range map[string]bool{"data/new": true, "data/shipped": true, "data/app.db": true, "own": false, "tmp": false} {
+	for name, isShared := range map[string]bool{
+		"data/new": true, "data/shipped": true, "data/app.db": true, "own": false, "tmp": false,
+	} {
 		a, b := d.join(), d.join()
 		a.do(func() { a.open("/data/app.db") })
 		lock := func(s sharer) (err error) {
