@@ -57,7 +57,7 @@ func (m *mount) open(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() == nil && !errors.Is(err, errReopens) {
+		if ctx.Err() == nil && !errors.Is(err, errReopens) && !isHopeless(err) {
 			m.Explain("the process waits for its data: %s", err)
 		}
 		if isHopeless(err) || !retry.Pause(ctx, diskEvery/4) {

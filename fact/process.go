@@ -1,6 +1,7 @@
 package fact
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -91,7 +92,7 @@ func ValidateLoose(s *pb.InstanceSpec, count int) error {
 	switch {
 	case count > 1 && WritesAlone(s) && !s.GetSharesDisk():
 		return fmt.Errorf("%s would have %d copies, but a process with a volume or with sql:write has copies only in an app; "+
-			"set `count` in an app file, or use `wasmatrix app scale`", s.GetName(), count)
+			"set `count` in an app file, or use `wasmatrix app scale`", cmp.Or(s.GetName(), "the program"), count)
 	case HasSchedule(s) && s.GetVolume() != "" && s.GetActsFor() == "":
 		return errors.New("a cron job uses the --volume of a process in its app; put both into an app file")
 	}
