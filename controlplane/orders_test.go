@@ -62,3 +62,15 @@ func TestStartTakesNothingFromOtherInstances(t *testing.T) {
 		startOf(rig.SpecOf("shop", rig.Hourly, rig.NeverTwice, &pb.InstanceSpec{Replaces: []string{uuid.NewString()}})))
 	r.HasNotCalled("StartInstance")
 }
+
+// A leader of 0.7 would let none of the copies run.
+func TestCopiesNeedCurrentNodesAndARelease(t *testing.T) {
+	r, process := servesShop(t), rig.SpecOf("wiki", rig.WithVolume, rig.Restarted)
+	r.Runs(process)
+	r.Runs(process)
+	r.Refuses("only a release replaces them", rig.ScalingOf("wiki.web"))
+	deploy := rig.DeployOf(rig.SpecOf("blog", rig.WithVolume, rig.Restarted))
+	deploy.Components[0].Count = 2
+	r.Install("n2", false)
+	r.Refuses("does not support copies of a process", deploy)
+}

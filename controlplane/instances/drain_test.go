@@ -2,12 +2,14 @@ package instances
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/internal/rig"
@@ -55,4 +57,24 @@ func TestMoveFailsIfItsCallerLeavesDuringARun(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestProcessWaitsForItsCronJobUnlessItsNodeHasNoContact(t *testing.T) {
+	for reason, waits := range map[string]bool{"drain": true, noContact.reason: false, setAside.reason: false} {
+		synctest.Test(t, func(t *testing.T) {
+			r, job := servesShop(t), rig.Web("job", "n1", rig.Running)
+			defer r.ShortTerm()()
+			process := r.s.Ledger.Get(r.Runs(rig.SpecOf("wiki", rig.WithVolume, rig.Restarted)))
+			job.Spec = rig.SpecOf("wiki", rig.WithVolume, rig.Hourly, &pb.InstanceSpec{Name: "wiki.job", ActsFor: "wiki.web"})
+			job.ScheduledRuns, job.StartedAt = &pb.ScheduledRuns{LastResult: pb.RunResult_RUN_RESULT_RUNNING}, timestamppb.Now()
+			r.s.Ledger.Heard(job)
+			r.Others.Down.Store(true)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err := r.Mover.move(ctx, process, reason, rig.OnNode("n2"), nil)
+			if waited := strings.Contains(fmt.Sprint(err), "wiki.job still uses the volume"); waited != waits {
+				t.Errorf("%s: got %v", reason, err)
+			}
+		})
+	}
 }

@@ -83,3 +83,15 @@ func TestStepGetsWritableFilesFromTheProcessWhoseVolumeItUses(t *testing.T) {
 		t.Errorf("the step has the spec %v", step)
 	}
 }
+
+func TestExecRunsBesideAnyProcessButAWASIServer(t *testing.T) {
+	h, w := deployedProcess()
+	beside := &pb.StartExecRequest{Component: "web", NoPause: true}
+	if spec, err := h.ExecSpec(beside, w.records, allProven); err != nil || !fact.RunsBeside(spec) {
+		t.Errorf("got %v, %v", spec, err)
+	}
+	w.instances[0].Spec.WasiProcess = true
+	if _, err := h.ExecSpec(beside, w.records, allProven); err == nil {
+		t.Error("a command may run beside a WASI server")
+	}
+}

@@ -83,6 +83,12 @@ func (d *sharedDisk) join() sharer {
 	return s
 }
 
+// ship starts a guest whose release has this content in data/settings.
+func (d *sharedDisk) ship(content string) sharer {
+	d.mounts = []files.Mount{{Path: "/data", Image: d.packTree(fstest.MapFS{"settings": {Data: []byte(content)}})}}
+	return d.join()
+}
+
 // do is one operation.
 func (s sharer) do(operation func()) {
 	s.user.Lock(nil)
@@ -280,6 +286,8 @@ func TestNobodyJoinsWhileADatabaseIsBeingReplaced(t *testing.T) {
 	a.end()
 	_, err = d.tryJoin()
 	d.refuses(err, files.ErrBusy)
+	d.shared.Settled(a.catalog)
+	d.join()
 }
 
 func TestLockOfSQLiteCountsForAllCopiesUntilItsOwnerEnds(t *testing.T) {
@@ -463,15 +471,11 @@ func TestOldReleaseThatJoinsLeavesAChangedFileKept(t *testing.T) {
 	r := newRig(t)
 	r.writable = true
 	d := r.share(nil)
-	ship := func(content string) sharer {
-		r.mounts = []files.Mount{{Path: "/data", Image: r.packTree(fstest.MapFS{"settings": {Data: []byte(content)}})}}
-		return d.join()
-	}
-	ship("1").write("data/settings", "3")
-	next := ship("2")
-	ship("1")
+	d.ship("1").write("data/settings", "3")
+	next := d.ship("2")
+	d.ship("1")
 	next.write("data/settings", "1")
-	if got := ship("2").read("data/settings"); got != "1" {
+	if got := d.ship("2").read("data/settings"); got != "1" {
 		t.Errorf("the file has %q", got)
 	}
 }
@@ -500,4 +504,57 @@ func TestEndedGuestKeepsTheLockUntilItsOperationIsComplete(t *testing.T) {
 		}
 	}()
 	a.user.Unlock()
+}
+
+func TestMappedFileAndSharedVolumeExcludeEachOther(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, b := d.join(), d.join()
+	stored, temporary := a.file("data/bolt"), a.file("tmp/bolt")
+	maps := func(f *files.File) (outcome string) {
+		a.do(func() {
+			excludes, err := f.Map()
+			outcome = fmt.Sprint(excludes, " ", errors.Is(err, files.ErrBusy))
+		})
+		return outcome
+	}
+	d.equal(maps(stored), "false true")
+	d.equal(maps(temporary), "false false")
+	b.end()
+	d.equal(maps(stored), "true false")
+	_, err := d.tryJoin()
+	d.refuses(err, files.ErrBusy)
+	a.do(a.fs.Unmap)
+	d.join()
+}
+
+// The other copy would go on with a file that is no longer in the volume.
+func TestFileThatAnotherCopyHasOpenBecomesNoDatabase(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, b := d.join(), d.join()
+	content, _ := d.sqliteFile(newRows)
+	a.write("data/app.db", string(content))
+	for _, name := range []string{"data/app.db", "data/empty.db"} {
+		open := b.file(name)
+		a.do(func() {
+			_, err := a.fs.OpenDatabase("/"+name, true)
+			d.refuses(err, files.ErrBusy)
+		})
+		b.do(open.Close)
+		a.do(func() { a.open("/" + name) })
+	}
+}
+
+func TestNewReleaseKeepsAnUnchangedCopyWhileTheOldOneHasItOpen(t *testing.T) {
+	r := newRig(t)
+	r.writable = true
+	d := r.share(nil)
+	old := d.ship("1")
+	old.write("data/settings", "1")
+	open := old.file("data/settings")
+	next := d.ship("2")
+	old.do(func() {
+		_, _, err := open.Append([]byte("3"))
+		d.must(err)
+	})
+	d.equal(next.read("data/settings"), "13")
 }
