@@ -36,17 +36,18 @@ func Sharers(spec *pb.InstanceSpec, records []*pb.Instance) []*pb.Instance {
 }
 
 // Home returns the copy whose node the sharers of a disk belong on, or nil if they have no copy. It
-// may lack a node. One that is starting comes first, because it is the leader's latest choice.
+// may lack a node. One that is starting or replacing another comes first, because it is the
+// leader's latest choice.
 func Home(sharers []*pb.Instance, rests func(*pb.Instance) bool) *pb.Instance {
 	copies := slices.DeleteFunc(slices.Clone(sharers), func(i *pb.Instance) bool { return fact.RunsBeside(i.GetSpec()) })
 	if len(copies) == 0 {
 		return nil
 	}
+	replaces := func(next, old *pb.Instance) bool { return slices.Contains(next.GetSpec().GetReplaces(), old.GetInstanceId()) }
 	rank := func(i *pb.Instance) int {
-		replaces := func(next *pb.Instance) bool { return slices.Contains(next.GetSpec().GetReplaces(), i.GetInstanceId()) }
-		return slices.Index([]bool{
-			i.GetNodeId() == "", slices.ContainsFunc(copies, replaces), !starting(i) && (!runs(i) || rests(i)), !starting(i), true,
-		}, true)
+		isOld := slices.ContainsFunc(copies, func(next *pb.Instance) bool { return replaces(next, i) })
+		isNext := starting(i) || slices.ContainsFunc(copies, func(old *pb.Instance) bool { return replaces(i, old) })
+		return slices.Index([]bool{i.GetNodeId() == "", isOld, !isNext && (!runs(i) || rests(i)), !isNext, true}, true)
 	}
 	return slices.MaxFunc(copies, func(a, b *pb.Instance) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.GetNodeId(), b.GetNodeId()))

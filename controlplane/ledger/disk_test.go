@@ -108,6 +108,15 @@ func TestCopyOnAnotherNodeTakesTheDiskAlong(t *testing.T) {
 	s.asks(job, "gather")
 }
 
+// In the simulation 3105, the new copy stayed behind, and its release failed after a minute.
+func TestNewCopyThatWasInterruptedKeepsTheDisk(t *testing.T) {
+	next, other := copyOn("next", "n1", running, true, "first"), copyOn("second", "n2", running, true)
+	s := newSharing(t, copyOn("first", "n2", running, false), other, next)
+	s.asks(next, "hold first, hold second")
+	s.asks(other, "gather")
+	s.asks(next, "clear")
+}
+
 func TestCopyDoesNotWaitForALostNode(t *testing.T) {
 	moved := copyOn("moved", "n1", startingStatus, true)
 	s := newSharing(t, copyOn("lost", "n2", running, false), jobOn("job", "n2", inRun), moved)
