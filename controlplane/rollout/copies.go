@@ -42,6 +42,21 @@ func (s *Step) startCopies(g Goal, right, wrong []line, missing int, named []*pb
 	s.Starts, s.Later = all[:now], all[now:]
 }
 
+// numbered moves copies from right to wrong, unless they are the oldest with their number, and that
+// is below count. Apps give work to a certain number. A leader may have given one out twice, if it
+// had not heard of all copies.
+func numbered(right, wrong []line, count int) (kept, others []line) {
+	taken := map[uint32]bool{}
+	for _, l := range right {
+		if number := numberOf(l); taken[number] || int(number) >= count {
+			wrong = append(wrong, l)
+		} else {
+			taken[number], kept = true, append(kept, l)
+		}
+	}
+	return kept, wrong
+}
+
 // together returns one line for the copies of a process with data, so that one instance replaces
 // all of them at once. It returns other lines as they are.
 func together(old []line) []line {

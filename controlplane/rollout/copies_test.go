@@ -86,3 +86,15 @@ func TestFirstCopyStartsAloneAndReplacementsGoOneAtATime(t *testing.T) {
 		t.Errorf("copies without a node are replaced with %q", got)
 	}
 }
+
+// In the simulation 5042, two copies kept the number 0.
+func TestCopiesEndUpWithTheNumbersBelowTheirCount(t *testing.T) {
+	for number, want := range map[uint32]string{0: "1+r", 2: "1+r", 1: ""} {
+		c := &cluster{}
+		c.reach(t, "1", "/", 2)
+		c.records[1].Spec.Copy = number
+		if got := c.reach(t, "1", "/", 2); got != want {
+			t.Errorf("beside 0, the number %d leads to %q", number, got)
+		}
+	}
+}

@@ -88,6 +88,9 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	}
 	completed, failures := g.ended(named)
 	wanted := max(g.Count-completed, 0)
+	if fact.WritesAlone(g.Spec) {
+		right, wrong = numbered(right, wrong, g.Count)
+	}
 	right = s.keep(right, wanted)
 	for _, l := range right {
 		s.watch(g, l)
