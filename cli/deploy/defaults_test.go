@@ -34,7 +34,7 @@ func TestGoServersAreProcessesAndRowsComeWithAVolume(t *testing.T) {
 		{"server", "http: /, volume: /data" + writes, `process true, volume "/data"`},
 		{"server", "http: /, volume: None" + writes, `process true, volume ""`},
 		{"server", "http: /, volume: none, volume-size: 1GiB" + writes, "needs a --volume"},
-		{"server", "http: /, count: 2" + writes, "set --process to false for a pool"},
+		{"server", "http: /, count: 2" + writes, `process true, volume "/"`},
 		{"server", "http: /, process: false, volume: /data", "only a process has a --volume"},
 		{"server", "http: /, process: false, count: 2" + writes, `process false, volume ""`},
 		{"server", "http: /, http-reuse: true", `process false, volume ""`},
@@ -44,6 +44,8 @@ func TestGoServersAreProcessesAndRowsComeWithAVolume(t *testing.T) {
 		{"server", "schedule: '@daily', process: true" + writes, `process true, volume ""`},
 		{"handler", "http: /" + writes, `process false, volume ""`},
 		{"main.js", "http: /" + writes, `process false, volume ""`},
+		{"main.js", "project: ., schedule: '@daily'", `process true, volume ""`},
+		{"main.js", "project: ., process: false", "--project needs --process"},
 		{"main.js", "process: true" + writes, `process true, volume "/"`},
 	} {
 		text := fmt.Sprintf("{app: a, components: {b: {module: %q, %s}}}", filepath.Join(dir, c.module), c.settings)

@@ -170,7 +170,7 @@ func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
 }
 
 // formerPools names the Go servers that would become processes although the app file doesn't say
-// so. Those have one copy, and keep their SQLite files apart.
+// so. Those run on one host, and keep their SQLite files apart.
 func (r *Resolved) formerPools() (problems appfile.Problems) {
 	for _, c := range r.autoProcesses {
 		if slices.ContainsFunc(r.deployed().GetComponents(), func(was *pb.Component) bool {

@@ -43,7 +43,9 @@ func Home(sharers []*pb.Instance, rests func(*pb.Instance) bool) *pb.Instance {
 	if len(copies) == 0 {
 		return nil
 	}
-	replaces := func(next, old *pb.Instance) bool { return slices.Contains(next.GetSpec().GetReplaces(), old.GetInstanceId()) }
+	replaces := func(next, old *pb.Instance) bool {
+		return slices.Contains(next.GetSpec().GetReplaces(), old.GetInstanceId())
+	}
 	rank := func(i *pb.Instance) int {
 		isOld := slices.ContainsFunc(copies, func(next *pb.Instance) bool { return replaces(next, i) })
 		isNext := starting(i) || slices.ContainsFunc(copies, func(old *pb.Instance) bool { return replaces(i, old) })

@@ -513,14 +513,14 @@ func TestMappedFileAndSharedVolumeExcludeEachOther(t *testing.T) {
 	maps := func(f *files.File) (outcome string) {
 		a.do(func() {
 			excludes, err := f.Map()
-			outcome = fmt.Sprint(excludes, " ", errors.Is(err, files.ErrBusy))
+			outcome = fmt.Sprintf("excludes: %t, refused: %t", excludes, errors.Is(err, files.ErrBusy))
 		})
 		return outcome
 	}
-	d.equal(maps(stored), "false true")
-	d.equal(maps(temporary), "false false")
+	d.equal(maps(stored), "excludes: false, refused: true")
+	d.equal(maps(temporary), "excludes: false, refused: false")
 	b.end()
-	d.equal(maps(stored), "true false")
+	d.equal(maps(stored), "excludes: true, refused: false")
 	_, err := d.tryJoin()
 	d.refuses(err, files.ErrBusy)
 	a.do(a.fs.Unmap)
