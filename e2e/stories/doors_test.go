@@ -27,7 +27,7 @@ const withLogin = "client:login app:login agent:login voter:login"
 // secrets. So can whoever uses the socket of a voter.
 var doors = []door{
 	{name: "a route", who: "client app agent voter", component: "inner", path: "/open", inside: "in inner",
-		through: "Server.ServeHTTP Server.passTo Server.answer Agent.Serve handlers.serve handlers.serveGuest handlers.answer"},
+		through: "Server.ServeHTTP Server.serveHere Agent.Serve handlers.serve handlers.serveGuest handlers.answer"},
 	{name: "an internal route", who: "app voter", component: "inner", path: "/inner", inside: "in inner"},
 	{name: "a route with a password", who: withLogin, component: "web", path: "/", inside: "in fetch"},
 	{name: "a WebSocket", who: withLogin, component: "web", path: "/socket", inside: "101 Switching"},
