@@ -41,7 +41,9 @@ func addChecks() {
 		}
 	})
 	on("/tally", tally)
-	on("/bolt", func(string) any { return say(errOf(bbolt.Open("bolt", 0o600, &bbolt.Options{Timeout: time.Millisecond}))) })
+	on("/bolt", func(string) any {
+		return say(errOf(bbolt.Open("bolt", 0o600, &bbolt.Options{Timeout: time.Millisecond})))
+	})
 	on("/compute", compute)
 	on("/frames", largeFrames)
 	on("/restart", restart)
