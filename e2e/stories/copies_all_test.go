@@ -106,7 +106,8 @@ func (p pair) keeps(s *shoppers) {
 // servesAll is like keeps, and no request may have failed.
 func (p pair) servesAll(s *shoppers) {
 	p.t.Helper()
-	if p.keeps(s); len(s.failures) > 0 {
+	p.keeps(s)
+	if len(s.failures) > 0 {
 		p.t.Fatalf("%d requests have failed, first with %s", len(s.failures), s.failures[0])
 	}
 }

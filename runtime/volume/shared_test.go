@@ -527,7 +527,7 @@ func TestMappedFileAndSharedVolumeExcludeEachOther(t *testing.T) {
 	d.join()
 }
 
-// The other copy would go on with a file that is no longer in the volume.
+// Otherwise the other copy would keep using a file that has left the volume.
 func TestFileThatAnotherCopyHasOpenBecomesNoDatabase(t *testing.T) {
 	d := newRig(t).share(nil)
 	a, b := d.join(), d.join()
