@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
@@ -255,4 +256,18 @@ func TestCopiesMoveTogetherAndLoseNoAnsweredWrite(t *testing.T) {
 	}
 	p.hasCopies("vslow c0", "vslow c1")
 	answers(t, p.node, "/read/motto.txt", " changed")
+}
+
+// Two processes of Node.js are the judge.
+func TestCopiesGetTheResultsAndErrorCodesOfSQLite(t *testing.T) {
+	t.Parallel()
+	p := project{t, product.Form(t, 1).Any(), t.TempDir()}
+	must(t, os.CopyFS(p.dir, os.DirFS("../testdata/contend")))
+	for _, early := range []bool{false, true} {
+		settings := fmt.Sprintf("export STEPS=800 SEED=%d EARLY=%t APP=early-%[2]t; ", 1+rand.IntN(1e6), early)
+		t.Log(settings)
+		p.types(settings+"wasmatrix deploy", 0, "Release 1")
+		p.types(settings+`mkdir $APP && cd $APP && { WASMATRIX_COPY=0 node ../server.js & WASMATRIX_COPY=1 node ../server.js; wait; } &&
+			curl -sS -H "Host: $APP.test" `+ingress(p.node)+`/outcomes | diff outcomes - && cd .. && rm -r $APP`, 0, "")
+	}
 }

@@ -106,6 +106,8 @@ func CodeName(code int) string {
 	switch name, detail := resultNames[code&0xff], constraintNames[code>>8]; {
 	case name == "CONSTRAINT" && detail != "":
 		return "SQLITE_CONSTRAINT_" + detail
+	case name == "BUSY" && code>>8 == 2:
+		return "SQLITE_BUSY_SNAPSHOT"
 	case name != "":
 		return "SQLITE_" + name
 	}

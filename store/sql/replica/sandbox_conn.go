@@ -316,14 +316,14 @@ func (t *sandboxTransaction) Write() error {
 		return nil
 	}
 	if !t.readOnly && t.isOutdated() {
-		return errOutdated
+		return sqlite.ErrOutdated
 	}
 	if err := t.takeTurn(); err != nil {
 		return err
 	}
 	if t.isOutdated() {
 		t.endTurn()
-		return errOutdated
+		return sqlite.ErrOutdated
 	}
 	return nil
 }

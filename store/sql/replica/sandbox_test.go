@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqlite"
 )
 
 func (n *node) sandbox(t *testing.T, app string) (*Sandbox, error) {
@@ -205,7 +206,7 @@ func TestSandboxRefusesAWriteWhoseReadWasOutdatedWhileItWaited(t *testing.T) {
 	waitFor(t, "the second update to wait", func() bool { return waiting.Load() > 0 })
 	first("COMMIT")
 	writer.Wait()
-	if !errors.Is(err, errOutdated) {
+	if !errors.Is(err, sqlite.ErrOutdated) {
 		t.Errorf("the second update has returned %v", err)
 	}
 }

@@ -265,6 +265,12 @@ func TestReaderKeepsItsViewAndCannotWriteOverLaterChanges(t *testing.T) {
 	writer.do("UPDATE t SET v = printf('%1000d', 2); DELETE FROM t WHERE rowid > 10; VACUUM")
 	reader.want("SELECT sum(v) FROM t", "3000")
 	reader.fails("DELETE FROM t", capability.Conflict, "BEGIN IMMEDIATE")
+	for mode, want := range map[string]string{"wal": "517", "delete": "5"} {
+		_, err := reader.try(t.Context(), "PRAGMA journal_mode = "+mode+"; DELETE FROM t")
+		if got := capability.FromError(err).Code; got != want {
+			t.Errorf("in the mode %s, the code is %s", mode, got)
+		}
+	}
 	reader.want("ROLLBACK; BEGIN; SELECT count(*) FROM t; DELETE FROM t; COMMIT; SELECT count(*) FROM t", "0")
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/store/sql/pages"
+	"github.com/wasmatrix/wasmatrix/store/sql/sqlite"
 )
 
 // transaction is what SQLite sees of a connection's database. It implements [sqlite.Source].
@@ -31,8 +32,6 @@ type transaction struct {
 var (
 	errReadOnly = capability.Errorf(capability.PermissionDenied,
 		"the statement writes, but its transaction is read-only or the grant lacks permission %s", capability.SQLWrite)
-	errOutdated = capability.Errorf(capability.Conflict,
-		"database is locked: it has changed since this transaction began to read; try it again, or use BEGIN IMMEDIATE")
 	errReplaced = capability.Errorf(capability.Conflict, "the database was replaced or deleted; try it again")
 )
 
@@ -114,14 +113,14 @@ func (t *transaction) Write() error {
 	}
 	saw := t.saw + t.sawEarly
 	if !t.readOnly && t.conn.db.tip().transactions > saw { // between loans, a holder's tip is behind
-		return errOutdated
+		return sqlite.ErrOutdated
 	}
 	if err := t.takeTurn(); err != nil {
 		return err
 	}
 	if t.conn.db.tip().transactions != saw {
 		t.endTurn()
-		return errOutdated
+		return sqlite.ErrOutdated
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 type Source interface {
 	// Read begins a transaction and returns what it sees. After an error, the connection is broken.
 	Read() (pages.Reader, error)
-	// Write is called before the transaction changes the database.
+	// Write is called before the transaction changes the database. It may return [ErrOutdated].
 	Write() error
 	// Grow returns an error unless the database may grow to a size.
 	Grow(size int64) error

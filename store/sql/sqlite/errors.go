@@ -12,6 +12,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+// ErrOutdated means that a transaction can't write, because it has read an earlier state.
+var ErrOutdated = capability.Errorf(capability.Conflict,
+	"database is locked: it has changed since this transaction began to read; try it again, or use BEGIN IMMEDIATE")
+
 // convert returns the error for the guest.
 func (c *Conn) convert(ctx context.Context, err error) error {
 	var extended sqlite3.ExtendedErrorCode
@@ -19,6 +23,9 @@ func (c *Conn) convert(ctx context.Context, err error) error {
 		return capability.FromError(err)
 	}
 	e := capability.Errorf(capability.InvalidRequest, "%s", message(err))
+	if errors.Is(c.failure, ErrOutdated) && c.state.WAL {
+		extended = sqlite3.BUSY_SNAPSHOT
+	}
 	switch code := extended.Code(); {
 	case c.failure != nil:
 		e = capability.Errorf(capability.FromError(c.failure).Status, "%w", c.failure)
