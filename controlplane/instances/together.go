@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/controlplane/view"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -23,8 +25,8 @@ const gatherAgain = 5 * time.Second
 // permission to run, so a failure is retried.
 func (mv *Mover) gather(i *pb.Instance) {
 	mv.gathering.DoChan(i.GetInstanceId(), func() (any, error) {
-		if mv.deploying()(i.GetSpec().GetName()) && !fact.RunsBeside(i.GetSpec()) || fact.RunsOnce(i.GetSpec()) {
-			return nil, nil // the release replaces it, or returns to its node
+		if mv.isLeftToRelease(i) || fact.RunsOnce(i.GetSpec()) {
+			return nil, nil
 		}
 		ctx, cancel := context.WithTimeout(mv.term.Ctx, moveWithin)
 		defer cancel()
@@ -35,6 +37,16 @@ func (mv *Mover) gather(i *pb.Instance) {
 			retry.Pause(ctx, gatherAgain)
 		}
 		return nil, err
+	})
+}
+
+// isLeftToRelease reports whether a release in progress replaces a copy, or returns to its node. A
+// release only waits for the copies that it has started.
+func (mv *Mover) isLeftToRelease(i *pb.Instance) bool {
+	spec := i.GetSpec()
+	hasStarted := func(g rollout.Goal) bool { return g.ID == spec.GetUpdateId() }
+	return !fact.RunsBeside(spec) && slices.ContainsFunc(mv.fsm.NewestReleases(), func(r *pb.Release) bool {
+		return r.GetApp() == fact.AppOf(spec.GetName()) && release.InProgress(r) && !slices.ContainsFunc(release.Goals(r), hasStarted)
 	})
 }
 

@@ -57,6 +57,14 @@ func numbered(right, wrong []line, count int) (kept, others []line) {
 	return kept, wrong
 }
 
+// withoutDuplicates leaves out the copies that got the number of a kept one. The release itself
+// stops those, so their end is neither a failure nor a success.
+func withoutDuplicates(named []*pb.Instance, kept []line) []*pb.Instance {
+	return slices.DeleteFunc(slices.Clone(named), func(i *pb.Instance) bool {
+		return slices.ContainsFunc(kept, func(l line) bool { return numberOf(l) == i.GetSpec().GetCopy() && byAge(l[0], i) < 0 })
+	})
+}
+
 // together returns one line for the copies of a process with data, so that one instance replaces
 // all of them at once. It returns other lines as they are.
 func together(old []line) []line {

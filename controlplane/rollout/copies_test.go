@@ -98,3 +98,19 @@ func TestCopiesEndUpWithTheNumbersBelowTheirCount(t *testing.T) {
 		}
 	}
 }
+
+func TestEndOfACopyWithATakenNumberDoesNotCountForItsRelease(t *testing.T) {
+	for _, exitCode := range []*int32{nil, new(int32(0))} {
+		c := &cluster{}
+		c.reach(t, "1", "/", 3)
+		duplicate := c.records[2]
+		duplicate.Spec.Copy, duplicate.ExitCode = 0, exitCode
+		c.stop(duplicate)
+		duplicate.Spec.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_ON_FAILURE
+		first := c.records[0]
+		s := Reach(Goal{ID: first.GetSpec().GetUpdateId(), Name: "a.web", Spec: Current(first), Count: 3}, c.records)
+		if s.Failed != nil || len(s.Starts) != 1 {
+			t.Errorf("with the exit code %v, the next step is %+v", exitCode, s)
+		}
+	}
+}

@@ -86,11 +86,13 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	if len(s.First)+len(s.Awaited) > 0 {
 		return s
 	}
-	completed, failures := g.ended(named)
-	wanted := max(g.Count-completed, 0)
+	counted := named
 	if fact.WritesAlone(g.Spec) {
 		right, wrong = numbered(right, wrong, g.Count)
+		counted = withoutDuplicates(named, right)
 	}
+	completed, failures := g.ended(counted)
+	wanted := max(g.Count-completed, 0)
 	right = s.keep(right, wanted)
 	for _, l := range right {
 		s.watch(g, l)
