@@ -162,14 +162,17 @@ func (all *descriptors) remove(number int) {
 }
 
 // transfer reads or writes at a position, or at the file's own if that is negative.
-func (f *file) transfer(do func([]byte, int64) (int, error), b []byte, position int) (int, error) {
+// It expects to transfer a number of bytes.
+func (f *file) transfer(do func([]byte, int64) (int, error), b []byte, position int, expected int64) (int, error) {
 	if position >= 0 {
 		return do(b, int64(position))
 	}
 	at := f.position
-	f.position += int64(len(b)) // a child may use the descriptor while this guest waits for the volume
+	f.position += expected // a child may use the descriptor while this guest waits for the volume
 	n, err := do(b, at)
-	f.position -= int64(len(b) - n)
+	if f.position == at+expected {
+		f.position = at + int64(n)
+	}
 	return n, err
 }
 
@@ -179,7 +182,7 @@ func (f *file) read(b []byte, position int) (int, error) {
 	if f.users == 0 || f.has(writeOnly) {
 		return 0, errDescriptor
 	}
-	return f.transfer(f.Read, b, position)
+	return f.transfer(f.Read, b, position, max(0, min(int64(len(b)), f.Info().Size-f.position)))
 }
 
 func load(c *native.Call, f *file) (any, error) {
@@ -211,7 +214,7 @@ func (f *file) write(ctx context.Context, b []byte, position int) (int, error) {
 	if f.has(appends) {
 		n, f.position, err = f.Append(b)
 	} else {
-		n, err = f.transfer(f.Write, b, position)
+		n, err = f.transfer(f.Write, b, position, int64(len(b)))
 	}
 	if err == nil && f.has(syncs) {
 		err = f.Sync(ctx)
