@@ -63,6 +63,10 @@ func TestFormat7IsUpgradedOneNodeAtATime(t *testing.T) {
 		c.WaitFormed(3)
 		w.waitForMore(t, "a write after the upgrade of "+upgraded.Name)
 		waitHostServes(t, upgraded, "shop.test", "/", "open,10,"+notes+",.")
+		if at == 0 {
+			mustRefuse(t, upgraded, "copies", "app", "scale", "shop.web", "2") // the leader may be old or new
+			mustRefuse(t, upgraded, "upgrade", "exec", "--no-pause", "shop.web")
+		}
 	}
 	w.stop()
 	hasItems(t, n, itemsHost, w.acknowledged())
@@ -87,6 +91,7 @@ func TestFormat7IsUpgradedOneNodeAtATime(t *testing.T) {
 	waitHostServes(t, n, "shop.test", "/", "closed,20,"+notes+",.")
 	n.JSON(new(any), "app", "rollback", "--timeout", "5m", "shop", "1")
 	waitHostServes(t, n, "shop.test", "/", "open,10,"+notes+",.")
+	n.JSON(new(any), "app", "scale", "--timeout", "5m", "shop.web", "2")
 	waitGood(t, n, time.Now()) // a restore has the releases of the last increment before its time
 	rolledBack := time.Now()
 	protectsOldSecretsAndHosts(t, n)

@@ -489,3 +489,10 @@ func TestWaitingGuestEndsWithItsRun(t *testing.T) {
 const bigBody = 300_000
 
 var big = bytes.Repeat([]byte("wasmatrix "), bigBody/10)
+
+func TestShortFileLockIsRefused(t *testing.T) {
+	c := newCallee(t, newEngine(t), nil)
+	c.i.host.process = &process{}
+	defer func() { c.i.host.process = nil }()
+	c.want(int64(capability.InvalidRequest), fileLockFunction, 3, 1, "short")
+}

@@ -65,8 +65,7 @@ func Open(data io.ReaderAt, size int64) (*Image, error) {
 		}
 		parent := parents[len(parents)-1]
 		one.name = strings.Clone(strings.TrimPrefix(path, paths[len(paths)-1]))
-		if checkName(one.name) != nil || strings.Contains(one.name, "/") ||
-			len(parent.children) > 0 && parent.children[len(parent.children)-1].name >= one.name {
+		if checkName(one.name) != nil || len(parent.children) > 0 && parent.children[len(parent.children)-1].name >= one.name {
 			return nil, fmt.Errorf("read packed files: %q has an invalid name, or is out of order", header.Name)
 		}
 		parent.children = append(parent.children, one)

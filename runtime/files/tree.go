@@ -247,7 +247,7 @@ const (
 
 func checkName(name string) error {
 	switch {
-	case name == "" || name == "." || name == ".." || strings.Contains(name, "\x00"):
+	case name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00"):
 		return ErrInvalid
 	case len(name) > maxName:
 		return ErrNameTooLong

@@ -1,6 +1,9 @@
 package volume
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
@@ -29,4 +32,12 @@ func TestLongTargetsAreCharged(t *testing.T) {
 	if held := r.memory.Usage()[""][ram.Volumes]; held < 100_000 {
 		t.Errorf("only %d bytes are charged", held)
 	}
+}
+
+func TestInvalidNamesAreLeftOut(t *testing.T) {
+	r := newRig(t)
+	m := r.start()
+	r.must(write(m.File, "data/bad", 0, nil), write(m.File, "data/good", 0, nil), m.volume.Sync(t.Context()))
+	r.exec(r.tables(), "UPDATE names SET name = '../etc' WHERE name = 'bad'")
+	r.equal(fmt.Sprint(slices.Sorted(maps.Keys(r.tree(r.mount().File, "data")))), "[data data/good]")
 }

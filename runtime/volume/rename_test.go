@@ -130,3 +130,19 @@ func TestEachPathHasOneDatabaseOrNone(t *testing.T) {
 	p.refuses(err, files.ErrNotExist)
 	p.refuses(p.catalog.Move([]files.Move{{From: "/data/none.db"}}, noChange), files.ErrNotExist)
 }
+
+func TestTidyEndsTheLeaseOfTheRenameThatItCompletes(t *testing.T) {
+	p := newRig(t).renamed()
+	fails := true
+	intercept(p.catalog, func(_ string, st *capability.Statement) error {
+		if fails && strings.Contains(st.Text, "SET path = new") {
+			return capability.Errorf(capability.Exhausted, "the disk is full")
+		}
+		return nil
+	})
+	p.must(p.move("b.db", "c.db"))
+	p.equal(p.command("shop.catalog", "SELECT 'held' FROM lease"), "held")
+	fails = false
+	p.must(p.catalog.Tidy(p.ctx))
+	p.equal(p.command("shop.catalog", "SELECT 'held' FROM lease"), "")
+}

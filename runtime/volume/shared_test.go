@@ -558,3 +558,40 @@ func TestNewReleaseKeepsAnUnchangedCopyWhileTheOldOneHasItOpen(t *testing.T) {
 	})
 	d.equal(next.read("data/settings"), "13")
 }
+
+func TestRefusedRenameOverASharedDatabaseLeavesAPlainFile(t *testing.T) {
+	d := newRig(t).share(nil)
+	a, _ := d.join(), d.join()
+	other, _ := d.sqliteFile(newRows)
+	a.write("other", string(other))
+	a.do(func() {
+		a.create("/app.db", "old")
+		d.refuses(a.Rename("other", a.File, "app.db"), files.ErrBusy)
+	})
+	d.equal(a.catalog.Name("/other"), "")
+}
+
+func TestSuccessorOfADatabaseStaysPlainWhileAnotherCopyHasItOpen(t *testing.T) {
+	d := newRig(t).share(nil)
+	a := d.join()
+	content, _ := d.sqliteFile(newRows)
+	a.do(func() {
+		a.create("/data/app.db", "old")
+		d.must(a.Rename("data/app.db", a.File, "data/old.db"))
+	})
+	b := d.join()
+	a.write("data/next", string(content))
+	b.file("data/next")
+	a.do(func() { d.must(a.Rename("data/next", a.File, "data/app.db")) })
+	d.equal(a.catalog.Name("/data/app.db"), "")
+}
+
+func TestSyncOfAFileReturnsWhenItIsStored(t *testing.T) {
+	m := newRig(t).start()
+	f, err := m.Open("data/note", files.How{Create: true})
+	m.must(err)
+	m.must(NewWriter().Take(t.Context(), m.tables()))
+	if f.Sync(t.Context()) == nil {
+		t.Error("a file that can't be stored was synced")
+	}
+}

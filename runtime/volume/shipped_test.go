@@ -3,6 +3,7 @@ package volume
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -276,4 +277,19 @@ func TestVersionsListADeletedShippedFile(t *testing.T) {
 	if len(rows) != 1 || !strings.HasSuffix(rows[0].(string), " a (change of a shipped file)") {
 		t.Errorf("got %q, %v", rows, err)
 	}
+}
+
+func TestCopyOfAShippedLinkNeedsRoomForItsTarget(t *testing.T) {
+	r := newRig(t)
+	r.writable = true
+	link := &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte(strings.Repeat("a/", 2000))}
+	r.mounts = []files.Mount{{Path: "/data", Image: r.packTree(fstest.MapFS{"link": link})}}
+	m := r.start()
+	space, err := m.Space("tmp")
+	r.must(err)
+	for n := range (space.FreeBytes - 16<<10) / (16 << 10) {
+		r.must(m.Symlink(strings.Repeat("x", 2048), fmt.Sprint("tmp/", n))) // it counts 16 KiB
+	}
+	r.must(m.Symlink(strings.Repeat("x", 512), "tmp/last"))
+	r.refuses(m.Link("data/link", m.File, "data/second"), files.ErrNoSpace)
 }
