@@ -161,8 +161,6 @@ func (s *sqliteFiles) readSQLite(at location) (*pageReader, error) {
 			"otherwise let the program copy it, or use `wasmatrix volume put`", ErrReadOnly)
 	case !isHeader(head, 0), r.pageSize < smallestPage, r.pageSize > largestPage:
 		return nil, ErrNotDatabase
-	case s.tree.shared.isOpenInOthers(at.node, s.tree):
-		return nil, errOpenInOthers
 	case at.node.links > 1:
 		return nil, fmt.Errorf("%w: a database can't have hard links; copy the file instead", ErrNotPermitted)
 	case bytes.HasPrefix(journal, []byte(journalMagic)):

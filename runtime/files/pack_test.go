@@ -140,3 +140,19 @@ func TestEmptyDirectoryIsAnImage(t *testing.T) {
 		t.Error("only the empty archive must count as an image, not any file of zeros")
 	}
 }
+
+func TestImageWithAnInvalidNameOrOrderIsRefused(t *testing.T) {
+	for _, names := range [][]string{{".."}, {"missing/file"}, {"b", "a"}, {"a", "a"}} {
+		var image bytes.Buffer
+		w := tar.NewWriter(&image)
+		for _, name := range names {
+			if err := w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := Open(bytes.NewReader(image.Bytes()), int64(image.Len()))
+		if err == nil || !strings.Contains(err.Error(), "has an invalid name, or is out of order") {
+			t.Errorf("%q: got %v", names, err)
+		}
+	}
+}
